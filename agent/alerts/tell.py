@@ -29,7 +29,7 @@ from agent.overview.model import Overview, Problem
 from agent.overview.problems import value
 
 # What passes so quickly is no news.
-SECOND_LOOK = 10.0
+SECOND_LOOK = 4.0
 # A member that has just started looks for the others first.
 PATIENCE = 300.0
 log = logging.getLogger(__name__)
@@ -47,7 +47,7 @@ def ways(chosen: Settings) -> dict[str, Send]:
 
 @dataclass
 class Teller:
-    """Keeps what must not be asked again each minute. look: asks the cluster what is wrong."""
+    """Keeps what must not be asked again each round. look: asks the cluster what is wrong."""
 
     own: str
     look: Callable[[], Overview]

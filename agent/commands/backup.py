@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import argparse
+from collections.abc import Mapping, Sequence
 from datetime import timedelta
 from pathlib import Path
 
 from agent.cluster import local
 from agent.core.commands import add_explain, execute
 from agent.core.errors import SlipwayError
+from agent.core.obstacle import obstacle_of
 from agent.guests import recovery
-from agent.guests.backup import schedule, status, work
+from agent.guests.backup import failures, schedule, status, work
 from agent.guests.backup.model import backups_in
 from agent.guests.backup.schedule import Schedule
+from agent.overview import server
 
 KEEP = 7
 PLACE = "a folder, or the name of a storage"
@@ -106,13 +109,25 @@ def run_run(options: argparse.Namespace) -> int:
     names = sorted(own) if options.all else names
     if options.here and not names and not settings:
         return 0
-    place = work.place_of(options.place)
-    failed = work.run_backups(names, place, options.keep, show=options.explain)
+    try:
+        place = work.place_of(options.place)
+        failed = work.run_backups(names, place, options.keep, show=options.explain)
+    except (SlipwayError, OSError) as error:
+        _note(options, names, dict.fromkeys(names, obstacle_of(error).what))
+        raise
+    _note(options, names, dict(line.split(": ", 1) for line in failed))
     if settings and not options.explain:
         recovery.save(place, options.keep)
     if failed:
         raise SlipwayError("\n".join(failed))
     return 0
+
+
+def _note(options: argparse.Namespace, tried: Sequence[str], failed: Mapping[str, str]) -> None:
+    """Have the list of problems know how it has ended, where a schedule has its backups."""
+    if not options.explain and options.place in {x.place for x in schedule.of_node().values()}:
+        failures.note(options.place, tried, failed)
+        server.forget("backups")
 
 
 def run_key(options: argparse.Namespace) -> int:
@@ -143,7 +158,8 @@ def run_status(options: argparse.Namespace) -> int:
     for row in found.guests:
         age = "no backup" if row.age is None else str(timedelta(seconds=row.age))
         words = f"{row.kind:10} {row.guest:24} {age:20} {' '.join(row.schedules) or 'no schedule'}"
-        print("  ".join([words, *(["late"] if row.late else []), *filter(None, [row.error])]))
+        notes = ("late" if row.late else "", row.failure or row.error)
+        print("  ".join([words, *filter(None, notes)]))
     return 0
 
 

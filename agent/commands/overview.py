@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import argparse
+import gc
 import importlib
 import socket
-from pathlib import Path
 
 from agent.cluster.names import own_name
 from agent.commands import problems
@@ -13,11 +13,10 @@ from agent.core.errors import SlipwayError
 from agent.overview import parts, server
 from agent.overview.ask import Watch
 from agent.overview.model import Overview, Part, Subject
+from agent.overview.server import FOLDER
 
 # systemd gives the listening socket as this file descriptor: see sd_listen_fds(3).
 FIRST_SOCKET = 3
-# systemd makes it when the server starts, and removes it when it ends.
-FOLDER = Path("/run/slipway-overview")
 
 
 def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
@@ -67,6 +66,8 @@ def serve(_options: argparse.Namespace) -> int:
 
     make_parser()
     importlib.import_module("libvirt")
+    # Or each process that collects its garbage would touch, and so copy, all of them.
+    gc.freeze()
 
     def collect(subject: Subject) -> dict[str, Part]:
         together = parts.TOGETHER.get(subject, ())

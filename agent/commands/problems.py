@@ -26,10 +26,15 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
 
 def show(options: argparse.Namespace) -> int:
     """Print the list. Returns the exit status."""
-    found = Watch(own_name()).once().problems
+    found = of_cluster()
     objects = [problem.model_dump(mode="json") for problem in found]
     print(json.dumps(objects, indent=2) if options.json else text(found))
     return status(found)
+
+
+def of_cluster() -> tuple[Problem, ...]:
+    """Ask every member."""
+    return Watch(own_name()).once().problems
 
 
 def text(found: Sequence[Problem]) -> str:

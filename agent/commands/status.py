@@ -16,7 +16,8 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
     parser = commands.add_parser(
         "status",
         help="show whether the node is ready",
-        description="Show whether the node is ready. Exit status: 0 ready, 3 not ready.",
+        description="Show whether the node is ready, and then what is wrong. Exit status: 0 "
+        "ready, 3 not ready.",
     )
     parser.add_argument("--json", action="store_true", help="print the status object")
     parser.add_argument(
@@ -34,7 +35,12 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
 def show(options: argparse.Namespace) -> int:
     """Print the status, once ready or out of time. Returns the exit status."""
     current = wait(options.wait)
-    print(current.model_dump_json(indent=2) if options.json else text(current))
+    print(current.model_dump_json(indent=2) if options.json else text(current), flush=True)
+    if current.ready and not options.json:
+        # Programs that ask again and again need not wait for it to be read.
+        from agent.commands import problems
+
+        print(problems.text(problems.of_cluster()))
     return READY if current.ready else NOT_READY
 
 

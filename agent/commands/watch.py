@@ -1,4 +1,4 @@
-"""`slipway watch`: looks once a minute, and tells people. The unit slipway-watch runs it."""
+"""`slipway watch`: looks again and again, and tells people. The unit slipway-watch runs it."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ from agent.core.obstacle import obstacle_of
 from agent.health import look
 from agent.overview.ask import Watch
 
-SECONDS = 60.0
+# With a second look, and a dead member to wait for in both, people hear within a minute.
+SECONDS = 40.0
+# All members look in the same moment, and who speaks gives the others so long for it.
+OTHERS_SECONDS = 2.0
 # After so long nobody looks any more.
 OLD_SECONDS = 600.0
 log = logging.getLogger(__name__)
@@ -22,25 +25,25 @@ log = logging.getLogger(__name__)
 
 def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     """Add `watch` to the command line."""
-    parser = commands.add_parser("watch", description="How the machine is, once a minute.")
+    parser = commands.add_parser("watch", description="How the machine is.")
     actions = parser.add_subparsers(required=True, metavar="ACTION")
     actions.add_parser("run", description="Look until it is ended.").set_defaults(function=run)
     actions.add_parser("show", description="What was seen, as JSON.").set_defaults(function=show)
 
 
 def run(_options: argparse.Namespace) -> int:
-    """Look once a minute, for ever."""
+    """Look and tell, for ever."""
     watcher, own = look.Watcher(look.load()), own_name()
     teller = Teller(own, Watch(own).once)
     while True:
-        begun = time.monotonic()
         with one_look():
             look.save(watcher.look(time.time()))
+            time.sleep(OTHERS_SECONDS)
             try:
                 teller.round(time.time())
             except (SlipwayError, OSError, ValueError) as error:
                 log.warning("nobody is told now: %s", obstacle_of(error).what)
-        time.sleep(max(0.0, begun + SECONDS - time.monotonic()))
+        time.sleep(SECONDS - time.time() % SECONDS)
 
 
 def show(_options: argparse.Namespace) -> int:

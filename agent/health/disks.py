@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from dataclasses import dataclass, field
 from typing import Any
 
 from agent.core.command import run
 from agent.health.model import Count, Disk, Health
 
 SECONDS = 60
+AT_ONCE = 4
 LOOK = ("--info", "--health", "--attributes", "--log=ssd", "--nocheck=standby")
 # Attributes of ATA disks. Their makers agree on these three.
 REALLOCATED, PENDING = 5, 197
@@ -17,16 +19,26 @@ REPORTED = 187
 WORN = "Percentage Used Endurance Indicator"
 
 
-def read(before: Health, now: float) -> tuple[Disk, ...]:
-    """All disks that tell something. One that sleeps is not woken: it is as it was."""
-    known = {disk.path: disk for disk in before.disks}
-    found = []
-    for path, kind in devices(_ask("--scan")):
-        device = ("--device", kind) if "," in kind else ()
-        name = f"{path} {kind}" if device else path
-        disk = parse(_ask(*LOOK, *device, path), name, known.get(name), now)
-        found += [disk] if disk else []
-    return tuple(found)
+@dataclass
+class Smart:
+    """Asks a few disks each time, in turn: a node with many pays no more than one with few."""
+
+    _all: tuple[str, ...] = ()
+    _waiting: list[str] = field(default_factory=list)
+
+    def read(self, before: Health, now: float) -> tuple[Disk, ...]:
+        """All disks that tell something. One that sleeps is not woken: it is as it was."""
+        if not self._waiting:
+            found = devices(_ask("--scan"))
+            self._all = tuple(f"{path} {kind}" if "," in kind else path for path, kind in found)
+            self._waiting = list(self._all)
+        known: dict[str, Disk | None] = {disk.path: disk for disk in before.disks}
+        turn, self._waiting = self._waiting[:AT_ONCE], self._waiting[AT_ONCE:]
+        for name in turn:
+            path, _, kind = name.partition(" ")
+            device = ("--device", kind) if kind else ()
+            known[name] = parse(_ask(*LOOK, *device, path), name, known.get(name), now)
+        return tuple(filter(None, map(known.get, self._all)))
 
 
 def devices(scan: dict[str, Any]) -> Iterator[tuple[str, str]]:

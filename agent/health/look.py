@@ -1,6 +1,6 @@
 """Looks at the machine again and again, and keeps what it saw in a file.
 
-All of it runs in one process that stays: to start Python once a minute would cost more than all the
+All of it runs in one process that stays: to start Python each time would cost more than all the
 looks. What costs more than a moment is looked at less often.
 """
 
@@ -31,7 +31,7 @@ from agent.health import (
 from agent.health.model import Health
 
 PATH = Path("/run/slipway/health.json")
-TEN_MINUTES, HALF_HOUR, HALF_DAY = 600.0, 1800.0, 43200.0
+TEN_MINUTES, HALF_DAY = 600.0, 43200.0
 # Given what was known and the time, what is so now. Raises SlipwayError, OSError.
 Read = Callable[[Health, float], object]
 
@@ -46,14 +46,14 @@ class Look:
 
 # By the field of Health that each gives.
 LOOKS: Mapping[str, Look] = {
-    "disks": Look(disks.read, HALF_HOUR),
+    "disks": Look(disks.Smart().read),
     "pools": Look(pools.read),
     "spaces": Look(space.read),
     "memory": Look(memory.read),
     "ecc": Look(memory.read_ecc),
     "uplinks": Look(cards.read),
     "clock": Look(clock.read),
-    "certificates": Look(certificates.read, HALF_DAY),
+    "certificates": Look(certificates.read),
     "updates": Look(updates.read, HALF_DAY),
     "waits": Look(traffic.read_waits),
     "errors": Look(traffic.read_errors),

@@ -122,10 +122,16 @@ class Uplink(Tolerant):
 
 
 class Clock(Tolerant):
-    """offset: seconds to the time servers; lost: since when it is not synchronized."""
+    """offset: seconds to the time servers; lost: since when it is not synchronized; measured:
+    when chrony last compared it; start: of the machine, by the clock as it was then; moved: seconds
+    by which something else has set it since.
+    """
 
     offset: float = 0.0
     lost: float | None = None
+    measured: float = 0.0
+    start: float | None = None
+    moved: float = 0.0
 
 
 class Certificate(Tolerant):

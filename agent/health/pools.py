@@ -1,4 +1,4 @@
-"""Pools of disks: ZFS, md and btrfs, once a minute.
+"""Pools of disks: ZFS, md and btrfs.
 
 Which disk is missing, `agent.node.disk.sets` says. Of btrfs and ZFS that takes programs, which this
 does without: the kernel has a file for each disk of a btrfs, and ZFS sums its disks up itself.

@@ -24,14 +24,21 @@ from socketserver import ForkingMixIn
 from agent.overview.model import SUBJECTS, Answer, Part, Subject
 
 Collect = Callable[[Subject], dict[str, Part]]
+# systemd makes it when the server starts, and removes it when it ends.
+FOLDER = Path("/run/slipway-overview")
 FRESH_SECONDS = 3.0
 # Whoever asks for backups reads folders on other machines.
 FRESH_BACKUPS_SECONDS = 300.0
 # Without a request for so long the server ends; systemd starts it with the next one. Who tells
-# people what is wrong asks once a minute: to start again each time would cost more than to stay.
+# people what is wrong asks more often: to start again each time would cost more than to stay.
 IDLE_SECONDS = 150.0
 # A client that sends nothing for so long is given up.
 CLIENT_SECONDS = 5.0
+
+
+def forget(subject: Subject) -> None:
+    """What was collected is out of date. Raises OSError."""
+    (FOLDER / subject).unlink(missing_ok=True)
 
 
 class Server(ForkingMixIn, HTTPServer):

@@ -101,7 +101,7 @@ def becomes_ready(cell: Cell) -> None:
         cell.record("ready", wait_until_ready(machine)["ready"])
         ssh = start.node.ssh
         ssh.wait_until_up(LOGIN_LIMIT)
-        assert "degraded" not in ssh.output("slipway", "status")
+        assert "degraded" not in ssh.output("slipway", "status", "--json")
         assert ssh.run(["slipway", "boot", "status"], check=False).status == 0
         pools = set(ssh.output("virsh", "pool-list", "--name").split())
         own = {"local", "local-zfs"} if cell.layout.startswith("zfs") else {"local"}
@@ -119,7 +119,7 @@ def start_degraded(start: Start, node: InstalledNode, name: str) -> None:
     with node.boot(start.folder / name.replace(" ", "-")) as machine:
         start.cell.record(name, wait_until_ready(machine)["ready"])
         node.ssh.wait_until_up(LOGIN_LIMIT)
-        assert "is degraded" in node.ssh.output("slipway", "status")
+        assert "is degraded" in node.ssh.output("slipway", "status", "--json")
 
 
 def a_new_disk_carries_it(cell: Cell) -> None:
@@ -132,7 +132,7 @@ def a_new_disk_carries_it(cell: Cell) -> None:
         with node.boot(start.folder / "degraded") as machine:
             cell.record(f"without {first.name}", wait_until_ready(machine)["ready"])
             node.ssh.wait_until_up(LOGIN_LIMIT)
-            assert "is degraded" in node.ssh.output("slipway", "status")
+            assert "is degraded" in node.ssh.output("slipway", "status", "--json")
             node.ssh.run(["slipway", "disk", "replace", "missing", NEW_DEVICE], limit=COPY_LIMIT)
             assert_healthy(node)
             power_off(node, machine)
@@ -168,4 +168,4 @@ def assert_healthy(node: InstalledNode) -> None:
     """Nothing is degraded after a new run of the agent, and every disk is bootable."""
     assert node.ssh.run(["slipway", "boot", "status"], check=False).status == 0
     node.ssh.run(["systemctl", "restart", "slipway-agent"])
-    assert "degraded" not in node.ssh.output("slipway", "status")
+    assert "degraded" not in node.ssh.output("slipway", "status", "--json")

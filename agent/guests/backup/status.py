@@ -10,7 +10,7 @@ from pathlib import Path
 from agent.core.command import run
 from agent.core.errors import SlipwayError
 from agent.core.model import Model
-from agent.guests.backup import schedule, work
+from agent.guests.backup import failures, schedule, work
 from agent.guests.backup.model import TIME, Backup, Kind, backups_in
 from agent.guests.backup.schedule import Schedule
 from agent.guests.definitions.model import SHOWN_KINDS, ShownKind
@@ -27,7 +27,7 @@ _TIME = re.compile(r"(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d) UTC")
 class GuestBackups(Model):
     """schedules: those that back the guest up; age: of its newest backup there, in seconds, None
     without any; late: it should have a newer one; very_late: for long already; error: why nobody
-    can tell.
+    can tell; failure: why its last backup has failed.
     """
 
     guest: str
@@ -37,6 +37,7 @@ class GuestBackups(Model):
     late: bool
     very_late: bool = False
     error: str = ""
+    failure: str = ""
 
 
 class BackupStatus(Model):
@@ -56,7 +57,7 @@ def read() -> BackupStatus:
         except (SlipwayError, OSError) as error:
             errors[place] = str(error)
     pauses = {name: _pause(each.calendar) for name, each in known.items()}
-    return compose(own, known, found, errors, pauses, datetime.now(UTC))
+    return compose(own, known, found, errors, pauses, datetime.now(UTC), failures.load())
 
 
 def compose(
@@ -66,6 +67,7 @@ def compose(
     errors: Mapping[str, str],
     pauses: Mapping[str, float],
     now: datetime,
+    failed: failures.Failures,
 ) -> BackupStatus:
     """From what was seen. found, errors: by place; pauses: the longest of each schedule, in
     seconds.
@@ -77,6 +79,7 @@ def compose(
         made = [each for place in places for each in found.get(place, ()) if each.guest == guest]
         age = min((_age(each, now) for each in made), default=None)
         pause = min((pauses[name] for name in mine), default=0)
+        reasons = (failed.get(place, {}).get(guest) for place in sorted(places))
         rows.append(
             GuestBackups(
                 guest=guest,
@@ -86,6 +89,7 @@ def compose(
                 late=bool(mine) and (age is None or age > LATE * pause),
                 very_late=bool(mine) and age is not None and age > VERY_LATE * pause,
                 error="; ".join(errors[place] for place in sorted(places) if place in errors),
+                failure="; ".join(filter(None, reasons)),
             )
         )
     return BackupStatus(guests=tuple(rows))

@@ -20,6 +20,8 @@ LEFT = 0.1
 # Errors of memory modules that were corrected, in a day.
 CORRECTED = 10
 OFF_SECONDS = 0.05
+# More than a leap second.
+MOVED_SECONDS = 2
 # After a start chrony needs a while.
 PATIENCE = HOUR / 6
 # Milliseconds that a disk may take for a request, and the share of packets that may be damaged.
@@ -152,8 +154,12 @@ def _of_clock(seen: Health) -> Found:
     clock = seen.clock
     if clock is None:
         return
-    if clock.lost is not None and seen.time - clock.lost >= PATIENCE:
-        level: Level = "danger" if seen.time - clock.lost >= HOUR else "warning"
+    if abs(clock.moved) >= MOVED_SECONDS:
+        what = f"the clock was set by {clock.moved:+.0f} seconds"
+        yield "clock/set", "warning", what, "systemctl restart chrony"
+    alone = 0.0 if clock.lost is None else seen.time - clock.moved - clock.lost
+    if alone >= PATIENCE:
+        level: Level = "danger" if alone >= HOUR else "warning"
         yield "clock", level, "the clock is not synchronized", "chronyc sources"
     elif abs(clock.offset) >= OFF_SECONDS:
         yield "clock", "warning", "the clock is off by more than 50 ms", "chronyc tracking"

@@ -49,13 +49,15 @@ def _of_backups(node: str, rows: Sequence[dict[str, Any]]) -> Iterator[Problem]:
         todo = "slipway backup schedule nightly --on daily --to STORAGE"
         yield Problem(name=f"{node}/unscheduled", level="info", what=what, todo=todo, node=node)
     for row in rows:
-        if row["schedules"] and (row["late"] or row["error"]):
+        failure = row.get("failure")
+        if row["schedules"] and (row["late"] or row["error"] or failure):
             age = row["age"]
             last = "there is none" if age is None else f"the last is {timedelta(seconds=age)} old"
+            why = f"the last has failed: {failure}" if failure else row["error"] or last
             yield Problem(
                 name=f"{row['kind']}/{row['guest']}/backup",
-                level="danger" if row.get("very_late") else "warning",
-                what=f"{row['kind']} {row['guest']} has no fresh backup: {row['error'] or last}",
+                level="danger" if failure or row.get("very_late") else "warning",
+                what=f"{row['kind']} {row['guest']} has no fresh backup: {why}",
                 todo=f"journalctl -u slipway-backup-{row['schedules'][0]}",
                 node=node,
             )

@@ -7,8 +7,9 @@ from typing import Any
 
 import pytest
 
+from agent.health import disks
 from agent.health.disks import devices, parse
-from agent.health.model import DAY, Count, Disk
+from agent.health.model import DAY, Count, Disk, Health
 from tests.places import DATA
 
 ATA = {
@@ -93,3 +94,24 @@ def test_disks_behind_a_controller_are_told_apart() -> None:
         ("/dev/bus/0", "megaraid,1"),
     ]
     assert list(devices({"smartctl": {"exit_status": 0}})) == []
+
+
+def test_many_disks_take_turns(monkeypatch: pytest.MonkeyPatch) -> None:
+    there, asked = dict.fromkeys("abcdef", "healthy"), []
+
+    def smartctl(*words: str) -> dict[str, Any]:
+        if words == ("--scan",):
+            return {"devices": [{"name": name, "type": "sat"} for name in there]}
+        asked.append(words[-1])
+        return recorded(there[words[-1]])
+
+    monkeypatch.setattr(disks, "_ask", smartctl)
+    smart = disks.Smart()
+    seen = Health(disks=smart.read(Health(), 0))
+    assert asked == [*"abcd"]
+    seen = Health(disks=smart.read(seen, 0))
+    assert asked == [disk.path for disk in seen.disks] == [*"abcdef"]
+    there["b"] = "failing"
+    del there["a"]
+    found = {disk.path: disk.failing for disk in smart.read(seen, 0)}
+    assert found == {"b": True, "c": False, "d": False, "e": False, "f": False}

@@ -70,11 +70,20 @@ def test_cards_that_have_a_use_and_no_link(tmp_path: Path) -> None:
 
 
 def test_the_clock_remembers_since_when_it_is_alone() -> None:
-    lost = clock.parse(f"{LOST}Not synchronised\n", None, 100)
+    lost = clock.parse(f"{LOST}Not synchronised\n", None, 100, 0)
     assert lost.lost == 100
-    assert clock.parse(f"{LOST}Not synchronised\n", lost, 160).lost == 100
-    good = clock.parse(f"{GOOD}Normal\n", lost, 220)
+    assert clock.parse(f"{LOST}Not synchronised\n", lost, 160, 0).lost == 100
+    good = clock.parse(f"{GOOD}Normal\n", lost, 220, 0)
     assert (good.lost, good.offset) == (None, -0.06)
+
+
+def test_a_clock_that_is_set_shows_until_chrony_has_compared_it() -> None:
+    good = clock.parse(f"{GOOD}Normal", None, 100, 10)
+    unnoticed = clock.parse(f"{GOOD}Normal", good, 440, 310)
+    noticed = clock.parse(f"{LOST}Not synchronised", unnoticed, 480, 310)
+    compared = clock.parse(f"{GOOD}Normal".replace("312.7", "412.7"), noticed, 520, 310)
+    assert [each.moved for each in (good, unnoticed, noticed, compared)] == [0, 300, 300, 0]
+    assert noticed.lost == 180
 
 
 def test_space_is_told_once_for_each_file_system(tmp_path: Path) -> None:

@@ -78,6 +78,7 @@ def test_a_good_machine_has_no_problems() -> None:
         ("uplink/bond0", "danger", {"uplinks": [Uplink(name="bond0", down=("a", "b"))]}),
         ("clock", "warning", {"clock": Clock(offset=-0.05)}),
         ("clock", "warning", {"clock": Clock(lost=NOW - 600)}),
+        ("clock/set", "warning", {"clock": Clock(lost=NOW - 7200, moved=7200)}),
         ("clock", "danger", {"clock": Clock(lost=NOW - 3600)}),
         (
             "certificate/x",

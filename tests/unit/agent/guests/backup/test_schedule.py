@@ -9,12 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from agent.__main__ import make_parser
+from agent.__main__ import main, make_parser
 from agent.core.command import run
 from agent.core.commands import perform
 from agent.core.errors import SlipwayError
-from agent.guests.backup import schedule
+from agent.guests.backup import schedule, status, work
 from agent.guests.backup.schedule import Schedule
+from agent.overview.model import Answer, Part
+from agent.overview.problems.node import of_node
 from tests.accidents.actions import CUTS, Incident
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.own_node import ACTIVE, install, own_folders
@@ -54,6 +56,33 @@ def test_it_runs_a_command_that_there_is() -> None:
     assert options.place == "/srv/backups"
     options = make_parser("backup").parse_args(begin("daily")[1:])
     assert (options.guests, options.all) == ([], True)
+
+
+def test_a_backup_that_fails_is_a_problem_until_one_works(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def dangers() -> list[str]:
+        answer = Answer(parts={"backups": Part(value=status.read().model_dump())})
+        return [each.what for each in of_node("node1", answer, "") if each.level == "danger"]
+
+    def back_up(*words: str, failed: tuple[str, ...] = ()) -> None:
+        monkeypatch.setattr(work, "run_backups", lambda *_words, **_options: failed)
+        main(["backup", "run", *words])
+
+    monkeypatch.setattr(work, "guests", lambda: {"web": "vm", "db": "vm"})
+    place = tmp_path / "nas"
+    perform(schedule.add("nightly", (), str(place), 7, "daily"))
+    back_up("--all", "--to", "/mistyped")
+    assert dangers() == []
+    back_up("--all", "--to", str(place))
+    assert ["there is no such folder" in what for what in dangers()] == [True, True]
+    place.mkdir()
+    back_up("--all", "--to", str(place), failed=("db: write: no space left",))
+    back_up("web", "--to", str(place))
+    back_up("db", "--to", str(tmp_path))
+    assert dangers() == ["machine db has no fresh backup: the last has failed: write: no space left"]
+    back_up("db", "--to", str(place))
+    assert dangers() == []
 
 
 def test_an_ended_schedule_leaves_nothing() -> None:

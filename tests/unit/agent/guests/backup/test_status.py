@@ -26,7 +26,7 @@ def made(guest: str, days: float) -> Backup:
 def test_a_guest_may_miss_one_turn(days: float, age: int, late: bool) -> None:
     known = {"nightly": Schedule(7, "nas", (), "daily")}
     found = {"nas": (made("web", 9), made("web", days), made("mail", 0))}
-    (row,) = status.compose({"web": "vm"}, known, found, {}, {"nightly": DAY}, NOW).guests
+    (row,) = status.compose({"web": "vm"}, known, found, {}, {"nightly": DAY}, NOW, {}).guests
     assert (row.guest, row.kind, row.schedules) == ("web", "machine", ("nightly",))
     assert (row.age, row.late, row.very_late) == (age, late, days > 3)
 
@@ -34,7 +34,8 @@ def test_a_guest_may_miss_one_turn(days: float, age: int, late: bool) -> None:
 def test_guests_that_nobody_backs_up_are_told() -> None:
     known = {"mail": Schedule(7, "nas", ("mail",), "daily")}
     own = {"web": "vm", "mail": "container"}
-    found = status.compose(own, known, {}, {"nas": "the storage is not in use"}, {"mail": DAY}, NOW)
+    errors = {"nas": "the storage is not in use"}
+    found = status.compose(own, known, {}, errors, {"mail": DAY}, NOW, {})
     mail, web = found.guests
     assert web.schedules == () and not web.late
     assert (
