@@ -16,8 +16,8 @@ from agent.cluster.names import own_name
 from agent.cluster.pacemaker import configuration
 from agent.core.errors import SlipwayError
 from agent.upgrade import checks, look, order, releases, wake, work
-from agent.upgrade.checks import NAMES
-from agent.upgrade.model import NODE, UPGRADE, Progress, Upgrade, progress, upgrade
+from agent.upgrade.checks import NAMES, Check
+from agent.upgrade.model import NODE, UPGRADE, Progress, Upgrade, goes_on, progress, upgrade
 from agent.upgrade.releases import Release
 
 
@@ -39,7 +39,7 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
         "packages of the release, restarts, and takes its guests back. One that is not ready after "
         "its restart starts the old system again, and the others wait.",
     )
-    starting.add_argument("--pause", action="store_true", help="wait for `resume` after each node")
+    starting.add_argument("--pause", action="store_true", help="wait for `resume` after one node")
     starting.add_argument(
         "--accept", action="append", default=[], choices=NAMES, help="go on though this check fails"
     )
@@ -67,6 +67,9 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
     )
     returning.add_argument("node", metavar="NODE")
     returning.set_defaults(function=rollback)
+    actions.add_parser("node", description="What this node lacks, as JSON.").set_defaults(
+        function=check_node
+    )
     actions.add_parser(
         "tonight",
         description="Whether this member installs security updates tonight: exit status 0 or 1.",
@@ -82,10 +85,9 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
 def check(options: argparse.Namespace) -> int:
     """Print the release, and what is in the way."""
     with ExitStack() as stack:
-        release, _ = _find(options, stack)
-    print(f"release {release.name}: Slipway {release.version}, packages of {release.date[:10]}")
-    own = own_name()
-    failed = [*look.of_cluster(own), *look.of_node(own)]
+        release, source = _find(options, stack)
+        print(f"release {release.name}: Slipway {release.version}, packages of {release.date[:10]}")
+        failed = _in_the_way(release, source)
     for each in failed:
         print(each)
     for name in NAMES:
@@ -94,20 +96,31 @@ def check(options: argparse.Namespace) -> int:
     return 1 if failed else 0
 
 
+def _in_the_way(release: Release, source: str | Path) -> list[Check]:
+    own = own_name()
+    address = f"file:{source.resolve() / release.name}" if isinstance(source, Path) else source
+    of_release = look.of_release(own, release.name, address)
+    return [*look.of_cluster(own), *look.of_nodes(own), *of_release]
+
+
+def check_node(_options: argparse.Namespace) -> int:
+    """Print what this node lacks, for the member that checks."""
+    print(json.dumps([each.model_dump() for each in look.of_node(own_name())]))
+    return 0
+
+
 def start(options: argparse.Namespace) -> int:
     """Write the plan; the nodes do the rest."""
     place, own = work.shared(), own_name()
     texts = place.texts()
     under_way = upgrade(texts)
-    if under_way and any(
-        progress(texts, node).step not in ("done", "skipped", "failed") for node in under_way.order
-    ):
+    if under_way and goes_on(texts):
         raise SlipwayError(
             f"the upgrade to {under_way.release} is not over", hint="see: slipway upgrade status"
         )
     with ExitStack() as stack:
         release, source = _find(options, stack)
-        checks.refuse([*look.of_cluster(own), *look.of_node(own)], options.accept)
+        checks.refuse(_in_the_way(release, source), options.accept)
         if isinstance(source, Path):
             print(f"copying {release.name} …", flush=True)
             source = releases.share(source / release.name, _own_address(own))
@@ -163,7 +176,7 @@ def status(options: argparse.Namespace) -> int:
     if what is None:
         print("no upgrade has been started")
         return 0
-    print(f"release {what.release}{', with a pause after each node' if what.pause else ''}")
+    print(f"release {what.release}{', with a pause after one node' if what.pause else ''}")
     for node, each in rows.items():
         print(f"  {node:20} {each.step}{f': {each.why}' if each.why else ''}")
     return 0

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from typing import Any, Literal
+from typing import Any, Literal, get_args
 
 from agent.core.model import Tolerant
 from agent.core.obstacle import Obstacle
 
 # "node": what only this node knows; "backups": the same of other machines, which may be slow;
 # "cluster": what every member knows; "maintenance": what would happen to the guests of this node,
-# for whoever wants to empty it; "events": what happened, as this node remembers it.
-Subject = Literal["node", "backups", "cluster", "maintenance", "events"]
-SUBJECTS: tuple[Subject, ...] = ("node", "backups", "cluster", "maintenance", "events")
+# for whoever wants to empty it; "events": what happened, as this node remembers it; "upgrade":
+# what this node lacks for one.
+Subject = Literal["node", "backups", "cluster", "maintenance", "events", "upgrade"]
+SUBJECTS: tuple[Subject, ...] = get_args(Subject)
 Level = Literal["danger", "warning", "info"]
 
 

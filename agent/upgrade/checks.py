@@ -10,6 +10,7 @@ from agent.core.model import Tolerant
 from agent.guests.maintenance.model import Maintenance, Table
 from agent.health.model import Health
 from agent.overview.model import Overview
+from agent.overview.problems import value
 
 Name = Literal["members", "guests", "processor", "memory", "disks", "space", "zfs", "release"]
 NAMES: tuple[Name, ...] = get_args(Name)
@@ -40,6 +41,15 @@ def of_members(
     for node in sorted(maintained):
         what = f"{node} is in maintenance"
         yield Check(name="members", what=what, todo=f"slipway maintenance off {node}", node=node)
+
+
+def of_quorum(found: Overview) -> Iterator[Check]:
+    """The others go on while one restarts."""
+    quorum = (value(found.cluster, "cluster") or {}).get("quorum")
+    if quorum and quorum["nodes"] > 1 and not quorum["may_fail"]:
+        what = "the cluster may lose its quorum while a node restarts, and with HA all its guests"
+        todo = "start or remove members that are off; two need: slipway cluster qdevice add"
+        yield Check(name="members", what=what, todo=todo)
 
 
 def of_guests(table: Table) -> Iterator[Check]:

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from agent.cluster import local
+from agent.cluster.pacemaker import configuration
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.view import read_members
@@ -27,7 +28,7 @@ from agent.overview.problems import value
 from agent.upgrade import checks, releases
 from agent.upgrade.checks import Check
 from agent.upgrade.old_system import root_of_node
-from agent.upgrade.roots import OLD, LvmRoot
+from agent.upgrade.roots import OLD, LvmRoot, Root
 
 GIB = 1 << 30
 # Packages while they are fetched and unpacked; what changes in the root, as a copy on LVM keeps it.
@@ -44,11 +45,22 @@ def of_cluster(own: str) -> Iterator[Check]:
     if not view.quorate:
         raise SlipwayError("the cluster has no quorum", hint="see: slipway cluster status")
     yield from checks.of_members(view.members, view.online, maintained(Cib().texts()))
+    yield from checks.of_quorum(found)
     online = sorted(view.online)
     for node in online:
         yield from _of_guests(node, own, view.members[node][0])
     yield from checks.of_processors(processor.of_members(online), processor.bound(definitions()))
     yield from checks.of_memory({node: _health(found, node) for node in online})
+
+
+def of_nodes(own: str) -> Iterator[Check]:
+    """What each node needs for itself. `of_cluster` tells who is silent. Raises SlipwayError."""
+    yield from of_node(own)
+    cluster = configuration.read()
+    for node in cluster.nodes if cluster else ():
+        if node.name != own:
+            said = value(fetch(node.addresses[0], "upgrade"), "checks")
+            yield from map(Check.model_validate, said or ())
 
 
 def _of_guests(node: str, own: str, address: str) -> Iterator[Check]:
@@ -80,21 +92,25 @@ def of_node(own: str) -> Iterator[Check]:
         )
     yield from _of_copy(own)
     yield from _of_esps(own)
+    yield from _of_modules(own)
 
 
 def _of_copy(own: str) -> Iterator[Check]:
     """Without a copy of the system there is no way back."""
     root = root_of_node()
-    what = ""
-    if root is None:
-        what = "what its root lies on has no copies"
-    elif isinstance(root, LvmRoot):
-        free = sum(_lvm_bytes(*words) for words in (("vgs", "vg_free", root.group), _older(root)))
-        if free // 2 < COPY_BYTES:
-            what = f"the volume group {root.group} has {free / GIB:.1f} GiB free"
+    what = lacks_room(root) if root else "what its root lies on has no copies"
     if what:
         todo = "it would go on with a new system that fails; --accept space, if a person is near"
         yield Check(name="space", what=f"{own} has no way back: {what}", todo=todo, node=own)
+
+
+def lacks_room(root: Root) -> str:
+    """Why there is no room for a copy of the root; empty when there is."""
+    if isinstance(root, LvmRoot):
+        free = sum(_lvm_bytes(*words) for words in (("vgs", "vg_free", root.group), _older(root)))
+        if free // 2 < COPY_BYTES:
+            return f"the volume group {root.group} has {free / GIB:.1f} GiB free"
+    return ""
 
 
 def _older(root: LvmRoot) -> tuple[str, str, str]:
@@ -128,8 +144,15 @@ def _of_esps(own: str) -> Iterator[Check]:
             yield Check(name="space", what=what, todo="apt autoremove --purge", node=own)
 
 
-def of_release(own: str) -> Iterator[Check]:
-    """That the release can start here, once it is fetched. Raises CommandFailed."""
+def of_release(own: str, name: str, source: str) -> Iterator[Check]:
+    """That the release fits this node. source: an address for apt. Raises CommandFailed."""
+    if removed := releases.would_remove(name, source, zfs=releases.has_zfs()):
+        what = f"{own}: the release would remove {', '.join(removed)}"
+        todo = "packages from elsewhere may be in the way: apt list --installed '?obsolete'"
+        yield Check(name="release", what=what, todo=todo, node=own)
+
+
+def _of_modules(own: str) -> Iterator[Check]:
     if releases.has_zfs() and secure_boot.is_on() and not secure_boot.takes_modules():
         what = f"{own}: Secure Boot is on, and the computer does not know the site's key"
         todo = f"mokutil --import {secure_boot.CERTIFICATE}, and confirm it at the next start"

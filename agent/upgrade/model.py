@@ -36,7 +36,7 @@ OVER: tuple[Step, ...] = ("done", "skipped")
 
 class Upgrade(Tolerant):
     """source: where the release is, an address for apt; order: the nodes, one after the other;
-    accepted: checks that may fail; pause: after each node a person is waited for; begun: seconds
+    accepted: checks that may fail; pause: after one node a person is waited for; begun: seconds
     since 1970.
     """
 
@@ -66,6 +66,13 @@ def progress(texts: Mapping[str, str], node: str) -> Progress:
     """How far a node is."""
     text = texts.get(NODE + node)
     return Progress.model_validate_json(text) if text else Progress()
+
+
+def goes_on(texts: Mapping[str, str]) -> bool:
+    """Whether a node is at work, or about to be. If not, another release may take its place."""
+    what = upgrade(texts)
+    steps = [progress(texts, node).step for node in what.order] if what else []
+    return turn(texts) is not None or "returning" in steps
 
 
 def turn(texts: Mapping[str, str]) -> str | None:

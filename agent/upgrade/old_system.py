@@ -28,9 +28,11 @@ from agent.upgrade.roots import OLD, BtrfsRoot, LvmRoot, Root, ZfsRoot
 # When the upgrade began that it was copied for, seconds since 1970; there for as long as the copy.
 KEPT = FOLDER / "old-system"
 COPY = Path("/run/slipway/old-system")
-PROGRAM = FOLDER / "take-over"
+# In nothing that is taken along.
+PROGRAM = Path("/var/lib/slipway-take-over")
 UNITS = Path("/etc/systemd/system")
 UNIT = "slipway-take-over.service"
+WANTED = UNITS / "sysinit.target.wants" / UNIT
 WEEK = 7 * 86400
 # What the cluster, guests and people have changed meanwhile is not turned back.
 TAKEN_ALONG = (
@@ -38,6 +40,7 @@ TAKEN_ALONG = (
     *("etc/libvirt/storage", "etc/NetworkManager/system-connections", "etc/pacemaker", "etc/ssh"),
     *("etc/passwd", "etc/shadow", "etc/group", "etc/gshadow", "etc/subuid", "etc/subgid"),
     *("etc/slipway", "home", "root", "srv"),
+    *("etc/systemd/system/slipway-backup-*", "etc/systemd/system/*.wants/slipway-backup-*"),
     *("var/lib/corosync", "var/lib/libvirt", "var/lib/lxc", "var/lib/pacemaker", "var/lib/pcsd"),
     *("var/lib/slipway", "var/log", "var/mail", "var/spool"),
 )
@@ -79,10 +82,9 @@ def keep(root: Root, begun: int) -> None:
     try:
         with _mounted(root):
             _teach(root)
+        own = settings.boot.kernel_parameters
         for esp in _esps(settings):
-            trial.offer_old(
-                esp, platform.release(), root.parameters(settings.boot.kernel_parameters)
-            )
+            trial.offer_old(esp, platform.release(), root.parameters(own), own)
     except BaseException:
         forget(root)
         raise
@@ -92,6 +94,15 @@ def keep(root: Root, begun: int) -> None:
 def kept() -> int:
     """When the upgrade began that there is a copy for; 0 without one."""
     return int(KEPT.read_text()) if KEPT.exists() else 0
+
+
+def prove_kept() -> None:
+    """Raises SlipwayError without a copy that can be read: LVM gives up one that is full."""
+    root = root_of_node()
+    if root is None or not kept():
+        raise SlipwayError("its old system is not there any more")
+    with _mounted(root):
+        pass
 
 
 def is_old() -> bool:
@@ -132,6 +143,11 @@ def came_back() -> bool:
     return CAME_BACK.exists()
 
 
+def is_stuck() -> bool:
+    """Whether this is the copy, which has not managed to become the root."""
+    return WANTED.is_symlink()
+
+
 def settle() -> None:
     """The old system is the node's own again, with its kernels in the menu. Raises SlipwayError."""
     boot = config.load().boot
@@ -167,7 +183,7 @@ def take_over(root: Root) -> dict[Path, str]:
 def _teach(root: Root) -> None:
     for path, text in take_over(root).items():
         write_atomically(_below(path), text)
-    wanted = _below(UNITS / "sysinit.target.wants" / UNIT)
+    wanted = _below(WANTED)
     wanted.parent.mkdir(parents=True, exist_ok=True)
     wanted.unlink(missing_ok=True)
     wanted.symlink_to(UNITS / UNIT)

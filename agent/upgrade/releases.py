@@ -37,6 +37,8 @@ APT = (
     "--option=APT::Get::List-Cleanup=0",
     "--option=Acquire::Retries=3",
 )
+# The cluster's packages are held until the node is empty.
+AHEAD = ("--yes", "--ignore-hold", "--allow-change-held-packages", "dist-upgrade")
 ADDRESS = re.compile(r"^URIs: (\S+)$", re.MULTILINE)
 REMOVED = re.compile(r"^Remv (\S+)", re.MULTILINE)
 # A release replaces the compiler and what it needs by finished modules.
@@ -129,16 +131,31 @@ def share(release: Path, address: str) -> str:
     return f"{host}/{SHARED.name}/{release.name}"
 
 
+def would_remove(name: str, source: str, *, zfs: bool) -> list[str]:
+    """Packages that the node would lose with a release. Changes nothing. Raises CommandFailed."""
+    with TemporaryDirectory() as folder:
+        sources, lists = Path(folder, SOURCES.name), Path(folder, "lists")
+        sources.write_text(_sources(name, source))
+        lists.mkdir()
+        # apt fetches as another user.
+        Path(folder).chmod(0o755)
+        own = (f"Dir::Etc::SourceList={sources}", f"Dir::State::Lists={lists}")
+        apt = [*APT, *(f"--option={each}" for each in (*own, f"Dir::Cache={folder}"))]
+        run([*apt, "update", "--error-on=any"])
+        return removed(run([*apt, *AHEAD, "--simulate", *_wanted(zfs)]).stdout)
+
+
 def prepare(name: str, source: str, *, zfs: bool) -> None:
     """Have all packages here, and none installed. Raises SlipwayError."""
+    write_atomically(SOURCES, _sources(name, source))
+    run([*APT, "update", "--error-on=any"])
+    run([*APT, *AHEAD, "--download-only", *_wanted(zfs)])
+
+
+def _sources(name: str, source: str) -> str:
     own = SHARED / name
     address = f"file:{own}" if own.exists() else source
-    values = {"release": name, "address": address, "key": SITE_KEY}
-    write_atomically(SOURCES, render("agent/upgrade/slipway.sources", **values))
-    run([*APT, "update", "--error-on=any"])
-    upgrade = [*APT, "--yes", "--ignore-hold", "dist-upgrade", *_wanted(zfs)]
-    check_removed(run([*upgrade, "--simulate"]).stdout)
-    run([*upgrade, "--download-only"])
+    return render("agent/upgrade/slipway.sources", release=name, address=address, key=SITE_KEY)
 
 
 def install(*, zfs: bool) -> None:
@@ -147,14 +164,9 @@ def install(*, zfs: bool) -> None:
     run([*APT, "--yes", "dist-upgrade", *_wanted(zfs)])
 
 
-def check_removed(simulated: str) -> None:
-    """Raises SlipwayError when apt would remove what a node needs. simulated: what apt told."""
-    removed = [name for name in REMOVED.findall(simulated) if not REPLACED.match(name)]
-    if removed:
-        raise SlipwayError(
-            f"the release would remove {', '.join(removed)}",
-            hint="packages from elsewhere may be in the way: apt list --installed '?obsolete'",
-        )
+def removed(simulated: str) -> list[str]:
+    """What apt would remove, and nothing replaces. simulated: what apt told."""
+    return [name for name in REMOVED.findall(simulated) if not REPLACED.match(name)]
 
 
 def has_zfs() -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Protocol
@@ -19,7 +20,8 @@ class Root(Protocol):
     """A root, and the copy that is or can be made of it.
 
     mount, mount_new: what `mount` is told of the copy, and of the root as the copy sees it; settle:
-    lines of shell by which the copy, while it runs, becomes the root for good.
+    lines of shell by which the copy, while it runs, becomes the root for good. They may be cut off
+    anywhere and begun again, and a system can be started in between: the copy, or else the root.
     """
 
     def keep(self) -> tuple[Command, ...]:
@@ -74,7 +76,8 @@ class LvmRoot:
 
     def settle(self) -> tuple[str, ...]:
         # LVM does it at the next start: from then on the root is what the copy was.
-        return (f"lvconvert --merge {self._copy}",)
+        merge = f"lvconvert --merge {self._copy}"
+        return (_if(f'[ "$(findmnt -no SOURCE /)" -ef /dev/{self._copy} ]', merge),)
 
     def _options(self) -> tuple[str, ...]:
         # XFS does not mount two file systems of one UUID.
@@ -124,13 +127,15 @@ class ZfsRoot:
 
     def settle(self) -> tuple[str, ...]:
         failed = f"{self.dataset}-failed"
+        copy = _has(self._copy)
         return (
-            f"zfs promote {self._copy}",
-            f"zfs rename {self.dataset} {failed}",
-            f"zfs rename -u {self._copy} {self.dataset}",
+            _if(f"{copy} && {_has(self._snapshot)}", f"zfs promote {self._copy}"),
+            _if(f"{copy} && {_has(self.dataset)}", f"zfs rename -u {self.dataset} {failed}"),
+            _if(copy, f"zfs rename -u {self._copy} {self.dataset}"),
             f"zpool set bootfs={self.dataset} {self.dataset.partition('/')[0]}",
-            f"zfs destroy {failed}",
-            f"zfs destroy {self._snapshot}",
+            # Snapshots that people have made of it keep it.
+            f"zfs destroy {failed} || true",
+            f"zfs destroy {self._snapshot} || true",
         )
 
 
@@ -183,13 +188,17 @@ class BtrfsRoot:
 
     def settle(self) -> tuple[str, ...]:
         here, there = f"{self.TOP}/{self._copy}", f"{self.TOP}/{self.subvolume}"
-        moves = [f"rmdir {here}/{path} && mv {there}/{path} {here}/{path}" for path in self.inside]
+        copy, moves = f"[ -e {here} ]", []
+        for path in map(shlex.quote, self.inside):
+            left = f"{copy} && [ -e {there}/{path} ]"
+            moves.append(_if(f"{left} && [ -e {here}/{path} ]", f"rmdir {here}/{path}"))
+            moves.append(_if(left, f"mv {there}/{path} {here}/{path}"))
         return (
             f"mkdir -p {self.TOP}",
             f"mount -o subvolid=5 {self.device} {self.TOP}",
             *moves,
-            f"mv {there} {there}-failed",
-            f"mv {here} {there}",
+            _if(f"{copy} && [ -e {there} ]", f"mv -T {there} {there}-failed"),
+            _if(copy, f"mv -T {here} {there}"),
             f"btrfs subvolume delete {there}-failed || true",
             f"umount {self.TOP}",
         )
@@ -202,3 +211,11 @@ class BtrfsRoot:
                 undo=("umount", self.TOP),
             ),
         )
+
+
+def _if(condition: str, line: str) -> str:
+    return f"if {condition}; then {line}; fi"
+
+
+def _has(dataset: str) -> str:
+    return f"zfs list {dataset} >/dev/null 2>&1"

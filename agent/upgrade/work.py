@@ -34,6 +34,7 @@ LOOK_SECONDS = 5.0
 NOTHING = Upgrade(release="", source="", order=())
 NOT_READY = "the new system was not ready in time"
 INTERRUPTED = "the installation was interrupted"
+STUCK = "the old system runs, and could not take over; see: journalctl -b -u slipway-take-over"
 WHY_BACK: Mapping[Step, str] = {
     "starting": NOT_READY,
     "returning": "a person wanted it",
@@ -50,6 +51,9 @@ def shared() -> Texts:
 
 def work(own: str, place: Texts) -> None:
     """Do all that this node has to do now. Raises SlipwayError when the cluster cannot be asked."""
+    if old_system.is_stuck():
+        say(own, "failed", place, STUCK)
+        return
     if old_system.came_back():
         if not _come_back(own, place):
             return
@@ -70,7 +74,7 @@ def _try(own: str, step: Callable[[str, Upgrade, Texts], Step | None], place: Te
     """Do a step; gives the next one, None when the node restarts."""
     try:
         return step(own, upgrade(place.texts()) or NOTHING, place)
-    except SlipwayError as error:
+    except (SlipwayError, OSError) as error:
         log.error("%s", error)
         _fail(own, obstacle_of(error).what, place)
         return "failed"
@@ -93,14 +97,17 @@ def _begin(_own: str, _what: Upgrade, _place: Texts) -> Step:
     return "checking"
 
 
-def _check(own: str, what: Upgrade, _place: Texts) -> Step:
-    checks.refuse([*look.of_cluster(own), *look.of_node(own)], what.accepted)
+def _check(own: str, what: Upgrade, place: Texts) -> Step:
+    texts = place.texts()
+    skipped = [node for node in what.order if progress(texts, node).step == "skipped"]
+    failed = [*look.of_cluster(own), *look.of_node(own)]
+    checks.refuse([each for each in failed if each.node not in skipped], what.accepted)
     return "fetching"
 
 
 def _fetch(own: str, what: Upgrade, _place: Texts) -> Step:
+    checks.refuse([*look.of_release(own, what.release, what.source)], what.accepted)
     releases.prepare(what.release, what.source, zfs=releases.has_zfs())
-    checks.refuse([*look.of_release(own)], what.accepted)
     return "emptying"
 
 
@@ -128,6 +135,10 @@ def _is_settled(seen: Maintenance | None) -> bool:
 
 def _install(own: str, what: Upgrade, place: Texts) -> None:
     root = old_system.root_of_node()
+    if root and look.lacks_room(root):
+        # A person has accepted that.
+        old_system.forget(root)
+        root = None
     if root:
         old_system.keep(root, what.begun)
     try:
@@ -181,8 +192,7 @@ def _take_guests(own: str, place: Texts) -> None:
 
 def _go_back(own: str, what: Upgrade, place: Texts) -> None:
     """A person wants the old system."""
-    if not old_system.kept():
-        raise SlipwayError("its old system is not there any more")
+    old_system.prove_kept()
     _empty(own, what, place)
     old_system.start_next("old")
     _restart()

@@ -22,10 +22,11 @@ OLD_MENU, CHOICE = Path("grub/old.cfg"), Path("grub/trial.env")
 Next = Literal["new", "old"]
 
 
-def offer_old(esp: Path, kernel: str, parameters: Sequence[str]) -> None:
+def offer_old(esp: Path, kernel: str, parameters: Sequence[str], own: Sequence[str]) -> None:
     """Put the old system into the menu of a mounted ESP, next to start.
 
-    kernel: one that the ESP has; parameters: of the old system. Raises OSError, CommandFailed.
+    kernel: one that the ESP has; parameters: of the old system; own: of the root. Raises OSError,
+    CommandFailed.
     """
     (esp / OLD).mkdir(exist_ok=True)
     for name in ("vmlinuz", "initrd.img"):
@@ -34,13 +35,13 @@ def offer_old(esp: Path, kernel: str, parameters: Sequence[str]) -> None:
         new.rename(esp / OLD / name)
     run(["grub-editenv", esp / CHOICE, "create"])
     choose(esp, "old")
-    write_atomically(esp / OLD_MENU, old_menu(kernel, parameters))
+    write_atomically(esp / OLD_MENU, old_menu(kernel, parameters, own))
 
 
-def old_menu(kernel: str, parameters: Sequence[str]) -> str:
+def old_menu(kernel: str, parameters: Sequence[str], own: Sequence[str]) -> str:
     """What GRUB is told of the old system. Pure."""
-    words = " ".join(grub_word(parameter) for parameter in parameters)
-    return render("boot/old.cfg", kernel=kernel, parameters=words)
+    of_copy, of_root = (" ".join(map(grub_word, words)) for words in (parameters, own))
+    return render("boot/old.cfg", kernel=kernel, parameters=of_copy, own=of_root)
 
 
 def choose(esp: Path, system: Next) -> None:

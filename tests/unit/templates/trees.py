@@ -275,7 +275,7 @@ def boot_menus(folder: Path) -> Iterator[Path]:
         {
             "boot/grub.cfg": texts["grub/grub.cfg"],
             "boot/stub.cfg": texts["EFI/debian/grub.cfg"],
-            "boot/old.cfg": old_menu("6.12.1+deb13-amd64", ["root=/dev/a/b", *parameters]),
+            "boot/old.cfg": old_menu("6.12.1+deb13-amd64", ["root=/dev/a/b"], parameters),
             f"{server}/disk.cfg": scripts.grub_disk(),
             f"{server}/first.cfg": scripts.grub_first("http://[2001:db8::1]:8080"),
             f"{server}/install.cfg": scripts.grub_install(tree, ["a=%;/?:@&[x]"]),

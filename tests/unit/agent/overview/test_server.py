@@ -61,6 +61,8 @@ def serving(
     try:
         yield process
     finally:
+        # A request that still waits has a process of its own, which would outlive the tests.
+        collecting.free.set()
         process.terminate()
         process.join()
         made.server_close()

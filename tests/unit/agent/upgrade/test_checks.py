@@ -7,7 +7,7 @@ import pytest
 from agent.core.errors import SlipwayError
 from agent.guests.maintenance.model import Maintenance, Row, Table
 from agent.health.model import Health, Memory
-from agent.overview.model import Answer, Overview, Problem
+from agent.overview.model import Answer, Overview, Part, Problem
 from agent.upgrade import checks
 from agent.upgrade.checks import Check
 
@@ -21,6 +21,13 @@ def names(found: object) -> list[tuple[str, str]]:
 def test_all_members_are_there_and_take_guests() -> None:
     found = checks.of_members({"a", "b", "c"}, {"a", "c"}, {"c": Maintenance("empty", 1)})
     assert names(found) == [("members", "b"), ("members", "c")]
+
+
+@pytest.mark.parametrize(("nodes", "may_fail", "fails"), [(3, 1, False), (3, 0, True), (1, 0, False)])
+def test_the_others_keep_their_quorum(nodes: int, may_fail: int, fails: bool) -> None:
+    state = Part(value={"quorum": {"nodes": nodes, "may_fail": may_fail}})
+    found = Overview(node="a", cluster=Answer(parts={"cluster": state}), nodes={})
+    assert names(checks.of_quorum(found)) == [("members", "")] * fails
 
 
 def test_each_guest_has_somewhere_to_go() -> None:

@@ -93,6 +93,17 @@ def test_a_medium_is_shared_with_the_others(node: Path, keys: SiteKeys) -> None:
 def test_what_a_node_needs_is_not_removed() -> None:
     """Said by apt 3.0.4."""
     said = "Remv zfs-dkms [2.3.9-0+deb13u1]\nRemv dkms [3.2.1-1]\nInst slipway-zfs (1 now [all])\n"
-    releases.check_removed(said)
-    with pytest.raises(SlipwayError, match="would remove pacemaker"):
-        releases.check_removed(f"{said}Remv pacemaker [3.0.0-2]\n")
+    assert releases.removed(said) == []
+    assert releases.removed(f"{said}Remv pacemaker [3.0.0-2]\n") == ["pacemaker"]
+
+
+def test_what_is_held_is_fetched_and_what_would_go_is_named(node: Path, keys: SiteKeys) -> None:
+    releases.prepare("1.0", f"file:{publish(node, keys, '1.0')}", zfs=False)
+    releases.install(zfs=False)
+    about = Metapackage("from-elsewhere", "1", "needs the old release")
+    run(["dpkg", "--install", make_metapackage(about, (f"{releases.NODE} (= 1.0)",), TOP, node)])
+    run(["apt-mark", "hold", releases.NODE])
+    newer, before = f"file:{publish(node, keys, '1.1')}", releases.SOURCES.read_text()
+    assert releases.would_remove("1.1", newer, zfs=False) == ["from-elsewhere"]
+    assert releases.SOURCES.read_text() == before
+    releases.prepare("1.1", newer, zfs=False)

@@ -60,8 +60,13 @@ def test_the_old_system_returns_and_guests_are_as_they_are(root: BtrfsRoot) -> N
     (TOP / "@/version").write_text("new")
     (TOP / "@" / GUESTS / "disk").write_text("second")
     run(["umount", TOP])
-    for line in root.settle():
-        run(["sh", "-c", line])
+    lines = root.settle()
+    # The power fails after the first line, then after the second …
+    for count in range(1, len(lines) + 1):
+        run(["sh", "-ec", "\n".join(lines[:count])])
+        run(["umount", TOP], check=False)
+        found = seen(root)
+        assert found.get("@old-system/version", found.get("@/version")) == "old"
     assert seen(root) == {"@/version": "old", f"@/{GUESTS}/disk": "second"}
 
 

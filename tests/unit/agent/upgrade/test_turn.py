@@ -6,7 +6,7 @@ from datetime import date, timedelta
 
 import pytest
 
-from agent.upgrade.model import NODE, UPGRADE, Progress, Upgrade, turn
+from agent.upgrade.model import NODE, UPGRADE, Progress, Upgrade, goes_on, turn
 from agent.upgrade.order import ordered, updates_on
 
 
@@ -35,6 +35,11 @@ def texts(*steps: str, pause: bool = False) -> dict[str, str]:
 )
 def test_one_after_the_other(steps: tuple[str, ...], who: str | None) -> None:
     assert turn(texts(*steps)) == who
+
+
+def test_another_release_may_follow_one_that_has_failed() -> None:
+    assert not goes_on(texts("done", "failed", "waiting"))
+    assert goes_on(texts("done", "fetching")) and goes_on(texts("returning", "done"))
 
 
 def test_nobody_begins_in_a_pause() -> None:

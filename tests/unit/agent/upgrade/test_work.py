@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -12,10 +13,11 @@ from agent.core.errors import SlipwayError
 from agent.first_boot import status
 from agent.guests.maintenance.model import Maintenance
 from agent.upgrade import work
+from agent.upgrade.checks import Check
 from agent.upgrade.model import NODE, UPGRADE, Progress, Upgrade, progress
 from tests.unit.agent.cluster.shared import Memory
 
-OWN = "node1"
+OWN, DEAD = "node1", "node2"
 READY = status.Status(stage="ready", ready=True, unmet=())
 STUCK = status.Status(stage="failed", ready=False, unmet=("cluster: it does not take part",))
 # More than an upgrade has, with a way back.
@@ -31,13 +33,16 @@ class World:
     """A node with a root, and maybe a copy of it; versions are "old", "new", and "half".
 
     cut: the number of the action before or after which the power fails; broken: the new system does
-    not get ready; lvm: a copy takes its place at a restart alone.
+    not get ready; lvm: a copy takes its place at a restart alone; room: for a copy; full: the
+    number of the action for which the disk has none.
     """
 
     cut: float = 1000
     broken: bool = False
     lvm: bool = False
     copies: bool = True
+    room: bool = True
+    full: int = 0
     root: str = "old"
     copy: str = ""
     running: str = "root"
@@ -52,6 +57,8 @@ class World:
         self.done += 1
         if self.done == self.cut + 0.5:
             raise Off
+        if self.done == self.full:
+            raise OSError(errno.ENOSPC, "No space left on device")
         change()
         if self.done == self.cut:
             raise Off
@@ -82,6 +89,12 @@ class World:
             self.set(copy=self.root)
             self.set(next="old")
             self.set(begun=begun)
+
+    def forget(self, _root: object) -> None:
+        self.set(copy="", next="", begun=0)
+
+    def is_stuck(self) -> bool:
+        return False
 
     def kept(self) -> int:
         return self.begun
@@ -121,11 +134,12 @@ class World:
         return STUCK if self.broken and self.root == "new" else READY
 
 
-def upgrade(world: World, monkeypatch: pytest.MonkeyPatch) -> Progress:
+def upgrade(world: World, monkeypatch: pytest.MonkeyPatch, *failed: Check) -> Progress:
     """Let the node do it, with all its restarts."""
     texts = world.texts
-    what = Upgrade(release="2", source="x", order=(OWN,), begun=7)
+    what = Upgrade(release="2", source="x", order=(DEAD, OWN), begun=7)
     texts.replace(UPGRADE, what.model_dump_json())
+    work.say(DEAD, "skipped", texts)
     for name, fake in {
         "old_system": world,
         "run": world.run,
@@ -133,8 +147,10 @@ def upgrade(world: World, monkeypatch: pytest.MonkeyPatch) -> Progress:
         "local": type("Member", (), {"configured": lambda: True}),
     }.items():
         monkeypatch.setattr(work, name, fake)
-    for name in ("of_cluster", "of_node", "of_release"):
-        monkeypatch.setattr(work.look, name, lambda _own: ())
+    monkeypatch.setattr(work.look, "of_cluster", lambda _own: failed)
+    for name in ("of_node", "of_release"):
+        monkeypatch.setattr(work.look, name, lambda *_words: ())
+    monkeypatch.setattr(work.look, "lacks_room", lambda _root: "" if world.room else "none")
     monkeypatch.setattr(work.releases, "prepare", lambda *_words, **_options: None)
     monkeypatch.setattr(work.releases, "install", world.install)
     monkeypatch.setattr(work.releases, "has_zfs", lambda: False)
@@ -188,6 +204,25 @@ def test_without_a_copy_the_installation_goes_on(
     assert upgrade(world, monkeypatch).step == "done" and world.root == "new"
 
 
+def test_without_room_for_a_copy_none_is_made(monkeypatch: pytest.MonkeyPatch) -> None:
+    world = World(room=False, lvm=True)
+    assert upgrade(world, monkeypatch).step == "done" and (world.root, world.copy) == ("new", "")
+
+
+def test_a_disk_without_room_for_the_copy_is_the_reason(monkeypatch: pytest.MonkeyPatch) -> None:
+    world = World(full=1)
+    end = upgrade(world, monkeypatch)
+    assert end.step == "failed" and "No space left" in end.why and world.root == "old"
+
+
+@pytest.mark.parametrize(("off", "step"), [(DEAD, "done"), ("node3", "failed")])
+def test_only_who_is_skipped_may_be_off(
+    off: str, step: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    failed = Check(name="members", what=f"{off} is off", node=off)
+    assert upgrade(World(), monkeypatch, failed).step == step
+
+
 def test_a_release_that_cannot_be_fetched_changes_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     world = World()
 
@@ -199,6 +234,7 @@ def test_a_release_that_cannot_be_fetched_changes_nothing(monkeypatch: pytest.Mo
     texts.replace(UPGRADE, what.model_dump_json())
     texts.replace(NODE + OWN, Progress(step="fetching").model_dump_json())
     monkeypatch.setattr(work.releases, "prepare", away)
+    monkeypatch.setattr(work.look, "of_release", lambda *_words: ())
     monkeypatch.setattr(work, "old_system", world)
     monkeypatch.setattr(work, "run", world.run)
     work.work(OWN, texts)
