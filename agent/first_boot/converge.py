@@ -66,10 +66,11 @@ class Run:
         return self.progress
 
     def _try(self, step: Step) -> None:
-        attempts = self.progress[step.name].attempts + 1
+        before = self.progress[step.name]
+        attempts = before.attempts + 1
         started = self.pace.monotonic()
         log.info("step %s started", step.name)
-        self._note(step, Progress("in progress", attempts=attempts))
+        self._note(step, Progress("in progress", attempts=attempts, obstacle=before.obstacle))
         try:
             note = self._perform(step)
         except Exception as error:

@@ -64,6 +64,8 @@ def of_btrfs(root: Path = ROOT) -> Iterator[Pool]:
     for folder in sorted((root / "sys/fs/btrfs").glob("*-*")):
         devices = sorted((folder / "devinfo").iterdir())
         gone = [device for device in devices if int((device / "missing").read_text())]
+        # Of one that is pulled while in use btrfs knows nothing, and keeps a link to nowhere.
+        gone += [link for link in (folder / "devices").glob("*") if not link.exists()]
         rows = [line.split() for each in devices for line in _lines(each / "error_stats")]
         scrub = root / f"var/lib/btrfs/scrub.status.{folder.name}"
         yield Pool(

@@ -59,7 +59,8 @@ class Server(ForkingMixIn, HTTPServer):
         with open(self._folder / subject, "a+b") as kept:
             fcntl.flock(kept, fcntl.LOCK_EX)
             status = os.fstat(kept.fileno())
-            if status.st_size and time.time() - status.st_mtime < fresh:
+            # The clock may have been set back.
+            if status.st_size and abs(time.time() - status.st_mtime) < fresh:
                 kept.seek(0)
                 return kept.read()
             document = Answer(parts=self._collect(subject), heard=0).model_dump_json().encode()

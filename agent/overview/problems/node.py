@@ -75,6 +75,9 @@ def _of_agent(node: str, status: dict[str, Any]) -> Iterator[Problem]:
         if seen["state"] not in ("done", "pending"):
             why = obstacle(seen.get("obstacle"), seen["reason"] or seen["state"])
             worst: Level = "danger" if seen["state"] == "waiting" else level
+            # A first try: each start of a node has them.
+            if seen["state"] == "in progress" and not seen.get("obstacle"):
+                worst = "info"
             yield obstructed(f"{node}/agent/{step}", worst, f"{node}: {step}: ", why, node)
 
 

@@ -78,3 +78,13 @@ def test_file_systems_of_btrfs(tmp_path: Path) -> None:
     )
     (pool,) = of_btrfs(tmp_path)
     assert (pool.name, pool.state, pool.errors, pool.read_through) == (uuid, "degraded", 7, None)
+
+
+def test_a_disk_of_btrfs_that_is_pulled_while_in_use(tmp_path: Path) -> None:
+    folder = tmp_path / "sys/fs/btrfs/1-2"
+    write(folder, {"label": "", "devinfo/1/missing": "0", "devinfo/1/error_stats": "", "sdb": ""})
+    (folder / "devices").mkdir()
+    (folder / "devices/sdb").symlink_to("../sdb")
+    assert [pool.state for pool in of_btrfs(tmp_path)] == [""]
+    (folder / "sdb").unlink()
+    assert [pool.state for pool in of_btrfs(tmp_path)] == ["degraded"]

@@ -198,12 +198,14 @@ def test_what_an_agent_waits_for_and_what_it_goes_on_with(tmp_path: Path) -> Non
         "time": Progress("failed", "chrony.service is inactive"),
         "storage": Progress("waiting", str(no_disk), retry_at=None, obstacle=no_disk),
         "cluster": Progress(),
+        "services": Progress("in progress"),
     }
     status = build(steps, Journal(tmp_path / "journal.json")).model_dump(mode="json")
     found = problems(overview(node2=node(status=status)))
     assert [(one.level, one.what, one.todo) for one in found] == [
         ("danger", "node2: storage: no disk", "slipway disk replace"),
         ("warning", "node2: time: chrony.service is inactive", ""),
+        ("info", "node2: services: in progress", ""),
     ]
 
 

@@ -104,6 +104,7 @@ def test_backups_are_looked_for_at_a_slower_pace(
         return collecting.times
 
     assert [ask(0), ask(server.FRESH_SECONDS), ask(server.FRESH_BACKUPS_SECONDS)] == [2, 3, 5]
+    assert ask(-3600) == 7
 
 
 def test_who_asks_for_one_subject_does_not_wait_for_the_other(
