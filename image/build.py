@@ -10,11 +10,11 @@ from pathlib import Path
 from agent import __version__
 from agent.core.command import run
 from agent.core.errors import SlipwayError
+from agent.upgrade.releases import REPOSITORY
 from image import administrator_package, netboot, package, release, wheel
 from image.cache import Cache, Step, file_sha256
 from image.changelog import newest_release
 from image.progress import Progress
-from image.serve.front import REPOSITORY
 from image.steps import ISO_NAME, Made, Steps, medium_files
 
 MANIFEST = "manifest.json"

@@ -17,11 +17,10 @@ from pathlib import Path
 from agent import __version__
 from agent.core.command import run
 from agent.core.files import write_atomically
+from agent.upgrade.releases import INDEX, REPOSITORY
 from image.netboot import link_or_copy
-from image.serve.front import REPOSITORY
 from image.site_keys import SiteKeys
 
-INDEX = "releases.json"
 ABOUT = "release.json"
 
 

@@ -15,6 +15,7 @@ from pathlib import Path
 from agent import __version__
 from agent.core.template import TEMPLATES
 from agent.node.stack import Stack
+from agent.upgrade.releases import REPOSITORY
 from image import (
     administrator_package,
     debian_template,
@@ -31,7 +32,6 @@ from image import (
 from image.cache import SECONDS, Step, content_id, digest_of, file_sha256
 from image.changelog import newest_release
 from image.code import digest_of_code
-from image.serve.front import REPOSITORY
 from image.site_keys import SiteKeys
 from image.tree import ARCHIVES, kernel_version
 from installer.core import medium

@@ -13,6 +13,7 @@ from agent.core.command import Argument, run
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.files import write_atomically
 from agent.core.template import render
+from agent.upgrade.releases import REPOSITORY
 from image.serve import netboot_scripts
 from image.serve.certificate import Certificate
 from image.serve.child import Child, as_user
@@ -26,7 +27,6 @@ DHCP_CAPABILITIES = ("net_bind_service", "net_admin", "net_raw")
 # What firmware fetches by TFTP, from the netboot files.
 TFTP_FILES = ("undionly.kpxe", "shimx64.efi", "grubx64.efi", "mmx64.efi")
 SOCKET = "server.socket"
-REPOSITORY = "repository"
 # There only where the kernel has IPv6.
 IPV6 = Path("/proc/net/if_inet6")
 

@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from agent.core.errors import CommandTimeout
+from agent.upgrade.releases import REPOSITORY
 from image.deb import MAINTAINER, make_deb
 from image.metapackage import Metapackage, make_metapackage
 from image.release import make_release, publish_release
-from image.serve.front import REPOSITORY
 from image.site_keys import SiteKeys
 from tests.lab.cells import install_cell
 from tests.lab.conftest import empty_folder
