@@ -12,12 +12,14 @@ from agent.core.files import write_atomically
 
 PACKAGES = ("corosync", "corosync-qdevice", "pacemaker", "pcs", "sbd")
 HELD = Path("/var/lib/slipway/held")
+STATUS = Path("/var/lib/dpkg/status")
 SECONDS = 120
 
 
 def are_held() -> bool:
     """Whether apt was told to hold them. It is asked at every change of the CIB."""
-    return HELD.exists()
+    # dpkg forgets it of a package that somebody installs by its name.
+    return HELD.exists() and HELD.stat().st_mtime_ns >= STATUS.stat().st_mtime_ns
 
 
 def hold() -> None:

@@ -85,13 +85,14 @@ def work(own: str, shared: Texts = Cib()) -> None:
     shared.delete(LEAVING + own)
     state = maintained(shared.texts()).get(own)
     if state is None:
-        packages.hold()
         containers.take(own, shared, STOPPED)
         shutdown.resume_later(STOPPED)
         for one, home in _returning(shared.texts(), own).items():
             # Members may not know yet that Pacemaker has it elsewhere; who has it sends it.
             if home != own or look.is_at(one, own):
                 _send_home(one, home, own, shared)
+        # Last, as it fails while apt is at work.
+        packages.hold()
         return
     try:
         _empty(own, state, shared)

@@ -24,5 +24,9 @@ def test_updates_come_only_between_release_and_hold(
         for _ in range(2):
             packages.hold()
             assert packages.are_held() and wanted() == "hold"
+        run(["dpkg", "--set-selections"], input="pacemaker install\n")
+        assert not packages.are_held()
+        packages.hold()
+        assert wanted() == "hold"
         packages.release()
         assert not packages.are_held() and wanted() == "install"
