@@ -112,6 +112,8 @@ class LvmVolumes:
                 self._clone(_lv(origin), _lv(source)),
             )
             after = (destroy("lvremove", "--yes", moment, proofs=[_made_now(moment)]),)
+        # Where nothing is written, a volume that is not thin has what an earlier one has left.
+        sparse = "sparse," if self.storage.thin_pool else ""
         return (
             *before,
             self._new_volume(name, size),
@@ -119,7 +121,7 @@ class LvmVolumes:
                 "dd",
                 f"if={self._device(origin)}",
                 f"of={self._device(name)}",
-                *("bs=4M", "conv=sparse,fsync", "status=none"),
+                *("bs=4M", f"conv={sparse}fsync", "status=none"),
             ),
             *after,
         )
