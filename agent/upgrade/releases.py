@@ -36,6 +36,8 @@ APT = (
     "--option=Dir::Etc::SourceParts=-",
     "--option=APT::Get::List-Cleanup=0",
     "--option=Acquire::Retries=3",
+    # For the security updates of the night.
+    "--option=DPkg::Lock::Timeout=900",
 )
 # The cluster's packages are held until the node is empty.
 AHEAD = ("--yes", "--ignore-hold", "--allow-change-held-packages", "dist-upgrade")

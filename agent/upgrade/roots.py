@@ -76,8 +76,8 @@ class LvmRoot:
 
     def settle(self) -> tuple[str, ...]:
         # LVM does it at the next start: from then on the root is what the copy was.
-        merge = f"lvconvert --merge {self._copy}"
-        return (_if(f'[ "$(findmnt -no SOURCE /)" -ef /dev/{self._copy} ]', merge),)
+        runs = f'[ "$(mountpoint -d /)" = "$(mountpoint -x /dev/{self._copy})" ]'
+        return (_if(runs, f"lvconvert --merge {self._copy}"),)
 
     def _options(self) -> tuple[str, ...]:
         # XFS does not mount two file systems of one UUID.

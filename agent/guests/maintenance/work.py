@@ -16,7 +16,7 @@ from agent.cluster.pacemaker import pcs
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.trust.records import Texts
 from agent.core.command import run
-from agent.core.errors import Retry, SlipwayError
+from agent.core.errors import CommandFailed, Retry, SlipwayError
 from agent.core.obstacle import obstacle_of
 from agent.core.wait import Tries, persist, wait_until
 from agent.guests import shutdown
@@ -85,14 +85,16 @@ def work(own: str, shared: Texts = Cib()) -> None:
     shared.delete(LEAVING + own)
     state = maintained(shared.texts()).get(own)
     if state is None:
+        try:
+            packages.hold()
+        except CommandFailed as error:
+            log.warning("packages are held later, apt may be at work: %s", error)
         containers.take(own, shared, STOPPED)
         shutdown.resume_later(STOPPED)
         for one, home in _returning(shared.texts(), own).items():
             # Members may not know yet that Pacemaker has it elsewhere; who has it sends it.
             if home != own or look.is_at(one, own):
                 _send_home(one, home, own, shared)
-        # Last, as it fails while apt is at work.
-        packages.hold()
         return
     try:
         _empty(own, state, shared)

@@ -116,7 +116,7 @@ READ = {
     "agent/etc/systemd/system/[br]*": Read(trees.schedules, SYSTEMD, f"{UNITS}/*"),
     "agent/kit/*": Read(trees.kits, TOML),
     "agent/upgrade/slipway.sources": Read(trees.old_systems, SOURCES, "etc/apt/*/slipway.sources"),
-    "agent/upgrade/take-over": Read(trees.old_systems, SHELL, "var/lib/slipway/upgrade/*"),
+    "agent/upgrade/take-over": Read(trees.old_systems, SHELL, "var/lib/slipway-take-over"),
     "agent/upgrade/take-over.service": Read(trees.old_systems, SYSTEMD, f"{UNITS}/*"),
     "boot/*": Read(trees.boot_menus, GRUB),
     "debian-template/etc/systemd/network/*": Read(trees.image, NETWORKD),

@@ -23,7 +23,9 @@ def test_all_members_are_there_and_take_guests() -> None:
     assert names(found) == [("members", "b"), ("members", "c")]
 
 
-@pytest.mark.parametrize(("nodes", "may_fail", "fails"), [(3, 1, False), (3, 0, True), (1, 0, False)])
+@pytest.mark.parametrize(
+    ("nodes", "may_fail", "fails"), [(3, 1, False), (3, 0, True), (1, 0, False)]
+)
 def test_the_others_keep_their_quorum(nodes: int, may_fail: int, fails: bool) -> None:
     state = Part(value={"quorum": {"nodes": nodes, "may_fail": may_fail}})
     found = Overview(node="a", cluster=Answer(parts={"cluster": state}), nodes={})

@@ -16,7 +16,7 @@ from image.metapackage import Metapackage, make_metapackage
 from image.release import make_release, publish_release
 from image.site_keys import SiteKeys
 from tests.places import TOP
-from tests.unit.agent.own_node import own_folders
+from tests.unit.agent.own_node import mount, own_folders
 
 
 @pytest.fixture(scope="module")
@@ -34,6 +34,8 @@ def node(tmp_path: Path, keys: SiteKeys, monkeypatch: pytest.MonkeyPatch) -> Ite
     memory = tmp_path / "memory"
     memory.mkdir()
     with own_folders(memory):
+        # With a lock that other tests want too.
+        mount("tmpfs", "/var/cache/apt", "tmpfs")
         key = Path("/etc/apt/site.asc")
         key.write_text(keys.packages.read_text())
         monkeypatch.setattr(releases, "SITE_KEY", key)
