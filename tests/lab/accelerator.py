@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import logging
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
 from agent.core.command import run
 from agent.core.errors import CommandTimeout
 from tests.lab.arguments import KVM, TCG, Accelerator
-from tests.lab.dilation import Dilation
+from tests.lab.dilation import DILATION, Dilation
+from tests.lab.spec import MachineSpec
 
 log = logging.getLogger(__name__)
 
@@ -42,3 +44,8 @@ def probe(kernel: Path) -> Accelerator:
 def slow_time(accelerator: Accelerator, factor: int) -> Dilation | None:
     """A time from now on that is slower in machines, if they are emulated."""
     return Dilation(factor, datetime.now(UTC)) if accelerator == TCG else None
+
+
+def own_time(spec: MachineSpec, accelerator: Accelerator) -> MachineSpec:
+    """The machine with such a time, unless it shares one with others."""
+    return replace(spec, dilation=spec.dilation or slow_time(accelerator, DILATION))

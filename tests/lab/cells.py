@@ -69,7 +69,7 @@ class Cell:
             shutil.rmtree(home)
 
     def record(self, name: str, seconds: float) -> None:
-        """Note in seconds.json how long something took."""
+        """Note in seconds.json how long something took, in seconds of the host."""
         path = self.logs / "seconds.json"
         known = json.loads(path.read_text()) if path.exists() else {}
         path.write_text(json.dumps(known | {name: seconds}, indent=2) + "\n")

@@ -5,7 +5,8 @@ from __future__ import annotations
 import json
 import os
 import shutil
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -13,7 +14,7 @@ import pytest
 
 from tests.lab import accelerator as accelerators
 from tests.lab import iso
-from tests.lab.accelerator import slow_time
+from tests.lab.accelerator import own_time, slow_time
 from tests.lab.answers import answer
 from tests.lab.arguments import Accelerator
 from tests.lab.cells import FIRMWARE
@@ -28,7 +29,7 @@ from tests.lab.install import (
     with_guests,
 )
 from tests.lab.installer import Installer
-from tests.lab.layouts import HOME, LAYOUTS
+from tests.lab.layouts import HOME, LAYOUTS, Layout
 from tests.lab.machine import Machine
 from tests.lab.rotation import part_of_this_commit
 from tests.lab.spec import MachineSpec
@@ -113,7 +114,7 @@ def installed(
 ) -> Iterator[RunningNode]:
     """One node for each firmware, installed once for all tests; see `node`."""
     logs = empty_folder(f"node-{request.param}")
-    spec = with_guests(node_spec(f"node-{request.param}", request.param, LAYOUT))
+    spec = own_time(with_guests(node_spec(logs.name, request.param, LAYOUT)), accelerator)
     made, _ = install(spec, answer(LAYOUT, key.public), built_iso, key, accelerator, logs)
     with made.boot(logs / "boot") as machine:
         wait_until_ready(machine)
@@ -163,29 +164,44 @@ def host_spec(spec: MachineSpec, accelerator: Accelerator) -> MachineSpec:
 
 @pytest.fixture(scope="session", params=["lvm-ext4", "zfs-raid0"])
 def host(
-    request: pytest.FixtureRequest, installer: Installer, key: Key, guest_initrd: Path
+    request: pytest.FixtureRequest, installer: Installer, guest_initrd: Path
 ) -> Iterator[InstalledHost]:
     """A node for guests, installed and started once; it has one guest that runs, `base`."""
-    layout = str(request.param)
-    name = f"guests-{layout}"
-    logs = empty_folder(name)
-    wanted = answer(LAYOUTS[layout], key.public)
-    made = installer.install(name, "bios", LAYOUTS[layout], wanted, logs)
-    made = replace(made, spec=host_spec(made.spec, installer.accelerator))
+    with _installed_host(request.param, LAYOUTS[request.param], installer, host_spec) as host:
+        host.guests.prepare(guest_initrd)
+        with host.timed("virtual machine: create"):
+            host.guests.create("base", "size=0.25,format=qcow2")
+        yield host
+
+
+@pytest.fixture(scope="session")
+def home_host(installer: Installer) -> Iterator[InstalledHost]:
+    """A node with LVM and the ZFS pool `tank`, where no guest runs."""
+    with _installed_host("home", HOME, installer, own_time) as host:
+        yield host
+
+
+@contextmanager
+def _installed_host(
+    name: str,
+    layout: Layout,
+    installer: Installer,
+    hardware: Callable[[MachineSpec, Accelerator], MachineSpec],
+) -> Iterator[InstalledHost]:
+    logs = empty_folder(f"guests-{name}")
+    made = installer.install(logs.name, "bios", layout, answer(layout, installer.key.public), logs)
+    made = replace(made, spec=hardware(made.spec, installer.accelerator))
     with made.boot(logs / "boot-1") as machine:
         wait_until_ready(machine)
         made.ssh.wait_until_up(LOGIN_LIMIT)
         host = InstalledHost(
             ssh=made.ssh,
             web_address=made.web_address,
-            layout=layout,
+            layout=name,
             logs=logs,
             node=made,
             machine=machine,
         )
-        host.guests.prepare(guest_initrd)
-        with host.timed("virtual machine: create"):
-            host.guests.create("base", "size=0.25,format=qcow2")
         yield host
         host.switch_off()
     shutil.rmtree(made.home)

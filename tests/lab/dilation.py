@@ -5,6 +5,9 @@ processors are slower still; the limits of corosync, SBD and Pacemaker are secon
 libfaketime slows down the host's clocks as QEMU sees them, and all clocks and timers that it gives
 to a machine follow. This is time dilation: Gupta et al., "To Infinity and Beyond: Time-Warped
 Network Emulation", NSDI 2006.
+
+It also makes them faster. Linux changes between programs 250 times a second, and QEMU forgets each
+time where memory and translated code are: on a slow host that is half of all its work.
 """
 
 from __future__ import annotations
@@ -14,6 +17,8 @@ from dataclasses import dataclass
 from datetime import datetime
 
 LIBRARY = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
+# With more, what a machine merely waits for costs as much as is gained.
+DILATION = 4
 
 
 @dataclass(frozen=True)

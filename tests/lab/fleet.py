@@ -22,6 +22,7 @@ from agent.core.errors import CommandTimeout
 from tests.lab.accelerator import slow_time
 from tests.lab.answers import Answer, answer
 from tests.lab.arguments import Accelerator
+from tests.lab.dilation import DILATION
 from tests.lab.install import (
     LOGIN_LIMIT,
     SSH_PORT,
@@ -45,8 +46,6 @@ LAYOUT = LAYOUTS["lvm-ext4"]
 CARDS = ("lan0", "lan1", "lan2")
 BRIDGES = ("vmbr1", "vmbr2")
 WATCHDOG = ("-device", "i6300esb", "-action", "watchdog=reset")
-# Emulated, one join takes more processor time than corosync and SBD wait: see tests.lab.dilation.
-DILATION = 4
 # Seconds of the machines' own time; three are emulated on two cores that others use as well.
 MEMBER_LIMIT = 1200.0
 STATUS_LIMIT = 120.0

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from tests.lab.accelerator import own_time
 from tests.lab.answers import ADDRESS, GUESTS_START, Answer, as_toml
 from tests.lab.arguments import Accelerator
 from tests.lab.layouts import Layout
@@ -44,6 +45,8 @@ INSTALLER_MILESTONES = (
     Milestone("image_unpacked", "slipway-installer: image unpacked", 1800),
     Milestone("installed", "slipway-installer: installed", 600),
 )
+# How many of the installer's milestones are over when the image is about to be unpacked.
+DISKS_READY = 3
 # The boot menu's entries, and the keys that choose them.
 NODE_ENTRY = "Start the node that is on this machine's disk"
 INSTALL_KEY, SECOND_LINE_KEY, RESCUE_KEY = "i", "2", "r"
@@ -148,7 +151,7 @@ def wait_until_ready(machine: Machine) -> dict[str, float]:
 def power_off(node: InstalledNode, machine: Machine) -> None:
     """Let the node shut down. The login may end before the command answers."""
     node.ssh.run(["systemctl", "--no-block", "poweroff"], check=False)
-    machine.wait_for_power_off(POWER_OFF_LIMIT)
+    machine.wait_for_power_off(POWER_OFF_LIMIT * machine.spec.slowness)
 
 
 def install(
@@ -170,12 +173,12 @@ def install(
     volume = make_volume(folder / "answer.img", {"answer.toml": as_toml(answer)})
     media = (Medium(iso), Medium(volume, "usb", boot=False))
     home = folder / "disks"
-    live = replace(spec, media=media, stop_at_reboot=True, write_cache=False)
+    live = replace(own_time(spec, accelerator), media=media, stop_at_reboot=True, write_cache=False)
     with Machine(live, home, folder / "install", accelerator, on_line=on_line) as machine:
         if menu_key:
-            machine.serial.wait_for(LAST_ENTRY, MENU_LIMIT * spec.slowness, "the boot menu")
+            machine.serial.wait_for(LAST_ENTRY, MENU_LIMIT * live.slowness, "the boot menu")
             machine.serial.send(menu_key)
-        seconds = follow(machine.serial, INSTALLER_MILESTONES, INSTALLER_FAILED, spec.slowness)
-        machine.wait_for_reset(REBOOT_LIMIT * spec.slowness)
+        seconds = follow(machine.serial, INSTALLER_MILESTONES, INSTALLER_FAILED, live.slowness)
+        machine.wait_for_reset(REBOOT_LIMIT * live.slowness)
     volume.unlink()
     return InstalledNode(spec, home, key, accelerator, seconds), machine.power_on

@@ -6,6 +6,7 @@ import shutil
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from tests.lab.accelerator import own_time
 from tests.lab.answers import Answer, as_toml
 from tests.lab.arguments import Accelerator
 from tests.lab.install import (
@@ -60,12 +61,12 @@ class Installer:
         """
         home = folder / "disks"
         volume = make_volume(folder / "answer.img", {"answer.toml": as_toml(wanted)})
-        spec = node_spec(name, firmware, layout)
+        spec = own_time(node_spec(name, firmware, layout), self.accelerator)
         with self.live(spec, home, folder / "install") as machine:
             plug_in(machine, volume)
             machine.serial.send(f"{RUN}\n")
-            seconds = follow(machine.serial, INSTALLER_MILESTONES, INSTALLER_FAILED)
-            machine.wait_for_reset(REBOOT_LIMIT)
+            seconds = follow(machine.serial, INSTALLER_MILESTONES, INSTALLER_FAILED, spec.slowness)
+            machine.wait_for_reset(REBOOT_LIMIT * spec.slowness)
         volume.unlink()
         return InstalledNode(spec, home, self.key, self.accelerator, seconds)
 
@@ -78,7 +79,7 @@ class Installer:
         state = self.start(spec.firmware).state
         if not home.exists():
             shutil.copytree(state, home, ignore=shutil.ignore_patterns("memory"))
-        live = replace(_live(spec, iso or self.iso), incoming=state / "memory")
+        live = replace(self._live(spec, iso or self.iso), incoming=state / "memory")
         return Machine(live, home, logs, self.accelerator)
 
     def start(self, firmware: FirmwareName) -> Start:
@@ -88,7 +89,7 @@ class Installer:
         return self._starts[firmware]
 
     def _start(self, firmware: FirmwareName) -> Start:
-        spec = _live(node_spec(f"live-{firmware}", firmware, Layout((), {})), self.iso)
+        spec = self._live(node_spec(f"live-{firmware}", firmware, Layout((), {})), self.iso)
         disks, state = self.home / f"{firmware}-disks", self.home / firmware
         with Machine(spec, disks, self.home / f"{firmware}-logs", self.accelerator) as machine:
             greeting = leave_for_shell(machine, START_LIMIT)
@@ -100,8 +101,8 @@ class Installer:
         shutil.rmtree(disks)
         return Start(state, greeting, writes)
 
-
-def _live(spec: MachineSpec, iso: Path) -> MachineSpec:
-    """The same hardware for every layout: a state fits no other."""
-    disks = node_spec(spec.name, spec.firmware, Layout(NAMES, {})).disks
-    return replace(spec, disks=disks, media=(Medium(iso, "usb"),), stop_at_reboot=True)
+    def _live(self, spec: MachineSpec, iso: Path) -> MachineSpec:
+        """The same hardware for every layout: a state fits no other."""
+        disks = node_spec(spec.name, spec.firmware, Layout(NAMES, {})).disks
+        spec = replace(spec, disks=disks, media=(Medium(iso, "usb"),), stop_at_reboot=True)
+        return own_time(spec, self.accelerator)

@@ -200,9 +200,10 @@ class Machine:
         console.connect(str(self.paths.serial))
         self.serial = Serial(console, self.power_on, name=self.spec.name, on_line=on_line)
 
-    def writes(self) -> int:
-        """How many times the disks were written to or trimmed since the machine was switched on."""
-        counted = [device["stats"] for device in self.qmp.execute("query-blockstats")]
+    def writes(self, disk: str = "") -> int:
+        """How many times a disk, or any, was written to or trimmed since power-on."""
+        devices = self.qmp.execute("query-blockstats")
+        counted = [each["stats"] for each in devices if disk in ("", each["device"])]
         return sum(each["wr_operations"] + each["unmap_operations"] for each in counted)
 
     def slow_down(self, disk: str, rate: int) -> None:

@@ -9,11 +9,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
+from tests.lab.accelerator import own_time
 from tests.lab.answers import Answer, answer
 from tests.lab.arguments import Accelerator
 from tests.lab.install import (
     AGENT_FAILED,
     AGENT_MILESTONES,
+    DISKS_READY,
     INSTALLER_FAILED,
     INSTALLER_MILESTONES,
     LOGIN_LIMIT,
@@ -40,8 +42,6 @@ PATIENCE = 4
 # Seconds: for the server to hear what the machine's console said already.
 NEWS_LIMIT = 60 * PATIENCE
 RESTART_LIMIT = REBOOT_LIMIT * PATIENCE
-# How many of the installer's milestones are over when the image is about to be unpacked.
-DISKS_READY = 3
 NETBOOT = OUT / "netboot"
 # Headers of frames, packets and segments, acknowledgements, answers, and what is sent twice.
 OVERHEAD = 1.1
@@ -86,7 +86,7 @@ class Rack:
         assert stages == ["approved", "installing", "installed"]
         assert (ready["percent"], ready["attempt"], ready["serial"]) == (100, attempt, SERIAL)
         self.browser.wait_for_state(MAC, "ready", NEWS_LIMIT)
-        self.ssh.wait_until_up(LOGIN_LIMIT * PATIENCE)
+        self.ssh.wait_until_up(LOGIN_LIMIT)
 
     def install_again(self, files: tuple[str, ...], attempt: int) -> None:
         """Press "Install again", restart the node, and wait as `install` does."""
@@ -168,6 +168,8 @@ def rack(
         text = site(content, MAC, dhcp)
         server = stack.enter_context(netboot_server(folder / "server", text))
         browser = stack.enter_context(browsing(HTTPS, folder / "page"))
+        # After the server has made its certificate.
+        spec = own_time(spec, accelerator)
         machine = stack.enter_context(Machine(spec, folder / "disks", folder / "logs", accelerator))
         if firmware != "bios":
             # It would wait for minutes for an answer at the card that leads nowhere.
@@ -178,4 +180,4 @@ def rack(
         memory = MemoryWatch(monitor)
         stack.callback(memory.stop)
         browser.log_in()
-        yield Rack(machine, server, browser, Ssh(SSH_PORT, key, ADDRESS), memory)
+        yield Rack(machine, server, browser, Ssh(SSH_PORT, key, ADDRESS, spec.slowness), memory)

@@ -1,6 +1,6 @@
 """Which part of the matrix a commit's CI runs: by its hash, so always the same.
 
-Each run installs `ALWAYS` in one firmware, and one of the other layouts in the other firmware.
+Each run installs `ALWAYS` in one firmware, and makes the disks of another layout in the other.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from functools import cache
 from agent.core.command import run
 from tests.lab import iso
 from tests.lab.cells import FIRMWARE
-from tests.lab.layouts import LAYOUTS, REDUNDANT
+from tests.lab.layouts import LAYOUTS
 from tests.lab.spec import FirmwareName
 
 ALWAYS = "lvm-ext4"
@@ -20,15 +20,13 @@ CELLS = [(layout, firmware) for layout in LAYOUTS if layout != ALWAYS for firmwa
 
 @dataclass(frozen=True)
 class Part:
-    """A layout in one firmware, and the disk that it is started without ("" for all disks)."""
+    """A layout in one firmware."""
 
     layout: str
     firmware: FirmwareName
-    pulled: str
 
     def __str__(self) -> str:
-        words = f"{self.layout} in {self.firmware}"
-        return f"{words}, without {self.pulled}" if self.pulled else words
+        return f"{self.layout} in {self.firmware}"
 
     @property
     def other_firmware(self) -> FirmwareName:
@@ -38,10 +36,7 @@ class Part:
 
 def part_for(commit: str) -> Part:
     """The part for a commit. commit: its hash, in hexadecimal digits."""
-    number = int(commit, 16)
-    layout, firmware = CELLS[number % len(CELLS)]
-    starts = ("", *LAYOUTS[layout].disks) if layout in REDUNDANT else ("",)
-    return Part(layout, firmware, starts[number // len(CELLS) % len(starts)])
+    return Part(*CELLS[int(commit, 16) % len(CELLS)])
 
 
 @cache

@@ -51,7 +51,7 @@ def test_it_is_as_it_was(choice: str, installer: Installer) -> None:
         end = rf"{CLEARED.line}|slipway-installer: failed: .*"
         said = machine.serial.wait_for(end, CLEARED.limit, "the disks, or a reason")
     refused = choice in ("the stick's name", "any USB disk")
-    assert ("failed" in said.text) is refused, said.text
+    assert ("failed" in said.match[0]) is refused, said.match[0]
     assert content(volume) == before
 
 

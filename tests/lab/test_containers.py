@@ -64,7 +64,8 @@ def host(built_iso: Path, accelerator: Accelerator, key: Key) -> Iterator[Instal
     logs = empty_folder("containers")
     layout = LAYOUTS["data-pools"]
     certificate = logs / "server.pem"
-    make_certificate(certificate, HOST)
+    # The node's time is slower.
+    make_certificate(certificate, HOST, ("-not_before", "20200101000000Z", "-days", "2"))
     with serving(certificate) as server:
         content = b"a template" * 100_000
         server.content["t/tiny/1/amd64.tar.gz"] = content

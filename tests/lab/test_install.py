@@ -136,7 +136,7 @@ def test_hardware_virtualization_is_reported(node: RunningNode) -> None:
 
 def test_root_logs_in_at_the_console(node: RunningNode) -> None:
     serial = node.machine.serial
-    serial.log_in("root", PASSWORD, 60)
+    serial.log_in("root", PASSWORD, LOGIN_LIMIT)
     code, output = serial.run("hostname -f", 60)
     serial.send("exit\n")
     assert (code, output[-1]) == (0, FQDN)
@@ -156,7 +156,7 @@ def test_a_reboot_changes_nothing(node: RunningNode) -> None:
     before = status(node)
     boot = node.ssh.output("cat", "/proc/sys/kernel/random/boot_id")
     node.ssh.run(["systemctl", "reboot"], check=False)
-    node.machine.wait_for_reset(180)
+    node.machine.wait_for_reset(180 * node.ssh.patience)
     wait_until_ready(node.machine)
     node.ssh.wait_until_up(LOGIN_LIMIT)
     after = status(node)

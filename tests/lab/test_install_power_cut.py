@@ -8,6 +8,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.lab.accelerator import own_time
 from tests.lab.answers import answer, as_toml
 from tests.lab.conftest import empty_folder
 from tests.lab.install import (
@@ -56,7 +57,7 @@ def test_the_same_answer_ends_it(installer: Installer, row: int, layout: str) ->
     volume = make_volume(folder / "answer.img", {"answer.toml": as_toml(wanted)})
     before = volume.read_bytes()
     spec = node_spec("power-cut", part_of_this_commit().firmware, LAYOUTS[layout])
-    spec = replace(spec, write_cache=True)
+    spec = replace(own_time(spec, installer.accelerator), write_cache=True)
     for number, (line, writes) in enumerate(CUTS[row], 1):
         with installer.live(spec, home, folder / f"cut-{number}") as machine:
             assert machine.serial.run(LOOK, SHORT)[0] == 0

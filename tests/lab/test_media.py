@@ -14,6 +14,7 @@ from typing import Literal
 import pytest
 
 from image.prepare import Wanted, prepare
+from tests.lab.accelerator import own_time
 from tests.lab.answers import answer, as_toml
 from tests.lab.arguments import Accelerator
 from tests.lab.conftest import LAYOUT
@@ -48,7 +49,7 @@ def test_the_installer_starts(
     folder: Path,
 ) -> None:
     spec = MachineSpec("media", firmware, media=(Medium(built_iso, kind),))
-    with Machine(spec, folder / "disks", folder, accelerator) as machine:
+    with Machine(own_time(spec, accelerator), folder / "disks", folder, accelerator) as machine:
         machine.serial.wait_for(STARTED.line, STARTED.limit, repr(STARTED.line))
         if firmware == "uefi-sb":
             log = [line.text for line in machine.serial.lines]
@@ -62,7 +63,7 @@ def test_its_files_start_from_a_stick_with_fat(
     (folder / "disks").mkdir()
     stick = copied_stick(built_iso, folder / "disks" / "stick.img")
     spec = MachineSpec("copied", firmware, media=(Medium(stick, "usb"),))
-    with Machine(spec, folder / "disks", folder, accelerator) as machine:
+    with Machine(own_time(spec, accelerator), folder / "disks", folder, accelerator) as machine:
         machine.serial.wait_for(STARTED.line, STARTED.limit, repr(STARTED.line))
 
 
@@ -80,7 +81,7 @@ def test_a_stick_of_another_site_is_left_alone(
         prepare(built_iso, Wanted(home / f"{site}.toml"), home / f"{site}.iso")
     media = (Medium(home / "old.iso", "usb", boot=False), Medium(home / "new.iso", "usb"))
     spec = replace(node_spec("two-sites", firmware, LAYOUT), media=media)
-    with Machine(spec, home, folder, accelerator) as machine:
+    with Machine(own_time(spec, accelerator), home, folder, accelerator) as machine:
         limit = STARTED.limit + INSTALLER_MILESTONES[1].limit
         found = machine.serial.wait_for(INSTALLER_FAILED, limit, "the missing disk")
         assert "disk-of-the-new-site" in found.match[0]
@@ -92,7 +93,7 @@ def test_a_cd_that_stays_in_the_machine_starts_the_node(
     firmware: FirmwareName, built_iso: Path, accelerator: Accelerator, key: Key, folder: Path
 ) -> None:
     """The firmware is told to start from the CD each time, and the answer would let it erase."""
-    spec = node_spec("left", firmware, LAYOUT)
+    spec = own_time(node_spec("left", firmware, LAYOUT), accelerator)
     wanted = answer(LAYOUT, key.public) | {"wipe": "selected"}
     node, _ = install(spec, wanted, built_iso, key, accelerator, folder)
     left = replace(node, spec=replace(spec, media=(Medium(built_iso),)))

@@ -1,4 +1,4 @@
-"""One cell of the matrix of layouts, another with each commit: what CI has time for."""
+"""The disks of one layout of the matrix, another with each commit: what CI has time for."""
 
 from __future__ import annotations
 
@@ -6,21 +6,30 @@ import shutil
 
 import pytest
 
-from tests.lab.cells import becomes_ready, install_cell, starts_without
+from tests.lab.answers import answer, as_toml
 from tests.lab.conftest import empty_folder
+from tests.lab.install import DISKS_READY, INSTALLER_FAILED, INSTALLER_MILESTONES, follow, node_spec
 from tests.lab.installer import Installer
+from tests.lab.layouts import LAYOUTS
+from tests.lab.live import RUN, plug_in
 from tests.lab.rotation import Part, part_of_this_commit
+from tests.lab.volume import make_volume
 
-# It takes longest, and single tests begin last: so it goes with others.
+# They share one start of the live system.
 pytestmark = [pytest.mark.lab, pytest.mark.xdist_group("tests.lab.test_bad_input")]
 
 
 @pytest.mark.parametrize("part", [part_of_this_commit()], ids=str)
 def test_the_layout_of_this_commit(part: Part, installer: Installer) -> None:
-    logs = empty_folder("layout-of-this-commit")
-    cell = install_cell(part.layout, part.firmware, installer, logs)
-    if part.pulled:
-        starts_without(cell, part.pulled)
-    else:
-        becomes_ready(cell)
-    shutil.rmtree(cell.node.home)
+    """Up to where the node is unpacked: its disks are written to, and those beside them are not."""
+    logs, layout = empty_folder("layout-of-this-commit"), LAYOUTS[part.layout]
+    text = as_toml(answer(layout, installer.key.public))
+    spec = node_spec("rotating", part.firmware, layout)
+    with installer.live(spec, logs / "disks", logs) as machine:
+        plug_in(machine, make_volume(logs / "answer.img", {"answer.toml": text}))
+        machine.serial.send(f"{RUN}\n")
+        milestones = INSTALLER_MILESTONES[:DISKS_READY]
+        follow(machine.serial, milestones, INSTALLER_FAILED, machine.spec.slowness)
+        written = {disk.name for disk in machine.spec.disks if machine.writes(disk.name)}
+    assert written == {*layout.disks, *layout.data}
+    shutil.rmtree(logs / "disks")

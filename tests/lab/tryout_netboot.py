@@ -14,6 +14,7 @@ from typing import Any
 from tests.cluster import cockpit
 from tests.lab import fleet
 from tests.lab.accelerator import probe, slow_time
+from tests.lab.dilation import DILATION
 from tests.lab.install import INSTALLER_MILESTONES, LOGIN_LIMIT, SSH_PORT, follow
 from tests.lab.iso import OUT
 from tests.lab.machine import Machine
@@ -119,7 +120,7 @@ def tryout_netboot(count: int, firmware: FirmwareName, *, folder: Path) -> None:
     chosen = probe(OUT / "netboot/live/vmlinuz")
     text = site(count, key.public)
     print(f"netboot: {firmware}, {count} machines, {chosen.name}\n\n{text}", flush=True)
-    dilation = slow_time(chosen, fleet.DILATION)
+    dilation = slow_time(chosen, DILATION)
     specs = [replace(spec, dilation=dilation) for spec in machines(count, firmware)]
     with ExitStack() as stack:
         stack.enter_context(segment([nic.network.tap for spec in specs for nic in spec.nics]))
