@@ -1,4 +1,4 @@
-"""`python3 -m tests.accidents SEED SECONDS`: on the storage that /etc/slipway/node.toml names."""
+"""`python3 -m tests.accidents SEED SECONDS [POOL]`: on the node's own storage, or an extra pool."""
 
 from __future__ import annotations
 
@@ -6,19 +6,23 @@ import sys
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from agent.__main__ import make_parser
+from agent.guests.containers.look import choose_storage
 from agent.node import config
 from tests.accidents.containers import Containers
 from tests.accidents.machines import Machines
 from tests.accidents.node import Node
 
 
-def main(seed: str, seconds: float) -> None:
+def main(seed: str, seconds: str, pool: str | None = None) -> None:
     """Leaves nothing behind when nothing was lost."""
+    # Modules are read once, not for each command.
+    make_parser()
     with TemporaryDirectory(dir="/var/tmp") as backups, TemporaryDirectory(dir="/srv") as storages:
         node = Node(Path(backups), seed)
         machines = Machines(node, Path(storages))
-        node.parts = [Containers(node, config.load().storage), machines]
-        said = node.work(seconds)
+        node.parts = [Containers(node, choose_storage(config.load(), pool)), machines]
+        said = node.work(float(seconds))
         for guests in node.parts:
             for name in guests.guests:
                 guests.end(name)
@@ -28,4 +32,4 @@ def main(seed: str, seconds: float) -> None:
 
 
 if __name__ == "__main__":
-    main(sys.argv[1], float(sys.argv[2]))
+    main(*sys.argv[1:])

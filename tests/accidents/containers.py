@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -52,19 +52,20 @@ class Containers(Guests):
         """The files of a disk or of its snapshot; of what an interrupted rollback has set aside
         where there is no disk.
         """
-        with TemporaryDirectory() as place:
+        with TemporaryDirectory() as place, ExitStack() as after:
             match self.storage:
                 case Directory(path=path):
                     disk = path / f"container-{name}{label and '.'}{label}"
                     yield disk if disk.exists() else disk.with_name(f"{disk.name}+old")
                 case LvmThin(volume_group=group):
                     disk = Path(f"/dev/{group}/container-{name}{label and '.'}{label}")
+                    if label:
+                        run(["lvchange", "--activate", "y", "--ignoreactivationskip", disk])
+                        after.callback(run, ["lvchange", "--activate", "n", disk])
                     there = disk if disk.exists() else disk.with_name(f"{disk.name}+old")
                     run(["mount", *(["-o", "ro,noload"] if label else []), there, place])
-                    try:
-                        yield Path(place)
-                    finally:
-                        run(["umount", place])
+                    after.callback(run, ["umount", place])
+                    yield Path(place)
                 case _:
                     snapshot = Path(".zfs/snapshot", label) if label else Path()
                     yield rootfs_of(name) / snapshot

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import sys
 import traceback
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from functools import partial
 from mmap import mmap
 from pathlib import Path
@@ -112,3 +113,9 @@ def _run(words: tuple[str, ...], said: Path) -> None:
                 traceback.print_exc()
     finally:
         os._exit(status)
+
+
+if __name__ == "__main__":
+    # NUMBER HOW WORDS…, for who draws the accidents of several nodes.
+    end = slipway(sys.argv[3:], Accident(int(sys.argv[1]), sys.argv[2]))
+    print(json.dumps(asdict(end)))

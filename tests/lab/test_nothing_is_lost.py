@@ -1,31 +1,23 @@
-"""Random commands, with failures and power cuts, on LVM and on ZFS.
-
-SLIPWAY_RANDOM_SECONDS makes it longer, SLIPWAY_RANDOM_SEED repeats a run.
-"""
+"""Random commands, with failures and power cuts, on LVM and on ZFS."""
 
 from __future__ import annotations
 
-import os
-import secrets
-
 import pytest
 
+from tests.accidents.chance import SEED, seconds
+from tests.lab import accidents
 from tests.lab.host import Host
-from tests.places import TOP
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
-SECONDS = int(os.environ.get("SLIPWAY_RANDOM_SECONDS", 600))
-SEED = os.environ.get("SLIPWAY_RANDOM_SEED") or secrets.token_hex(4)
-FOLDER = "/root/tests/accidents"
 
-
-def test_nothing_is_lost(host: Host) -> None:
+@pytest.mark.parametrize("pool", [(), ("tank",)], ids=["lvm", "zfs"])
+def test_nothing_is_lost(home_host: Host, pool: tuple[str, ...]) -> None:
     print(f"SLIPWAY_RANDOM_SEED={SEED}")
-    host.run("mkdir", "-p", FOLDER)
-    for file in (TOP / "tests/accidents").glob("*.py"):
-        host.ssh.copy(file, f"{FOLDER}/{file.name}")
-    path = "PYTHONPATH=/usr/lib/slipway:/root"
-    run = ("env", path, "python3", "-m", "tests.accidents", SEED, str(SECONDS))
+    accidents.copy_to(home_host.ssh)
+    own = seconds(600) / home_host.ssh.patience
+    argv = (*accidents.PYTHON, "tests.accidents", SEED, str(own), *pool)
     # The last step may be a long one, and leaving nothing behind takes time too.
-    assert "nothing was lost in" in host.run(*run, limit=SECONDS + 600)
+    done = home_host.ssh.run(argv, check=False, limit=own + 600)
+    print(done.stdout)
+    assert done.status == 0, done.stderr

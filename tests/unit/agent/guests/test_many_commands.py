@@ -1,24 +1,18 @@
-"""Many random commands for containers, with accidents, on btrfs, LVM and ZFS in memory.
-
-SLIPWAY_RANDOM_SECONDS makes it longer, SLIPWAY_RANDOM_SEED repeats a run.
-"""
+"""Many random commands for containers, with accidents, on btrfs, LVM and ZFS in memory."""
 
 from __future__ import annotations
-
-import os
-import secrets
 
 import pytest
 
 from agent.__main__ import main
 from tests.accidents.actions import Incident
+from tests.accidents.chance import SEED, seconds
 from tests.accidents.containers import Containers
 from tests.accidents.node import Node
 from tests.accidents.tools import Ended
 from tests.unit.agent.guests.disks_in_memory import STORAGES, new_node
 
-SECONDS = float(os.environ.get("SLIPWAY_RANDOM_SECONDS", 0.5))
-SEED = os.environ.get("SLIPWAY_RANDOM_SEED") or secrets.token_hex(4)
+SECONDS = seconds(0.5)
 
 
 class InMemory(Node):

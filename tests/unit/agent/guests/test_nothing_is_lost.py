@@ -1,13 +1,10 @@
 """Guests on btrfs: nothing is lost that nobody gave up, neither by random commands nor where
 something else is found than was planned with.
-
-SLIPWAY_RANDOM_SECONDS makes it longer, SLIPWAY_RANDOM_SEED repeats a run.
 """
 
 from __future__ import annotations
 
 import os
-import secrets
 from pathlib import Path
 
 import pytest
@@ -18,6 +15,7 @@ from agent.core.command import run
 from agent.guests.containers import look
 from agent.node import config
 from agent.node.storage import Directory
+from tests.accidents.chance import SEED, seconds
 from tests.accidents.containers import Containers
 from tests.accidents.disks import Disks, mirror
 from tests.accidents.machines import Machines
@@ -27,8 +25,7 @@ from tests.unit.agent.own_node import PROGRAMS, libvirt, own_folders
 # The daemon starts once.
 pytestmark = pytest.mark.xdist_group("libvirt")
 
-SECONDS = float(os.environ.get("SLIPWAY_RANDOM_SECONDS", 4))
-SEED = os.environ.get("SLIPWAY_RANDOM_SEED") or secrets.token_hex(4)
+SECONDS = seconds(60 if os.environ.get("CI") else 4)
 DISKS = Path("/var/lib/libvirt/guests")
 SETTINGS = f"""fqdn = "node1.example.org"
 [storage]

@@ -4,9 +4,7 @@ it wrote last is where it runs.
 
 from __future__ import annotations
 
-import os
 import random
-import secrets
 from dataclasses import dataclass, field, replace
 
 import pytest
@@ -21,6 +19,7 @@ from agent.guests.migration.plan import MigrationMembers, Moving, Target
 from agent.node.hypervisor import Volume
 from agent.storages.disks import Disk
 from tests.accidents.actions import CUTS, FAILURES, Incident
+from tests.accidents.chance import SEED
 
 DISK = Disk("vda", "/var/lib/libvirt/images/web", shared=False)
 MEMBERS = frozenset({"node1", "node2"})
@@ -137,9 +136,8 @@ def test_what_it_wrote_last_is_where_it_runs(monkeypatch, how):
 
 
 def test_it_goes_to_and_fro_with_accidents(monkeypatch):
-    seed = os.environ.get("SLIPWAY_RANDOM_SEED") or secrets.token_hex(4)
-    print(f"SLIPWAY_RANDOM_SEED={seed}")
-    both, chance, moved = Both(monkeypatch), random.Random(seed), set()
+    print(f"SLIPWAY_RANDOM_SEED={SEED}")
+    both, chance, moved = Both(monkeypatch), random.Random(SEED), set()
     for _ in range(300):
         incident = Incident(chance.randrange(12), chance.choice([*FAILURES, *CUTS]))
         try:

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-import os
 import random
-import secrets
 import time
 from collections.abc import Iterator
 from datetime import datetime
@@ -25,6 +23,7 @@ from agent.guests.ha import look as ha
 from agent.guests.replication import trust, work
 from agent.node import config
 from tests.accidents.actions import PowerCut
+from tests.accidents.chance import SEED, seconds
 from tests.accidents.node import HOWS
 from tests.accidents.tools import Accident, Programs
 from tests.places import DATA, TOP
@@ -34,8 +33,7 @@ from tests.unit.agent.own_node import ACTIVE, PROGRAMS, install, own_folders
 # syncoid looks at all processes of the machine for one that writes to the same dataset.
 pytestmark = pytest.mark.xdist_group("syncoid")
 
-SECONDS = float(os.environ.get("SLIPWAY_RANDOM_SECONDS", 1))
-SEED = os.environ.get("SLIPWAY_RANDOM_SEED") or secrets.token_hex(4)
+SECONDS = seconds(1)
 HERE, THERE = Path("/etc/zfs/node1/tank"), Path("/etc/zfs/node2/tank")
 NODES = ("node1", "node2", "node3")
 # A CIB without guests under HA.
