@@ -67,7 +67,11 @@ def _disks() -> Iterator[tuple[str, str]]:
 
 def path_of(place: str) -> str:
     """Where a disk is. place: its path, or POOL/VOLUME; nothing for what libvirt does not find."""
-    return place if place.startswith("/") else hypervisor.path_of(*place.split("/", 1))
+    if place.startswith("/"):
+        return place
+    # A disk that QEMU takes from a server may have any name, or none.
+    pool, _, volume = place.partition("/")
+    return volume and hypervisor.path_of(pool, volume)
 
 
 def _with_bases(disk: str) -> Iterator[str]:

@@ -96,6 +96,8 @@ def work(own: str, shared: Texts = Cib()) -> None:
             if home != own or look.is_at(one, own):
                 _send_home(one, home, own, shared)
         return
+    if state.state == "empty":
+        return
     try:
         _empty(own, state, shared)
     except SlipwayError as error:
@@ -179,6 +181,10 @@ def _empty(own: str, state: Maintenance, shared: Texts) -> None:
                 raise
             log.warning("%s; it starts again when the maintenance ends", error)
     pcs.keep_guests_off(own)
+    if own not in maintained(shared.texts()):
+        # Who has ended it meanwhile may have been faster at Pacemaker.
+        pcs.let_guests_in(own)
+        return
     what = "Pacemaker to move its guests"
     wait_until(lambda: not look.managed_here(own), HA_SECONDS, what, pause=2)
     packages.release()

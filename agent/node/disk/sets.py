@@ -106,11 +106,16 @@ def btrfs_sets(parents: Parents, sys: Path = Path("/sys/fs/btrfs")) -> Iterator[
     mounts = json.loads(run(["findmnt", *columns], check=False).stdout or "{}")
     places: dict[str, str] = {}
     for mount in mounts.get("filesystems", ()):
-        places.setdefault(mount["uuid"], mount["target"])
+        # findmnt knows no UUID when the disk that was named at the mount is gone.
+        uuid = mount["uuid"] or _btrfs_show(mount["target"]).rpartition("uuid: ")[2].split()[0]
+        places.setdefault(uuid, mount["target"])
     for uuid, place in places.items():
-        shown = run(["btrfs", "filesystem", "show", "--raw", place]).stdout
         profile = btrfs_profile({p.name for p in (sys / uuid / "allocation/data").glob("*/")})
-        yield DiskSet("btrfs", place, btrfs_members(shown, parents), profile)
+        yield DiskSet("btrfs", place, btrfs_members(_btrfs_show(place), parents), profile)
+
+
+def _btrfs_show(place: str) -> str:
+    return run(["btrfs", "filesystem", "show", "--raw", place]).stdout
 
 
 def btrfs_members(shown: str, parents: Parents) -> tuple[Member, ...]:

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from agent.core.command import run
-from agent.node.disk.sets import find_sets
+from agent.node.disk.sets import zfs_sets
 
 ZVOLS = Path("/dev/zvol")
 ZVOL = "/dev/zd"
@@ -20,8 +20,7 @@ class Stack:
         """Raises CommandFailed."""
         self._pools = {
             group.name: [str(Path(member.path).resolve()) for member in group.members]
-            for group in find_sets()
-            if group.kind == "zfs"
+            for group in zfs_sets({})
         }
         self._known: dict[str, frozenset[str]] = {}
 

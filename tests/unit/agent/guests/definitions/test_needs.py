@@ -58,3 +58,11 @@ def test_what_nobody_needs(node):
     (folder / "old.qcow2").touch()
     needs.check_unneeded(folder / "old.qcow2")
     needs.check_unneeded("/dev/null")
+
+
+@pytest.mark.parametrize("source", ["protocol='nbd'", "protocol='nbd' name='disk'"])
+def test_a_disk_of_a_server_is_in_nobodys_way(node, source):
+    folder, guests = node
+    xml = MACHINE.replace("file='{}'", source)
+    guests.append(Guest("far", active=False, autostart=False, xml=xml))
+    assert needs.guests_on(folder / "web.qcow2") == ("vm web",)

@@ -83,6 +83,9 @@ def test_a_node_is_emptied_and_notes_who_comes_back(node: Node, stay: bool) -> N
     assert maintained(node.shared.texts())["node1"].state == "empty" and not node.needed()
     home = {} if stay else {"vm-web": "node1", "vm-ha": "node1"}
     assert moved(node.shared.texts()) == home
+    # After a restart.
+    work.work("node1", node.shared)
+    assert node.ran == steps
 
 
 def test_what_keeps_it_from_being_empty_is_told_and_not_tried_for_ever(node: Node) -> None:
@@ -108,6 +111,14 @@ def test_it_ends_between_two_guests(node: Node, monkeypatch: pytest.MonkeyPatch)
     work.work("node1", node.shared)
     assert node.ran == ["web", "node unstandby node1"]
     assert not maintained(node.shared.texts())
+
+
+def test_it_ends_with_the_last_guest(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(work, "migrate", lambda *_, show: work.end("node1", node.shared))
+    node.residents = (WEB,)
+    work.begin("node1", node.shared, stay=False)
+    work.work("node1", node.shared)
+    assert node.ran[-1] == "node unstandby node1"
 
 
 def test_who_is_home_already_does_not_wait(node: Node) -> None:
