@@ -37,7 +37,6 @@ class Laboratory:
     def machine(self, number: int) -> Node:
         """A blank machine, installed and running."""
         node = self.blank(number)
-        shutil.copy(DRIVER, node.root / "root/drive.py")
         node.boot()
         return node
 
@@ -46,6 +45,7 @@ class Laboratory:
         folder = self.folder / f"node{number}"
         node = Node(number, self.name, self.switch, folder, self.lower, self.cgroups, guests)
         node.install()
+        shutil.copy(DRIVER, node.root / "root/drive.py")
         self.nodes[number] = node
         return node
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterable
 from typing import Any
 
 from tests.cluster.guests import start_libvirt
@@ -37,7 +38,7 @@ def three_hosts(lab: Laboratory) -> Members:
     return made
 
 
-def start_hosts(members: Members) -> None:
+def start_hosts(members: Iterable[Node]) -> None:
     """Start libvirt on members, so that machines can move between them."""
     for node in members:
         # All have the UUID of one mainboard, and libvirt migrates nothing to its own machine.
@@ -57,6 +58,18 @@ def domain(
 def define(node: Node, xml: str) -> None:
     """Define a machine, as a person does; nobody tells Slipway."""
     node.run(["virsh", "define", "/dev/stdin"], input=xml)
+
+
+def running(node: Node) -> list[str]:
+    """The machines and containers that run there."""
+    lists = (["virsh", "list", "--name"], ["lxc-ls", "--running", "-1"])
+    return sorted(name for argv in lists for name in node.run(argv, check=False).stdout.split())
+
+
+def wait_running(node: Node, *names: str) -> None:
+    """Wait until these run there, and no others."""
+    what = f"{' and '.join(names) or 'nothing'} to run there"
+    until(lambda: running(node) == sorted(names) or None, MOVED_SECONDS, what, where=node.name)
 
 
 def said(node: Node, *argv: str) -> Any:

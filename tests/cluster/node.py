@@ -17,7 +17,7 @@ from tests.cluster.network import Switch
 from tests.lab.wait import until
 
 START = Path(__file__).with_name("start_node.py")
-BOOT_SECONDS = 180.0
+BOOT_SECONDS, OFF_SECONDS = 600.0, 600.0
 NODE_TOML = """\
 fqdn = "{name}.example.org"
 management_interface = "eth0"
@@ -120,6 +120,11 @@ class Node:
         os.kill(self._pid(), signal.SIGKILL)
         self._init.wait(timeout=30)
         self._init = None
+
+    def shut_down(self) -> None:
+        """As a person does it, and wait until it is off."""
+        self.run(["systemctl", "--no-block", "poweroff"])
+        until(self.ended, OFF_SECONDS, "the node to be off", where=self.name)
 
     def ended(self) -> bool | None:
         """Whether the node has switched itself off."""

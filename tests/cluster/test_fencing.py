@@ -9,7 +9,6 @@ are cut, so nothing but fencing keeps the first writer from going on.
 from __future__ import annotations
 
 import json
-import subprocess
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack
@@ -22,6 +21,7 @@ import pytest
 from agent.cluster import kit
 from agent.cluster.pacemaker.fencing import timeouts
 from agent.cluster.trust.token import Token
+from tests.cluster import nas
 from tests.cluster.guests import Shell
 from tests.cluster.laboratory import (
     Laboratory,
@@ -51,10 +51,9 @@ from tests.lab.wait import until
 __all__ = ["built_iso", "guest_initrd"]
 pytestmark = pytest.mark.lab
 
-SOCKET = "var/lib/nas"
 DEVICES = f"""<disk type='network' device='disk'>
   <driver name='qemu' type='raw' cache='none'/>
-  <source protocol='nbd'><host transport='unix' socket='/{SOCKET}'/></source>
+  <source protocol='nbd'><host transport='unix' socket='{nas.SOCKET}'/></source>
   <target dev='vda' bus='virtio'/>
 </disk>
 <serial type='pty'><log file='{LOGS}/lease.log'/></serial>"""
@@ -86,16 +85,6 @@ class Home:
             return len(self.lease.writers) >= number or None
 
         until(enough, MOVED_SECONDS, what, where=str(self.lease.image))
-
-
-def serve(image: Path, socket: Path) -> subprocess.Popen[bytes]:
-    """Offer a disk to one node."""
-    source = f"driver=raw,file.driver=file,file.locking=off,file.filename={image}"
-    argv = ["qemu-nbd", "--persistent", "--socket", str(socket), "--image-opts", source]
-    process = subprocess.Popen(argv)
-    until(lambda: socket.exists() or None, 30, "the disk to be offered", where=str(socket))
-    socket.chmod(0o666)
-    return process
 
 
 @pytest.fixture(scope="module")
@@ -149,11 +138,8 @@ def home(
     image.write_bytes(bytes(SECTORS * 512))
     first, second, third = cluster.members
     start_hosts(cluster.members)
-    with ExitStack() as stack:
+    with nas.shared(image, cluster.members), ExitStack() as stack:
         for node in cluster.members:
-            server = serve(image, node.root / SOCKET)
-            stack.callback(server.wait, 30)
-            stack.callback(server.terminate)
             Guests(Shell(node)).prepare(guest_initrd)
         first.run(["slipway", "ha", "group", "add", "lease", "node2=200", "node1=100"])
         define(second, domain("lease", DEVICES, boot=BOOT, mebibytes=MEBIBYTES))

@@ -11,46 +11,26 @@ import pytest
 
 from agent import __version__
 from agent.core.command import run
+from agent.upgrade.releases import REPOSITORY
 from image import package, release
-from image.serve.front import REPOSITORY
 from image.site_keys import SiteKeys
+from tests.cluster.busy import UNITS, all_are_home, busy_members
+from tests.cluster.guests import Shell
 from tests.cluster.laboratory import Laboratory, laboratory
-from tests.cluster.members import (
-    ENABLE_SECONDS,
-    MOVED_SECONDS,
-    Members,
-    define,
-    domain,
-    said,
-    three_hosts,
-    wait_for_ha,
-    wait_for_owner,
-)
-from tests.cluster.node import Node
+from tests.cluster.members import Members, said, wait_for_ha, wait_for_owner
 from tests.cluster.released import released_package
 from tests.cluster.tree import TOP
-from tests.lab import button_guest
+from tests.lab import writers
 from tests.lab.wait import until
 
 pytestmark = pytest.mark.lab
 
-IMAGES = "/var/lib/libvirt/images"
-DISK = """<disk type='file' device='disk'><driver name='qemu' type='qcow2'/><source file='{}'/>
-<target dev='sda' bus='sata'/></disk>"""
 BACKUPS = "/srv/backups"
 AGENT = """[Service]
 ExecStart=
 ExecStart=/usr/bin/python3 -I /root/start_agent.py
 """
-# What nodes start by themselves, but in namespaces.
-UNITS = (
-    "slipway-agent.service",
-    "slipway-leave.service",
-    "slipway-overview.socket",
-    "slipway-shutdown.service",
-)
 UPGRADE_SECONDS = 1500.0
-NAMES = ("node1", "node2", "node3")
 
 
 @pytest.fixture(scope="module")
@@ -73,36 +53,36 @@ def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Laboratory]:
 
 @pytest.fixture(scope="module")
 def members(lab: Laboratory) -> Iterator[Members]:
-    """On the first one `web` is under HA, and `db` has a disk of its own."""
-    made = three_hosts(lab)
-    first = made[0]
-    first.run(["slipway", "ha", "enable"], timeout=ENABLE_SECONDS)
-    disk = f"{IMAGES}/db.qcow2"
-    (first.root / "root/disk").write_bytes(button_guest.disk())
-    first.run(["qemu-img", "convert", "-O", "qcow2", "/root/disk", disk])
-    first.run(["virsh", "pool-refresh", "local"])
-    machine = domain("db", DISK.format(disk))
-    define(first, machine.replace("</os>", "</os><features><acpi/></features>"))
-    define(first, domain("web"))
-    for name in ("web", "db"):
-        first.run(["virsh", "start", name])
-        wait_for_owner(made[1], name, "node1")
-    first.run(["slipway", "ha", "add", "web"])
-    wait_for_ha(first, "web", "node1")
-    yield made
+    with busy_members(lab) as made:
+        yield made
 
 
-def came_running(node: Node, name: str) -> bool:
-    """The machine has moved here, and did not start here."""
-    done = node.run(["virsh", "domstate", "--reason", name], check=False)
-    return "migrated" in done.stdout
+def wait_for_steps(members: Members, wanted: list[str]) -> None:
+    """Nodes that restart meanwhile get their power back."""
+
+    def reached() -> bool | None:
+        for node in members:
+            if node.ended():
+                node.boot()
+        try:
+            nodes = said(members[1], "upgrade", "status")["nodes"]
+        except Exception:  # noqa: BLE001 - this one may be the node that restarts
+            return None
+        steps = [one["step"] for one in nodes.values()]
+        assert "failed" not in steps, nodes
+        return steps == wanted or None
+
+    until(reached, UPGRADE_SECONDS, f"the steps {wanted}", where=members[1].name, interval=8)
 
 
 def test_the_cluster_is_upgraded_and_its_guests_run_on(members: Members, new_release: Path) -> None:
     first, second, _ = members
     first.run(["slipway", "storage", "add", "directory", "disks", "--path", "/srv"])
     (first.root / BACKUPS.lstrip("/")).mkdir()
+    all_are_home(members, stops=0)
+    written = writers.heard([Shell(first)], "db").numbers[-1]
     first.run(["slipway", "backup", "run", "db", "--to", BACKUPS], timeout=600)
+    first.run(["slipway", "backup", "schedule", "rare", "--to", BACKUPS, "--on", "*-02-29"])
     token = first.run(["slipway", "token", "create", "--node", "node4"]).stdout.strip()
     assert first.run(["slipway", "--version"]).stdout == "slipway 0.1.0\n"
     deb = package.package_file(new_release)
@@ -113,31 +93,23 @@ def test_the_cluster_is_upgraded_and_its_guests_run_on(members: Members, new_rel
         shutil.copy(Path(__file__).with_name("start_agent.py"), node.root / "root")
         shutil.copy(deb, node.root / "root")
         node.run(["dpkg", "--install", f"/root/{deb.name}"])
-        node.run(["systemctl", "enable", "--now", *UNITS])
+        node.run(["systemctl", "enable", "--now", "slipway-agent.service", *UNITS])
     run(["cp", "--recursive", new_release / REPOSITORY, second.root / "srv"])
     # A namespace has neither kernel nor boot loader, so there is no way back.
-    start = ["slipway", "upgrade", "start", "--from", f"/srv/{REPOSITORY}"]
-    refused = second.run(start, check=False)
-    assert refused.status == 1 and "node2 has no way back" in refused.stderr
-    second.run([*start, "--accept", "space"])
-
-    def over() -> bool | None:
-        for node in members:
-            if node.ended():
-                node.boot()
-        try:
-            nodes = said(second, "upgrade", "status")["nodes"]
-        except Exception:  # noqa: BLE001 - this one may be the node that restarts
-            return None
-        steps = {name: (one["step"], one["why"]) for name, one in nodes.items()}
-        assert "failed" not in {step for step, _ in steps.values()}, steps
-        return set(steps.values()) == {("done", "")} or None
-
-    until(over, UPGRADE_SECONDS, "all nodes to be upgraded", where=second.name, interval=2)
+    place = ("--from", f"/srv/{REPOSITORY}")
+    checked = second.run(["slipway", "upgrade", "check", *place], check=False)
+    assert checked.status == 1
+    assert all(f"{node.name} has no way back" in checked.stdout for node in members), checked
+    refused = second.run(["slipway", "upgrade", "start", *place], check=False)
+    assert refused.status == 1 and "--accept space" in refused.stderr
+    second.run(["slipway", "maintenance", "rule", "card", "stop"])
+    second.run(["slipway", "upgrade", "start", *place, "--accept", "space", "--pause"])
+    wait_for_steps(members, ["done", "waiting", "waiting"])
+    first.run(["slipway", "upgrade", "resume"])
+    wait_for_steps(members, ["done", "done", "done"])
     wait_for_ha(second, "web", "node1")
     wait_for_owner(second, "db", "node1")
-    until(lambda: came_running(first, "db") or None, MOVED_SECONDS, "db to run", where="node1")
-    assert came_running(first, "web")
+    all_are_home(members, stops=1)
     for node in members:
         shown = ["dpkg-query", "--show", "--showformat=${Version}", "slipway-node"]
         assert node.run(shown).stdout == __version__
@@ -145,5 +117,13 @@ def test_the_cluster_is_upgraded_and_its_guests_run_on(members: Members, new_rel
     restore = ["slipway", "backup", "restore", "db", "--from", BACKUPS, "--as", "back"]
     first.run(restore, timeout=600)
     disk = first.run(["virsh", "domblklist", "back"]).stdout.split()[-1]
-    first.run(["qemu-img", "compare", "/root/disk", disk])
+    first.run(["qemu-img", "convert", disk, "/root/back"])
+    back, new = ((first.root / "root" / name).read_bytes() for name in ("back", "writer"))
+    assert back[:512] == new[:512] and int.from_bytes(back[512:], "little") in range(
+        written, 1 << 16
+    )
+    assert {tuple(row["schedules"]) for row in said(first, "backup", "status")["guests"]} == {
+        ("rare",)
+    }
+    first.run(["systemctl", "is-active", "slipway-backup-rare.timer"])
     assert token and "node4" in second.run(["slipway", "token", "list"]).stdout

@@ -16,7 +16,7 @@ import pytest
 
 from agent.core.command import run
 from tests.cluster.guests import Shell, blank_host, start_bridge, start_libvirt
-from tests.cluster.laboratory import DRIVER, Laboratory, record, wait_online
+from tests.cluster.laboratory import Laboratory, record, wait_online
 from tests.cluster.members import ENABLE_SECONDS, define, domain, said, wait_for_ha, wait_for_owner
 from tests.cluster.node import Node
 from tests.cluster.person import cable
@@ -62,7 +62,6 @@ def new_cluster(lab: Laboratory, share: Path, count: int) -> list[Node]:
     made: list[Node] = []
     for number in range(1, count + 1):
         node = blank_host(lab, number)
-        shutil.copy(DRIVER, node.root / "root/drive.py")
         (node.root / SHARE.lstrip("/")).mkdir()
         run(["mount", "--bind", share, node.root / SHARE.lstrip("/")])
         node.boot()

@@ -1,0 +1,112 @@
+"""Guests that number their writes, and cost a node next to nothing.
+
+Each reads the last number from its disk, writes the next, and then says it on its console, of which
+each node keeps what it has heard; "+" when it starts, and "-" when it ends in order. So a number is
+said twice when a write was lost, or the guest has run twice.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from agent.core.command import run
+from tests.lab.containers import Containers
+from tests.lab.guests import BOOT_LIMIT
+from tests.lab.ssh import Login
+from tests.lab.wait import until
+
+IMAGES = "/var/lib/libvirt/images"
+LOG = "/var/log/writer-{}.log"
+MACHINE = """<domain type='qemu'><name>{name}</name><memory unit='MiB'>16</memory>
+<os><type arch='x86_64' machine='q35'>hvm</type></os><features><acpi/></features>
+<devices>{disk}<serial type='file'><source path='{log}' append='on'/></serial></devices></domain>"""
+DISK = """<disk type='{kind}' device='disk'><driver name='qemu' type='{form}' cache='none'/>
+{source}<target dev='vda' bus='virtio'/></disk>"""
+INIT = """exec >/dev/console
+trap 'over=1' TERM
+echo +
+while [ -z "$over" ]; do
+    number=0
+    [ ! -e /number ] || read -r number </number
+    echo $((number + 1)) >/number
+    printf '%04X\\n' $((number + 1))
+    sleep 1
+done
+echo -
+"""
+
+
+def make_disk(path: Path) -> Path:
+    """Write the raw disk of such a machine."""
+    run(["as", "--32", "-o", path, Path(__file__).with_name("writer.s")])
+    run(["objcopy", "--only-section=.text", "--output-target=binary", "--pad-to=0x100000", path])
+    return path
+
+
+def define_machine(node: Login, name: str, shared: str = "") -> None:
+    """A machine with a disk in `local`. shared: or a socket, which serves one of `make_disk`."""
+    if shared:
+        source = f"<source protocol='nbd'><host transport='unix' socket='{shared}'/></source>"
+        disk = DISK.format(kind="network", form="raw", source=source)
+    else:
+        file = f"{IMAGES}/{name}.qcow2"
+        with TemporaryDirectory() as folder:
+            node.copy(make_disk(Path(folder, "disk")), "/root/writer")
+        node.run(["qemu-img", "convert", "-f", "raw", "-O", "qcow2", "/root/writer", file])
+        node.run(["virsh", "pool-refresh", "local"])
+        disk = DISK.format(kind="file", form="qcow2", source=f"<source file='{file}'/>")
+    text = MACHINE.format(name=name, disk=disk, log=LOG.format(name))
+    node.run(["virsh", "define", "/dev/stdin"], input=text)
+
+
+def create_container(node: Login, name: str) -> None:
+    """A container on btrfs whose only program writes."""
+    Containers(node).create(name)
+    node.run(["tee", f"{IMAGES}/container-{name}/writer"], input=INIT)
+    lines = "lxc.init.cmd = /bin/sh /writer\nlxc.signal.halt = SIGTERM\n"
+    lines += f"lxc.console.logfile = {LOG.format(name)}\n"
+    node.run(["tee", "--append", f"/var/lib/lxc/{name}/config"], input=lines)
+
+
+@dataclass(frozen=True)
+class Heard:
+    """All that a guest has said."""
+
+    numbers: list[int]
+    starts: int
+    ends: int
+
+
+def heard(nodes: Iterable[Login], name: str) -> Heard:
+    logs = (node.run(["cat", LOG.format(name)], check=False).stdout for node in nodes)
+    # The last line may be on its way.
+    words = [word for log in logs for word in log.rpartition("\n")[0].split()]
+    numbers = sorted(int(word, 16) for word in words if word not in "+-")
+    return Heard(numbers, words.count("+"), words.count("-"))
+
+
+def next_write(nodes: Sequence[Login], name: str) -> Heard:
+    """The same, once it has written again."""
+    before = heard(nodes, name).numbers
+
+    def more() -> Heard | None:
+        now = heard(nodes, name)
+        return now if now.numbers != before else None
+
+    return until(more, BOOT_LIMIT * nodes[0].patience, "a write", where=name)
+
+
+def starts(nodes: Sequence[Login], *names: str) -> list[int]:
+    """How often each guest has started. It writes on, has always ended in order, and no write of it
+    was lost or made twice.
+    """
+    found = []
+    for name in names:
+        now = next_write(nodes, name)
+        assert now.numbers == list(range(1, len(now.numbers) + 1)), name
+        assert now.ends == now.starts - 1, name
+        found.append(now.starts)
+    return found
