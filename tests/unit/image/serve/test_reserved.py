@@ -8,6 +8,7 @@ from pathlib import Path
 
 from image.serve import numbers
 from image.serve.store import Store
+from tests.unit.image.serve.server import Make
 from tests.unit.image.serve.site import site
 
 MORE = """
@@ -32,6 +33,19 @@ name = "db"
 match.serial = "1"
 answer.network.cidr = "192.0.2.30/24"
 """
+FULL = """
+[dhcp]
+interface = "eth0"
+mode = "full"
+network = "192.0.2.0/24"
+range = ["192.0.2.100", "192.0.2.100"]
+[[groups]]
+name = "rack"
+match.mac = "52:54:00:*"
+answer.network.cidr = "{{ address('192.0.2.0/24', 1) }}/24"
+answer.network.gateway = "192.0.2.254"
+answer.network.dns = "192.0.2.53"
+"""
 
 
 def test_what_the_file_names_is_reserved(tmp_path: Path) -> None:
@@ -49,3 +63,9 @@ def test_what_the_file_names_is_reserved(tmp_path: Path) -> None:
 
     assert sorted(store.change(give).result(30)) == sorted(free)
     store.close()
+
+
+def test_250_machines_get_what_is_left_of_a_network(make: Make) -> None:
+    server = make(FULL)
+    given = [server.install(number)["network"]["cidr"] for number in range(250)]
+    assert given == [f"192.0.2.{last}/24" for last in range(2, 254) if last not in (53, 100)]
