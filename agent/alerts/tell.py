@@ -18,6 +18,7 @@ from agent.alerts.settings import Settings
 from agent.alerts.speaker import Role, role
 from agent.cluster import local
 from agent.cluster.pacemaker import monitor
+from agent.cluster.pacemaker.ask import one_look
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.view import has_quorum
 from agent.core import history
@@ -109,7 +110,8 @@ class Teller:
         message, after = plan(found.problems, unheard(found), known, now)
         if message:
             self.sleep(SECOND_LOOK)
-            first, found = found.problems, self.look()
+            with one_look():
+                first, found = found.problems, self.look()
             agreed = confirmed(first, found.problems, known.known)
             message, after = plan(agreed, unheard(found), known, now)
         # Written down first: who loses power here tells it twice, and not never.

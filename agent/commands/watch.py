@@ -5,6 +5,8 @@ from __future__ import annotations
 import argparse
 import logging
 import time
+from collections.abc import Sequence
+from functools import cache
 
 from agent.alerts.tell import Teller
 from agent.cluster.names import own_name
@@ -12,12 +14,15 @@ from agent.cluster.pacemaker.ask import one_look
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import obstacle_of
 from agent.health import look
+from agent.overview import server
 from agent.overview.ask import Watch
+from agent.overview.model import Answer, Overview
+from agent.overview.parts import collect_here
 
 # With a second look, and a dead member to wait for in both, people hear within a minute.
 SECONDS = 40.0
 # All members look in the same moment, and who speaks gives the others so long for it.
-OTHERS_SECONDS = 2.0
+OTHERS_SECONDS = 4.0
 # After so long nobody looks any more.
 OLD_SECONDS = 600.0
 log = logging.getLogger(__name__)
@@ -33,11 +38,24 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
 
 def run(_options: argparse.Namespace) -> int:
     """Look and tell, for ever."""
-    watcher, own = look.Watcher(look.load()), own_name()
-    teller = Teller(own, Watch(own).once)
+    from agent.__main__ import make_parser
+
+    parser = cache(make_parser)
+    watcher, nodes = look.Watcher(look.load()), Watch(own_name())
+
+    def dispatch(words: Sequence[str]) -> int:
+        options = parser(words[0]).parse_args(words)
+        return int(options.function(options))
+
+    def overview() -> Overview:
+        # Pacemaker has answered most of it in this round already.
+        return nodes.nodes_of(Answer(parts=collect_here("cluster", dispatch)))
+
+    teller = Teller(nodes.own, overview)
     while True:
         with one_look():
             look.save(watcher.look(time.time()))
+            server.forget("node")
             time.sleep(OTHERS_SECONDS)
             try:
                 teller.round(time.time())

@@ -11,7 +11,7 @@ from agent.core.command import run
 from agent.health.model import Count, Disk, Health
 
 SECONDS = 60
-AT_ONCE = 4
+AT_ONCE, SCAN_SECONDS = 4, 600
 LOOK = ("--info", "--health", "--attributes", "--log=ssd", "--nocheck=standby")
 # Attributes of ATA disks. Their makers agree on these three.
 REALLOCATED, PENDING = 5, 197
@@ -23,15 +23,17 @@ WORN = "Percentage Used Endurance Indicator"
 class Smart:
     """Asks a few disks each time, in turn: a node with many pays no more than one with few."""
 
+    _scanned: float = float("-inf")
     _all: tuple[str, ...] = ()
     _waiting: list[str] = field(default_factory=list)
 
     def read(self, before: Health, now: float) -> tuple[Disk, ...]:
         """All disks that tell something. One that sleeps is not woken: it is as it was."""
-        if not self._waiting:
+        if abs(now - self._scanned) >= SCAN_SECONDS:
             found = devices(_ask("--scan"))
             self._all = tuple(f"{path} {kind}" if "," in kind else path for path, kind in found)
-            self._waiting = list(self._all)
+            self._scanned = now
+        self._waiting = self._waiting or list(self._all)
         known: dict[str, Disk | None] = {disk.path: disk for disk in before.disks}
         turn, self._waiting = self._waiting[:AT_ONCE], self._waiting[AT_ONCE:]
         for name in turn:

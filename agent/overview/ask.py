@@ -78,6 +78,13 @@ class Watch:
             self._ask(pool, {k: v for k, v in self.places().items() if k not in first})
         return self.overview()
 
+    def nodes_of(self, cluster: Answer) -> Overview:
+        """Ask every node once. cluster: what this one knows of that."""
+        self.take("", cluster)
+        with ThreadPoolExecutor(max_workers=64) as pool:
+            self._ask(pool, {name: place for name, place in self.places().items() if name})
+        return self.overview()
+
     def places(self) -> dict[str, tuple[str, Subject]]:
         """Whom to ask for what: this node for the cluster (""), and every node for itself."""
         found: dict[str, tuple[str, Subject]] = {"": ("127.0.0.1", "cluster")}

@@ -86,6 +86,11 @@ def collect(
     return {name: parts[name] for name in commands}
 
 
+def collect_here(subject: Subject, main: Main) -> dict[str, Part]:
+    """In this process, for who stays and waits for the same programs anyway."""
+    return {name: _run(main, words) for name, words in COMMANDS[subject].items()}
+
+
 def _say(pipe: Connection, main: Main, lines: Iterable[Sequence[str]]) -> None:
     """In a process of its own: run the commands, and send what came of each."""
     with one_look():

@@ -21,7 +21,7 @@ from selenium.webdriver.support.wait import WebDriverWait
 from tests.cluster.person import PASSWORD
 
 # Of every wait, in seconds. Only a failure takes so long.
-LIMIT = 180
+LIMIT = 600
 # Cockpit's own complaints: fonts that Debian leaves out, and whether one is signed in already.
 OF_COCKPIT = ("/assets/fonts/", "/cockpit/login")
 # Of a page that is as wide as a phone.

@@ -16,6 +16,8 @@ UNIT = "sbd.service"
 SETTINGS = Path("/etc/default/sbd")
 PROPERTY = "stonith-watchdog-timeout"
 SET_SECONDS = 600
+# To learn what it can takes longer than to ask it.
+_SYSTEMD = Systemd()
 
 
 @dataclass(frozen=True)
@@ -34,7 +36,7 @@ class Sbd:
 
 def read(systemd: Systemd | None = None) -> Sbd:
     """As it is on this node now. Raises Retry when systemd does not answer."""
-    manager = systemd or Systemd()
+    manager = systemd or _SYSTEMD
     (unit,) = manager.units([UNIT])
     return Sbd(
         enabled=manager.enabled(UNIT),

@@ -113,5 +113,5 @@ def test_many_disks_take_turns(monkeypatch: pytest.MonkeyPatch) -> None:
     assert asked == [disk.path for disk in seen.disks] == [*"abcdef"]
     there["b"] = "failing"
     del there["a"]
-    found = {disk.path: disk.failing for disk in smart.read(seen, 0)}
+    found = {disk.path: disk.failing for disk in smart.read(seen, disks.SCAN_SECONDS)}
     assert found == {"b": True, "c": False, "d": False, "e": False, "f": False}

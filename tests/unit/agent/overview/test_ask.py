@@ -47,6 +47,13 @@ def test_every_member_is_asked_for_itself_and_this_node_for_the_cluster() -> Non
     assert found.problems == ()
 
 
+def test_who_knows_the_cluster_asks_the_nodes_alone() -> None:
+    nodes = Nodes()
+    found = Watch("node1", nodes.fetch).nodes_of(about_cluster())
+    assert len(nodes.asked) == 6 and "127.0.0.1 cluster" not in nodes.asked
+    assert all(found.nodes[f"node{number}"].parts for number in (1, 2, 3))
+
+
 def test_a_node_alone() -> None:
     nodes = Nodes()
     nodes.cluster = Answer(error="does not answer")
