@@ -151,7 +151,7 @@ def wait_until_ready(machine: Machine) -> dict[str, float]:
 def power_off(node: InstalledNode, machine: Machine) -> None:
     """Let the node shut down. The login may end before the command answers."""
     node.ssh.run(["systemctl", "--no-block", "poweroff"], check=False)
-    machine.wait_for_power_off(POWER_OFF_LIMIT * machine.spec.slowness)
+    machine.wait_for_power_off(POWER_OFF_LIMIT)
 
 
 def install(
@@ -179,6 +179,6 @@ def install(
             machine.serial.wait_for(LAST_ENTRY, MENU_LIMIT * live.slowness, "the boot menu")
             machine.serial.send(menu_key)
         seconds = follow(machine.serial, INSTALLER_MILESTONES, INSTALLER_FAILED, live.slowness)
-        machine.wait_for_reset(REBOOT_LIMIT * live.slowness)
+        machine.wait_for_reset(REBOOT_LIMIT)
     volume.unlink()
     return InstalledNode(spec, home, key, accelerator, seconds), machine.power_on

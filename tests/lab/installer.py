@@ -66,7 +66,7 @@ class Installer:
             plug_in(machine, volume)
             machine.serial.send(f"{RUN}\n")
             seconds = follow(machine.serial, INSTALLER_MILESTONES, INSTALLER_FAILED, spec.slowness)
-            machine.wait_for_reset(REBOOT_LIMIT * spec.slowness)
+            machine.wait_for_reset(REBOOT_LIMIT)
         volume.unlink()
         return InstalledNode(spec, home, self.key, self.accelerator, seconds)
 

@@ -98,7 +98,11 @@ class Machine:
             self.stop()
 
     def wait_for_reset(self, limit: float) -> None:
-        """Wait until the guest restarts the machine. Raises LabTimeout, LabError on power-off."""
+        """Wait until the guest restarts the machine. limit: seconds of its time.
+
+        Raises LabTimeout, LabError on power-off.
+        """
+        limit *= self.spec.slowness
         if not self.spec.stop_at_reboot:
             self.qmp.wait_event("RESET", limit, guest=True)
             return
@@ -107,8 +111,8 @@ class Machine:
             raise LabError(f"the machine did not restart but ended: {reason}", where=self.spec.name)
 
     def wait_for_power_off(self, limit: float) -> None:
-        """Wait until the guest switches the machine off. Raises LabTimeout."""
-        self.qmp.wait_event("SHUTDOWN", limit, reason="guest-shutdown")
+        """Wait until the guest switches the machine off, with such a limit. Raises LabTimeout."""
+        self.qmp.wait_event("SHUTDOWN", limit * self.spec.slowness, reason="guest-shutdown")
 
     def reset(self) -> None:
         """Press the reset button: the guest gets no time for anything."""

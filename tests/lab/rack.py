@@ -70,7 +70,7 @@ class Rack:
         self.browser.wait_for_state(MAC, "installing", NEWS_LIMIT)
         self.browser.screenshot("installing")
         follow(serial, INSTALLER_MILESTONES[DISKS_READY:], FAILED, PATIENCE)
-        self.machine.wait_for_reset(RESTART_LIMIT)
+        self.machine.wait_for_reset(REBOOT_LIMIT)
         if attempt == 1:
             self._measure(files)
         installed = self.server.wait_for("installed", NEWS_LIMIT)
@@ -99,7 +99,7 @@ class Rack:
     def reboot(self) -> None:
         """Let the node restart. The login may end before the command answers."""
         self.ssh.run(["systemctl", "--no-block", "reboot"], check=False)
-        self.machine.wait_for_reset(RESTART_LIMIT)
+        self.machine.wait_for_reset(REBOOT_LIMIT)
 
     def identity(self) -> str:
         """What each installation makes anew."""

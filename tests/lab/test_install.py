@@ -156,7 +156,7 @@ def test_a_reboot_changes_nothing(node: RunningNode) -> None:
     before = status(node)
     boot = node.ssh.output("cat", "/proc/sys/kernel/random/boot_id")
     node.ssh.run(["systemctl", "reboot"], check=False)
-    node.machine.wait_for_reset(180 * node.ssh.patience)
+    node.machine.wait_for_reset(180)
     wait_until_ready(node.machine)
     node.ssh.wait_until_up(LOGIN_LIMIT)
     after = status(node)
