@@ -42,8 +42,8 @@ LEASE = " lease"
 COMMAND_LINE = "console=ttyS0 quiet panic=-1"
 
 
-def make_initrd(image: Path, folder: Path) -> Path:
-    """Make the guest's initrd from an ISO's node image, in an empty folder; gives its path."""
+def make_initrd(image: Path, folder: Path, *drivers: str) -> Path:
+    """Make the guest's initrd from an ISO's node image, in an empty folder. drivers: more."""
     node = iso.extract(image, iso.NODE_IMAGE, folder / "node.squashfs")
     tree, guest = folder / "node", folder / "guest"
     wanted = ["usr/lib/klibc", "usr/lib/klibc-*.so", "usr/lib/modules/*"]
@@ -55,7 +55,7 @@ def make_initrd(image: Path, folder: Path) -> Path:
     for library in (tree / "usr/lib").glob("klibc-*.so"):
         shutil.copy(library, guest / "usr/lib")
     (guest / "bin/sh").symlink_to("/usr/lib/klibc/bin/sh")
-    _copy_modules(tree, guest / "modules")
+    _copy_modules(tree, guest / "modules", *MODULES, *drivers)
     (guest / "init").write_text(INIT)
     (guest / "init").chmod(0o755)
     names = "".join(f"{path.relative_to(guest)}\n" for path in sorted(guest.rglob("*")))
@@ -67,13 +67,13 @@ def make_initrd(image: Path, folder: Path) -> Path:
     return initrd
 
 
-def _copy_modules(tree: Path, folder: Path) -> None:
+def _copy_modules(tree: Path, folder: Path, *modules: str) -> None:
     """The drivers and what they need, unpacked, with names in the order of loading."""
     (kernel,) = (tree / "usr/lib/modules").iterdir()
     (tree / "lib").symlink_to("usr/lib")
     asked = ["modprobe", "--dirname", str(tree), "--set-version", kernel.name, "--show-depends"]
     loaded: list[str] = []
-    for module in MODULES:
+    for module in modules:
         for line in run([*asked, module]).stdout.splitlines():
             word, _, path = line.strip().partition(" ")
             if word == "insmod" and path.strip() not in loaded:

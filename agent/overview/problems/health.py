@@ -69,7 +69,8 @@ def _defects(disk: Disk) -> Iterator[str]:
 
 def _of_pools(seen: Health) -> Found:
     for pool in seen.pools:
-        name, what = f"pool/{pool.name}", f"the {pool.kind} pool {pool.name}"
+        # The label of a btrfs may be that of another pool.
+        name, what = f"pool/{pool.path.rpartition('/')[2]}", f"the {pool.kind} pool {pool.name}"
         if pool.state:
             yield name, "danger", f"{what} is {pool.state}", _look_at(pool)
         if pool.errors:

@@ -20,6 +20,7 @@ from agent.health.model import (
     Uplink,
 )
 from agent.overview.problems import problems
+from agent.overview.problems.health import of_health
 from tests.unit.agent.overview.world import node, overview
 
 NOW = 1000 * DAY
@@ -61,7 +62,11 @@ def test_a_good_machine_has_no_problems() -> None:
         ("disk/A1", "warning", {"disks": [Disk(path="/dev/sda", serial="A1", pending=1)]}),
         ("disk/A1", "warning", {"disks": [Disk(path="/dev/sda", serial="A1", wear=80)]}),
         ("disk/sda/heat", "warning", {"disks": [Disk(path="/dev/sda", celsius=60)]}),
-        ("pool/md1", "danger", {"pools": [Pool(kind="md", name="md1", path="", state="degraded")]}),
+        (
+            "pool/md1",
+            "danger",
+            {"pools": [Pool(kind="md", name="md1", path="/dev/md1", state="degraded")]},
+        ),
         ("pool/a/errors", "warning", {"pools": [Pool(kind="zfs", name="a", path="a", errors=1)]}),
         (
             "pool/b/scrub",
@@ -111,3 +116,9 @@ def test_a_clock_that_was_just_lost_is_waited_for() -> None:
     seen = GOOD.model_copy(update={"clock": Clock(lost=NOW - 500)}).model_dump(mode="json")
     status = {"stage": "ready", "unmet": [], "clock": "not synchronized"}
     assert problems(overview(node2=node(health=seen, status=status))) == ()
+
+
+def test_pools_of_one_name_are_told_apart() -> None:
+    paths = {"tank": "zfs", "1-2": "btrfs", "3-4": "btrfs"}
+    pools = [Pool(kind=kind, name="tank", path=x, state="degraded") for x, kind in paths.items()]
+    assert len({each.name for each in of_health("node1", Health(pools=pools))}) == 3
