@@ -2,25 +2,38 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from agent.core.command import run
+from agent.guests.containers.guest import FIRST_ID
 from tests.cluster.guests import start_host
 from tests.cluster.laboratory import Laboratory
-from tests.cluster.members import define, domain
+from tests.cluster.members import wait_running
 from tests.cluster.node import Node
-from tests.lab import button_guest
-from tests.lab.conftest import empty_folder
+from tests.lab.conftest import built_iso, empty_folder
 from tests.lab.containers import Containers
 from tests.lab.host import Host
+from tests.lab.tiny_guest import make_initrd
 from tests.lab.wait import until
 
+__all__ = ["built_iso"]
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
 DISK = "/var/lib/libvirt/images/{}.img"
-# It numbers what it writes, and needs its time to stop.
+CONTAINERS, MACHINES = ("dns", "mail", "wiki"), ("db", "shop", "web")
+DRIVERS = ("button", "evdev", "crc32c_generic", "ext4")
+# A machine uses its file system until its power button is pressed.
+USE = (
+    "mkdir /disk; mount -t ext4 /dev/vda /disk; echo first >/disk/writes; "
+    "button=$(cd /sys/bus/acpi/devices/LNXPWRBN:00/input/input*; echo event*); "
+    "(dd if=/dev/input/$button of=/dev/null bs=24 count=1; echo last >>/disk/writes; "
+    "umount /disk; poweroff) &"
+)
+# A container numbers what it writes, and needs its time to stop.
 WRITER = """[Service]
 ExecStart=/bin/sh -c 'while :; do n=$$((n + 1)); echo $$n >>/var/log/writes; sleep 0.1; done'
 ExecStop=/bin/sh -c 'sleep 12; echo last >>/var/log/writes'
@@ -34,25 +47,28 @@ OFF_SECONDS = 300.0
 
 
 @pytest.fixture(scope="module")
-def host(lab: Laboratory) -> Iterator[Host]:
-    """The node, with two containers and two machines that run and do not start with it."""
+def host(lab: Laboratory, built_iso: Path) -> Iterator[Host]:
+    """The node, with containers and machines that run and do not start with it."""
     host = start_host(lab, empty_folder("shutdown"))
     node = lab.nodes[1]
     node.run(["systemctl", "enable", "--now", "lxc.service", *UNITS])
     containers = Containers(host.ssh)
-    for name in ("mail", "dns"):
+    for name in CONTAINERS:
         containers.create(name)
+        # With a folder for it, its journal outlives it.
+        journal = root_of(node, name) / "var/log/journal"
+        journal.mkdir()
+        os.chown(journal, FIRST_ID, FIRST_ID)
         units = root_of(node, name) / "etc/systemd/system"
         (units / "writer.service").write_text(WRITER)
         (units / "multi-user.target.wants").mkdir(exist_ok=True)
         (units / "multi-user.target.wants/writer.service").symlink_to("../writer.service")
         containers.slipway("start", name)
-    for name in ("web", "db"):
-        (node.root / DISK.format(name).lstrip("/")).write_bytes(button_guest.disk())
-        source = f"<source file='{DISK.format(name)}'/><target dev='sda' bus='sata'/>"
-        machine = domain(name, f"<disk type='file' device='disk'>{source}</disk>")
-        define(node, machine.replace("</os>", "</os><features><acpi/></features>"))
-        node.run(["virsh", "start", name])
+    host.guests.prepare(make_initrd(built_iso, empty_folder("shutdown-guest"), *DRIVERS))
+    for name in MACHINES:
+        node.run(["mkfs.ext4", "-q", DISK.format(name), "16M"])
+        host.guests.create(name, DISK.format(name), "--memory", "256")
+        host.guests.run(name, USE)
     yield host
 
 
@@ -65,31 +81,28 @@ def writes(node: Node, container: str) -> list[str]:
     return path.read_text().split() if path.exists() else []
 
 
-def running(node: Node) -> set[str]:
-    containers = node.run(["lxc-ls", "--running", "-1"]).stdout
-    return set(f"{containers} {node.run(['virsh', 'list', '--name']).stdout}".split())
-
-
-def switch_off(node: Node) -> None:
-    """As `systemctl poweroff`; a container's systemd ends with it."""
-    node.run(["systemctl", "--no-block", "poweroff"])
-    until(node.ended, OFF_SECONDS, "the node to be off", where=node.name)
+def is_clean(node: Node, machine: str) -> bool:
+    """By the journal of its file system."""
+    return "needs_recovery" not in node.run(["dumpe2fs", "-h", DISK.format(machine)]).stdout
 
 
 def test_no_write_is_lost_and_all_run_again(lab: Laboratory, host: Host) -> None:
     node = lab.nodes[1]
-    assert running(node) == {"mail", "dns", "web", "db"}
-    for name in ("mail", "dns"):
+    wait_running(node, *CONTAINERS, *MACHINES)
+    assert not any(is_clean(node, name) for name in MACHINES)
+    for name in CONTAINERS:
         until(lambda: writes(node, name) or None, OFF_SECONDS, "a write", where=name)
-    switch_off(node)
-    for name in ("mail", "dns"):
+    node.shut_down()
+    for name in CONTAINERS:
         *numbers, last = writes(node, name)
         assert last == "last"
         assert numbers == [str(1 + number) for number in range(len(numbers))] != []
-    for name in ("web", "db"):
-        log = (node.root / f"var/log/libvirt/qemu/{name}.log").read_text()
-        # libvirt ends QEMU when the machine has shut down; systemd must not.
-        assert "reason=shutdown" in log and "from pid 1 " not in log
+        journal = ["journalctl", "--directory", root_of(node, name) / "var/log/journal"]
+        assert "Journal stopped" in run(journal).stdout
     node.boot()
-    what = "all guests to run again"
-    until(lambda: len(running(node)) == 4 or None, OFF_SECONDS, what, where=node.name)
+    wait_running(node, *CONTAINERS, *MACHINES)
+    for name in MACHINES:
+        assert is_clean(node, name)
+        assert (
+            node.run(["debugfs", "-R", "cat writes", DISK.format(name)]).stdout == "first\nlast\n"
+        )
