@@ -30,6 +30,8 @@ OWN = OwnTexts(FOLDER / "texts")
 # slipway-trial.timer restarts a node that is not ready after half an hour.
 READY_SECONDS = 1500.0
 EMPTY_SECONDS = 7200.0
+# The node before has only just come back.
+SETTLE_SECONDS = 180.0
 LOOK_SECONDS = 5.0
 NOTHING = Upgrade(release="", source="", order=())
 NOT_READY = "the new system was not ready in time"
@@ -100,8 +102,12 @@ def _begin(_own: str, _what: Upgrade, _place: Texts) -> Step:
 def _check(own: str, what: Upgrade, place: Texts) -> Step:
     texts = place.texts()
     skipped = [node for node in what.order if progress(texts, node).step == "skipped"]
-    failed = [*look.of_cluster(own), *look.of_node(own)]
-    checks.refuse([each for each in failed if each.node not in skipped], what.accepted)
+
+    def in_the_way() -> list[checks.Check]:
+        failed = (*look.of_cluster(own), *look.of_node(own))
+        return [x for x in failed if x.node not in skipped and x.name not in what.accepted]
+
+    checks.refuse(look_until(lambda found: not found, in_the_way, SETTLE_SECONDS, LOOK_SECONDS), ())
     return "fetching"
 
 

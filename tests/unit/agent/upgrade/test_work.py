@@ -144,6 +144,7 @@ def upgrade(world: World, monkeypatch: pytest.MonkeyPatch, *failed: Check) -> Pr
         "old_system": world,
         "run": world.run,
         "READY_SECONDS": 0,
+        "SETTLE_SECONDS": 0,
         "local": type("Member", (), {"configured": lambda: True}),
     }.items():
         monkeypatch.setattr(work, name, fake)
@@ -221,6 +222,15 @@ def test_only_who_is_skipped_may_be_off(
 ) -> None:
     failed = Check(name="members", what=f"{off} is off", node=off)
     assert upgrade(World(), monkeypatch, failed).step == step
+
+
+def test_the_node_before_has_time_to_be_a_member(monkeypatch: pytest.MonkeyPatch) -> None:
+    looks = [[Check(name="space", what="accepted")], [Check(name="members", what="node2 is off")]]
+    monkeypatch.setattr(work.look, "of_cluster", lambda _own: looks.pop())
+    monkeypatch.setattr(work.look, "of_node", lambda _own: ())
+    monkeypatch.setattr(work, "LOOK_SECONDS", 0)
+    what = Upgrade(release="2", source="x", order=(OWN,), accepted=("space",))
+    assert work.STEPS["checking"](OWN, what, Memory()) == "fetching" and not looks
 
 
 def test_a_release_that_cannot_be_fetched_changes_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
