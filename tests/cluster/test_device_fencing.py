@@ -6,10 +6,13 @@ from typing import Any
 
 import pytest
 
+from tests.cluster import nas
+from tests.cluster.guests import Shell
 from tests.cluster.laboratory import Laboratory, wait_online
-from tests.cluster.members import ENABLE_SECONDS, said
+from tests.cluster.members import ENABLE_SECONDS, said, start_hosts, wait_for_ha, wait_for_owner
 from tests.cluster.node import Node
-from tests.cluster.test_qdevice import add, certificates, server
+from tests.cluster.test_qdevice import add, certificates, server, wait_for_vote
+from tests.lab import writers
 
 __all__ = ["server"]
 
@@ -45,3 +48,24 @@ def test_fencing_was_there_first(lab: Laboratory, first: Node, server: Node) -> 
     add(first, server, certificates(server))
     wait_online(first, {"node1", "node2"})
     assert [fencing(lab.nodes[number]) for number in (1, 2)] == [SLOW, SLOW]
+
+
+def test_either_node_is_lost_and_the_other_goes_on(lab: Laboratory, first: Node) -> None:
+    both = first, lab.nodes[2]
+    start_hosts(both)
+    with nas.shared(writers.make_disk(lab.folder / "web.img"), both):
+        writers.define_machine(Shell(first), "web", nas.SOCKET)
+        first.run(["virsh", "start", "web"])
+        wait_for_owner(first, "web", first.name)
+        first.run(["slipway", "ha", "add", "web"])
+        for lost, other in (both, both[::-1]):
+            wait_for_ha(other, "web", lost.name)
+            written = writers.next_write([Shell(lost)], "web").numbers[-1]
+            lost.power_off()
+            wait_for_ha(other, "web", other.name)
+            assert writers.next_write([Shell(other)], "web").numbers[-1] > written
+            lost.boot()
+            wait_online(other, {"node1", "node2"}, ENABLE_SECONDS)
+            wait_for_vote(lost)
+        numbers = writers.heard(map(Shell, both), "web").numbers
+        assert len(numbers) == len(set(numbers))
