@@ -91,9 +91,14 @@ def of_disks(found: Overview) -> Iterator[Check]:
             yield Check(name="disks", what=each.what, todo=each.todo, node=each.node)
 
 
+def unaccepted(failed: Collection[Check], accepted: Collection[str]) -> list[Check]:
+    """Those that nobody has accepted."""
+    return [each for each in failed if each.name not in accepted]
+
+
 def refuse(failed: Collection[Check], accepted: Collection[str]) -> None:
     """Raises SlipwayError for checks that nobody has accepted."""
-    left = [each for each in failed if each.name not in accepted]
+    left = unaccepted(failed, accepted)
     if left:
         names = " ".join(f"--accept {name}" for name in sorted({each.name for each in left}))
         raise SlipwayError("\n".join(map(str, left)), hint=f"mend it, or start with {names}")

@@ -105,7 +105,7 @@ def _check(own: str, what: Upgrade, place: Texts) -> Step:
 
     def in_the_way() -> list[checks.Check]:
         failed = (*look.of_cluster(own), *look.of_node(own))
-        return [x for x in failed if x.node not in skipped and x.name not in what.accepted]
+        return checks.unaccepted([x for x in failed if x.node not in skipped], what.accepted)
 
     checks.refuse(look_until(lambda found: not found, in_the_way, SETTLE_SECONDS, LOOK_SECONDS), ())
     return "fetching"
