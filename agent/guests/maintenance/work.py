@@ -31,7 +31,8 @@ from agent.guests.maintenance.model import (
     moved,
 )
 from agent.guests.maintenance.plan import check
-from agent.guests.migration.work import migrate
+from agent.guests.migration.plan import by_pacemaker
+from agent.guests.migration.work import cluster, migrate, moving
 from agent.node import config
 
 UNIT = "slipway-maintenance.service"
@@ -160,7 +161,11 @@ def _move(one: str, node: str, own: str, shared: Texts, stopped: Path) -> None:
         return
     if node not in look.takers_of(one, own, shared.texts()):
         raise Retry(f"{node} takes no guests now, or has no replica")
-    containers.send(one, node, shared, stopped)
+    what = moving(guest(one)[1])
+    if what.resource is None:
+        containers.send(one, node, shared, stopped)
+    else:
+        run(by_pacemaker(what, what.resource, node, cluster(own)).argv)
 
 
 def _empty(own: str, state: Maintenance, shared: Texts) -> None:

@@ -159,8 +159,7 @@ def plan(moving: Moving, node: str, cluster: MigrationMembers, target: Target) -
     """The commands. Raises SlipwayError when the other node cannot take the guest."""
     check(moving, node, cluster)
     if moving.resource is not None:
-        wait = f"--wait={MOVE_SECONDS}"
-        return Move((command("pcs", "resource", "move", moving.resource.id, node, wait),))
+        return Move((by_pacemaker(moving, moving.resource, node, cluster),))
     name = guest(moving.key)[1]
     _check_target(moving, node, target)
     local = _local(moving)
@@ -182,6 +181,15 @@ def plan(moving: Moving, node: str, cluster: MigrationMembers, target: Target) -
         ),
         forget=_forget(moving, local, cluster.own),
     )
+
+
+def by_pacemaker(
+    moving: Moving, resource: Resource, node: str, cluster: MigrationMembers
+) -> Command:
+    """Move a guest under HA; a container is stopped for it. Raises SlipwayError."""
+    _check_node(node, cluster)
+    _check_ha(moving, resource, node, cluster)
+    return command("pcs", "resource", "move", resource.id, node, f"--wait={MOVE_SECONDS}")
 
 
 def _how(moving: Moving, node: str) -> tuple[str, ...]:

@@ -4,24 +4,30 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from agent.cluster.pacemaker.monitor import NodeState
 from agent.core.command import Result
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import Obstacle
 from agent.core.wait import Tries
 from agent.guests import shutdown
 from agent.guests.definitions.away import away
+from agent.guests.definitions.model import Claim
+from agent.guests.ha.model import Resource
 from agent.guests.maintenance import work
 from agent.guests.maintenance.model import maintained, moved
 from agent.guests.maintenance.plan import Resident, table
+from agent.guests.migration.plan import MOVE_SECONDS, MigrationMembers, Moving
 from tests.unit.agent.cluster.shared import Memory
 
 WEB = Resident("vm-web")
 STUCK = Resident("vm-db", barred={"node2": Obstacle(what="it has no storage nas")})
+MAIL = Moving("container-mail", Claim("node1", ("1" * 64,), 1))
 
 
 class Node:
@@ -203,6 +209,7 @@ def test_a_container_goes_to_its_replica_and_back(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     free = {"node2"}
+    monkeypatch.setattr(work, "moving", lambda _name: MAIL)
     monkeypatch.setattr(work.look, "takers_of", lambda *_: free)
     monkeypatch.setattr(work, "RETURNING", Tries(first=0, longest=0, total=0.1))
 
@@ -226,6 +233,21 @@ def test_a_container_goes_to_its_replica_and_back(
         }
         work.work("node1", node.shared)
         assert node.ran == ["hold", *told] and not moved(node.shared.texts())
+
+
+def test_a_container_under_ha_is_sent_home_by_pacemaker(
+    node: Node, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Stopped by anybody else, it would be started again while its disk is copied."""
+    resource = Resource(MAIL.key, None, "started", failback=False, local=True)
+    managed = replace(MAIL, resource=resource, state="started", keeps=frozenset({"node3"}))
+    nodes = {"node3": NodeState("node3", online=True, unclean=False, standby=False, pending=False)}
+    monkeypatch.setattr(work, "moving", lambda _name: managed)
+    monkeypatch.setattr(work, "cluster", lambda own: MigrationMembers(own, frozenset(nodes), nodes))
+    monkeypatch.setattr(work.look, "takers_of", lambda *_: {"node3"})
+    node.shared.kept = {f"guest-{MAIL.key}__1": str(MAIL.claim), f"moved-{MAIL.key}": "node3"}
+    work.work("node1", node.shared)
+    assert node.ran == ["hold", f"resource move container-mail node3 --wait={MOVE_SECONDS}"]
 
 
 def test_what_was_shut_down_starts_again(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
