@@ -98,6 +98,11 @@ def outcomes(texts: Mapping[str, str]) -> dict[tuple[str, str], Outcome]:
     }
 
 
+def sent_disks(texts: Mapping[str, str], key: str) -> tuple[str, ...]:
+    """The datasets that were last replicated of a guest, by whichever member."""
+    return tuple(filter(None, texts.get(DISKS + key, "").partition(":")[2].split(",")))
+
+
 def ahead_name(key: str, node: str) -> str:
     """The name of a text in the CIB."""
     return f"{AHEAD}{key}__{node}"

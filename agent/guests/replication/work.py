@@ -34,6 +34,7 @@ from agent.guests.definitions.replicas import (
     jobs,
     outcome_name,
     outcomes,
+    sent_disks,
 )
 from agent.guests.ha import look as ha
 from agent.guests.ha.plan import places
@@ -113,8 +114,10 @@ def disks(name: str) -> Disks:
     if kind == "vm":
         text = definitions.definitions().get(key) or copy_of(key).read_text()
         return plan.disks(key, claim, disks_of(text, ha.storages()))
-    # Its record stays where it was made; on another node its disk is where the node's own are.
+    # Under HA its record stays where it was made; on another node its disk is the replica.
     made_here = (folder_of(plain) / RECORD).exists()
+    if not made_here and (replica := sent_disks(Cib().texts(), key)):
+        return Disks(key, claim, replica)
     storage = containers.see(plain).record.storage if made_here else config.load().storage
     if isinstance(storage, Zfs):
         return Disks(key, claim, (f"{storage.dataset}/container-{plain}",))

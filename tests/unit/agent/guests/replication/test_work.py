@@ -250,6 +250,12 @@ def test_containers_on_zfs_are_replicated(cib: Memory) -> None:
     assert work.disks("mail").others == ("the container's files (directory)",)
 
 
+def test_a_container_that_runs_from_a_replica_in_an_extra_pool_is_replicated(cib: Memory) -> None:
+    cib.replace("guest-container-mail__2", "node1:" + "1" * 64)
+    cib.replace("disks-container-mail", "node2:extra/container-mail")
+    assert work.disks("mail").datasets == ("extra/container-mail",)
+
+
 def cut() -> None:
     raise PowerCut
 
