@@ -109,10 +109,13 @@ def resume(ran: Path = RAN, tries: Tries = STARTING) -> None:
         log.warning("does not start yet: %s; next try in %.0f seconds", error.message, wait)
 
     try:
-        persist(attempt, Retry, tell, tries)
-    finally:
+        # More may arrive meanwhile, and systemd does not start again what runs.
+        while any(ran.glob("*")):
+            persist(attempt, Retry, tell, tries)
+    except Retry:
         for path in ran.glob("*"):
             path.unlink()
+        raise
 
 
 def resume_later(stopped: Path, ran: Path = RAN) -> None:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 import pytest
 
 from agent.__main__ import main
 from agent.core.command import run
+from agent.core.commands import Command
 from agent.core.errors import Retry
 from agent.core.wait import Tries
 from agent.guests import shutdown
@@ -70,6 +71,22 @@ def test_all_are_asked_and_what_ran_starts_again(disk: Path) -> None:
     assert len(pauses) == 2
     assert hypervisor.active() == {"web": True}
     assert not list(shutdown.RAN.iterdir())
+
+
+def test_a_guest_that_arrives_while_others_start_is_started_too(
+    disk: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shutdown.shut_down(AMPLE, only={"vm-web"})
+    perform = shutdown.perform
+
+    def and_one_arrives(commands: Iterable[Command], *, undo: bool) -> None:
+        monkeypatch.setattr(shutdown, "perform", perform)
+        perform(commands, undo=undo)
+        (shutdown.RAN / "vm-off").touch()
+
+    monkeypatch.setattr(shutdown, "perform", and_one_arrives)
+    shutdown.resume()
+    assert hypervisor.active().keys() == {"web", "db", "off"}
 
 
 def test_a_damaged_configuration_costs_no_guest_its_power(disk: Path) -> None:
