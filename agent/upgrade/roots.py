@@ -134,8 +134,8 @@ class ZfsRoot:
             _if(copy, f"zfs rename -u {self._copy} {self.dataset}"),
             f"zpool set bootfs={self.dataset} {self.dataset.partition('/')[0]}",
             # Snapshots that people have made of it keep it.
-            f"zfs destroy {failed} || true",
-            f"zfs destroy {self._snapshot} || true",
+            _give_up(failed, "zfs destroy", "zfs rename -u"),
+            _give_up(self._snapshot, "zfs destroy", "zfs rename"),
         )
 
 
@@ -199,7 +199,7 @@ class BtrfsRoot:
             *moves,
             _if(f"{copy} && [ -e {there} ]", f"mv -T {there} {there}-failed"),
             _if(copy, f"mv -T {here} {there}"),
-            f"btrfs subvolume delete {there}-failed || true",
+            _give_up(f"{there}-failed", "btrfs subvolume delete", "mv -T"),
             f"umount {self.TOP}",
         )
 
@@ -215,6 +215,11 @@ class BtrfsRoot:
 
 def _if(condition: str, line: str) -> str:
     return f"if {condition}; then {line}; fi"
+
+
+def _give_up(name: str, remove: str, rename: str) -> str:
+    """What cannot be removed leaves its name to the next upgrade."""
+    return f"{remove} {name} || {rename} {name} {name}-$(date +%Y%m%dT%H%M%S.%N) || true"
 
 
 def _has(dataset: str) -> str:

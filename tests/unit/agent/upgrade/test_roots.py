@@ -70,6 +70,19 @@ def test_the_old_system_returns_and_guests_are_as_they_are(root: BtrfsRoot) -> N
     assert seen(root) == {"@/version": "old", f"@/{GUESTS}/disk": "second"}
 
 
+def test_a_failed_system_that_has_to_stay_is_in_no_later_way_back(root: BtrfsRoot) -> None:
+    """A person has made a subvolume in it."""
+    for text in ("one", "two"):
+        perform(root.keep())
+        run(["mount", root.device, TOP])
+        run(["btrfs", "subvolume", "create", TOP / "@/own"])
+        (TOP / "@/own/file").write_text(text)
+        run(["umount", TOP])
+        run(["sh", "-ec", "\n".join(root.settle())])
+    found = seen(root)
+    assert "@/own/file" not in found and {"one", "two"} <= set(found.values())
+
+
 def test_an_old_system_that_is_not_needed_goes_alone(root: BtrfsRoot) -> None:
     before = seen(root)
     perform(root.keep())
