@@ -8,6 +8,7 @@ from typing import Literal
 
 from pydantic import Field, ValidationError
 
+from agent.core import formats
 from agent.core.errors import SlipwayError
 from agent.core.model import Model
 from agent.node.storage import GuestStorage
@@ -123,7 +124,7 @@ def load(path: Path = PATH) -> NodeConfig:
 def parse(text: str, path: Path = PATH) -> NodeConfig:
     """The configuration that a file of this text, at this path, would be. Raises SlipwayError."""
     try:
-        return NodeConfig.model_validate(tomllib.loads(text))
+        return NodeConfig.model_validate(formats.opened(tomllib.loads(text), path))
     except (tomllib.TOMLDecodeError, ValidationError) as error:
         raise SlipwayError(
             f"the node's configuration is not valid: {error}", where=str(path)

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from pydantic import ValidationError
 
+from agent.core import formats
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.template import render
@@ -32,7 +33,7 @@ def load(folder: Path = FOLDER) -> dict[str, Storage]:
 
 def _read(path: Path) -> Storage:
     try:
-        return parse(tomllib.loads(path.read_text()))
+        return parse(formats.opened(tomllib.loads(path.read_text()), path))
     except (tomllib.TOMLDecodeError, ValidationError, UnicodeDecodeError) as error:
         raise SlipwayError(f"the storage is not valid: {error}", where=str(path)) from error
 

@@ -53,6 +53,7 @@ class Answer(Table):
     stack: Stack = Field(Stack(), description="The software of the node")
     templates: Templates = Field(Templates(), description="Templates fetched at the first boot")
     storage: tuple[AnyStorage, ...] = Field((), description="Storage beside the node's own disks")
+    schema_version: Literal[1] = Field(1, description="The version of the file's format")
 
     @model_validator(mode="after")
     def _check_names(self) -> Answer:

@@ -21,6 +21,7 @@ from installer.plan.storage_actions import NamePartition
 MOST_TRIES = 5
 # Where reports go, what may be erased and how to end may change from one try to the next.
 OTHER_KEYS: dict[str, bool | set[str]] = {
+    "schema_version": True,
     "wipe": True,
     "webhook": True,
     "post_installation_webhook": True,

@@ -11,7 +11,7 @@ import json
 import os
 import shutil
 import tomllib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree
@@ -21,7 +21,7 @@ import pytest
 from agent.cluster import address
 from agent.cluster.join import joined, pending
 from agent.cluster.lock import add_lock
-from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.pacemaker.cib import Cib, texts_among
 from agent.cluster.trust import authority, identity
 from agent.cluster.trust.folder import Folder
 from agent.cluster.trust.records import Certificate, Enrolment, Records
@@ -296,7 +296,7 @@ def test_containers(node1: config.NodeConfig) -> None:
     }
     assert containers.names() == tuple(places)
     for name, storage in places.items():
-        record = containers._record(CONTAINERS / name / "slipway.json")
+        record = containers.record_in(CONTAINERS / name)
         assert record.storage == storage
         assert (record.disk_bytes, record.template) == (8 << 30, "debian/13/amd64")
         settings = lxc.values((CONTAINERS / name / "config").read_text())
@@ -347,3 +347,39 @@ def test_a_machine_comes_back_from_its_backup(
         before.write_text(f"made-up {target}\n" * 5000)
         os.truncate(before, 64 << 10)
         run(["qemu-img", "compare", "-f", "qcow2", "-F", "raw", disk, before])
+
+
+@pytest.mark.usefixtures("node1")
+@pytest.mark.parametrize(
+    ("path", "load"),
+    [
+        (config.PATH, config.load),
+        (registry.path_of("nas"), registry.load),
+        (CONTAINERS / "log/slipway.json", lambda: containers.record_in(CONTAINERS / "log")),
+    ],
+)
+def test_a_file_may_name_its_version(path: Path, load: Callable[[], object]) -> None:
+    text, before = path.read_text(), load()
+
+    def name(version: int) -> None:
+        if path.suffix == ".json":
+            path.write_text(json.dumps(json.loads(text) | {"schema_version": version}))
+        else:
+            path.write_text(f"schema_version = {version}\n{text}")
+
+    name(2)
+    with pytest.raises(SlipwayError, match="stored as version 2") as refused:
+        load()
+    assert refused.value.where == str(path)
+    name(1)
+    assert load() == before
+
+
+def test_records_and_backups_of_a_later_version_are_not_misread(tmp_path: Path) -> None:
+    assert texts_among({"slipway-schema_version": "1", "slipway-a": "b"}) == {"a": "b"}
+    with pytest.raises(SlipwayError, match="stored as version 2"):
+        texts_among({"slipway-schema_version": "2"})
+    place = shutil.copytree(BACKUPS, tmp_path / "backups")
+    (place / "vm/old/20260301T030000Z/schema_version").write_text("2\n")
+    with pytest.raises(SlipwayError, match="stored as version 2"):
+        work.restore("old", place, None, "old", show=True)

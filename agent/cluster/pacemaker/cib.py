@@ -12,6 +12,7 @@ from xml.etree import ElementTree
 from xml.sax.saxutils import quoteattr
 
 from agent.cluster.pacemaker.ask import SECONDS, ask, looking
+from agent.core import formats
 from agent.core.command import run
 from agent.core.errors import CommandFailed
 
@@ -48,9 +49,10 @@ def properties() -> dict[str, str]:
 
 
 def texts_among(properties: Mapping[str, str]) -> dict[str, str]:
-    """Slipway's texts by their names. properties: all that the cluster has."""
+    """Slipway's texts by their names. properties: all that the cluster has. Raises SlipwayError."""
     found = properties.items()
-    return {name.removeprefix(PREFIX): value for name, value in found if name.startswith(PREFIX)}
+    own = {name.removeprefix(PREFIX): value for name, value in found if name.startswith(PREFIX)}
+    return formats.opened(own, "the cluster's records")
 
 
 @dataclass(frozen=True)

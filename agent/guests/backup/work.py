@@ -12,6 +12,7 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 from agent.cluster import local
+from agent.core import formats
 from agent.core.command import run
 from agent.core.commands import Command, explain, perform
 from agent.core.errors import SlipwayError
@@ -28,9 +29,8 @@ from agent.guests.backup.model import (
     outdated,
 )
 from agent.guests.containers import look, lxc
-from agent.guests.containers.model import CONFIGURATION, Record
+from agent.guests.containers.model import CONFIGURATION
 from agent.guests.containers.model import folder_of as container_folder
-from agent.guests.containers.plan import RECORD
 from agent.guests.definitions.lock import alone
 from agent.guests.definitions.model import check_name
 from agent.guests.definitions.needs import path_of
@@ -142,6 +142,8 @@ def restore(
     storage: for its disks, by the name of its pool; by default where this node has its guests.
     """
     backup = choose(backups_in(place), guest, time)
+    if (version := backup.path / formats.KEY).exists():
+        formats.check(_read(version), backup.path)
     with nullcontext() if show else alone(f"restore-{check_name(name)}"):
         _restore(backup, name, storage, show=show)
 
@@ -233,7 +235,7 @@ def _restore_container(backup: Backup, name: str, storage: str | None) -> tuple[
         )
     if look.is_taken(name):
         raise SlipwayError("the container's folder exists", where=str(container_folder(name)))
-    record = Record.model_validate_json(_read(backup.path / RECORD))
+    record = look.record_in(backup.path)
     settings = config.load()
     # A backup's word alone opens no place of the node.
     if storage or record.storage not in (settings.storage, *settings.data_pools.values()):

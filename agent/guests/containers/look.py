@@ -9,8 +9,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import assert_never
 
-from pydantic import ValidationError
+from pydantic import TypeAdapter, ValidationError
 
+from agent.core import formats
 from agent.core.command import run
 from agent.guests.containers.model import (
     CONFIGURATION,
@@ -44,7 +45,7 @@ def see(name: str) -> Seen:
         raise ContainerError(
             f"the container {name} {what}", hint="see: slipway container list, lxc-ls --fancy"
         )
-    record = _record(folder / RECORD)
+    record = record_in(folder)
     configuration = folder / CONFIGURATION
     there = has_disk(name, record.storage)
     return Seen(
@@ -170,10 +171,13 @@ def name_servers() -> tuple[str, ...]:
     return tuple(server for server in servers if not server.startswith(("127.", "::1")))
 
 
-def _record(path: Path) -> Record:
+def record_in(folder: Path) -> Record:
+    """The record of a container, or of its backup. Raises SlipwayError."""
+    path = folder / RECORD
     try:
-        return Record.model_validate_json(path.read_text())
-    except ValidationError as error:
+        data = TypeAdapter(dict[str, object]).validate_json(path.read_bytes())
+        return Record.model_validate(formats.opened(data, path))
+    except (ValidationError, OSError) as error:
         raise ContainerError(f"the container's record is damaged: {error}", where=str(path)) from (
             error
         )

@@ -13,8 +13,7 @@ from pathlib import Path
 from agent.core.command import run
 from agent.core.errors import SlipwayError
 from agent.guests.containers import look
-from agent.guests.containers.model import Record, folder_of
-from agent.guests.containers.plan import RECORD
+from agent.guests.containers.model import folder_of
 from agent.guests.containers.volumes import volumes_of
 from agent.guests.definitions import look as definitions
 from agent.guests.definitions.model import copy_of, guest, title
@@ -61,7 +60,7 @@ def _disks() -> Iterator[tuple[str, str]]:
             if path := path_of(disk.place):
                 yield key, path
     for name in look.names():
-        record = Record.model_validate_json((folder_of(name) / RECORD).read_text())
+        record = look.record_in(folder_of(name))
         yield f"container-{name}", volumes_of(record.storage).disk(name)
 
 

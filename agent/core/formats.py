@@ -1,0 +1,32 @@
+"""The version of what Slipway stores: what a later release has written is never misread.
+
+Version 1 is written without its number, because 0.1.0 refuses keys that it does not know.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TypeVar
+
+from agent import __version__
+from agent.core.errors import SlipwayError
+
+T = TypeVar("T")
+KEY, VERSION = "schema_version", 1
+
+
+def check(version: object, where: object) -> None:
+    """Raises SlipwayError for a version that this release cannot read."""
+    if str(version).strip() != str(VERSION):
+        raise SlipwayError(
+            f"this is stored as version {str(version).strip()}, and Slipway {__version__} reads "
+            f"version {VERSION}",
+            where=str(where),
+            hint="a later release has written it: install its package slipway on this node",
+        )
+
+
+def opened(data: Mapping[str, T], where: object) -> dict[str, T]:
+    """What is stored beside its version. Raises SlipwayError, as `check` does."""
+    check(data.get(KEY, VERSION), where)
+    return {name: value for name, value in data.items() if name != KEY}
