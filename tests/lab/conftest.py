@@ -18,7 +18,7 @@ from tests.lab.accelerator import own_time, slow_time
 from tests.lab.answers import answer
 from tests.lab.arguments import Accelerator
 from tests.lab.cells import FIRMWARE
-from tests.lab.fleet import Member, fleet_answers, fleet_specs, power_on
+from tests.lab.fleet import Member, fleet_answers, home_specs, power_on
 from tests.lab.host import Host, InstalledHost
 from tests.lab.install import (
     LOGIN_LIMIT,
@@ -214,9 +214,7 @@ def fleet(built_iso: Path, accelerator: Accelerator, key: Key) -> Iterator[tuple
     The times of each are in out/lab/fleet/report.json: seconds of this host, and the dilation.
     """
     folder = empty_folder("fleet")
-    specs = tuple(
-        replace(spec, memory_mib=3072, write_cache=True) for spec in fleet_specs(3, "uefi", HOME)
-    )
+    specs = home_specs()
     answers = fleet_answers(3, key.public, HOME)
     with power_on(specs, answers, built_iso, key, accelerator, folder) as made:
         seconds = {member.name: member.installed.seconds for member in made}

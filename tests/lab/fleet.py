@@ -11,9 +11,10 @@ import json
 import tomllib
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -33,7 +34,7 @@ from tests.lab.install import (
     free_port,
     install,
 )
-from tests.lab.layouts import LAYOUTS, Layout
+from tests.lab.layouts import HOME, LAYOUTS, Layout
 from tests.lab.machine import Machine
 from tests.lab.serial import Line
 from tests.lab.spec import Disk, FirmwareName, Forward, MachineSpec, Nic, SocketNetwork, UserNetwork
@@ -79,6 +80,12 @@ def fleet_specs(
     """Machines that share two Ethernet segments."""
     segments = tuple(SocketNetwork(free_port()) for _ in BRIDGES)
     return tuple(_spec(number, firmware, segments, layout) for number in range(1, count + 1))
+
+
+def home_specs() -> tuple[MachineSpec, ...]:
+    """Three machines with a disk for ZFS and memory for guests."""
+    specs = fleet_specs(3, "uefi", HOME)
+    return tuple(replace(spec, memory_mib=3072, write_cache=True) for spec in specs)
 
 
 def _spec(
@@ -201,7 +208,6 @@ class Member:
         self.machine.qmp.wait_event("WATCHDOG", RESET_LIMIT * self.installed.spec.slowness)
 
 
-@contextmanager
 def power_on(
     specs: Sequence[MachineSpec],
     answers: Sequence[Answer],
@@ -210,8 +216,25 @@ def power_on(
     accelerator: Accelerator,
     folder: Path,
     on_line: Listener = lambda _name, _line: None,
+) -> AbstractContextManager[tuple[Member, ...]]:
+    """Switch blank machines on at once; they install themselves from the ISO. See `started`."""
+
+    def installed(spec: MachineSpec, wanted: Answer) -> tuple[InstalledNode, float]:
+        heard = partial(on_line, spec.name)
+        return install(spec, wanted, image, key, accelerator, folder / spec.name, on_line=heard)
+
+    return started(specs, answers, installed, accelerator, on_line)
+
+
+@contextmanager
+def started(
+    specs: Sequence[MachineSpec],
+    answers: Sequence[Answer],
+    installed: Callable[[MachineSpec, Answer], tuple[InstalledNode, float | None]],
+    accelerator: Accelerator,
+    on_line: Listener = lambda _name, _line: None,
 ) -> Iterator[tuple[Member, ...]]:
-    """Switch blank machines on at once; they install, start from their disks and go on alone.
+    """Machines are installed side by side, start from their disks and go on alone.
 
     Gives the running nodes once each of them is ready; their `seconds`, from power-on, are of the
     time around them.
@@ -221,17 +244,11 @@ def power_on(
     with ExitStack() as running, ThreadPoolExecutor(len(specs)) as pool:
 
         def bring_up(spec: MachineSpec, wanted: Answer) -> Member:
-            spec = replace(spec, dilation=dilation)
-            home = folder / spec.name
-
-            def heard(line: Line) -> None:
-                on_line(spec.name, line)
-
-            node, start = install(spec, wanted, image, key, accelerator, home, on_line=heard)
-            machine = node.boot(home / "boot-1", power_on=start, on_line=heard)
-            member = Member(node, machine)
+            node, start = installed(replace(spec, dilation=dilation), wanted)
+            logs, heard = node.home.with_name("boot-1"), partial(on_line, spec.name)
+            member = Member(node, node.boot(logs, power_on=start, on_line=heard))
             running.callback(member.pull_power)
-            seconds = follow(machine.serial, MEMBER_MILESTONES, FAILED, spec.slowness)
+            seconds = follow(member.machine.serial, MEMBER_MILESTONES, FAILED, node.spec.slowness)
             member.installed = replace(node, seconds=node.seconds | seconds)
             node.ssh.wait_until_up(LOGIN_LIMIT)
             return member

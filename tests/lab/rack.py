@@ -59,10 +59,11 @@ class Rack:
     ssh: Ssh
     memory: MemoryWatch
 
-    def install(self, files: tuple[str, ...], attempt: int = 1) -> None:
+    def install(self, files: tuple[str, ...], attempt: int = 1, before: int = 0) -> None:
         """Wait until the machine is installed, restarts, and is ready.
 
-        files: what it fetches until it is installed. Raises LabError when its disk starts instead.
+        files: what it fetches until it is installed; before: bytes that earlier tries have fetched.
+        Raises LabError when its disk starts instead.
         """
         serial = self.machine.serial
         started = rf"{FAILED}|{AGENT_MILESTONES[0].line}"
@@ -72,7 +73,7 @@ class Rack:
         follow(serial, INSTALLER_MILESTONES[DISKS_READY:], FAILED, PATIENCE)
         self.machine.wait_for_reset(REBOOT_LIMIT)
         if attempt == 1:
-            self._measure(files)
+            self._measure(files, bytes_to("tap0") - before)
         installed = self.server.wait_for("installed", NEWS_LIMIT)
         assert installed["boot"] == "disk" and installed["percent"] < 100
         self.wait_until_ready(attempt)
@@ -83,17 +84,17 @@ class Rack:
         follow(self.machine.serial, AGENT_MILESTONES, AGENT_FAILED, PATIENCE)
         ready = self.server.wait_for("ready", NEWS_LIMIT)
         stages = [stage["state"] for stage in ready["stages"]]
-        assert stages == ["approved", "installing", "installed"]
+        assert list(dict.fromkeys(stages)) == ["approved", "installing", "installed"]
         assert (ready["percent"], ready["attempt"], ready["serial"]) == (100, attempt, SERIAL)
         self.browser.wait_for_state(MAC, "ready", NEWS_LIMIT)
         self.ssh.wait_until_up(LOGIN_LIMIT)
 
     def install_again(self, files: tuple[str, ...], attempt: int) -> None:
-        """Press "Install again", restart the node, and wait as `install` does."""
+        """Press "Install again" and the reset button, and wait as `install` does."""
         self.browser.press("retry", MAC)
         self.browser.confirm()
         self.browser.wait_for_state(MAC, "approved", NEWS_LIMIT)
-        self.reboot()
+        self.machine.reset()
         self.install(files, attempt)
 
     def reboot(self) -> None:
@@ -105,11 +106,11 @@ class Rack:
         """What each installation makes anew."""
         return self.ssh.output("cat", "/etc/machine-id")
 
-    def _measure(self, files: tuple[str, ...]) -> None:
-        """What it fetched so far, against these files' sizes, and the memory that it had left."""
+    def _measure(self, files: tuple[str, ...], fetched: int) -> None:
+        """What it fetched, against these files' sizes, and the memory that it had left."""
         figures = {
             "files_bytes": sum((NETBOOT / name).stat().st_size for name in files),
-            "wire_bytes": bytes_to("tap0"),
+            "wire_bytes": fetched,
             "lowest_available_mib": self.memory.lowest_mib(),
         }
         (self.machine.paths.logs / "figures.json").write_text(json.dumps(figures) + "\n")

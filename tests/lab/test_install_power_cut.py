@@ -1,74 +1,74 @@
-"""The power fails again and again while a machine is installed: the same answer ends it, without a
-hand.
+"""The power fails again and again while a rack is installed: the same answers make a cluster of it,
+without a hand.
 """
 
 from __future__ import annotations
 
+import shutil
+from collections.abc import Iterator
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
-from tests.lab.accelerator import own_time
-from tests.lab.answers import answer, as_toml
+from tests.lab.answers import Answer
+from tests.lab.arguments import Accelerator
 from tests.lab.conftest import empty_folder
-from tests.lab.install import (
-    AGENT_MILESTONES,
-    INSTALLER_FAILED,
-    INSTALLER_MILESTONES,
-    Milestone,
-    follow,
-    node_spec,
-)
-from tests.lab.installer import Installer
-from tests.lab.layouts import LAYOUTS
-from tests.lab.live import RUN, SHORT, plug_in
-from tests.lab.machine import Machine
-from tests.lab.rotation import part_of_this_commit
-from tests.lab.spec import Medium
-from tests.lab.volume import make_volume
-from tests.lab.wait import until
+from tests.lab.fleet import Member, fleet_answers, home_specs, started
+from tests.lab.install import NODE_ENTRY, InstalledNode, install
+from tests.lab.layouts import HOME
+from tests.lab.power_cuts import Instant, cut_off
+from tests.lab.spec import MachineSpec, Medium
+from tests.lab.ssh import Key
+from tests.lab.tryout_fleet import SETTLED_LIMIT, complete
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
-LIMIT = sum(milestone.limit for milestone in (*INSTALLER_MILESTONES, *AGENT_MILESTONES))
-READY = Milestone("ready", AGENT_MILESTONES[-1].line, LIMIT)
-# So many writes after a line of the installer. Each row is a machine: one that never comes to the
-# end of its installation gives up.
-CUTS = (
-    (("plan made", 1), ("plan made", 5), ("plan made", 20), ("plan made", 100)),
-    (("disks ready", 1), ("disks ready", 500), ("image unpacked", 1)),
-    (("disks ready", 2000), ("image unpacked", 200), ("installed", 0)),
-)
-# A live system whose memory is older than what is on the disks looks at them as a new one does.
-LOOK = (
-    "echo 3 >/proc/sys/vm/drop_caches; for disk in /dev/vd?; do blockdev --rereadpt $disk; done; "
-    "udevadm trigger --settle"
-)
+# Before the live system has ended, and written what it has left.
+END = Instant("installed")
+# A machine gives up after five tries that have written anything.
+CUTS = {
+    "node1": (
+        *(Instant("plan_made", writes) for writes in (1, 5, 20)),
+        Instant("disks_ready"),
+        END,
+    ),
+    "node2": (
+        *(Instant("plan_made", writes) for writes in (50, 100, 200)),
+        Instant("disks_ready", 100),
+        END,
+    ),
+    "node3": (Instant("image_unpacked", 1),),
+}
 
 
-@pytest.mark.parametrize("layout", ["lvm-ext4", "zfs-raid1"])
-@pytest.mark.parametrize("row", range(len(CUTS)))
-def test_the_same_answer_ends_it(installer: Installer, row: int, layout: str) -> None:
-    """The last start is a real one: the medium, the boot menu, the answer's stick."""
-    folder = empty_folder(f"power-cut-{layout}-{row}")
-    home = folder / "disks"
-    wanted = answer(LAYOUTS[layout], installer.key.public)
-    assert "wipe" not in wanted
-    volume = make_volume(folder / "answer.img", {"answer.toml": as_toml(wanted)})
-    before = volume.read_bytes()
-    spec = node_spec("power-cut", part_of_this_commit().firmware, LAYOUTS[layout])
-    spec = replace(own_time(spec, installer.accelerator), write_cache=True)
-    for number, (line, writes) in enumerate(CUTS[row], 1):
-        with installer.live(spec, home, folder / f"cut-{number}") as machine:
-            assert machine.serial.run(LOOK, SHORT)[0] == 0
-            plug_in(machine, volume)
-            machine.serial.send(f"{RUN}\n")
-            passed = next(n for n, x in enumerate(INSTALLER_MILESTONES, 1) if x.line.endswith(line))
-            follow(machine.serial, INSTALLER_MILESTONES[:passed], INSTALLER_FAILED)
-            reached = machine.writes() + writes
-            until(lambda: machine.writes() >= reached or None, LIMIT, "writes", where=spec.name)
-    media = (Medium(installer.iso), Medium(volume, "usb", boot=False))
-    last = replace(spec, media=media)
-    with Machine(last, home, folder / "last", installer.accelerator) as machine:
-        follow(machine.serial, (READY,), INSTALLER_FAILED)
-    assert volume.read_bytes() == before
+@pytest.fixture(scope="module")
+def fleet(built_iso: Path, accelerator: Accelerator, key: Key) -> Iterator[tuple[Member, ...]]:
+    folder = empty_folder("power-cuts")
+
+    def installed(spec: MachineSpec, wanted: Answer) -> tuple[InstalledNode, float | None]:
+        assert "wipe" not in wanted
+        own = folder / spec.name
+        cut_off(spec, wanted, CUTS[spec.name], built_iso, accelerator, own)
+        if CUTS[spec.name][-1] == END:
+            return InstalledNode(spec, own / "disks", key, accelerator, {}), None
+        left_in = replace(spec, media=(Medium(built_iso),))
+        return install(left_in, wanted, built_iso, key, accelerator, own)
+
+    answers = fleet_answers(len(CUTS), key.public, HOME)
+    with started(home_specs(), answers, installed, accelerator) as made:
+        yield made
+    for member in made:
+        shutil.rmtree(member.installed.home)
+
+
+def test_they_are_one_cluster_with_all_their_pools(fleet: tuple[Member, ...]) -> None:
+    fleet[0].wait_for(complete(len(fleet)), SETTLED_LIMIT, "a whole cluster with HA")
+    for member in fleet:
+        assert member.ssh.output("zpool", "list", "-H", "-o", "name,health") == "tank\tONLINE"
+        assert "unfinished" not in member.ssh.output("lsblk", "--output", "PARTLABEL")
+
+
+def test_a_cd_that_stays_in_starts_a_node_only_when_it_is_whole(fleet: tuple[Member, ...]) -> None:
+    """The firmware starts from the CD each time: after the cut it has installed again."""
+    assert any(NODE_ENTRY in line.text for line in fleet[-1].machine.serial.lines)

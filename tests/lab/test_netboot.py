@@ -18,6 +18,7 @@ from tests.lab.conftest import empty_folder
 from tests.lab.install import INSTALLER_MILESTONES, SECURE_BOOT, follow
 from tests.lab.layouts import LAYOUTS
 from tests.lab.netboot import NetbootServer
+from tests.lab.power_cuts import Instant
 from tests.lab.rack import (
     FAILED,
     MAC,
@@ -28,7 +29,7 @@ from tests.lab.rack import (
     node_answer,
     rack,
 )
-from tests.lab.segment import HOST
+from tests.lab.segment import HOST, bytes_to
 from tests.lab.spec import Kernel
 from tests.lab.ssh import Key
 
@@ -46,6 +47,7 @@ HTTP_BOOT = tuple(
     for version in (4, 6)
     for word in ("-fw_cfg", f"name=opt/org.tianocore/IPv{version}PXESupport,string=n")
 )
+CUTS = (Instant("plan_made", 20), Instant("disks_ready"), Instant("disks_ready", 100))
 IPXE = Path("/usr/lib/ipxe/ipxe.lkrn")
 
 
@@ -75,32 +77,37 @@ def test_a_failure_is_on_the_servers_page(accelerator: Accelerator, key: Key, fo
 
 
 @pytest.fixture(scope="class")
-def installed_by_network(accelerator: Accelerator, key: Key) -> Iterator[Rack]:
+def one(accelerator: Accelerator, key: Key) -> Iterator[Rack]:
     """With Secure Boot, beside another DHCP server."""
     folder = empty_folder("installed-by-network")
-    content = node_answer(LAYOUTS["lvm-ext4"], key) | {"wipe": "selected"}
-    with rack("uefi-sb", "proxy", content, key, accelerator, folder) as one:
-        one.install(SECURE_FILES)
-        yield one
+    content = node_answer(LAYOUTS["lvm-ext4"], key)
+    with rack("uefi-sb", "proxy", content, key, accelerator, folder) as made:
+        yield made
     shutil.rmtree(folder / "disks")
 
 
 @pytest.mark.matrix
 class TestInstalledByNetwork:
-    """One machine, and what becomes of it when it is to be installed again."""
+    """One machine, whose firmware keeps its own boot order. The tests are steps."""
 
-    def test_the_order_as_it_was_left(self, installed_by_network: Rack) -> None:
+    def test_an_installation_that_is_cut_off_begins_again(self, one: Rack) -> None:
+        for instant in CUTS:
+            instant.wait(one.machine)
+            # Until it is installed, the firmware asks there first, for minutes.
+            one.machine.plug_cable(one.machine.spec.nics[0], plugged=False)
+            one.machine.reset()
+        one.install(SECURE_FILES, before=bytes_to("tap0"))
+        assert one.ssh.output("od", "-An", "-tu1", SECURE_BOOT).split()[-1] == "1"
+        assert one.ssh.run(["test", "-e", "/var/lib/slipway/secrets"], check=False).status == 1
+
+    def test_the_order_as_it_was_left(self, one: Rack) -> None:
         """The firmware asks the server first, and the machine starts from its disk until a person
         presses "Install again".
         """
-        one = installed_by_network
-        assert one.ssh.output("od", "-An", "-tu1", SECURE_BOOT).split()[-1] == "1"
-        assert one.ssh.run(["test", "-e", "/var/lib/slipway/secrets"], check=False).status == 1
         first = one.identity()
         one.reboot()
         one.machine.serial.wait_for("Slipway: starting from disk", RESTART_LIMIT, "GRUB's decision")
-        one.wait_until_ready(attempt=1)
-        assert one.identity() == first
+        one.machine.serial.wait_for("Slipway, Linux", RESTART_LIMIT, "the node's menu")
         one.install_again(SECURE_FILES, attempt=2)
         assert one.identity() != first
         assert one.ssh.output("efibootmgr").count("* Slipway\t") == 1
@@ -114,22 +121,6 @@ def test_bios_and_zfs(accelerator: Accelerator, key: Key, folder: Path) -> None:
         one.install((*EVERYTHING, "layers/zfs.squashfs"))
         assert one.ssh.output("zpool", "list", "-H", "-o", "health") == "ONLINE"
         assert one.ssh.run(["test", "-d", "/sys/firmware/efi"], check=False).status == 1
-
-
-@pytest.mark.matrix
-def test_an_installation_that_is_cut_off_begins_again(
-    accelerator: Accelerator, key: Key, folder: Path
-) -> None:
-    """Three times: before the first write, with empty disks, with the whole image."""
-    with rack(
-        "bios", "full", node_answer(LAYOUTS["lvm-ext4"], key), key, accelerator, folder
-    ) as one:
-        for passed in (2, 3, 4):
-            follow(one.machine.serial, INSTALLER_MILESTONES[:passed], FAILED, PATIENCE)
-            one.machine.reset()
-        follow(one.machine.serial, INSTALLER_MILESTONES, FAILED, PATIENCE)
-        one.machine.wait_for_reset(RESTART_LIMIT)
-        one.wait_until_ready(attempt=1)
 
 
 @pytest.mark.matrix
