@@ -1,38 +1,45 @@
-"""A node goes to another release, and comes back from one that is broken, on each kind of root."""
+"""A node of the first release goes to this one, and comes back from one that is broken, on each
+kind of root. The tests are steps.
+"""
 
 from __future__ import annotations
 
 import json
 import os
 import shutil
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from agent import __version__
 from agent.core.errors import CommandTimeout
+from agent.upgrade.model import NODE, Progress
 from agent.upgrade.releases import REPOSITORY
+from agent.upgrade.work import OWN
 from image.deb import MAINTAINER, make_deb
-from image.metapackage import Metapackage, make_metapackage
-from image.release import make_release, publish_release
+from image.package import package_file
+from image.release import make_release
 from image.site_keys import SiteKeys
-from tests.lab.cells import install_cell
-from tests.lab.conftest import empty_folder
-from tests.lab.install import (
-    LOGIN_LIMIT,
-    InstalledNode,
-    power_off,
-    wait_until_ready,
-)
-from tests.lab.installer import Installer
+from tests.cluster.released import released_iso
+from tests.lab.accelerator import own_time
+from tests.lab.answers import answer
+from tests.lab.arguments import Accelerator
+from tests.lab.conftest import RunningNode, empty_folder
+from tests.lab.install import LOGIN_LIMIT, install, node_spec, wait_until_ready
+from tests.lab.iso import OUT
+from tests.lab.layouts import LAYOUTS
+from tests.lab.ssh import Key
 from tests.lab.test_kernel_update import served
 from tests.lab.wait import until
 from tests.places import TOP
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
-# apt, copies of the system, and restarts, on an emulated processor.
+# Seconds of the machine's time: apt, copies of the system, and restarts.
 UPGRADE_LIMIT = 2400.0
-GOOD, BROKEN = "9.1", "9.2"
+COMMAND_LIMIT = 600.0
+BROKEN = "9.2"
 # A kernel without its first process panics.
 BREAK = """#!/bin/sh
 echo taken along > /root/written-meanwhile
@@ -47,71 +54,84 @@ Description: a system that does not start
 
 
 @pytest.fixture(scope="module")
-def repository(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A release that works, and a newer one that does not."""
-    folder, keys = tmp_path_factory.mktemp("releases"), SiteKeys(Path(os.environ["SLIPWAY_KEYS"]))
-    good = make_metapackage(
-        Metapackage("slipway-node", GOOD, "all that a node has"), ("slipway",), TOP, folder / GOOD
-    )
-    tree = folder / "tree"
+def broken(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A repository with a release that does not start."""
+    folder, keys = tmp_path_factory.mktemp("broken"), SiteKeys(Path(os.environ["SLIPWAY_KEYS"]))
+    tree, deb = folder / "tree", folder / f"slipway-node_{BROKEN}_all.deb"
     (tree / "DEBIAN").mkdir(parents=True)
     (tree / "DEBIAN/control").write_text(CONTROL)
     (tree / "DEBIAN/postinst").write_text(BREAK)
     (tree / "DEBIAN/postinst").chmod(0o755)
-    bad = folder / BROKEN / f"slipway-node_{BROKEN}_all.deb"
-    bad.parent.mkdir()
-    make_deb(tree, TOP, bad)
-    for name, deb in {GOOD: good, BROKEN: bad}.items():
-        make_release(name, [deb], keys, deb.parent)
-        publish_release(deb.parent, folder / REPOSITORY)
+    make_deb(tree, TOP, deb)
+    # apt takes no release from its future, and the machine's clock is behind.
+    shutil.copystat(package_file(OUT), deb)
+    make_release(BROKEN, [deb], keys, folder)
     return folder / REPOSITORY
 
 
-@pytest.mark.parametrize("layout", ["lvm-ext4", "btrfs-raid0", "zfs-raid0"])
-def test_there_and_back(layout: str, repository: Path, installer: Installer) -> None:
-    logs = empty_folder(f"upgrade-{layout}")
-    cell = install_cell(layout, "uefi", installer, logs)
-    with cell.node.boot(logs / "upgrade") as machine, served(repository) as address:
+@pytest.fixture(scope="module", params=["lvm-ext4", "btrfs-raid0", "zfs-raid0"])
+def node(
+    request: pytest.FixtureRequest, accelerator: Accelerator, key: Key
+) -> Iterator[RunningNode]:
+    """Installed from the ISO of 0.1.0."""
+    logs, layout = empty_folder(f"upgrade-{request.param}"), LAYOUTS[request.param]
+    iso = released_iso("0.1.0")
+    spec = own_time(node_spec(logs.name, "uefi", layout), accelerator)
+    made, _ = install(spec, answer(layout, key.public), iso, key, accelerator, logs)
+    with made.boot(logs / "boot") as machine:
         wait_until_ready(machine)
-        node = cell.node
-        node.ssh.wait_until_up(LOGIN_LIMIT)
-        start(node, "start", GOOD, "--from", address)
-        assert finish(node) == ("done", "")
-        assert version(node) == GOOD
-        start(node, "start", BROKEN)
-        step, why = finish(node)
-        assert step == "failed" and "the old system is back" in why
-        assert version(node) == GOOD
-        assert node.ssh.output("cat", "/root/written-meanwhile") == "taken along"
-        assert node.ssh.run(["slipway", "boot", "status"], check=False).status == 0
-        power_off(node, machine)
-    with cell.node.boot(logs / "after") as machine:
-        wait_until_ready(machine)
-        cell.node.ssh.wait_until_up(LOGIN_LIMIT)
-        assert version(cell.node) == GOOD
-    shutil.rmtree(cell.node.home)
+        made.ssh.wait_until_up(LOGIN_LIMIT)
+        yield RunningNode(made, machine, logs)
+    shutil.rmtree(made.home)
 
 
-def start(node: InstalledNode, *words: str) -> None:
-    node.ssh.run(["slipway", "upgrade", *words], limit=600)
+def test_two_commands_upgrade_it(node: RunningNode) -> None:
+    assert node.ssh.output("slipway", "--version") == "slipway 0.1.0"
+    before = kernel(node)
+    node.ssh.copy(package_file(OUT), "/root/slipway.deb")
+    node.ssh.run(["dpkg", "--install", "/root/slipway.deb"], limit=COMMAND_LIMIT)
+    assert upgrade(node, OUT / REPOSITORY) == ("done", "")
+    assert version(node) == __version__
+    assert (
+        f"linux-image-{kernel(node)}" in json.loads((OUT / "manifest.json").read_text())["packages"]
+    )
+    assert node.ssh.run(["test", "-e", "/var/lib/dkms/zfs"], check=False).status == 1
+    if kernel(node) == before:
+        pytest.skip("Debian has had no new kernel since its last point release")
 
 
-def version(node: InstalledNode) -> str:
+def test_it_comes_back_from_a_system_that_does_not_start(node: RunningNode, broken: Path) -> None:
+    step, why = upgrade(node, broken)
+    assert step == "failed" and "the old system is back" in why
+    assert any("Kernel panic" in line.text for line in node.machine.serial.lines)
+    assert version(node) == __version__
+    assert node.ssh.output("cat", "/root/written-meanwhile") == "taken along"
+    assert "old-system" not in node.ssh.output("findmnt", "/")
+    node.ssh.run(["slipway", "boot", "status"])
+
+
+def kernel(node: RunningNode) -> str:
+    return node.ssh.output("uname", "--kernel-release")
+
+
+def version(node: RunningNode) -> str:
     return node.ssh.output("dpkg-query", "--show", "--showformat=${Version}", "slipway-node")
 
 
-def finish(node: InstalledNode) -> tuple[str, str]:
-    """Wait until the upgrade has ended: the node's step, and why."""
+def upgrade(node: RunningNode, repository: Path) -> tuple[str, str]:
+    """Upgrade to the newest release there: the step that the node ends with, and why."""
+    slowness = node.machine.spec.slowness
 
     def over() -> tuple[str, str] | None:
-        # The node may restart while it answers.
+        # `slipway upgrade status` would take much of its processor. It may restart meanwhile.
         try:
-            done = node.ssh.run(["slipway", "upgrade", "status", "--json"], check=False)
+            said = node.ssh.run(["sh", "-c", f"cat {OWN.folder}/{NODE}*"], check=False, limit=15)
         except CommandTimeout:
             return None
-        if done.status != 0:
-            return None
-        (one,) = json.loads(done.stdout)["nodes"].values()
-        return (one["step"], one["why"]) if one["step"] in ("done", "failed") else None
+        now = Progress.model_validate_json(said.stdout or "{}")
+        return (now.step, now.why) if now.step in ("done", "failed") else None
 
-    return until(over, UPGRADE_LIMIT, "the upgrade to end", where=node.spec.name, interval=5)
+    with served(repository) as address:
+        node.ssh.run(["slipway", "upgrade", "start", "--from", address], limit=COMMAND_LIMIT)
+        limit, interval = UPGRADE_LIMIT * slowness, 5 * slowness
+        return until(over, limit, "the upgrade to end", where=node.logs.name, interval=interval)
