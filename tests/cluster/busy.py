@@ -35,7 +35,8 @@ def busy_members(lab: Laboratory) -> Iterator[Members]:
     first.run(["slipway", "ha", "enable"], timeout=ENABLE_SECONDS)
     with nas.shared(writers.make_disk(lab.folder / "web.img"), members):
         for name in ("web", "db", "card"):
-            writers.define_machine(Shell(first), name, nas.SOCKET if name == "web" else "")
+            shared = writers.served(nas.SOCKET) if name == "web" else ""
+            writers.define_machine(Shell(first), name, shared)
             first.run(["virsh", "start", name])
         writers.create_container(Shell(first), "mail")
         first.run(["slipway", "container", "start", "mail"])

@@ -6,9 +6,10 @@ import json
 from collections.abc import Iterable
 from typing import Any
 
-from tests.cluster.guests import start_libvirt
+from tests.cluster.guests import Shell, start_libvirt
 from tests.cluster.laboratory import Laboratory, wait_online
 from tests.cluster.node import Node
+from tests.lab import writers
 from tests.lab.wait import until
 
 Members = tuple[Node, Node, Node]
@@ -62,8 +63,7 @@ def define(node: Node, xml: str) -> None:
 
 def running(node: Node) -> list[str]:
     """The machines and containers that run there."""
-    lists = (["virsh", "list", "--name"], ["lxc-ls", "--running", "-1"])
-    return sorted(name for argv in lists for name in node.run(argv, check=False).stdout.split())
+    return writers.running(Shell(node))
 
 
 def wait_running(node: Node, *names: str) -> None:

@@ -54,7 +54,7 @@ def test_either_node_is_lost_and_the_other_goes_on(lab: Laboratory, first: Node)
     both = first, lab.nodes[2]
     start_hosts(both)
     with nas.shared(writers.make_disk(lab.folder / "web.img"), both):
-        writers.define_machine(Shell(first), "web", nas.SOCKET)
+        writers.define_machine(Shell(first), "web", writers.served(nas.SOCKET))
         first.run(["virsh", "start", "web"])
         wait_for_owner(first, "web", first.name)
         first.run(["slipway", "ha", "add", "web"])

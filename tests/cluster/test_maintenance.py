@@ -2,24 +2,20 @@
 
 from __future__ import annotations
 
-import shutil
 from collections.abc import Iterator
 
 import pytest
 
-from agent.upgrade.releases import REPOSITORY
-from image.serve.out import OUT
 from tests.cluster.busy import MOVING, STAYING, UNITS, all_are_home, busy_members
 from tests.cluster.guests import Shell
 from tests.cluster.laboratory import Laboratory, wait_online
 from tests.cluster.members import MOVED_SECONDS, Members, running, said
 from tests.cluster.node import Node
 from tests.lab import writers
+from tests.lab.stack import install_again
 from tests.lab.wait import until
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
-
-STACK = ("pacemaker", "corosync", "libvirt-daemon-system", "lxc")
 
 
 @pytest.fixture(scope="module")
@@ -88,13 +84,7 @@ def test_a_plain_restart_does_the_same(members: Members) -> None:
 
 def test_the_stack_is_installed_again_below_its_guests(members: Members) -> None:
     first, second, _ = members
-    for name in STACK:
-        found = (OUT / REPOSITORY).glob(f"*/pool/{name}_*.deb")
-        shutil.copy(
-            max(found, key=lambda deb: deb.stat().st_mtime), first.root / f"root/{name}.deb"
-        )
-    apt = ["env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "install", "--reinstall", "--yes"]
-    first.run([*apt, *(f"./{name}.deb" for name in STACK)], timeout=900)
+    install_again(Shell(first))
     wait_online(second, {"node1", "node2", "node3"}, MOVED_SECONDS)
     assert writers.starts([Shell(node) for node in members], *MOVING, *STAYING) == [1, 1, 3, 3]
     until(lambda: is_held(first) or None, MOVED_SECONDS, "apt to hold it", where=first.name)

@@ -13,6 +13,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from agent.core.command import run
+from agent.guests.templates.store import FOLDER
 from tests.lab.containers import Containers
 from tests.lab.guests import BOOT_LIMIT
 from tests.lab.ssh import Login
@@ -37,6 +38,16 @@ while [ -z "$over" ]; do
 done
 echo -
 """
+# Of the node's own shell: Debian's takes an emulated node minutes to unpack, and to replicate.
+TEMPLATE = f"""cd {FOLDER}
+[ ! -e writer ] || exit 0
+tree=$(mktemp -d)
+mkdir -p writer/1 $tree/dev $tree/proc $tree/sys
+cat >$tree/writer
+tar -chf writer/1/amd64.tar -C $tree dev proc sys writer /bin/sh /bin/sleep \\
+    $(ldd /bin/sh | grep -o '/[^ ]*')
+sha256sum writer/1/amd64.tar >>SHA256SUMS
+"""
 
 
 def make_disk(path: Path) -> Path:
@@ -47,28 +58,41 @@ def make_disk(path: Path) -> Path:
 
 
 def define_machine(node: Login, name: str, shared: str = "") -> None:
-    """A machine with a disk in `local`. shared: or a socket, which serves one of `make_disk`."""
-    if shared:
-        source = f"<source protocol='nbd'><host transport='unix' socket='{shared}'/></source>"
-        disk = DISK.format(kind="network", form="raw", source=source)
-    else:
-        file = f"{IMAGES}/{name}.qcow2"
+    """A machine with a disk in `local`. shared: or another one, see `served` and `in_file`."""
+    file = f"{IMAGES}/{name}.qcow2"
+    if not shared:
         with TemporaryDirectory() as folder:
             node.copy(make_disk(Path(folder, "disk")), "/root/writer")
         node.run(["qemu-img", "convert", "-f", "raw", "-O", "qcow2", "/root/writer", file])
         node.run(["virsh", "pool-refresh", "local"])
-        disk = DISK.format(kind="file", form="qcow2", source=f"<source file='{file}'/>")
-    text = MACHINE.format(name=name, disk=disk, log=LOG.format(name))
+    text = MACHINE.format(name=name, disk=shared or in_file(file, "qcow2"), log=LOG.format(name))
     node.run(["virsh", "define", "/dev/stdin"], input=text)
 
 
-def create_container(node: Login, name: str) -> None:
-    """A container on btrfs whose only program writes."""
-    Containers(node).create(name)
-    node.run(["tee", f"{IMAGES}/container-{name}/writer"], input=INIT)
+def served(socket: str) -> str:
+    """A machine's disk of `make_disk`, behind a socket of NBD."""
+    source = f"<source protocol='nbd'><host transport='unix' socket='{socket}'/></source>"
+    return DISK.format(kind="network", form="raw", source=source)
+
+
+def in_file(path: str, form: str = "raw") -> str:
+    """The same in a file of the node."""
+    return DISK.format(kind="file", form=form, source=f"<source file='{path}'/>")
+
+
+def create_container(node: Login, name: str, *options: str) -> None:
+    """A container whose only program writes."""
+    node.run(["sh", "-ec", TEMPLATE], input=INIT)
+    Containers(node).slipway("create", name, "--template", "writer/1/amd64", *options)
     lines = "lxc.init.cmd = /bin/sh /writer\nlxc.signal.halt = SIGTERM\n"
     lines += f"lxc.console.logfile = {LOG.format(name)}\n"
     node.run(["tee", "--append", f"/var/lib/lxc/{name}/config"], input=lines)
+
+
+def running(node: Login) -> list[str]:
+    """The machines and containers that run there."""
+    lists = (["virsh", "list", "--name"], ["lxc-ls", "--running", "-1"])
+    return sorted(name for argv in lists for name in node.run(argv, check=False).stdout.split())
 
 
 @dataclass(frozen=True)
