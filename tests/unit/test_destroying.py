@@ -40,6 +40,7 @@ PROVEN = {
     "agent/storages/images.py": "a volume that has the name of an unfinished one",
     "agent/storages/plan.py": "units with Slipway's name",
     "agent/upgrade/releases.py": "a copy of a release, which members fetch",
+    "agent/upgrade/roots.py": "the failed root and its snapshot, once the copy has taken its place",
     "installer/execute/storage/filesystems.py": "the executor proves all disks before each action",
     "installer/execute/storage/lvm.py": "the executor proves all disks before each action",
     "installer/execute/storage/raid.py": "the executor proves all disks before each action",
