@@ -219,7 +219,7 @@ def _if(condition: str, line: str) -> str:
 
 def _give_up(name: str, remove: str, rename: str) -> str:
     """What cannot be removed leaves its name to the next upgrade."""
-    return f"{remove} {name} || {rename} {name} {name}-$(date +%Y%m%dT%H%M%S.%N) || true"
+    return f'{remove} {name} || {rename} {name} "{name}-$(date +%Y%m%dT%H%M%S.%N)" || true'
 
 
 def _has(dataset: str) -> str:
