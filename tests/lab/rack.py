@@ -84,17 +84,17 @@ class Rack:
         follow(self.machine.serial, AGENT_MILESTONES, AGENT_FAILED, PATIENCE)
         ready = self.server.wait_for("ready", NEWS_LIMIT)
         stages = [stage["state"] for stage in ready["stages"]]
-        assert list(dict.fromkeys(stages)) == ["approved", "installing", "installed"]
+        assert stages == ["approved", "installing", "installed"]
         assert (ready["percent"], ready["attempt"], ready["serial"]) == (100, attempt, SERIAL)
         self.browser.wait_for_state(MAC, "ready", NEWS_LIMIT)
         self.ssh.wait_until_up(LOGIN_LIMIT)
 
     def install_again(self, files: tuple[str, ...], attempt: int) -> None:
-        """Press "Install again" and the reset button, and wait as `install` does."""
+        """Press "Install again", restart the node, and wait as `install` does."""
         self.browser.press("retry", MAC)
         self.browser.confirm()
         self.browser.wait_for_state(MAC, "approved", NEWS_LIMIT)
-        self.machine.reset()
+        self.reboot()
         self.install(files, attempt)
 
     def reboot(self) -> None:

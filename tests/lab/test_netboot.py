@@ -107,7 +107,8 @@ class TestInstalledByNetwork:
         first = one.identity()
         one.reboot()
         one.machine.serial.wait_for("Slipway: starting from disk", RESTART_LIMIT, "GRUB's decision")
-        one.machine.serial.wait_for("Slipway, Linux", RESTART_LIMIT, "the node's menu")
+        one.wait_until_ready(attempt=1)
+        assert one.identity() == first
         one.install_again(SECURE_FILES, attempt=2)
         assert one.identity() != first
         assert one.ssh.output("efibootmgr").count("* Slipway\t") == 1
