@@ -321,10 +321,16 @@ def apart() -> Path:
     shutil.copytree(TOP, folder, symlinks=True, ignore=ignored)
     run(["mount", "--types", "tmpfs", "tmpfs", "/tmp"])
     for device in Path("/dev").rglob("*"):
-        if device.is_block_device():
+        if device.is_block_device() and not _is_free_loop(device):
             run(["mount", "--bind", "/dev/null", device])
     run(["ip", "link", "set", "lo", "up"])
     return folder
+
+
+def _is_free_loop(device: Path) -> bool:
+    """Tests make their own disks of these."""
+    known = Path("/sys/block", device.resolve().name)
+    return known.name.startswith("loop") and known.exists() and not (known / "loop").exists()
 
 
 def status(tests: Callable[[], int], limit: float | None = None) -> int | None:

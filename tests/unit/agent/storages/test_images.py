@@ -9,7 +9,7 @@ import pytest
 
 from agent.core import commands
 from agent.core.command import Result, run
-from agent.core.errors import WaitForOperator
+from agent.core.errors import CommandFailed, WaitForOperator
 from agent.first_boot.steps.storage import StorageStep
 from agent.node.storage import Directory, LvmThin, Zfs
 from agent.node.systemd import Systemd
@@ -38,6 +38,8 @@ class Tools:
         else:
             self.ran.append(" ".join(words))
             self.input = given["input"]
+        if check and status:
+            raise CommandFailed(words, status, "not found")
         return Result(words, status, output, "")
 
 

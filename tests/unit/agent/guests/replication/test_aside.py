@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from agent.core import command
+from agent.core.commands import explain
 from agent.core.errors import CommandFailed
 from agent.guests.replication import aside
 from tests.accidents.actions import CUTS, FAILURES, Incident
@@ -60,3 +61,12 @@ def test_what_is_not_newer_keeps_its_name(node):
     known = [str(disk.number) for disk in disks.disks.values()]
     assert aside.set_aside("tank/web", "kept", known) == ""
     assert "tank/web.kept" not in disks.disks
+
+
+@pytest.mark.parametrize("kind", ["filesystem", "volume"])
+def test_only_a_file_system_gives_up_its_place(kind):
+    seen = {"tank/web": aside.SeenDataset((), written=1, kind=kind)}
+    *before, renamed = aside.plan("tank/web", "tank/kept", seen, ())
+    leaves = ["zfs unmount tank/web || true", "zfs set canmount=noauto tank/web"]
+    assert explain(before).splitlines() == (leaves if kind == "filesystem" else [])
+    assert renamed.argv == ("zfs", "rename", "tank/web", "tank/kept")

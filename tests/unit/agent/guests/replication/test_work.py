@@ -6,6 +6,7 @@ import hashlib
 import random
 import time
 from collections.abc import Iterator
+from contextlib import contextmanager
 from datetime import datetime
 from itertools import count
 from pathlib import Path
@@ -190,14 +191,43 @@ def test_a_disk_that_returns_is_kept_before_a_replica_is_received_over_it(cib: M
     assert replica() == "and on" and (kept / "data").exists()
 
 
-def test_snapshots_stay_as_many_as_needed(cib: Memory) -> None:
-    """syncoid leaves each target a snapshot of the other's for every run."""
-    seen = []
+@pytest.mark.parametrize("runs", [2, pytest.param(100, marks=pytest.mark.matrix)])
+def test_snapshots_stay_as_many_as_needed(cib: Memory, runs: int) -> None:
+    """syncoid leaves each target a snapshot of the other's for every run, and all nodes those that
+    the guest's nodes before have made.
+    """
+    for before in ("node8", "node9"):
+        command.run(["zfs", "snapshot", f"tank/web@syncoid_node2_{before}_2026-01-01:00:00:00"])
     work.add("web", ["node2", "node3"], 900, show=False)
-    for _ in range(3):
+    for _ in range(runs):
         work.run_job("web", show=False)
-        seen.append([len(list(Path(f"/etc/zfs/{node}/tank/web").glob("@*"))) for node in NODES])
-    assert seen[-1] == seen[1] and max(seen[-1]) <= 2
+        seen = [len(list(Path(f"/etc/zfs/{node}/tank/web").glob("@*"))) for node in NODES]
+        assert seen == [2, 1, 2]
+
+
+def test_a_member_with_a_job_tells_its_keys_and_lets_the_others_in(cib: Memory) -> None:
+    cib.replace("ssh-node2", "AAAAkey AAAAother")
+    work.add("web", ["node2"], 900, show=False)
+    assert cib.texts()["ssh-node1"].endswith(" AAAAhost")
+    assert "AAAAkey" in trust.AUTHORIZED_KEYS.read_text()
+
+
+def test_a_run_holds_the_guest_and_has_a_name_for_its_snapshot(
+    cib: Memory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    done = []
+
+    @contextmanager
+    def alone(key: str) -> Iterator[None]:
+        done.append(key)
+        yield
+        done.append(replica())
+
+    monkeypatch.setattr(work, "alone", alone)
+    monkeypatch.setattr(work.snapshots, "wait_for_a_name", done.append)
+    work.add("web", ["node2"], 900, show=False)
+    work.run_job("web", show=False)
+    assert done == ["vm-web", "tank/web", "first"]
 
 
 def test_what_a_guest_wrote_last_is_replicated_when_it_has_been_stopped(cib: Memory) -> None:
@@ -218,10 +248,11 @@ def test_an_ended_job_leaves_the_replica_alone(cib: Memory) -> None:
     work.add("web", ["node2"], 60, show=False)
     assert "OnUnitActiveSec=60\n" in (ACTIVE / TIMER).read_text()
     assert set(outcomes(cib.texts())) == {("vm-web", "node2")}
+    cib.replace("disks-vm-web", "node1:tank/web")
     work.remove("web", show=False)
     assert replica() == "first"
     assert list(ACTIVE.iterdir()) == [] and work.listed().jobs == ()
-    assert not [name for name in cib.texts() if name.startswith("replica")]
+    assert not [name for name in cib.texts() if name.startswith(("replica", "disks"))]
 
 
 def test_what_would_be_done_is_only_told(cib: Memory, capsys: pytest.CaptureFixture[str]) -> None:
