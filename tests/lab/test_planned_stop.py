@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -80,8 +81,8 @@ def test_machines(members: Members, nas: Path) -> None:
     first = members[0]
     first.wait_for(complete(len(members)), SETTLED_LIMIT, "a whole cluster with HA")
     share = ("--server", servers.ADDRESS, "--export", servers.EXPORT, "--version", "4.2")
-    for member in members:
-        slipway(member, "storage", "add", "nfs", "nas", *share)
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(lambda one: slipway(one, "storage", "add", "nfs", "nas", *share), members))
     writers.make_disk(nas / "web.img")
     for name, disk in (("web", writers.in_file(f"{MOUNTS}/nas/web.img")), ("db", ""), ("card", "")):
         writers.define_machine(first.ssh, name, disk)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -64,3 +65,10 @@ def test_without_ha_nobody_tells_that_it_has_arrived(cib: Path) -> None:
     (DISK / "data").write_text("newer")
     tell("restore")
     assert (DISK / "data").read_text() == "newer"
+
+
+def test_libvirts_hook_starts_only_what_apparmor_allows() -> None:
+    """Nodes in namespaces have no AppArmor, and installed ones would start no machine."""
+    hook = (TEMPLATES / "package/etc/libvirt/hooks/qemu.d/slipway").read_text()
+    started_by = re.findall(r"(sh |xargs -r |)/usr/lib/slipway/", hook)
+    assert started_by and all(started_by)
