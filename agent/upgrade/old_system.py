@@ -63,7 +63,8 @@ def root_of_node() -> Root | None:
         return BtrfsRoot(f"UUID={found['uuid']}", subvolume, inside)
     volumes = run(["lvs", "--noheadings", "--options", "vg_name,lv_name", source], check=False)
     if volumes.status == 0 and len(names := volumes.stdout.split()) == 2:
-        return LvmRoot(names[0], names[1], kind)
+        # LVM hides a copy that is to be merged, and writes its name in brackets.
+        return LvmRoot(names[0], names[1].strip("[]"), kind)
     return None
 
 

@@ -144,7 +144,10 @@ def would_remove(name: str, source: str, *, zfs: bool) -> list[str]:
         own = (f"Dir::Etc::SourceList={sources}", f"Dir::State::Lists={lists}")
         apt = [*APT, *(f"--option={each}" for each in (*own, f"Dir::Cache={folder}"))]
         run([*apt, "update", "--error-on=any"])
-        return removed(run([*apt, *AHEAD, "--simulate", *_wanted(zfs)]).stdout)
+        gone = removed(run([*apt, *AHEAD, "--simulate", *_wanted(zfs)]).stdout)
+    # What came only for other packages takes those with it that still need it, and they are named.
+    automatic = run(["apt-mark", "showauto", *gone]).stdout.split() if gone else []
+    return [name for name in gone if name not in automatic]
 
 
 def prepare(name: str, source: str, *, zfs: bool) -> None:

@@ -1,5 +1,5 @@
-"""A node of the first release goes to this one, and comes back from one that is broken, on each
-kind of root. The tests are steps.
+"""A node of the first release comes back from one that is broken, goes to this one, and back as a
+person wishes, on each kind of root. The tests are steps.
 """
 
 from __future__ import annotations
@@ -7,6 +7,7 @@ from __future__ import annotations
 import json
 import os
 import shutil
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -22,6 +23,7 @@ from image.package import package_file
 from image.release import make_release
 from image.site_keys import SiteKeys
 from tests.cluster.released import released_iso
+from tests.lab import writers
 from tests.lab.accelerator import own_time
 from tests.lab.answers import answer
 from tests.lab.arguments import Accelerator
@@ -40,6 +42,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 UPGRADE_LIMIT = 2400.0
 COMMAND_LIMIT = 600.0
 BROKEN = "9.2"
+BEFORE = "/root/system-before"
 # A kernel without its first process panics.
 BREAK = """#!/bin/sh
 echo taken along > /root/written-meanwhile
@@ -49,6 +52,7 @@ CONTROL = f"""Package: slipway-node
 Version: {BROKEN}
 Architecture: all
 Maintainer: {MAINTAINER}
+Provides: slipway-zfs
 Description: a system that does not start
 """
 
@@ -63,8 +67,6 @@ def broken(tmp_path_factory: pytest.TempPathFactory) -> Path:
     (tree / "DEBIAN/postinst").write_text(BREAK)
     (tree / "DEBIAN/postinst").chmod(0o755)
     make_deb(tree, TOP, deb)
-    # apt takes no release from its future, and the machine's clock is behind.
-    shutil.copystat(package_file(OUT), deb)
     make_release(BROKEN, [deb], keys, folder)
     return folder / REPOSITORY
 
@@ -85,41 +87,68 @@ def node(
     shutil.rmtree(made.home)
 
 
-def test_two_commands_upgrade_it(node: RunningNode) -> None:
+def test_the_first_command_brings_the_second(node: RunningNode) -> None:
     assert node.ssh.output("slipway", "--version") == "slipway 0.1.0"
-    before = kernel(node)
     node.ssh.copy(package_file(OUT), "/root/slipway.deb")
     node.ssh.run(["dpkg", "--install", "/root/slipway.deb"], limit=COMMAND_LIMIT)
-    assert upgrade(node, OUT / REPOSITORY) == ("done", "")
-    assert version(node) == __version__
-    assert (
-        f"linux-image-{kernel(node)}" in json.loads((OUT / "manifest.json").read_text())["packages"]
-    )
+    node.ssh.run(["tee", BEFORE], input=system(node))
+    writers.create_container(node.ssh, "mail")
+    node.ssh.run(["slipway", "container", "start", "mail"])
+    assert writers.starts([node.ssh], "mail") == [1]
+
+
+def test_it_comes_back_from_a_system_that_does_not_start(node: RunningNode, broken: Path) -> None:
+    # apt takes no release from its future, and the machine's clock is behind.
+    node.ssh.run(["date", "--set", f"@{time.time()}"])
+    with served(broken) as address:
+        step, why = upgrade(node, "start", "--from", address)
+    assert step == "failed" and "the old system is back" in why, why
+    assert any("Kernel panic" in line.text for line in node.machine.serial.lines)
+    assert node.ssh.output("cat", "/root/written-meanwhile") == "taken along"
+    assert system(node) == node.ssh.output("cat", BEFORE)
+    is_whole(node)
+
+
+def test_it_is_upgraded(node: RunningNode) -> None:
+    before = kernel(node)
+    with served(OUT / REPOSITORY) as address:
+        assert upgrade(node, "start", "--from", address) == ("done", "")
+    assert f"slipway-node\t{__version__}" in system(node)
+    built = json.loads((OUT / "manifest.json").read_text())["packages"]
+    assert f"linux-image-{kernel(node)}" in built
     assert node.ssh.run(["test", "-e", "/var/lib/dkms/zfs"], check=False).status == 1
+    is_whole(node)
     if kernel(node) == before:
         pytest.skip("Debian has had no new kernel since its last point release")
 
 
-def test_it_comes_back_from_a_system_that_does_not_start(node: RunningNode, broken: Path) -> None:
-    step, why = upgrade(node, broken)
-    assert step == "failed" and "the old system is back" in why
-    assert any("Kernel panic" in line.text for line in node.machine.serial.lines)
-    assert version(node) == __version__
-    assert node.ssh.output("cat", "/root/written-meanwhile") == "taken along"
-    assert "old-system" not in node.ssh.output("findmnt", "/")
+def test_a_person_takes_it_back(node: RunningNode) -> None:
+    end = upgrade(node, "rollback", node.ssh.output("hostname", "--short"))
+    assert end == ("failed", "the old system is back: a person wanted it")
+    assert system(node) == node.ssh.output("cat", BEFORE)
+    is_whole(node)
+
+
+def is_whole(node: RunningNode) -> None:
+    """It is ready and needs no copy to start. Its guest writes on, and has lost nothing."""
+    writers.starts([node.ssh], "mail")
+    node.ssh.run(["systemctl", "is-system-running", "--wait"], limit=COMMAND_LIMIT)
+    node.ssh.run(["slipway", "status", "--wait"], limit=COMMAND_LIMIT)
     node.ssh.run(["slipway", "boot", "status"])
+    assert "old-" not in node.ssh.output("findmnt", "--output", "SOURCE", "/")
 
 
 def kernel(node: RunningNode) -> str:
     return node.ssh.output("uname", "--kernel-release")
 
 
-def version(node: RunningNode) -> str:
-    return node.ssh.output("dpkg-query", "--show", "--showformat=${Version}", "slipway-node")
+def system(node: RunningNode) -> str:
+    """The kernel that runs, and all packages with their versions."""
+    return f"{kernel(node)}\n{node.ssh.output('dpkg-query', '--show')}"
 
 
-def upgrade(node: RunningNode, repository: Path) -> tuple[str, str]:
-    """Upgrade to the newest release there: the step that the node ends with, and why."""
+def upgrade(node: RunningNode, *words: str) -> tuple[str, str]:
+    """`slipway upgrade`: the step that the node ends with, and why."""
     slowness = node.machine.spec.slowness
 
     def over() -> tuple[str, str] | None:
@@ -131,7 +160,6 @@ def upgrade(node: RunningNode, repository: Path) -> tuple[str, str]:
         now = Progress.model_validate_json(said.stdout or "{}")
         return (now.step, now.why) if now.step in ("done", "failed") else None
 
-    with served(repository) as address:
-        node.ssh.run(["slipway", "upgrade", "start", "--from", address], limit=COMMAND_LIMIT)
-        limit, interval = UPGRADE_LIMIT * slowness, 5 * slowness
-        return until(over, limit, "the upgrade to end", where=node.logs.name, interval=interval)
+    node.ssh.run(["slipway", "upgrade", *words], limit=COMMAND_LIMIT)
+    limit, interval = UPGRADE_LIMIT * slowness, 5 * slowness
+    return until(over, limit, "the upgrade to end", where=node.logs.name, interval=interval)

@@ -109,3 +109,6 @@ def test_what_is_held_is_fetched_and_what_would_go_is_named(node: Path, keys: Si
     assert releases.would_remove("1.1", newer, zfs=False) == ["from-elsewhere"]
     assert releases.SOURCES.read_text() == before
     releases.prepare("1.1", newer, zfs=False)
+    # As libc6-dev came for DKMS, on nodes of 0.1.0.
+    run(["apt-mark", "auto", "from-elsewhere"])
+    assert releases.would_remove("1.1", newer, zfs=False) == []

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 from collections.abc import Iterator
 from pathlib import Path
@@ -11,8 +12,9 @@ import pytest
 from agent.core.command import run
 from agent.core.commands import perform
 from agent.core.proofs import NotProven
+from agent.upgrade import old_system
 from agent.upgrade.roots import BtrfsRoot, LvmRoot, Root, ZfsRoot
-from tests.unit.agent.own_node import own_folders
+from tests.unit.agent.own_node import PROGRAMS, own_folders
 
 OWN = ["quiet", "ro"]
 GUESTS = "var/lib/slipway/guests"
@@ -121,3 +123,18 @@ def test_an_old_system_that_is_not_needed_goes_alone(root: BtrfsRoot) -> None:
 )
 def test_the_kernel_finds_the_copy(root: Root, own: list[str], old: set[str]) -> None:
     assert set(root.parameters(own)) == old
+
+
+@pytest.mark.parametrize(
+    ("name", "copy"), [("root", False), ("old-system", True), ("[old-system]", True)]
+)
+def test_a_copy_on_lvm_is_known_while_it_waits_to_be_merged(
+    name: str, copy: bool, tmp_path: Path
+) -> None:
+    """Said by LVM 2.03.31."""
+    mounted = json.dumps({"filesystems": [{"source": "/dev/dm-1", "fstype": "ext4"}]})
+    with own_folders(tmp_path):
+        for program, said in (("findmnt", mounted), ("lvs", f"  slipway {name}")):
+            (PROGRAMS / program).write_text(f"#!/bin/sh\necho '{said}'\n")
+            (PROGRAMS / program).chmod(0o755)
+        assert old_system.runs_from_copy() is copy
