@@ -86,7 +86,7 @@ def test_machines(members: Members, nas: Path) -> None:
     writers.make_disk(nas / "web.img")
     for name, disk in (("web", writers.in_file(f"{MOUNTS}/nas/web.img")), ("db", ""), ("card", "")):
         writers.define_machine(first.ssh, name, disk)
-        first.ssh.run(["virsh", "start", name])
+        first.ssh.run(["virsh", "start", name], limit=MEMBER_LIMIT)
 
 
 def test_containers(members: Members) -> None:
