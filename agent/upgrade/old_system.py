@@ -159,6 +159,10 @@ def settle() -> None:
     for folder in _esps(config.load()):
         trial.forget_old(folder)
     KEPT.unlink(missing_ok=True)
+    root = root_of_node()
+    if isinstance(root, LvmRoot) and root.volume != OLD:
+        # The initrd begins the merge, and nobody waits for its end: the copy would keep its name.
+        run(["vgchange", "--poll", "y", root.group])
 
 
 def runs_from_copy() -> bool:
