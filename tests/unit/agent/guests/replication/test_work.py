@@ -191,7 +191,9 @@ def test_a_disk_that_returns_is_kept_before_a_replica_is_received_over_it(cib: M
     assert replica() == "and on" and (kept / "data").exists()
 
 
-@pytest.mark.parametrize("runs", [2, pytest.param(100, marks=pytest.mark.matrix)])
+@pytest.mark.parametrize(
+    "runs", [3, pytest.param(100, marks=[pytest.mark.lab, pytest.mark.matrix])]
+)
 def test_snapshots_stay_as_many_as_needed(cib: Memory, runs: int) -> None:
     """syncoid leaves each target a snapshot of the other's for every run, and all nodes those that
     the guest's nodes before have made.
