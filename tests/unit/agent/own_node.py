@@ -100,6 +100,12 @@ def install(*names: str) -> None:
         (PROGRAMS / name).chmod(0o755)
 
 
+def stand_in(name: str, script: str) -> None:
+    """The same with a few lines of shell."""
+    (PROGRAMS / name).write_text(f"#!/bin/sh\n{script}\n")
+    (PROGRAMS / name).chmod(0o755)
+
+
 @contextmanager
 def own_network() -> Iterator[None]:
     """This thread and its programs see a network of their own, with nothing in it."""

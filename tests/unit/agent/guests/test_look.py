@@ -11,7 +11,7 @@ from agent.guests.containers.model import FOLDER
 from agent.guests.containers.plan import RECORD
 from agent.guests.model import Guest
 from agent.node import hypervisor
-from tests.unit.agent.own_node import PROGRAMS, own_folders
+from tests.unit.agent.own_node import own_folders, stand_in
 
 # As LXC 6.0.4 prints it.
 LISTED = """NAME  STATE   IPV4                    IPV6
@@ -29,9 +29,7 @@ def test_containers_are_asked_for_at_once(tmp_path: Path, monkeypatch: pytest.Mo
             (FOLDER / name / RECORD).touch()
         for name in ("db", "web"):
             (FOLDER / name / "config").write_text("lxc.cgroup2.memory.max = 64M\n")
-        program = PROGRAMS / "lxc-ls"
-        program.write_text(f"#!/bin/sh\necho >>/etc/asked\ncat <<'END'\n{LISTED}END\n")
-        program.chmod(0o755)
+        stand_in("lxc-ls", f"echo >>/etc/asked\ncat <<'END'\n{LISTED}END")
         found = {guest.name: guest for guest in look.guests()}
         assert Path("/etc/asked").read_text() == "\n"
     assert found == {

@@ -20,7 +20,7 @@ from tests.accidents.containers import Containers
 from tests.accidents.disks import Disks, mirror
 from tests.accidents.machines import Machines
 from tests.accidents.node import Node
-from tests.unit.agent.own_node import PROGRAMS, libvirt, own_folders
+from tests.unit.agent.own_node import libvirt, own_folders, stand_in
 
 # The daemon starts once.
 pytestmark = pytest.mark.xdist_group("libvirt")
@@ -81,9 +81,7 @@ def started(containers, monkeypatch):
     containers.go_on("web")
 
     def prove(each, runner):
-        info = PROGRAMS / "lxc-info"
-        info.write_text("#!/bin/sh\necho RUNNING\n")
-        info.chmod(0o755)
+        stand_in("lxc-info", "echo RUNNING")
         ask(each, runner)
 
     monkeypatch.setattr(commands, "_prove", prove)

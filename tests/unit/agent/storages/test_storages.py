@@ -28,7 +28,7 @@ from agent.storages.model import (
     secret_id,
     where,
 )
-from agent.storages.mounts import is_bare
+from agent.storages.mounts import devices, is_bare
 from agent.storages.plan import PoolState
 from agent.storages.secret import secret_xml
 from agent.storages.users import is_used_by
@@ -182,6 +182,7 @@ def test_only_a_share_is_taken_for_its_folder(tmp_path: Path) -> None:
 def test_the_password_of_a_share_is_in_no_argument() -> None:
     mount = list(plan.connect("share", STORAGES["share"], PoolState(), ""))[1]
     assert mount.argv[-2:] == ("//nas.example.org/guests", "/var/lib/slipway/storages/share")
+    assert mount.argv[:4] == ("mount", "-t", "cifs", "-o")
     assert mount.env == {"PASSWD_FILE": "/etc/slipway/storages/share.secret"}
     assert "username=node,domain=LAB" in mount.argv[4]
     assert "mount" not in {line.split()[0] for line in lines("share", PoolState(mounted=True))}
@@ -288,3 +289,13 @@ def test_a_thin_pool_gives_its_mount_up(tmp_path: Path) -> None:
         )
         execute(plan.disconnect("thin", STORAGES["thin"], PoolState(mounted=True)))
         assert list(ACTIVE.iterdir()) == [] and not list(UNITS.rglob(f"*{unit}"))
+
+
+def test_ceph_is_asked_as_its_own_first_client_unless_another_is_named() -> None:
+    assert 'username="admin"' in pool_xml("ceph", Rbd(monitors=("192.0.2.1",), pool="guests"))
+
+
+def test_spaces_in_what_is_mounted_and_where(tmp_path: Path) -> None:
+    with own_folders(tmp_path):
+        run(["mount", "--mkdir", "--types", "tmpfs", "old disks", "/etc/our place"])
+        assert devices(Path("/proc/thread-self/mounts"))[Path("/etc/our place")] == "old disks"

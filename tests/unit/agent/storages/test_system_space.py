@@ -7,7 +7,7 @@ from pathlib import Path
 from agent.core.command import run
 from agent.core.template import TEMPLATES
 from agent.storages import system_space
-from tests.unit.agent.own_node import PROGRAMS, btrfs, install, own_folders
+from tests.unit.agent.own_node import btrfs, install, own_folders, stand_in
 
 KEEP_SPACE = TEMPLATES / "package/usr/lib/slipway/keep-space"
 
@@ -16,9 +16,7 @@ def test_the_system_has_a_reservation_once(tmp_path: Path) -> None:
     with own_folders(tmp_path):
         assert system_space.system_dataset() == ""
         install("zfs")
-        findmnt = PROGRAMS / "findmnt"
-        findmnt.write_text("#!/bin/sh\necho zfs rpool/ROOT/slipway\n")
-        findmnt.chmod(0o755)
+        stand_in("findmnt", 'for last; do :; done; [ "$last" = / ] && echo zfs rpool/ROOT/slipway')
         system = system_space.system_dataset()
         assert system == "rpool/ROOT/slipway"
         folder = Path("/etc/zfs/node1", system)
@@ -35,8 +33,7 @@ def test_on_btrfs_the_system_gets_what_was_kept_when_guests_took_the_rest(tmp_pa
         state = Path("/var/lib/slipway")
         state.mkdir(exist_ok=True)
         told = Path("/etc/told")
-        (PROGRAMS / "pkill").write_text(f"#!/bin/sh\necho $* >{told}\n")
-        (PROGRAMS / "pkill").chmod(0o755)
+        stand_in("pkill", f"echo $* >{told}")
         run([KEEP_SPACE])
         assert not [*state.iterdir()]
         with btrfs(state, 12 << 30):

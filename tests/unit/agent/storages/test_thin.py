@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 
 from agent.storages.thin import ThinUsage, mounted, usage
-from tests.unit.agent.own_node import PROGRAMS, own_folders
+from tests.unit.agent.own_node import own_folders, stand_in
 
 MAPPED = "/dev/mapper/slipway-"
 
@@ -49,9 +49,7 @@ def test_all_pools_are_asked_for_at_once(tmp_path: Path) -> None:
     with own_folders(tmp_path):
         table = Path("/etc/mounted")
         table.write_text("proc /proc proc rw 0 0\n" + "".join(rows))
-        lvs = PROGRAMS / "lvs"
-        lvs.write_text(f"#!/bin/sh\necho >>/etc/asked\ncat <<'END'\n{said}\nEND\n")
-        lvs.chmod(0o755)
+        stand_in("lvs", f"echo >>/etc/asked\ncat <<'END'\n{said}\nEND")
         usage_of_data = ThinUsage(1000000, 975000, 4000, 1000)
         assert mounted(table) == {Path("/images"): usage_of_data, Path("/no space"): usage_of_data}
         assert Path("/etc/asked").read_text() == "\n"

@@ -84,6 +84,11 @@ def test_a_storage_that_cannot_be_used_is_not_declared(
     assert registry.load() == {} and "more" not in hypervisor.pools()
 
 
+def test_a_pool_that_does_not_start_is_taken_back(node: None) -> None:
+    assert main(["storage", "add", "lvm", "more", "--volume-group", "missing"]) == 1
+    assert registry.load() == {} and "more" not in hypervisor.pools()
+
+
 def test_a_storage_can_be_added_and_removed_after_power_cuts(node: None, tmp_path: Path) -> None:
     """After each program that a command runs; what is on the storage stays."""
     (tmp_path / "disk").write_text("data")

@@ -14,7 +14,7 @@ from agent.core.commands import perform
 from agent.core.proofs import NotProven
 from agent.upgrade import old_system
 from agent.upgrade.roots import BtrfsRoot, LvmRoot, Root, ZfsRoot
-from tests.unit.agent.own_node import PROGRAMS, own_folders
+from tests.unit.agent.own_node import own_folders, stand_in
 
 OWN = ["quiet", "ro"]
 GUESTS = "var/lib/slipway/guests"
@@ -135,6 +135,5 @@ def test_a_copy_on_lvm_is_known_while_it_waits_to_be_merged(
     mounted = json.dumps({"filesystems": [{"source": "/dev/dm-1", "fstype": "ext4"}]})
     with own_folders(tmp_path):
         for program, said in (("findmnt", mounted), ("lvs", f"  slipway {name}")):
-            (PROGRAMS / program).write_text(f"#!/bin/sh\necho '{said}'\n")
-            (PROGRAMS / program).chmod(0o755)
+            stand_in(program, f"echo '{said}'")
         assert old_system.runs_from_copy() is copy
