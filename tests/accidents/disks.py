@@ -11,23 +11,22 @@ import pytest
 
 from agent.core.command import Argument, run
 from tests.accidents.node import Node
+from tests.unit.agent.own_node import stand_in
 
-# Where programs are looked for first.
-PROGRAMS = Path("/usr/local/sbin")
 DISK_BYTES = 160 << 20
 TABLE = "label: gpt\nstart=2048, size=320000\n"
 # Loop devices stand for disks. Here may be no udev, and a kernel that does not know GPT.
 STAND_INS = {
-    "lsblk": """#!/bin/sh
+    "lsblk": """
 said=$(/usr/bin/lsblk "$@") || exit
 printf '%s\\n' "$said" | sed 's/"type": *"loop"/"type": "disk"/'
 """,
-    "sfdisk": """#!/bin/sh
+    "sfdisk": """
 case $* in *--json*) exec /usr/sbin/sfdisk "$@" ;; esac
 for disk; do :; done
 /usr/sbin/sfdisk --no-reread --no-tell-kernel "$@" && partx --update "$disk"
 """,
-    "udevadm": "#!/bin/sh\n",
+    "udevadm": "",
 }
 
 
@@ -35,8 +34,7 @@ for disk; do :; done
 def mirror(folder: Path) -> Iterator[tuple[str, ...]]:
     """A btrfs in the folder; gives the three disks. Skips the test where none can be mounted."""
     for name, text in STAND_INS.items():
-        (PROGRAMS / name).write_text(text)
-        (PROGRAMS / name).chmod(0o755)
+        stand_in(name, text)
     with ExitStack() as stack:
         disks = []
         for number in range(3):

@@ -18,7 +18,7 @@ from agent.guests import recovery
 from agent.node.storage import MOUNTS
 from agent.storages import registry
 from agent.storages.model import Nfs, Smb
-from tests.unit.agent.own_node import own_folders
+from tests.unit.agent.own_node import own_folders, stand_in
 
 TEXTS = {
     "guest-vm-web__3": "node1:" + "1" * 64,
@@ -56,9 +56,7 @@ def key(tmp_path: Path) -> Iterator[Path]:
     memory.mkdir()
     with own_folders(memory):
         text = "".join(PAIR.format(name, value) for name, value in TEXTS.items())
-        answer = Path("/usr/local/sbin/cibadmin")
-        answer.write_text(f"#!/bin/sh\ncat <<'END'\n{CIB.format(text)}\nEND\n")
-        answer.chmod(0o755)
+        stand_in("cibadmin", f"cat <<'END'\n{CIB.format(text)}\nEND")
         recovery.SETTINGS.parent.mkdir(exist_ok=True)
         recovery.SETTINGS.write_text('fqdn = "node1.example.org"\n')
         registry.save("nas", Nfs(server="192.0.2.9", export="/export"), "")

@@ -10,16 +10,15 @@ from agent.cluster.pacemaker.ask import one_look
 from agent.cluster.pacemaker.cib import Cib, read
 from agent.core import command
 from tests.places import DATA
-from tests.unit.agent.own_node import PROGRAMS, own_folders
+from tests.unit.agent.own_node import own_folders, stand_in
 
 
 def test_one_look_asks_once(tmp_path: Path) -> None:
     with own_folders(tmp_path):
         real = command.run(["which", "cibadmin"]).stdout.strip()
-        program, asked = PROGRAMS / "cibadmin", Path("/etc/asked")
+        asked = Path("/etc/asked")
         recorded = DATA / "pacemaker/cib.xml"
-        program.write_text(f'#!/bin/sh\necho "$*" >>{asked}\nCIB_file={recorded} {real} "$@"\n')
-        program.chmod(0o755)
+        stand_in("cibadmin", f'echo "$*" >>{asked}\nCIB_file={recorded} {real} "$@"')
 
         def look() -> object:
             resources = len(read().findall("configuration/resources/primitive"))
