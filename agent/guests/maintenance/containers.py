@@ -10,7 +10,7 @@ from __future__ import annotations
 import logging
 import re
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -25,7 +25,7 @@ from agent.guests.containers.plan import RECORD
 from agent.guests.definitions.model import Claim, claims, copy_of, digest, guest, title
 from agent.guests.definitions.replicas import outcomes
 from agent.guests.definitions.start import say
-from agent.guests.replication.work import finish
+from agent.guests.replication.work import finish, run_job
 
 ARRIVING = "arriving-"
 TAKEN_SECONDS = 300.0
@@ -51,6 +51,14 @@ def arrivals(texts: Mapping[str, str], own: str) -> dict[str, Arrival]:
     }
 
 
+def catch_up(key: str, node: str, shared: Texts) -> None:
+    """Copy a container to a member while it still runs: it is stopped only when copies get there,
+    and not for all that a member has missed while it was away. Raises Retry.
+    """
+    if not _reaches(key, node, shared, lambda: run_job(guest(key)[1], show=False)):
+        raise Retry(f"{title(key)} stays: no copy of it reaches {node}")
+
+
 def send(key: str, node: str, shared: Texts, stopped: Path) -> None:
     """Give a container of this node to another. Raises SlipwayError; it is off then, and noted.
 
@@ -61,7 +69,8 @@ def send(key: str, node: str, shared: Texts, stopped: Path) -> None:
     record = (folder / RECORD).read_text() if (folder / RECORD).exists() else ""
     starts = key in shutdown.running()
     shutdown.shut_down(shutdown.limit(), stopped, only={key})
-    _copy(key, node, shared)
+    if not _reaches(key, node, shared, lambda: finish(key, shared)):
+        raise SlipwayError(f"{title(key)} stays: its last copy has not reached {node}")
     shared.replace(ARRIVING + key, f"{node}:{'start' if starts else 'off'}:{record}")
     try:
         what = f"{node} to take {title(key)}"
@@ -74,16 +83,15 @@ def send(key: str, node: str, shared: Texts, stopped: Path) -> None:
     (stopped / key).unlink(missing_ok=True)
 
 
-def _copy(key: str, node: str, shared: Texts) -> None:
-    """Bring its replica up to date. That others cannot be reached does not matter."""
+def _reaches(key: str, node: str, shared: Texts, replicate: Callable[[], None]) -> bool:
+    """Whether this brings its replica up to date. That others cannot be reached does not matter."""
     begin = int(time.time())
     try:
-        finish(key, shared)
+        replicate()
     except SlipwayError as error:
         log.warning("%s", error)
     last = outcomes(shared.texts()).get((key, node))
-    if last is None or last.error or last.time < begin:
-        raise SlipwayError(f"{title(key)} stays: its last copy has not reached {node}")
+    return last is not None and not last.error and last.time >= begin
 
 
 def take(own: str, shared: Texts, stopped: Path) -> None:

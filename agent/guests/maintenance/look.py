@@ -43,12 +43,6 @@ def is_at(key: str, node: str) -> bool:
     return moving(guest(key)[1]).claim.node == node
 
 
-def takers_of(key: str, own: str, texts: Mapping[str, str]) -> frozenset[str]:
-    """Members that take guests now and have this one's replica. Raises SlipwayError."""
-    free = takers(own, cluster(own).nodes, away(texts))
-    return replicas(texts).get(key, frozenset()).intersection(free)
-
-
 def table_of(own: str) -> Table:
     """What would happen if this node were emptied now. Raises SlipwayError without quorum."""
     texts, members = Cib().texts(), cluster(own)

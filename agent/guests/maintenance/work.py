@@ -159,13 +159,15 @@ def _move(one: str, node: str, own: str, shared: Texts, stopped: Path) -> None:
     if guest(one)[0] == "vm":
         migrate(guest(one)[1], node, own, show=False)
         return
-    if node not in look.takers_of(one, own, shared.texts()):
-        raise Retry(f"{node} takes no guests now, or has no replica")
+    members = cluster(own)
+    if node not in look.takers(own, members.nodes, away(shared.texts())):
+        raise Retry(f"{node} takes no guests now")
+    containers.catch_up(one, node, shared)
     what = moving(guest(one)[1])
     if what.resource is None:
         containers.send(one, node, shared, stopped)
     else:
-        run(by_pacemaker(what, what.resource, node, cluster(own)).argv)
+        run(by_pacemaker(what, what.resource, node, members).argv)
 
 
 def _empty(own: str, state: Maintenance, shared: Texts) -> None:
@@ -174,7 +176,8 @@ def _empty(own: str, state: Maintenance, shared: Texts) -> None:
     # They ran before a restart, and cannot start now.
     shutdown.hand_over(shutdown.RAN, STOPPED)
     stops = {_key(row) for row in made.rows if row.fate == "is shut down"}
-    shutdown.shut_down(config.load().shutdown_seconds, STOPPED, only=stops)
+    seconds = config.load().shutdown_seconds
+    shutdown.shut_down(seconds, STOPPED, only=stops)
     for row in made.rows:
         if own not in maintained(shared.texts()):
             log.info("the maintenance has ended before the node was empty")
@@ -185,6 +188,7 @@ def _empty(own: str, state: Maintenance, shared: Texts) -> None:
             if row.kind == "machine":
                 raise
             log.warning("%s; it starts again when the maintenance ends", error)
+            shutdown.shut_down(seconds, STOPPED, only={_key(row)})
     pcs.keep_guests_off(own)
     if own not in maintained(shared.texts()):
         # Who has ended it meanwhile may have been faster at Pacemaker.

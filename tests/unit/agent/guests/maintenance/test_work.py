@@ -18,6 +18,7 @@ from agent.core.wait import Tries
 from agent.guests import shutdown
 from agent.guests.definitions.away import away
 from agent.guests.definitions.model import Claim
+from agent.guests.definitions.replicas import Outcome, outcome_name
 from agent.guests.ha.model import Resource
 from agent.guests.maintenance import work
 from agent.guests.maintenance.model import maintained, moved
@@ -205,49 +206,79 @@ def test_guests_may_take_longest_without_a_cut_of_power(
     assert limits[0] == 300 and 1500 + limits[-1] < 1800
 
 
-def test_a_container_goes_to_its_replica_and_back(
-    node: Node, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    free = {"node2"}
+@pytest.fixture
+def reached(node: Node, monkeypatch: pytest.MonkeyPatch) -> set[str]:
+    """Members that copies of the container `mail` get to. node2 and node3 are online."""
+    found = {"node2", "node3"}
+    nodes = {
+        x: NodeState(x, online=True, unclean=False, standby=False, pending=False) for x in found
+    }
+
+    def run_job(name: str, *, show: bool) -> None:
+        node.say(f"copy {name}")
+        for target in found:
+            node.shared.replace(outcome_name(MAIL.key, target), str(Outcome("node1", 1 << 40)))
+
     monkeypatch.setattr(work, "moving", lambda _name: MAIL)
-    monkeypatch.setattr(work.look, "takers_of", lambda *_: free)
-    monkeypatch.setattr(work, "RETURNING", Tries(first=0, longest=0, total=0.1))
+    monkeypatch.setattr(work, "cluster", lambda own: MigrationMembers(own, frozenset(nodes), nodes))
+    monkeypatch.setattr(work, "RETURNING", Tries(first=0, longest=0, total=0))
+    monkeypatch.setattr(work.containers, "run_job", run_job)
+    monkeypatch.setattr(work.containers, "send", lambda key, to, *_: node.say(f"{key} {to}"))
+    return found
 
-    def send(key: str, target: str, *_: Any) -> None:
-        node.say(f"{key} {target}")
-        if target == "node3":
-            raise SlipwayError("its last copy has not reached node3")
 
-    monkeypatch.setattr(work.containers, "send", send)
+def goes_home(node: Node, home: str) -> list[str]:
+    """What is done for the container, of which no replica was ever sent to its home."""
+    node.ran.clear()
+    node.shared.kept = {f"guest-{MAIL.key}__1": str(MAIL.claim), f"moved-{MAIL.key}": home}
+    work.work("node1", node.shared)
+    assert not moved(node.shared.texts())
+    return node.ran[1:]
+
+
+def test_a_container_goes_to_its_replica_and_back(node: Node, reached: set[str]) -> None:
     node.residents = (Resident("container-mail", copied=["node2"]),)
     work.leave("node1", 300, node.shared)
-    assert node.ran == ["container-mail node2"]
+    assert node.ran == ["copy mail", "container-mail node2"]
     assert moved(node.shared.texts()) == {"container-mail": "node1"}
-    # One that cannot go home is not stopped for it, and one that fails to is stopped once.
-    for home, told in (("node4", []), ("node3", ["container-mail node3"])):
-        node.ran.clear()
-        free = {"node3"}
-        node.shared.kept = {
-            "guest-container-mail__1": "node1:" + "1" * 64,
-            "moved-container-mail": home,
-        }
-        work.work("node1", node.shared)
-        assert node.ran == ["hold", *told] and not moved(node.shared.texts())
+    assert goes_home(node, "node3") == ["copy mail", "container-mail node3"]
+
+
+def test_a_container_that_cannot_go_home_is_not_stopped(node: Node, reached: set[str]) -> None:
+    assert goes_home(node, "node4") == []
+    reached.remove("node3")
+    assert set(goes_home(node, "node3")) == {"copy mail"}
+
+
+def test_a_container_that_fails_to_go_home_is_stopped_once(
+    node: Node, reached: set[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def send(*_: Any) -> None:
+        node.say("send")
+        raise SlipwayError("its last copy has not reached node3")
+
+    monkeypatch.setattr(work.containers, "send", send)
+    monkeypatch.setattr(work, "RETURNING", Tries(first=0, longest=0, total=60))
+    assert goes_home(node, "node3") == ["copy mail", "send"]
+
+
+def test_a_container_that_cannot_leave_is_shut_down(node: Node, reached: set[str]) -> None:
+    reached.clear()
+    node.residents = (Resident("container-mail", copied=["node2"]),)
+    work.begin("node1", node.shared, stay=False)
+    work.work("node1", node.shared)
+    assert node.ran == ["copy mail", "stop container-mail", "node standby node1", "release"]
 
 
 def test_a_container_under_ha_is_sent_home_by_pacemaker(
-    node: Node, monkeypatch: pytest.MonkeyPatch
+    node: Node, reached: set[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Stopped by anybody else, it would be started again while its disk is copied."""
     resource = Resource(MAIL.key, None, "started", failback=False, local=True)
     managed = replace(MAIL, resource=resource, state="started", keeps=frozenset({"node3"}))
-    nodes = {"node3": NodeState("node3", online=True, unclean=False, standby=False, pending=False)}
     monkeypatch.setattr(work, "moving", lambda _name: managed)
-    monkeypatch.setattr(work, "cluster", lambda own: MigrationMembers(own, frozenset(nodes), nodes))
-    monkeypatch.setattr(work.look, "takers_of", lambda *_: {"node3"})
-    node.shared.kept = {f"guest-{MAIL.key}__1": str(MAIL.claim), f"moved-{MAIL.key}": "node3"}
-    work.work("node1", node.shared)
-    assert node.ran == ["hold", f"resource move container-mail node3 --wait={MOVE_SECONDS}"]
+    move = f"resource move container-mail node3 --wait={MOVE_SECONDS}"
+    assert goes_home(node, "node3") == ["copy mail", move]
 
 
 def test_what_was_shut_down_starts_again(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:

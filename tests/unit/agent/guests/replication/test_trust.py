@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -11,9 +12,10 @@ from agent.core.command import Result, run
 from agent.core.template import TEMPLATES
 from agent.guests.replication import trust
 from agent.guests.replication.plan import KNOWN_HOSTS
-from tests.unit.agent.own_node import own_folders
+from tests.unit.agent.own_node import mount, own_folders, stand_in
 
-GUARD = TEMPLATES / "package" / trust.GUARD.lstrip("/")
+PACKAGE = TEMPLATES / "package"
+GUARD = PACKAGE / trust.GUARD.lstrip("/")
 MEMBERS = {"node1": ("192.0.2.1",), "node2": ("192.0.2.2", "198.51.100.2")}
 # As Pacemaker writes it.
 TOLD = """<cib><configuration><crm_config>
@@ -58,11 +60,12 @@ def test_keys_are_told_in_the_cib(tmp_path: Path) -> None:
 
 @pytest.fixture
 def disks(tmp_path: Path) -> Iterator[None]:
-    """node2 replicates two disks, as all members know."""
+    """node2 replicates these, as all members know."""
     with own_folders(tmp_path):
         cib = Path("/var/lib/pacemaker/cib/cib.xml")
         cib.parent.mkdir(parents=True, exist_ok=True)
-        cib.write_text(TOLD.format("node2:rpool/guests/web,rpool/guests/arrived-here"))
+        names = ("web", "arrived-here", "container-mail")
+        cib.write_text(TOLD.format("node2:" + ",".join(f"rpool/guests/{x}" for x in names)))
         yield
 
 
@@ -100,6 +103,30 @@ def test_disks_of_a_guest_that_has_just_arrived_are_not_written(disks: None) -> 
         assert ask(asked.replace("arrived-here", "web")).status != 126
     finally:
         arrived.unlink(missing_ok=True)
+
+
+def is_in_use(name: str) -> bool:
+    return "is in use" in ask(f"zfs receive -s -F 'rpool/guests/{name}'").stderr
+
+
+def test_a_container_that_runs_here_is_not_written(disks: None) -> None:
+    stand_in("lxc-ls", "echo mail")
+    assert is_in_use("container-mail") and not is_in_use("web")
+    stand_in("lxc-ls", "echo mailer")
+    assert not is_in_use("container-mail")
+
+
+def test_replicas_of_a_guest_that_has_left_come_at_once(disks: None) -> None:
+    """One node restarts after the other: its last copy must not be taken for an accident."""
+    mount("overlay", "/usr/lib", "overlay", options=f"lowerdir={PACKAGE}/usr/lib:/usr/lib")
+    Path("/etc/corosync/corosync.conf").touch()
+    run([GUARD.with_name("end-receiving"), "web", "container-mail"])
+    machine = "<source dev='/dev/zvol/rpool/guests/web'/>\n"
+    run([PACKAGE / "etc/libvirt/hooks/qemu.d/slipway", "web", "release", "end"], input=machine)
+    assert not is_in_use("web") and is_in_use("container-mail")
+    hooks = (PACKAGE / "usr/share/lxc/config/common.conf.d/50-slipway.conf").read_text()
+    run(re.findall("lxc.hook.stop = (.*)", hooks), env={"LXC_NAME": "mail"})
+    assert not is_in_use("container-mail")
 
 
 @pytest.mark.parametrize(
