@@ -145,7 +145,7 @@ def _of_esps(own: str) -> Iterator[Check]:
 
 
 def of_release(own: str, name: str, source: str) -> Iterator[Check]:
-    """That the release fits this node. source: an address for apt. Raises CommandFailed."""
+    """That the release fits this node. source: an address for apt. Raises SlipwayError."""
     if removed := releases.would_remove(name, source, zfs=releases.has_zfs()):
         what = f"{own}: the release would remove {', '.join(removed)}"
         todo = "packages from elsewhere may be in the way: apt list --installed '?obsolete'"

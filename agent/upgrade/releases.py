@@ -43,6 +43,8 @@ APT = (
 AHEAD = ("--yes", "--ignore-hold", "--allow-change-held-packages", "dist-upgrade")
 ADDRESS = re.compile(r"^URIs: (\S+)$", re.MULTILINE)
 REMOVED = re.compile(r"^Remv (\S+)", re.MULTILINE)
+# What apt says of a release's date, and sqv of its signature's.
+FUTURE = re.compile("is not valid yet|Not live until")
 # A release replaces the compiler and what it needs by finished modules.
 REPLACED = re.compile(r"(zfs-dkms|dkms|linux-headers-\S+|linux-kbuild-\S+)$")
 
@@ -134,7 +136,7 @@ def share(release: Path, address: str) -> str:
 
 
 def would_remove(name: str, source: str, *, zfs: bool) -> list[str]:
-    """Packages that the node would lose with a release. Changes nothing. Raises CommandFailed."""
+    """Packages that the node would lose with a release. Changes nothing. Raises SlipwayError."""
     with TemporaryDirectory() as folder:
         sources, lists = Path(folder, SOURCES.name), Path(folder, "lists")
         sources.write_text(_sources(name, source))
@@ -143,7 +145,7 @@ def would_remove(name: str, source: str, *, zfs: bool) -> list[str]:
         Path(folder).chmod(0o755)
         own = (f"Dir::Etc::SourceList={sources}", f"Dir::State::Lists={lists}")
         apt = [*APT, *(f"--option={each}" for each in (*own, f"Dir::Cache={folder}"))]
-        run([*apt, "update", "--error-on=any"])
+        _update(apt)
         gone = removed(run([*apt, *AHEAD, "--simulate", *_wanted(zfs)]).stdout)
     # What came only for other packages takes those with it that still need it, and they are named.
     automatic = run(["apt-mark", "showauto", *gone]).stdout.split() if gone else []
@@ -153,8 +155,20 @@ def would_remove(name: str, source: str, *, zfs: bool) -> list[str]:
 def prepare(name: str, source: str, *, zfs: bool) -> None:
     """Have all packages here, and none installed. Raises SlipwayError."""
     write_atomically(SOURCES, _sources(name, source))
-    run([*APT, "update", "--error-on=any"])
+    _update(APT)
     run([*APT, *AHEAD, "--download-only", *_wanted(zfs)])
+
+
+def _update(apt: Sequence[str]) -> None:
+    try:
+        run([*apt, "update", "--error-on=any"])
+    except CommandFailed as error:
+        if not FUTURE.search(error.output):
+            raise
+        raise SlipwayError(
+            "the release is from the future, by this node's clock",
+            hint="set the clock that is wrong, here or on the computer that built it",
+        ) from error
 
 
 def _sources(name: str, source: str) -> str:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 
 from agent.cluster import local
 from agent.cluster.alone import OwnTexts
@@ -149,17 +150,16 @@ def _install(own: str, what: Upgrade, place: Texts) -> None:
         old_system.keep(root, what.begun)
     try:
         releases.install(zfs=releases.has_zfs())
-    except SlipwayError as error:
+        say(own, "starting", place)
+        if root:
+            run(["systemctl", "enable", WATCHDOG])
+            old_system.start_next("new")
+    except (SlipwayError, OSError) as error:
         if root is None:
             raise
-        # Half of it may be new: the old system is whole.
-        say(own, "installing", place, obstacle_of(error).what)
-        _restart()
-        return
-    say(own, "starting", place)
-    if root:
-        run(["systemctl", "enable", WATCHDOG])
-        old_system.start_next("new")
+        # Half of it may be new: the old system is whole, and next. A full disk takes no reason.
+        with suppress(SlipwayError, OSError):
+            say(own, "installing", place, obstacle_of(error).what)
     _restart()
 
 

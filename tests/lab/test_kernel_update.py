@@ -5,13 +5,8 @@ from __future__ import annotations
 import json
 import os
 import shutil
-from collections.abc import Iterator
-from contextlib import contextmanager
 from dataclasses import dataclass, replace
-from functools import partial
-from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from threading import Thread
 
 import pytest
 
@@ -27,13 +22,12 @@ from tests.lab.conftest import empty_folder
 from tests.lab.install import LOGIN_LIMIT, InstalledNode, power_off, wait_until_ready
 from tests.lab.installer import Installer
 from tests.lab.ssh import Ssh
+from tests.lab.web_server import served
 from tests.places import TOP
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
 CACHE = Path(os.environ["SLIPWAY_CACHE"])
-# Where a machine of the laboratory finds this host.
-HOST = "10.0.2.2"
 # Seconds for apt with an initrd made by an emulated processor.
 UPDATE_LIMIT = 1800
 SOURCE = "/etc/apt/sources.list.d/lab.list"
@@ -84,20 +78,6 @@ def make_update(tree: Path, repository: Path) -> None:
     shutil.rmtree(work)
     listed = run(["dpkg-scanpackages", "--multiversion", "."], cwd=repository).stdout
     write_atomically(repository / "Packages", listed)
-
-
-@contextmanager
-def served(folder: Path) -> Iterator[str]:
-    """The folder over HTTP while the context lasts: its address for machines."""
-    handler = partial(SimpleHTTPRequestHandler, directory=str(folder))
-    with ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
-        thread = Thread(target=server.serve_forever)
-        thread.start()
-        try:
-            yield f"http://{HOST}:{server.server_port}"
-        finally:
-            server.shutdown()
-            thread.join()
 
 
 def install_update(ssh: Ssh, update: Update, packages: list[str]) -> None:

@@ -32,8 +32,8 @@ from tests.lab.install import LOGIN_LIMIT, install, node_spec, wait_until_ready
 from tests.lab.iso import OUT
 from tests.lab.layouts import LAYOUTS
 from tests.lab.ssh import Key
-from tests.lab.test_kernel_update import served
 from tests.lab.wait import until
+from tests.lab.web_server import served
 from tests.places import TOP
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]

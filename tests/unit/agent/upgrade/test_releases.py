@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -15,6 +16,7 @@ from agent.upgrade import releases
 from image.metapackage import Metapackage, make_metapackage
 from image.release import make_release, publish_release
 from image.site_keys import SiteKeys
+from tests.lab.web_server import served
 from tests.places import TOP
 from tests.unit.agent.own_node import mount, own_folders
 
@@ -42,15 +44,21 @@ def node(tmp_path: Path, keys: SiteKeys, monkeypatch: pytest.MonkeyPatch) -> Ite
         yield repository
 
 
-def publish(repository: Path, keys: SiteKeys, name: str, *depends: str) -> Path:
+def publish(
+    repository: Path, keys: SiteKeys, name: str, *depends: str, date: int = 1_700_000_000
+) -> Path:
     """A release whose slipway-node needs these packages."""
     made = repository.parent / f"made-{name}-{len(depends)}"
     about = Metapackage(releases.NODE, name, "all of it")
     deb = make_metapackage(about, depends or ("libc6",), TOP, made)
-    os.utime(deb, (1_700_000_000 + len(depends),) * 2)
+    os.utime(deb, (date + len(depends),) * 2)
     make_release(name, [deb], keys, made)
     publish_release(made, repository)
     return repository / name
+
+
+def installed() -> str:
+    return run(["dpkg-query", "--show", "--showformat=${Version}", releases.NODE]).stdout
 
 
 def test_a_node_installs_what_its_site_has_signed(node: Path, keys: SiteKeys) -> None:
@@ -58,8 +66,21 @@ def test_a_node_installs_what_its_site_has_signed(node: Path, keys: SiteKeys) ->
     assert [each.name for each in releases.on_medium(node)] == ["1.0"]
     releases.prepare("1.0", f"file:{release}", zfs=False)
     releases.install(zfs=False)
-    query = ["dpkg-query", "--show", "--showformat=${Version}", releases.NODE]
-    assert run(query).stdout == "1.0"
+    assert installed() == "1.0"
+
+
+def test_a_repository_may_go_away_in_the_middle(node: Path, keys: SiteKeys) -> None:
+    publish(node, keys, "1.0")
+    with served(node, "127.0.0.1") as address:
+        releases.prepare("1.0", f"{address}/1.0", zfs=False)
+    releases.install(zfs=False)
+    assert installed() == "1.0"
+
+
+def test_a_clock_that_is_behind_is_named(node: Path, keys: SiteKeys) -> None:
+    release = publish(node, keys, "1.0", date=int(time.time()) + 86400)
+    with pytest.raises(SlipwayError, match="from the future, by this node's clock"):
+        releases.prepare("1.0", f"file:{release}", zfs=False)
 
 
 def test_a_release_that_somebody_has_changed_is_refused(node: Path, keys: SiteKeys) -> None:

@@ -34,7 +34,7 @@ class World:
 
     cut: the number of the action before or after which the power fails; broken: the new system does
     not get ready; lvm: a copy takes its place at a restart alone; room: for a copy; full: the
-    number of the action for which the disk has none.
+    number of the action for which the disk has none; stuck: why the node does not become empty.
     """
 
     cut: float = 1000
@@ -43,6 +43,7 @@ class World:
     copies: bool = True
     room: bool = True
     full: int = 0
+    stuck: str = ""
     root: str = "old"
     copy: str = ""
     running: str = "root"
@@ -156,7 +157,7 @@ def upgrade(world: World, monkeypatch: pytest.MonkeyPatch, *failed: Check) -> Pr
     monkeypatch.setattr(work.releases, "install", world.install)
     monkeypatch.setattr(work.releases, "has_zfs", lambda: False)
     monkeypatch.setattr(work.status, "load", world.seen)
-    empty = str(Maintenance("empty", 1))
+    empty = str(Maintenance("emptying" if world.stuck else "empty", 1, why=world.stuck))
     monkeypatch.setattr(
         work.maintenance,
         "begin",
@@ -210,10 +211,35 @@ def test_without_room_for_a_copy_none_is_made(monkeypatch: pytest.MonkeyPatch) -
     assert upgrade(world, monkeypatch).step == "done" and (world.root, world.copy) == ("new", "")
 
 
-def test_a_disk_without_room_for_the_copy_is_the_reason(monkeypatch: pytest.MonkeyPatch) -> None:
-    world = World(full=1)
+# At the copy, at the first package and the last, at the boot menu.
+@pytest.mark.parametrize("full", [1, 4, 5, 6])
+def test_a_full_disk_is_the_reason(full: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    world = World(full=full)
     end = upgrade(world, monkeypatch)
     assert end.step == "failed" and "No space left" in end.why and world.root == "old"
+
+
+def test_a_node_alone_comes_back_from_a_disk_that_takes_no_reason(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    world = World(full=5)
+    write = world.texts.replace
+
+    def replace(name: str, text: str) -> None:
+        if world.root == "half":
+            raise OSError(errno.ENOSPC, "No space left on device")
+        write(name, text)
+
+    monkeypatch.setattr(world.texts, "replace", replace)
+    end = upgrade(world, monkeypatch)
+    assert end.why == f"the old system is back: {work.INTERRUPTED}" and world.root == "old"
+
+
+def test_a_guest_that_cannot_move_is_the_reason(monkeypatch: pytest.MonkeyPatch) -> None:
+    world = World(stuck="machine db cannot move")
+    end = upgrade(world, monkeypatch)
+    assert (end.step, end.why) == ("failed", "node1 does not become empty: machine db cannot move")
+    assert (world.root, world.copy) == ("old", "")
 
 
 @pytest.mark.parametrize(("off", "step"), [(DEAD, "done"), ("node3", "failed")])
