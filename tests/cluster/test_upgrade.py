@@ -14,6 +14,7 @@ from agent.core.command import run
 from agent.upgrade.releases import REPOSITORY
 from image import package, release
 from image.site_keys import SiteKeys
+from tests.cluster import replicas
 from tests.cluster.busy import UNITS, all_are_home, busy_members
 from tests.cluster.guests import Shell
 from tests.cluster.laboratory import Laboratory, laboratory
@@ -79,11 +80,14 @@ def test_the_cluster_is_upgraded_and_its_guests_run_on(members: Members, new_rel
     first, second, _ = members
     first.run(["slipway", "storage", "add", "directory", "disks", "--path", "/srv"])
     (first.root / BACKUPS.lstrip("/")).mkdir()
+    replicas.replicated_machine("spare", first, second)
     all_are_home(members, stops=0)
     written = writers.heard([Shell(first)], "db").numbers[-1]
     first.run(["slipway", "backup", "run", "db", "--to", BACKUPS], timeout=600)
     first.run(["slipway", "backup", "schedule", "rare", "--to", BACKUPS, "--on", "*-02-29"])
     token = first.run(["slipway", "token", "create", "--node", "node4"]).stdout.strip()
+    replicas.disk("spare", first).write_text("before")
+    replicas.replicate("spare", first)
     assert first.run(["slipway", "--version"]).stdout == "slipway 0.1.0\n"
     deb = package.package_file(new_release)
     for node in members:
@@ -126,4 +130,9 @@ def test_the_cluster_is_upgraded_and_its_guests_run_on(members: Members, new_rel
         ("rare",)
     }
     first.run(["systemctl", "is-active", "slipway-backup-rare.timer"])
+    assert replicas.disk("spare", second).read_text() == "before"
+    first.run(["systemctl", "is-active", "slipway-replicate-vm-spare.timer"])
+    replicas.disk("spare", first).write_text("after")
+    first.run(["slipway", "replicate", "run", "spare"])
+    assert replicas.disk("spare", second).read_text() == "after"
     assert token and "node4" in second.run(["slipway", "token", "list"]).stdout
