@@ -23,7 +23,9 @@ def installed_kernels(root: Path) -> list[str]:
 
 def newest_first(versions: Sequence[str]) -> list[str]:
     """Kernel versions in the order of the boot menu."""
-    return run(["linux-version", "sort", "--reverse"], input="\n".join(versions)).stdout.split()
+    # It moves each line with its end, so the last needs one too.
+    lines = "".join(f"{version}\n" for version in versions)
+    return run(["linux-version", "sort", "--reverse"], input=lines).stdout.split()
 
 
 def startable_kernels(root: Path, parameters: Sequence[str]) -> list[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import permutations
 from pathlib import Path
 from typing import Any
 
@@ -36,8 +37,10 @@ def list_initrds(monkeypatch: pytest.MonkeyPatch, with_zfs: set[str]) -> None:
 
 
 def test_kernel_versions_compare_as_numbers() -> None:
-    versions = ["6.12.9+deb13-amd64", "6.12.117+deb13-amd64", "6.2.0-amd64"]
-    assert newest_first(versions) == [versions[1], versions[0], versions[2]]
+    """A folder lists them in any order."""
+    versions = ["6.12.117+deb13-amd64", "6.12.9+deb13-amd64", "6.2.0-amd64"]
+    for listed in permutations(versions):
+        assert newest_first(listed) == versions
 
 
 def test_a_candidate_is_older_than_its_release() -> None:
