@@ -221,7 +221,7 @@ def reached(node: Node, monkeypatch: pytest.MonkeyPatch) -> set[str]:
 
     monkeypatch.setattr(work, "moving", lambda _name: MAIL)
     monkeypatch.setattr(work, "cluster", lambda own: MigrationMembers(own, frozenset(nodes), nodes))
-    monkeypatch.setattr(work, "RETURNING", Tries(first=0, longest=0, total=0))
+    monkeypatch.setattr(work, "RETURNING", Tries(first=0, longest=0, total=0.1))
     monkeypatch.setattr(work.containers, "run_job", run_job)
     monkeypatch.setattr(work.containers, "send", lambda key, to, *_: node.say(f"{key} {to}"))
     return found
@@ -232,7 +232,7 @@ def goes_home(node: Node, home: str) -> list[str]:
     node.ran.clear()
     node.shared.kept = {f"guest-{MAIL.key}__1": str(MAIL.claim), f"moved-{MAIL.key}": home}
     work.work("node1", node.shared)
-    assert not moved(node.shared.texts())
+    assert node.ran[0] == "hold" and not moved(node.shared.texts())
     return node.ran[1:]
 
 
