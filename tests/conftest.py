@@ -1,4 +1,4 @@
-"""Which tests stay together when `./build.sh test` runs two at a time."""
+"""Which tests stay together when `./build.sh test` runs several at a time."""
 
 from __future__ import annotations
 
@@ -7,10 +7,17 @@ import pytest
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Tests of the laboratory go with their module, or with all that share the installed node."""
+    """What tests share is made once: the installed node, the machines or servers of a module."""
     for item in items:
-        if not isinstance(item, pytest.Function) or not item.get_closest_marker("lab"):
+        if not isinstance(item, pytest.Function) or item.get_closest_marker("xdist_group"):
             continue
-        if not item.get_closest_marker("xdist_group"):
-            group = "installed" if "installed" in item.fixturenames else item.module.__name__
-            item.add_marker(pytest.mark.xdist_group(group))
+        if item.get_closest_marker("lab") or _shares_with_its_module(item):
+            on_node = item.get_closest_marker("lab") and "installed" in item.fixturenames
+            item.add_marker(
+                pytest.mark.xdist_group("installed" if on_node else item.module.__name__)
+            )
+
+
+def _shares_with_its_module(item: pytest.Function) -> bool:
+    fixtures = item._fixtureinfo.name2fixturedefs.values()
+    return any(definitions[-1].scope == "module" for definitions in fixtures)

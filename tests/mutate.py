@@ -437,16 +437,15 @@ def mutate(folder: Path, tests: list[str], options: argparse.Namespace) -> None:
         for path in sorted(folder.rglob("*.py"))
         for change in Program(str(path), path.read_bytes()).found
     ]
-    reachable = [change for change in found if reached.tests(change)]
-    noticed = survived = 0
-    for change in choose(reachable, options.count, options.seed):
-        if survives(change, reached, imported):
-            survived += 1
+    chosen, noticed = list(choose(found, options.count, options.seed)), 0
+    for change in chosen:
+        if not reached.tests(change):
+            print(f"{change}  (no test gets there)", flush=True)
+        elif survives(change, reached, imported):
             print(change, flush=True)
         else:
             noticed += 1
-    print(f"{noticed} of {noticed + survived} changes noticed;", end=" ")
-    print(f"{len(found) - len(reachable)} of {len(found)} possible ones are where no test gets")
+    print(f"{noticed} of {len(chosen)} changes noticed")
 
 
 def survives(change: Change, reached: Reached, imported: Imported) -> bool:

@@ -18,6 +18,8 @@ from tests.serve.browser import LIMIT, Browser, browsing
 from tests.serve.process import Serving, serving, site_text
 from tests.serve.simulated import SimulatedMachine, event
 
+pytestmark = pytest.mark.lab
+
 SCREENSHOTS = Path(__file__).resolve().parents[2] / "out/serve"
 REASON = "the disk sda carries data: ext4"
 

@@ -53,6 +53,8 @@ def test_what_no_test_notices_is_listed(tmp_path: Path) -> None:
     assert sorted(survivors) == [
         "agent/numbers/big.py:11: 100  ->  (101)",
         "agent/numbers/big.py:11: number > 100  ->  (number >= 100)",
+        "agent/numbers/big.py:15: 7  ->  (8)  (no test gets there)",
+        "agent/numbers/big.py:15: 7  ->  (None)  (no test gets there)",
     ]
-    assert summary.startswith("2 of 4 changes noticed; 2 of 6 ")
+    assert summary == "2 of 6 changes noticed"
     assert (tmp_path / "agent/numbers/big.py").read_text() == SOURCE

@@ -332,7 +332,6 @@ def test_a_container_comes_back_from_its_backup(
     assert before == {path.name: path.read_text() for path in (CONTAINERS / "log").iterdir()}
 
 
-@pytest.mark.xdist_group("libvirt")
 def test_a_machine_comes_back_from_its_backup(
     node1: config.NodeConfig, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

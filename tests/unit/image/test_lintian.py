@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from agent.core.command import run
 from image.administrator_package import make_administrator_package
 from image.package import make_packages
@@ -15,6 +17,7 @@ from tests.places import TOP
 OPTIONS = ("--allow-root", "--fail-on", "error", "--display-level", "error")
 
 
+@pytest.mark.lab
 def test_packages(tmp_path: Path) -> None:
     keys = SiteKeys(tmp_path / "keys")
     keys.folder.mkdir()

@@ -143,6 +143,7 @@ def on_computer(suite: str, source: str, *marks: pytest.MarkDecorator) -> object
     return pytest.param(suite, source, id=f"{suite}-{source}", marks=marks)
 
 
+@pytest.mark.lab
 @pytest.mark.parametrize(
     ("suite", "source"),
     [

@@ -32,9 +32,6 @@ from tests.unit.agent.cluster.enrolment.endpoint import no_answer
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.own_node import RUN, own_folders, own_network
 
-# libvirt's daemon is the one of other tests.
-pytestmark = pytest.mark.xdist_group("libvirt")
-
 NOW = datetime.datetime.now(datetime.UTC)
 ADDRESS = "192.0.2.1"
 MEMBERS = ["node1", "node2", "replaced", "removed"]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import signal
 
 import pytest
 
@@ -56,8 +57,13 @@ def test_time_limit() -> None:
 
 
 def test_with_a_limit_a_program_ends_with_its_terminal_all_the_same() -> None:
-    with pytest.raises(CommandFailed, match="killed by signal 1"):
-        run(["sh", "-c", "kill -HUP $$"], timeout=600)
+    # Below nohup everything ignores it.
+    before = signal.signal(signal.SIGHUP, signal.SIG_DFL)
+    try:
+        with pytest.raises(CommandFailed, match="killed by signal 1"):
+            run(["sh", "-c", "kill -HUP $$"], timeout=600)
+    finally:
+        signal.signal(signal.SIGHUP, before)
 
 
 def test_missing_program() -> None:

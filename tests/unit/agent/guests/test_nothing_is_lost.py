@@ -22,9 +22,6 @@ from tests.accidents.machines import Machines
 from tests.accidents.node import Node
 from tests.unit.agent.own_node import libvirt, own_folders, stand_in
 
-# The daemon starts once.
-pytestmark = pytest.mark.xdist_group("libvirt")
-
 SECONDS = seconds(60 if os.environ.get("CI") else 4)
 DISKS = Path("/var/lib/libvirt/guests")
 SETTINGS = f"""fqdn = "node1.example.org"

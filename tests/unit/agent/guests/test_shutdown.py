@@ -17,8 +17,7 @@ from agent.node import config, hypervisor
 from tests.lab import button_guest
 from tests.unit.agent.own_node import define, libvirt, own_folders
 
-# The daemon starts once.
-pytestmark = pytest.mark.xdist_group("libvirt-shutdown")
+pytestmark = pytest.mark.lab
 
 DISK = "<disk type='file' device='disk'><source file='{}'/><target dev='sda' bus='sata'/></disk>"
 AMPLE = 300.0

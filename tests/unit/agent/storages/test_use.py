@@ -20,9 +20,6 @@ from agent.storages.model import Lvm, Nfs, ThinPool
 from tests.accidents.tools import Accident, slipway
 from tests.unit.agent.own_node import define, install, libvirt, own_folders
 
-# The daemon starts once.
-pytestmark = pytest.mark.xdist_group("libvirt")
-
 DISK = """<disk type='{0}' device='disk'><driver name='qemu' type='raw'/>
 <source {1}/><target dev='{2}'/></disk>"""
 

@@ -17,9 +17,6 @@ from agent.guests.definitions.model import Claim
 from agent.node import config
 from tests.unit.agent.own_node import define, libvirt, own_folders
 
-# The daemon starts once.
-pytestmark = pytest.mark.xdist_group("libvirt")
-
 IMAGES = Path("/var/lib/libvirt/images")
 SETTINGS = f"""fqdn = "node1.example.org"
 [storage]

@@ -167,6 +167,8 @@ def test_the_guard_lets_nothing_else_through(asked: str, disks: None) -> None:
 def test_only_disks_that_the_node_replicates_are_written(
     node: str, dataset: str, disks: None
 ) -> None:
+    # It waits a while for Pacemaker's file.
+    stand_in("sleep", "")
     done = ask(f"zfs receive -s -F '{dataset}'", node)
     assert done.status == 126 and f"{node} replicates no disk {dataset}" in done.stderr
     both = f"zfs destroy 'rpool/guests/web'@syncoid_a; zfs destroy '{dataset}'@syncoid_a"
