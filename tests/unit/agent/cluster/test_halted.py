@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-import subprocess
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
+from subprocess import DEVNULL, PIPE, Popen
 
 from agent.cluster import view
 from agent.cluster.pacemaker import configuration
 from agent.core.command import run
 from tests.lab.wait import until
-from tests.unit.agent.own_node import own_folders, own_network
+from tests.unit.agent.own_node import mount, own_folders, own_network
 
 CONFIGURATION = """totem {
     version: 2
@@ -30,28 +28,25 @@ quorum {
 }
 """
 SECONDS = 300
-
-
-@contextmanager
-def running(*argv: str) -> Iterator[None]:
-    """A daemon, while the context lasts."""
-    with subprocess.Popen(argv, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as daemon:
-        try:
-            yield
-        finally:
-            daemon.terminate()
-            daemon.wait(SECONDS)
+# Pacemaker starts when a line comes. All are killed with unshare: to end in order it would first
+# wait 20 seconds for an election.
+BOTH = ("unshare", "--pid", "--kill-child", "--mount-proc", "sh", "-c")
+BOTH += ("corosync -f & read -r _; pacemakerd",)
 
 
 def test_whether_pacemaker_leads_anywhere(tmp_path: Path) -> None:
     with own_folders(tmp_path), own_network():
+        mount("tmpfs", "/dev/shm", "tmpfs")
         run(["ip", "link", "set", "lo", "up"])
         run(["ip", "address", "add", "192.0.2.1/32", "dev", "lo"])
         configuration.PATH.write_text(CONFIGURATION)
         # Nobody knows anything of the others.
         assert not view.pacemaker_halted()
-        with running("corosync", "-f"):
-            until(lambda: view.pacemaker_halted() or None, SECONDS, "Corosync", where="node1")
-            with running("pacemakerd"):
+        with Popen(BOTH, stdin=PIPE, stdout=DEVNULL, stderr=DEVNULL, bufsize=0) as both:
+            try:
+                until(lambda: view.pacemaker_halted() or None, SECONDS, "Corosync", where="node1")
+                both.stdin.write(b"\n")
                 what = "Pacemaker"
                 until(lambda: not view.pacemaker_halted() or None, SECONDS, what, where="node1")
+            finally:
+                both.kill()
