@@ -2,7 +2,8 @@
 
     ./build.sh run -- python3 -m tests.mutate agent/guests/backup --count 100 --seed 1
 
-The tests are those of the mirrored folder under tests/unit, and of every --also. It works on a
+The tests are the quick ones of the mirrored folder under tests/unit, and of every --also; those are
+also asked where no test is seen to get, as they may start the source as a program. It works on a
 copy, without disks and with a loopback of its own, because a changed program may do anything.
 """
 
@@ -88,6 +89,11 @@ class Reached:
         """The test files that may notice a change, quick ones first."""
         every = self.at_import(change)
         found = [test for test in self.seconds if every or self._in(test, change)]
+        return sorted(found, key=self.seconds.__getitem__)
+
+    def below(self, places: Sequence[str]) -> list[str]:
+        """The test files in these folders or files, quick ones first."""
+        found = [test for test in self.seconds if test.startswith(tuple(places))]
         return sorted(found, key=self.seconds.__getitem__)
 
     def at_import(self, change: Change) -> bool:
@@ -364,8 +370,9 @@ def _end_with(tests: Callable[[], int]) -> None:
 def run_tests(*arguments: str, plugins: Sequence[object] = ()) -> int:
     """What pytest says. Its words go to the file `output`."""
     quiet = ["-W", "ignore::pytest.PytestAssertRewriteWarning", "--hypothesis-seed=1"]
+    quick = ["-m", "not lab and not matrix"]
     with open("output", "w") as output, redirect_stdout(output), redirect_stderr(output):
-        return pytest.main(["-x", "-q", *quiet, *arguments], plugins=plugins)
+        return pytest.main(["-x", "-q", *quiet, *quick, *arguments], plugins=plugins)
 
 
 def forget_modules() -> None:
@@ -439,18 +446,19 @@ def mutate(folder: Path, tests: list[str], options: argparse.Namespace) -> None:
     ]
     chosen, noticed = list(choose(found, options.count, options.seed)), 0
     for change in chosen:
-        if not reached.tests(change):
+        asked = reached.tests(change) or reached.below(options.also)
+        if not asked:
             print(f"{change}  (no test gets there)", flush=True)
-        elif survives(change, reached, imported):
+        elif survives(change, asked, reached, imported):
             print(change, flush=True)
         else:
             noticed += 1
     print(f"{noticed} of {len(chosen)} changes noticed")
 
 
-def survives(change: Change, reached: Reached, imported: Imported) -> bool:
-    """Whether all tests that reach a change still pass."""
-    path, tests = Path.cwd() / change.path, reached.tests(change)
+def survives(change: Change, tests: list[str], reached: Reached, imported: Imported) -> bool:
+    """Whether all these tests still pass."""
+    path = Path.cwd() / change.path
     before, times = path.read_bytes(), path.stat()
 
     def attempt() -> int:

@@ -76,3 +76,7 @@ def test_a_post_has_one_document_or_one_a_line() -> None:
             parse(body)
     with pytest.raises(BadNews, match="1 to 1000"):
         parse("\n".join([line] * (MAXIMUM_DOCUMENTS + 1)).encode())
+
+
+def test_the_step_at_which_an_agent_fails_is_its_own() -> None:
+    assert read({"stage": "failed"}).step == "agent"

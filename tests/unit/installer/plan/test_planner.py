@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -10,9 +11,17 @@ import pytest
 from agent.core.errors import SlipwayError
 from agent.node.config import WEBHOOK
 from installer.medium import NODE_IMAGE, ZFS_IMAGE
-from installer.plan.model import InstallBootLoader, Plan, SetPassword, UnpackImage, WriteSecret
+from installer.plan.model import (
+    AddUser,
+    InstallBootLoader,
+    Plan,
+    SetPassword,
+    UnpackImage,
+    WriteFirstBoot,
+    WriteSecret,
+)
 from installer.plan.planner import make_plan, secrets_of
-from tests.credentials import HASH
+from tests.credentials import HASH, SSH_KEY
 from tests.unit.installer.answers.files import MINIMAL, REMOVED, changed, load
 from tests.unit.installer.plan.network.machines import STATIC, nic
 from tests.unit.installer.plan.storage.machines import disk, machine
@@ -113,3 +122,44 @@ def test_a_cpu_without_virtualization_is_told() -> None:
 def test_what_cannot_be_done_yet_is_refused(table: dict[str, Any], words: str) -> None:
     with pytest.raises(SlipwayError, match=words):
         plan(MINIMAL | table)
+
+
+def test_the_passwords_of_other_accounts_as_they_were_given() -> None:
+    users = [
+        {"name": "ann", "full-name": "Ann A", "groups": ["sudo"], "password": "battery staple"},
+        {"name": "bob", "password-hashed": HASH},
+        {"name": "eve", "ssh-keys": [SSH_KEY]},
+    ]
+    data = MINIMAL | {"users": users}
+    actions, known = plan(data).actions, secrets_of(load(data).answer)
+    added = [(x.name, x.full_name, x.groups) for x in actions if isinstance(x, AddUser)]
+    assert added == [("ann", "Ann A", ("sudo",)), ("bob", "", ()), ("eve", "", ())]
+    _, *given = (x for x in actions if isinstance(x, SetPassword))
+    found = [(x.user, x.hashed, known[x.secret].get_secret_value()) for x in given]
+    assert found == [("ann", False, "battery staple"), ("bob", True, HASH)]
+
+
+@pytest.mark.parametrize(
+    ("table", "source", "enabled"),
+    [
+        ({"source": "from-iso"}, "the installation medium", False),
+        (
+            {
+                "source": "from-url",
+                "url": "https://example.org/x?key",
+                "ordering": "network-online",
+            },
+            "example.org",
+            True,
+        ),
+    ],
+)
+def test_the_program_of_the_first_boot(table: dict[str, str], source: str, enabled: bool) -> None:
+    """The agent starts one that waits for the whole node; systemd the others."""
+    made = plan(MINIMAL | {"first-boot": table})
+    (action,) = (x for x in made.actions if isinstance(x, WriteFirstBoot))
+    assert action.source == source
+    *links, unit = (x for x in made.files if x.path.endswith("/slipway-first-boot.service"))
+    assert Path(unit.path).parent == Path("/etc/systemd/system") and action.path in unit.content
+    wanted = "/etc/systemd/system/multi-user.target.wants/slipway-first-boot.service"
+    assert [(x.path, x.link_target) for x in links] == [(wanted, unit.path)] * enabled

@@ -123,3 +123,9 @@ def test_everything_is_tried_before_the_first_disk_is_cleared() -> None:
         assert isinstance(first, TryStorage) and isinstance(second, WipeDisk)
         assert first.modules == modules
         assert [type(action) for action in first.tried] == kinds
+
+
+@pytest.mark.parametrize("key", ["product_uuid", "product_serial"])
+def test_either_of_its_numbers_tells_a_computer_from_others(key: str) -> None:
+    computers = (computer(disk("sda")).model_copy(update={"dmi": {key: x}}) for x in "12")
+    assert len({mark_of(plan(one)) for one in computers}) == 2

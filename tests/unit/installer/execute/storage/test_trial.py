@@ -66,3 +66,13 @@ def test_what_cannot_be_made_is_refused_in_time(action: TryStorage, ran: list[st
     with pytest.raises(SlipwayError, match="no disk was changed") as refusal:
         trial.try_storage(action, TARGET)
     assert "rejected by service" in str(refusal.value) or "invalid option" in str(refusal.value)
+
+
+def test_the_trial_has_another_id_than_what_the_disks_may_still_carry(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    made: list[MakeFilesystem] = []
+    monkeypatch.setattr(trial, "make_filesystem", lambda action, _: made.append(action))
+    planned = MakeFilesystem(filesystem="btrfs", devices=("/dev/a",), uuid="1")
+    trial.try_storage(TryStorage(modules=(), tried=(planned,)), TARGET)
+    assert [action.uuid for action in made] == [""]

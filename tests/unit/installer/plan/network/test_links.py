@@ -168,3 +168,9 @@ def test_links_that_do_not_fit(keys: dict[str, Any], words: str) -> None:
     with pytest.raises(NetworkError) as caught:
         plan(static(interface="eno1", **keys), machine(nic(1), nic(2)))
     assert words in str(caught.value)
+
+
+def test_the_networks_mtu_is_that_of_its_own_bridge_alone() -> None:
+    bridges = [{"name": "vmbr0", "ports": ["eno1"]}, {"name": "vmbr1", "ports": ["eno2"]}]
+    made = plan(static(mtu=9000, bridges=bridges), machine(nic(1), nic(2)))
+    assert (profile(made, "vmbr0").mtu, profile(made, "vmbr1").mtu) == (9000, None)

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from installer.answers.network import FqdnFromDhcp
-from installer.plan.network.addressing import NoLease
+from installer.plan.network.addressing import NoLease, lease_interfaces
 from installer.plan.network.model import IpConfig, NetworkError
 from tests.unit.installer.plan.network.machines import (
     FQDN,
@@ -186,6 +186,7 @@ FROM_DHCP = FqdnFromDhcp(source="from-dhcp")
         ("", {"hostname": "web", "domain": "dhcp.example"}, "web.dhcp.example"),
         ("", {"hostname": "web", "domain": "one.example two.example"}, "web.one.example"),
         ("", {"hostname": "web.own.example"}, "web.own.example"),
+        ("", {"hostname": "web.own.example."}, "web.own.example"),
         ("set.example", {"hostname": "web", "domain": "dhcp.example"}, "web.set.example"),
         ("set.example", {"hostname": "web.own.example."}, "web.set.example"),
     ],
@@ -216,3 +217,7 @@ def test_no_usable_name_from_dhcp(given: dict[str, Any], words: str) -> None:
 def test_summary_is_one_line_for_a_person() -> None:
     assert plan(static()).summary == "node1.example.com: 192.0.2.10/24 on vmbr0 (eno1)"
     assert plan(network(source="dhcp")).summary == "node1.example.com: DHCP on vmbr0 (eno1)"
+
+
+def test_an_address_of_two_leases_is_there_once() -> None:
+    assert len(lease_interfaces((lease(), lease(gateway="198.51.100.253")))) == 1

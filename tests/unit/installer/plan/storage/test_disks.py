@@ -75,7 +75,10 @@ def test_the_order_of_the_list_is_kept() -> None:
             "SER-SDA means /dev/sda, which is chosen already",
         ),
         ({"filter": {"ID_BUS": "scsi"}}, "no disk matches"),
-        ({"filter": {"ID_BUS": "*"}}, "3 disks match and one is wanted"),
+        (
+            {"filter": {"ID_BUS": "*"}},
+            "3 disks match and one is wanted\n  Narrow it down to one of /dev/nvme0n1.*sda.*sdb",
+        ),
         ({"select": {"rotational": True}}, "2 disks fit and 1 is wanted"),
         ({"select": {"size": "> 1P"}}, "0 disks fit and 1 are wanted"),
         (

@@ -1,0 +1,116 @@
+"""What the server prepares before it serves, and how it comes to be root."""
+
+from __future__ import annotations
+
+import os
+import sys
+from pathlib import Path
+from queue import Queue
+from stat import S_IMODE
+
+import pytest
+
+from agent.core.errors import SlipwayError
+from image.__main__ import make_parser
+from image.serve import front, server
+from image.serve.certificate import Certificate
+from image.serve.child import Child, as_user
+from image.serve.load_site import load_site
+from tests.serve.process import ANSWER, open_to_others
+
+
+def loaded(folder: Path, lines: str):
+    (folder / "site.toml").write_text(f"[server]\n{lines}\n{ANSWER}")
+    return load_site(folder / "site.toml")
+
+
+@pytest.mark.parametrize(
+    ("lines", "http", "https", "static"),
+    [
+        ('address = "192.0.2.1"', "192.0.2.1", "192.0.2.1", "http://192.0.2.1/netboot"),
+        (
+            'address = "2001:db8::1"\nhttp-port = 81\nhttps-port = 444',
+            "[2001:db8::1]:81",
+            "[2001:db8::1]:444",
+            "http://[2001:db8::1]:81/netboot",
+        ),
+        (
+            'address = "a.example.org"\nstatic-url = "http://b.example.org/x/"',
+            "a.example.org",
+            "a.example.org",
+            "http://b.example.org/x",
+        ),
+    ],
+)
+def test_where_machines_find_it(tmp_path, lines, http, https, static) -> None:
+    lines = f"http-port = 80\nhttps-port = 443\n{lines}" if "port" not in lines else lines
+    found = server.addresses_of(loaded(tmp_path, lines), Certificate(Path(), Path(), "ab"))
+    assert (found.http, found.https, found.static) == (f"http://{http}", f"https://{https}", static)
+
+
+def test_without_netboot_files_it_says_how_to_get_them(tmp_path: Path) -> None:
+    with pytest.raises(SlipwayError, match="gone: there is no such folder\n.*build.sh"):
+        server.serve(loaded(tmp_path, 'address = "127.0.0.1"\nnetboot = "gone"'))
+    with pytest.raises(SlipwayError, match="undionly.kpxe: cannot be read"):
+        front.fill_tftp(tmp_path / "run/tftp", tmp_path, "http://192.0.2.1")
+
+
+def test_a_state_has_one_server(tmp_path: Path) -> None:
+    state = tmp_path / "new/state"
+    with server.locked(state), pytest.raises(SlipwayError, match="another server uses this state"):
+        with server.locked(state):
+            pass
+    assert S_IMODE(state.stat().st_mode) == 0o711
+    with pytest.raises(SlipwayError, match="cannot be written"), server.locked(state / "lock/x"):
+        pass
+
+
+@pytest.mark.parametrize(("mode", "user"), [(0o755, "www-data"), (0o700, "root")])
+def test_only_nginx_gets_at_the_socket(tmp_path: Path, mode: int, user: str) -> None:
+    """It is root only where it could not read the netboot files otherwise."""
+    open_to_others(tmp_path)
+    (tmp_path / "netboot").mkdir(mode)
+    with server.run_folder() as folder, server.listening(folder / "s", tmp_path / "netboot"):
+        assert S_IMODE(folder.stat().st_mode) == 0o711
+        assert ((folder / "s").owner(), S_IMODE((folder / "s").stat().st_mode)) == (user, 0o600)
+    assert not folder.exists()
+
+
+def end_of(*argv: str, privileges=()) -> str:
+    ended: Queue[SlipwayError] = Queue()
+    Child(argv, ended.put, privileges)
+    return str(ended.get(timeout=600))
+
+
+def test_a_child_that_ends_is_told_of() -> None:
+    assert end_of("/usr/bin/true") == "true: ended by itself"
+    assert end_of("sh", "-c", "echo no port; false") == "sh ended\n  no port"
+
+
+def test_a_child_has_its_privileges_alone() -> None:
+    look = "id -un; id -Gn; grep -E 'CapEff|NoNewPrivs' /proc/self/status; false"
+    said = end_of("sh", "-c", look, privileges=as_user("dnsmasq", ("net_admin", "net_raw")))
+    wanted = ["dnsmasq", "nogroup", "CapEff:", f"{1 << 12 | 1 << 13:016x}", "NoNewPrivs:", "1"]
+    assert said.split()[2:] == wanted
+
+
+def test_nginx_says_why_it_does_not_start(tmp_path: Path) -> None:
+    with pytest.raises(SlipwayError, match="nginx does not start\n.*unknown directive"):
+        front.start_nginx(tmp_path, "nonsense;", print)
+
+
+def test_another_user_begins_anew_below_sudo(monkeypatch: pytest.MonkeyPatch) -> None:
+    asked = []
+
+    def no_sudo(program: str, argv: list[str]) -> None:
+        asked.extend([program, *argv])
+        raise FileNotFoundError
+
+    monkeypatch.setattr(os, "geteuid", lambda: 1000)
+    monkeypatch.setattr(os, "execvp", no_sudo)
+    monkeypatch.setattr(sys, "orig_argv", ["python3", "slipway", "serve"])
+    options = make_parser().parse_args(["serve", "--site", "site.toml"])
+    with pytest.raises(SlipwayError, match="serving needs root"):
+        options.function(options)
+    kept = "--preserve-env=SLIPWAY_OUT"
+    assert asked == ["sudo", "sudo", kept, "--", sys.executable, "slipway", "serve"]
