@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ipaddress import ip_interface
+from pathlib import Path
 
 import pytest
 
@@ -11,7 +12,9 @@ from agent.cluster.address import Address
 from agent.cluster.pacemaker.configuration import READER
 from agent.cluster.pacemaker.monitor import parse
 from agent.cluster.status import ClusterState
+from agent.core import command
 from agent.core.errors import SlipwayError
+from tests.unit.agent.cluster.pacemaker.test_cib import EMPTY
 from tests.unit.agent.cluster.test_status import HARDWARE, ON, RECORDED
 
 OWN = {"eth0": (ip_interface("10.77.0.1/24"),), "lo": (ip_interface("127.0.0.1/8"),)}
@@ -37,13 +40,13 @@ def state() -> ClusterState:
 def test_an_address_in_a_network_of_the_nodes(state: ClusterState) -> None:
     wanted = address.parse("10.77.0.9/24")
     address.check(wanted, state, OWN)
-    (command,) = address.plan_set(wanted, None)
-    assert str(command) == (
+    (planned,) = address.plan_set(wanted, None)
+    assert str(planned) == (
         "pcs resource create slipway-address ocf:heartbeat:IPaddr2 ip=10.77.0.9 cidr_netmask=24 "
         "op monitor interval=10s"
     )
-    (command,) = address.plan_set(wanted, Address("10.77.0.8", "24"))
-    assert str(command) == "pcs resource update slipway-address ip=10.77.0.9 cidr_netmask=24"
+    (planned,) = address.plan_set(wanted, Address("10.77.0.8", "24"))
+    assert str(planned) == "pcs resource update slipway-address ip=10.77.0.9 cidr_netmask=24"
 
 
 def test_without_fencing_it_is_refused_with_the_reason(state: ClusterState) -> None:
@@ -86,3 +89,10 @@ def test_the_address_that_is_set_and_who_has_it() -> None:
     assert address.find_holder(RUNNING) == "node2"
     assert address.find_holder(RUNNING.replace("true", "false")) == ""
     assert address.find_holder("<pacemaker-result/>") == ""
+
+
+def test_it_is_read_from_the_cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    own = RESOURCES.replace('id="web"', 'id="web" class="ocf" provider="heartbeat" type="Dummy"')
+    (tmp_path / "cib.xml").write_text(EMPTY.replace("<resources/>", own))
+    monkeypatch.setitem(command.ENVIRONMENT, "CIB_file", str(tmp_path / "cib.xml"))
+    assert address.read() == Address("10.77.0.9", "24")

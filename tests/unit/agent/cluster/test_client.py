@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from agent.cluster import client
 from agent.cluster.client import Members, NoQuorum, difference
 from agent.cluster.enrolment.decide import NO_QUORUM
 from agent.cluster.messages import (
@@ -21,6 +22,7 @@ from agent.cluster.messages import (
 )
 from agent.cluster.trust import authority, identity
 from agent.cluster.trust.authority import Authority
+from agent.cluster.trust.folder import Folder
 from agent.core.errors import Retry, WaitForOperator
 from tests.unit.agent.cluster.enrolment.endpoint import Ask, Running, no_answer, running
 
@@ -191,3 +193,17 @@ def test_to_be_added_takes_a_certificate_of_the_cluster(tmp_path: Path) -> None:
         members(member).ask("/v1/renew", RenewRequest(), identified=True)
     told = heard[0]
     assert isinstance(told, Ready) and told.certificate == authority.pem(own)
+
+
+def test_a_member_that_is_gone_or_silent_in_the_middle(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It has shown its authority. The reason is the system's, without its number."""
+    monkeypatch.setattr(Members, "_check_authority", lambda *_: None)
+    monkeypatch.setattr(client, "CONNECT_SECONDS", 0.1)
+    folder = Folder(tmp_path)
+    folder.write(folder.authority, authority.pem(Authority.create("lab", now()).certificate))
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        gone, deaf = closed_port(), f"127.0.0.1:{silent.getsockname()[1]}"
+        with pytest.raises(Retry, match=f"^{gone}: Connection refused; {deaf}: .*timed out$"):
+            Members([gone, deaf], "", folder).ask("/v1/ready", READY)

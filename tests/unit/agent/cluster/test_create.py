@@ -31,6 +31,7 @@ class Lab:
         self.folder, self.shared = Folder(path / "folder"), Memory()
         self.pcsd = pcsd.Pcsd(path / "pcsd")
         self.started: list[str] = []
+        self.told: list[str] = []
         self.down = False
         monkeypatch.setattr(transport, "open_transport", lambda *_: "token")
         monkeypatch.setattr(pcs, "know_self", lambda name, *_: self.pcsd.tokens.update({name: ""}))
@@ -49,7 +50,7 @@ class Lab:
             raise Retry("it does not start")
 
     def create(self, new: NewCluster = NEW) -> None:
-        create.create(new, None, self.folder)  # type: ignore[arg-type]
+        create.create(new, None, self.folder, self.told.append)
         # pcs has written it.
         configuration.PATH.touch()
 
@@ -67,6 +68,7 @@ def test_a_cluster_of_one(lab: Lab) -> None:
     assert lab.pcsd.members == {"node1": ("192.0.2.1", "198.51.100.1")}
     assert "sbd.enable_sbd" not in lab.pcsd.tasks
     assert lab.started == ["members", units.SERVICES[-1]]
+    assert len(set(filter(None, lab.told))) == 5
     own = Authority.load(lab.folder.authority_secret.read_text())
     certificate = authority.load_certificate(lab.folder.certificate.read_text())
     authority.check_issued(certificate, own.certificate)

@@ -15,11 +15,13 @@ from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.pacemaker.sbd import Sbd
 from agent.cluster.trust.folder import Folder
 from agent.cluster.trust.records import Records
+from agent.core import wait
 from agent.core.errors import Retry, SlipwayError, WaitForOperator
 from tests.places import DATA
 from tests.unit.agent.cluster import pcsd
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.own_node import install, own_folders, own_network
+from tests.unit.fake_time import FakeTime
 
 SIGNERS = Records({"signer-node1": "yes", "signer-node2": "yes"})
 
@@ -53,6 +55,7 @@ def test_the_others_can_do_without_it(cluster: status.ClusterState) -> None:
     ("cluster", "said"),
     [
         (state(True, True, False), "no quorum without node1: node3 does not take part"),
+        (state(True, True, False, False), "node3, node4 does not take part"),
         (state(True, True, device="ffsplit"), "slipway cluster qdevice remove"),
     ],
 )
@@ -129,3 +132,18 @@ def test_what_it_had_of_the_cluster_is_gone(
         assert [path.name for path in folder.root.iterdir()] == [folder.left.name]
         assert "node2" not in hosts.PATH.read_text()
     assert len(closed) == 2 and units.SERVICES
+
+
+def test_the_last_member_ends_the_cluster_and_others_wait_to_be_let_go(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    shared, destroyed, time = Memory(), [], FakeTime()
+    monkeypatch.setattr(wait, "time", time)
+    monkeypatch.setattr(leave.pcs, "destroy", lambda: destroyed.append(True))
+    monkeypatch.setattr(leave.local, "configured", lambda: len(time.slept) < 3)
+    monkeypatch.setattr(leave, "read_cluster", lambda _: (state(True), None))
+    leave.ask("node1", shared)
+    assert (destroyed, shared.texts()) == ([True], {})
+    monkeypatch.setattr(leave, "read_cluster", lambda _: (state(True, True), None))
+    leave.ask("node1", shared)
+    assert (destroyed, list(shared.texts()), len(time.slept)) == ([True], ["parting-node1"], 3)

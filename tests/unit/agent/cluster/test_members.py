@@ -132,3 +132,8 @@ def test_it_ends_when_members_change_all_the_time(monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(members, "_take_over", lambda *_: None)
     with pytest.raises(Retry, match="all the time"):
         members.refresh()
+
+
+def test_members_that_an_earlier_version_has_written_are_found() -> None:
+    begin, end = "# Members of the cluster, kept by slipway", "# End of the cluster's members"
+    assert hosts.with_members(f"{OWN}{begin}\n192.0.2.2 node2\n{end}\n", {}, "node1") == OWN

@@ -8,6 +8,7 @@ import pytest
 
 from agent.cluster import packages
 from agent.core.command import run
+from tests.places import TOP
 from tests.unit.agent.own_node import own_folders
 
 
@@ -30,3 +31,8 @@ def test_updates_come_only_between_release_and_hold(
         assert wanted() == "hold"
         packages.release()
         assert not packages.are_held() and wanted() == "install"
+
+
+def test_what_is_held_is_of_the_nodes_stack() -> None:
+    stack = (TOP / "image/stacks/kvm-ha.toml").read_text()
+    assert all(name and f'"{name}"' in stack for name in packages.PACKAGES)

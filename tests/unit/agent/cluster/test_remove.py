@@ -17,7 +17,7 @@ from agent.core.errors import CommandFailed, SlipwayError
 from tests.places import DATA
 from tests.unit.agent.cluster import pcsd
 from tests.unit.agent.cluster.shared import Memory
-from tests.unit.agent.own_node import install, own_folders
+from tests.unit.agent.own_node import install, own_folders, stand_in
 
 NOTHING = Records({})
 RECORDED = DATA / "cluster"
@@ -152,3 +152,18 @@ def test_one_that_was_removed_by_half_is_removed_whole(
         remove.remove("node9", state)
     assert set(server.tokens) == {"node1"}
     assert Records(shared.texts()).certificates() == ()
+
+
+def test_a_node_that_is_certainly_off_is_removed_whatever_pacemaker_says_to_that(
+    state: status.Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    server = pcsd.Pcsd(tmp_path / "pcsd", **{each.name: each.addresses for each in state.members})
+    monkeypatch.setattr(remove, "Cib", Memory)
+    monkeypatch.setattr(remove, "Pcsd", lambda: Pcsd(tmp_path / "pcsd"))
+    monkeypatch.setattr(removal.pcs, "renew_corosync_key", lambda: None)
+    (tmp_path / "node").mkdir()
+    with own_folders(tmp_path / "node"), pcsd.serving(server):
+        stand_in("pcs", 'echo "$@" >/var/tmp/ran; false')
+        remove.remove("node3", state, off=True)
+        assert Path("/var/tmp/ran").read_text() == "stonith confirm node3 --force\n"
+    assert "node3" not in server.members

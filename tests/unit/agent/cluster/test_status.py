@@ -144,3 +144,24 @@ def test_settings_of_sbd(tmp_path: Path) -> None:
     path.write_text('# comment\nSBD_WATCHDOG_TIMEOUT=10\nSBD_OPTS="-n node1"\n')
     assert sbd.settings(path) == {"SBD_WATCHDOG_TIMEOUT": "10", "SBD_OPTS": "-n node1"}
     assert sbd.settings(tmp_path / "nothing") == {}
+
+
+def test_the_state_for_a_person(made: Configuration, view: PacemakerView) -> None:
+    one, two, three = view.nodes
+    nodes = (one, replace(two, pending=True), replace(three, unclean=True))
+    found = state(made, replace(view, nodes=nodes))
+    assert status.text(found, ["guests: none"]).splitlines() == [
+        "cluster lab, seen from node1",
+        "    1 node1                online       10.77.0.1, 10.77.1.1  controller",
+        "    2 node2                joining      10.77.0.2, 10.77.1.2",
+        "    3 node3                to be fenced 10.77.0.3, 10.77.1.3",
+        "quorum: quorate, 1 of 3 nodes online",
+        "        none of the 1 online nodes may fail now",
+        "fencing: /dev/watchdog (i6300ESB timer, hardware); resets after 10 s, "
+        "counted as reset after 30 s",
+        "HA: on",
+        "guests: none",
+    ]
+    alone = made.model_copy(update={"nodes": made.nodes[:1]})
+    said = status.text(status.compose(alone, view, replace(ON, running=False), None, "node1"))
+    assert "fencing: off; no watchdog\n" in said and "\nnote: add two more nodes" in said

@@ -83,6 +83,7 @@ def test_links_that_are_down(node: pcsd.Pcsd) -> None:
 def test_without_the_clusters_software(tmp_path: Path) -> None:
     with own_folders(tmp_path):
         assert monitor.read_pacemaker() is None and knet.lost_links() == {}
+        assert not view.has_quorum() and not view.device_votes()
         assert local.cluster_name() == "" and sbd.fencing_seconds() == 0
 
 

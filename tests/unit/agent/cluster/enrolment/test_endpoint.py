@@ -251,3 +251,35 @@ def test_pcs_on_this_machine_is_told_the_devices_certificates(tmp_path: Path) ->
             assert said(how, path, "127.0.0.1") == (200, base64.b64encode(b"PEM"))
             assert said(how, path, "127.0.0.2")[0] == 404
     assert asked == [DeviceCertificate(which="authority"), DeviceCertificate(which="cluster")]
+
+
+def test_connections_that_were_too_many_or_failed_leave_their_place(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    ended = threading.Semaphore(0)
+    end = server.Server._end
+    monkeypatch.setattr(server.Server, "_end", lambda *given: (end(*given), ended.release()))
+    with running(tmp_path, no_answer) as member:
+        host, _, port = member.address.rpartition(":")
+        held = [socket.create_connection((host, int(port))) for _ in range(server.PER_SOURCE + 1)]
+        assert held[-1].recv(1) == b""
+        for each in held:
+            each.close()
+        assert all(ended.acquire(timeout=LIMIT) for _ in held)
+        assert b" 200 " in closed_by_server(member, b"GET /v1/ca HTTP/1.0\r\n\r\n")
+
+
+def test_a_full_line_is_told_to_come_again() -> None:
+    async def all_at_once() -> list[Answer]:
+        queue, places = application.Queue(), application.WORKERS + application.WAITING
+        asked = (queue.run(asyncio.sleep(0, Answer())) for _ in range(places + 1))
+        return [*await asyncio.gather(*asked), await queue.run(asyncio.sleep(0, Answer()))]
+
+    *served, refused, later = asyncio.run(all_at_once())
+    assert {answer.status for answer in (*served, later)} == {200}
+    assert refused.status == 503 and "try again" in refused.error
+
+
+def test_a_refusal_names_the_keys_that_are_wrong(member: Running) -> None:
+    _, answer = post(member, "/v1/enrol", json.dumps({**GOOD, "id": 1, "node": 1}).encode())
+    assert answer == {"error": "the request is not valid: id, node"}

@@ -49,3 +49,15 @@ def test_a_host_is_its_ipv4_address_or_its_ipv6_network() -> None:
     assert source("2001:db8::1") == source("2001:db8::ffff")
     assert source("2001:db8::1") != source("2001:db8:0:1::1")
     assert source("fe80::1%eth0") == source("fe80::2%eth1")
+
+
+def test_who_was_silent_longest_is_forgotten_first() -> None:
+    limit = RateLimit(Clock())
+    for number in range(MAXIMUM_SOURCES):
+        limit.wait(f"2001:db8:{number:x}::1")
+    limit.charge("192.0.2.1", 100)
+    assert limit.wait("192.0.2.1") > 0.0
+
+
+def test_an_ipv6_network_is_one_source_as_a_whole() -> None:
+    assert source("2001:db8::1") == source("2001:db8::ffff:0:0:1")

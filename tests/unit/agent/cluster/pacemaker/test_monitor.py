@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from datetime import datetime, timedelta
 from pathlib import Path
+from xml.etree import ElementTree
 
 import pytest
 
 from agent.cluster.pacemaker import monitor
 from agent.core import command
+from tests.places import DATA
 
 HOUR = 3600
 STATE = '<node_state id="{0}" uname="node{0}" in_ccm="{1}" crmd="{2}" join="{3}" expected="{3}"/>'
@@ -30,3 +33,28 @@ def test_a_node_without_pacemaker_does_not_join_for_ever(
     told = monitor.without_halted(view, HOUR * 2)
     assert told.nodes[0] == view.nodes[0] and told.online == ("node1",)
     assert told.nodes[1].pending == told.nodes[1].online == joins
+
+
+@pytest.mark.parametrize(
+    ("words", "state"),
+    [
+        ('role="Started"', "started"),
+        ('role="Stopped" pending="Starting"', "starting"),
+        ('role="Started" failed="true"', "failed"),
+        ('role="Started" blocked="true"', "failed"),
+        ("", "unknown"),
+    ],
+)
+def test_what_a_resource_does(words: str, state: str) -> None:
+    (found,) = monitor.resources(ElementTree.fromstring(f'<resource id="a" {words}/>'))
+    assert found == monitor.Resource("a", False, state, "")
+
+
+@pytest.mark.parametrize(
+    ("hours", "status", "found"),
+    [(23, "success", ("node3",)), (25, "success", ()), (1, "failed", ())],
+)
+def test_who_was_fenced_in_the_last_day(hours: int, status: str, found: tuple[str, ...]) -> None:
+    view = monitor.parse((DATA / "cluster/crm_mon.xml").read_text().replace("success", status))
+    now = datetime.fromisoformat(view.fenced[0].completed) + timedelta(hours=hours)
+    assert monitor.lately_fenced(view, now) == found

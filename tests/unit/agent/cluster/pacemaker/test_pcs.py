@@ -10,7 +10,7 @@ import pytest
 from agent.cluster.pacemaker import pcs
 from agent.cluster.pacemaker.pcs import Pcsd, PcsFailed
 from tests.unit.agent.cluster import pcsd
-from tests.unit.agent.own_node import install, own_folders
+from tests.unit.agent.own_node import install, own_folders, stand_in
 
 
 def test_a_question_that_is_never_answered_ends(
@@ -75,3 +75,32 @@ def test_only_the_newest_token_opens_pcsd(tmp_path: Path) -> None:
 def test_without_pcsd(tmp_path: Path) -> None:
     with pytest.raises(PcsFailed, match="pcsd does not answer"):
         Pcsd(tmp_path / "pcsd.socket").members()
+
+
+def test_sbd_is_set_up_with_all_that_pcs_requires(tmp_path: Path) -> None:
+    """And without its look at the watchdog, which can reset a machine."""
+    server = pcsd.Pcsd(tmp_path / "pcsd")
+    with pcsd.serving(server):
+        Pcsd(tmp_path / "pcsd").enable_sbd(10)
+    assert server.tasks["sbd.enable_sbd"] == {
+        "default_watchdog": None,
+        "watchdog_dict": {},
+        "sbd_options": {"SBD_WATCHDOG_TIMEOUT": "10"},
+        "no_watchdog_validation": True,
+    }
+
+
+def test_what_only_the_command_can_do(tmp_path: Path) -> None:
+    with own_folders(tmp_path):
+        # A token comes in a file: all users see arguments.
+        stand_in("pcs", 'echo "$1 $2 $3 $4 $5" ${6:+$(base64 "$6")} | xargs >>/var/tmp/ran')
+        pcs.know_self("node1", "192.0.2.1", "abcd")
+        pcs.keep_guests_off("node1")
+        pcs.let_guests_in("node1")
+        pcs.destroy()
+        assert Path("/var/tmp/ran").read_text().splitlines() == [
+            "host auth node1 addr=192.0.2.1 --token abcd",
+            "node standby node1",
+            "node unstandby node1",
+            "cluster destroy",
+        ]

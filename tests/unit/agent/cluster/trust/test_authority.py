@@ -130,3 +130,8 @@ def test_only_p256_keys_are_taken(key: rsa.RSAPrivateKey | ec.EllipticCurvePriva
     text = key.private_bytes(serialization.Encoding.PEM, form, serialization.NoEncryption())
     with pytest.raises(SlipwayError, match="P-256"):
         authority.load_key(text.decode())
+
+
+def test_a_damaged_list_of_revoked_certificates_is_no_empty_one() -> None:
+    with pytest.raises(SlipwayError, match="cannot be read"):
+        authority.revoked_serials("damaged")

@@ -150,3 +150,12 @@ def test_a_holder_that_lost_its_lock_does_not_remove_the_next_ones(held: Held) -
     with held(shared, "node1"):
         shared.replace(NAME, "node2:def:9")
     assert shared.kept[NAME] == "node2:def:9"
+
+
+@pytest.mark.parametrize(
+    ("serial", "key", "replaced"), [(0xAB, "other", False), (1, "own", False), (1, "other", True)]
+)
+def test_a_machine_is_known_by_its_certificate_or_its_key(serial, key, replaced) -> None:
+    known = Records({"issued-ab": f"node2:{NOW}:own"})
+    assert known.replaced("node2", serial, key) == replaced
+    assert not known.replaced("node3", serial, key)

@@ -92,3 +92,8 @@ def test_a_token_without_a_name_is_for_any_node() -> None:
 
 def test_an_unknown_token_lets_nobody_in() -> None:
     assert not token.accepts(None, MADE.secret, "node2", NOW)
+
+
+def test_a_token_for_any_node_says_no_name() -> None:
+    word = token.issue(["192.0.2.1:2226"], "ab" * 32, NOW).encode()
+    assert json.loads(base64.urlsafe_b64decode(word + "==")).keys() == {*"vske", "fp", "id"}

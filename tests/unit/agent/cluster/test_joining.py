@@ -1,0 +1,126 @@
+"""A node that has its certificate becomes a member, also after it was cut off on the way."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from cryptography.hazmat.primitives.serialization import load_pem_public_key
+
+from agent.cluster import join, local, members, transport, units
+from agent.cluster.client import NoQuorum
+from agent.cluster.enrolment.decide import NO_QUORUM
+from agent.cluster.messages import Answer, Enrol, Message
+from agent.cluster.trust import authority
+from agent.cluster.trust.seal import seal
+from agent.core.errors import Retry, SlipwayError
+from tests.unit.agent.cluster.enrolment.endpoint import Running, running
+from tests.unit.agent.cluster.shared import Memory
+from tests.unit.agent.cluster.test_join import request
+
+PCSD_TOKEN = "t" * 64
+
+
+class Node:
+    """node2, and a member that it asks. done: in its order; told: it has corosync.conf; counted:
+    all members know that; starts: which of its starts take part; signs: it is given the key.
+    """
+
+    member: Running
+
+    def __init__(self) -> None:
+        self.done: list[str] = []
+        self.said: list[str] = []
+        self.shared = Memory()
+        self.told = self.counted = self.takes_part = self.signs = False
+        self.quorum, self.starts = True, [True, True]
+
+    async def answer(self, message: Message) -> Answer:
+        if isinstance(message, Enrol):
+            self.done.append("certified")
+            key = load_pem_public_key(message.key.encode())
+            now = datetime.datetime.now(datetime.UTC)
+            signed = self.member.authority.sign(key, message.node, message.addresses, now)
+            return Answer(certificate=authority.pem(signed))
+        if not self.quorum:
+            return NO_QUORUM
+        assert message.pcsd_token == PCSD_TOKEN
+        self.done.append("added")
+        self.told = True
+        sealed = seal(self.member.authority.text(), message.certificate) if self.signs else None
+        return Answer(authority=sealed)
+
+    def start(self, *_: object) -> None:
+        self.done.append("started")
+        self.takes_part = self.starts.pop(0)
+        if not self.takes_part:
+            raise Retry("it is alone")
+
+    def join(self) -> None:
+        wanted = join.pending(self.member.folder) or request(self.member)
+        join.join(wanted, None, self.member.folder, self.said.append)
+
+
+@pytest.fixture
+def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Node]:
+    made = Node()
+    monkeypatch.setattr(transport, "open_transport", lambda *_: PCSD_TOKEN)
+    monkeypatch.setattr(local, "configured", lambda: made.told)
+    monkeypatch.setattr(local, "members_know", lambda _: made.counted)
+    monkeypatch.setattr(local, "takes_part", lambda _: made.takes_part)
+    monkeypatch.setattr(local, "start_configured", made.start)
+    monkeypatch.setattr(join, "Cib", lambda: made.shared)
+    monkeypatch.setattr(members, "refresh", lambda _: made.done.append("members"))
+    monkeypatch.setattr(units, "start", lambda *_: made.done.append("services"))
+    with running(tmp_path, made.answer) as made.member:
+        yield made
+
+
+@pytest.mark.parametrize("signs", [False, True])
+def test_each_step_is_told_and_done_once(node: Node, signs: bool) -> None:
+    node.signs, folder = signs, node.member.folder
+    for _ in range(2):
+        node.join()
+    assert node.done == ["certified", "added", "started", "members", "services"]
+    assert len(set(filter(None, node.said))) == 4
+    assert (join.joined(folder), join.pending(folder)) == ("node2", None)
+    assert ("signer-node2" in node.shared.texts()) == folder.authority_secret.exists() == signs
+    assert folder.serving.exists()
+
+
+def test_without_quorum_it_waits_and_keeps_its_certificate(node: Node) -> None:
+    node.quorum = False
+    with pytest.raises(NoQuorum):
+        node.join()
+    assert not join.joined(node.member.folder)
+    node.quorum = True
+    node.join()
+    assert node.done[:3] == ["certified", "added", "started"]
+
+
+@pytest.mark.parametrize(
+    ("counted", "quorum", "starts", "done"),
+    [
+        (True, True, [True, True], ["started", "started"]),
+        (True, True, [False, True], ["started", "added", "started"]),
+        # The others wait for it.
+        (False, False, [True, True], ["started", "started"]),
+        (False, True, [True], ["added", "started"]),
+    ],
+)
+def test_it_was_cut_off_while_it_was_added(node: Node, counted, quorum, starts, done) -> None:
+    node.quorum = False
+    with pytest.raises(NoQuorum):
+        node.join()
+    node.told, node.counted, node.quorum, node.starts = True, counted, quorum, list(starts)
+    node.join()
+    assert node.done[1:-2] == done
+    assert ("it does not take part yet: it is alone" in node.said) == (False in starts)
+
+
+def test_what_it_was_joining_with_is_damaged(node: Node) -> None:
+    node.member.folder.write(node.member.folder.request, "{")
+    with pytest.raises(SlipwayError, match="is damaged"):
+        node.join()
