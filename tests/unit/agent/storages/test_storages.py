@@ -5,6 +5,7 @@ from __future__ import annotations
 import socket
 import stat
 from pathlib import Path
+from xml.etree import ElementTree
 
 import libvirt
 import pytest
@@ -299,3 +300,18 @@ def test_spaces_in_what_is_mounted_and_where(tmp_path: Path) -> None:
     with own_folders(tmp_path):
         run(["mount", "--mkdir", "--types", "tmpfs", "old disks", "/etc/our place"])
         assert devices(Path("/proc/thread-self/mounts"))[Path("/etc/our place")] == "old disks"
+
+
+def test_the_devices_of_a_target_are_its_own_luns(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(Iscsi, "device_folder", lambda _: str(tmp_path))
+    own = tmp_path / f"ip-192.0.2.9:3260-iscsi-{TARGET}-lun-1"
+    for path in (own, tmp_path / f"ip-192.0.2.9:3260-iscsi-{TARGET}2-lun-1"):
+        path.touch()
+    assert list(STORAGES["san"].devices()) == [own]
+
+
+def test_libvirt_keeps_a_secret_and_tells_it_nobody() -> None:
+    text = secret_xml("san", STORAGES["san"])
+    secret = ElementTree.fromstring(text)
+    assert secret.attrib == {"ephemeral": "no", "private": "yes"}
+    assert secret.findtext("uuid") == secret_id("san")

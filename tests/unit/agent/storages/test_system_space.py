@@ -49,3 +49,16 @@ def test_on_btrfs_the_system_gets_what_was_kept_when_guests_took_the_rest(tmp_pa
             # There is not enough for another one.
             run([KEEP_SPACE])
             assert not (state / "reserve").exists()
+
+
+def test_a_large_pool_gives_four_gibibytes(tmp_path: Path) -> None:
+    """Without -H zfs prints a heading."""
+    with own_folders(tmp_path):
+        stand_in(
+            "zfs",
+            f'case "$1 $2" in "list -H") echo 5 {2**40} ;; "get -H") echo none ;; '
+            '*) echo "$@" | tee /etc/told ;; esac',
+        )
+        assert not system_space.is_kept("rpool/ROOT")
+        system_space.keep("rpool/ROOT")
+        assert Path("/etc/told").read_text() == f"set reservation={5 + (4 << 30)} rpool/ROOT\n"

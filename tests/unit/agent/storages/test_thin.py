@@ -5,7 +5,8 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from agent.storages.thin import ThinUsage, mounted, usage
+from agent.core.template import TEMPLATES
+from agent.storages.thin import PROFILE, ThinUsage, grows, make_grow, mounted, usage
 from tests.unit.agent.own_node import own_folders, stand_in
 
 MAPPED = "/dev/mapper/slipway-"
@@ -53,3 +54,18 @@ def test_all_pools_are_asked_for_at_once(tmp_path: Path) -> None:
         usage_of_data = ThinUsage(1000000, 975000, 4000, 1000)
         assert mounted(table) == {Path("/images"): usage_of_data, Path("/no space"): usage_of_data}
         assert Path("/etc/asked").read_text() == "\n"
+
+
+def test_what_is_used_are_whole_bytes() -> None:
+    odd = [volume("data", data="33.33333", metadata="33.33"), volume("images", pool="data")]
+    assert usage(odd, f"{MAPPED}images") == ThinUsage(1000000, 333333, 4000, 1333)
+
+
+def test_a_pool_is_made_to_grow(tmp_path: Path) -> None:
+    with own_folders(tmp_path):
+        stand_in("lvs", '[ "$*" = "--noheadings --options lv_profile a/b" ] && cat /etc/profile')
+        stand_in("lvchange", '[ "$1 $3" = "--metadataprofile a/b" ] && echo "  $2" >/etc/profile')
+        assert not grows("a", "b")
+        make_grow("a", "b")
+        assert grows("a", "b")
+    assert (TEMPLATES / f"package/etc/lvm/profile/{PROFILE}.profile").exists()

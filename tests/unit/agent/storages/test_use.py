@@ -17,8 +17,9 @@ from agent.node import hypervisor
 from agent.node.storage import MOUNTS, Directory
 from agent.storages import fill, plan, registry, use
 from agent.storages.model import Lvm, Nfs, ThinPool
+from agent.storages.thin import ThinUsage
 from tests.accidents.tools import Accident, slipway
-from tests.unit.agent.own_node import define, install, libvirt, own_folders
+from tests.unit.agent.own_node import define, install, libvirt, own_folders, own_network
 
 DISK = """<disk type='{0}' device='disk'><driver name='qemu' type='raw'/>
 <source {1}/><target dev='{2}'/></disk>"""
@@ -119,10 +120,11 @@ def test_what_would_be_done_is_only_told(disks: Path, capsys: pytest.CaptureFixt
 
 def test_one_server_that_is_away_keeps_no_other_storage_out_of_use(disks: Path) -> None:
     run(["virsh", "pool-destroy", "disks"])
-    # Nothing listens on the port for NFS here.
     registry.save("away", Nfs(server="127.0.0.1", export="/guests"), "")
     try:
-        assert use.connect_all() == {"away": "no server of 127.0.0.1:/guests answers"}
+        # This machine may have a server of NFS.
+        with own_network():
+            assert use.connect_all() == {"away": "no server of 127.0.0.1:/guests answers"}
         assert hypervisor.pools() == {"disks": True}
     finally:
         registry.forget("away")
@@ -196,3 +198,39 @@ def test_every_guest_that_waited_starts(
     assert capsys.readouterr().out == "virsh start waits || true\n"
     for name in ("waits", "off"):
         run(["virsh", "undefine", name])
+
+
+@pytest.mark.parametrize("runs", [False, True])
+def test_pacemaker_tries_its_guests_again_when_a_storage_has_come(
+    monkeypatch: pytest.MonkeyPatch, runs: bool
+) -> None:
+    down, ran = {"a", "b"}, []
+
+    def connect(name: str, _storage: object) -> None:
+        if name in down:
+            raise use.NotThere("it is down")
+
+    monkeypatch.setattr(use, "connect", connect)
+    monkeypatch.setattr(use, "unused", lambda: ("a", "b"))
+    monkeypatch.setattr(use, "execute", ran.extend)
+    monkeypatch.setattr(use, "own_name", lambda: "node1")
+    monkeypatch.setattr(registry, "load", lambda: {"a": None, "b": None})
+    monkeypatch.setattr(use.local, "configured", lambda: True)
+    monkeypatch.setattr(use.Systemd, "is_active", lambda _, x: runs and x == "pacemaker.service")
+    assert use.connect_all().keys() == {"a", "b"} and not ran
+    down.remove("a")
+    assert use.connect_all().keys() == {"b"}
+    assert list(map(str, ran)) == ["crm_resource --cleanup --node node1 || true"] * runs
+
+
+def test_a_storage_is_taken_back_from_under_who_waits_for_it(disks: Path) -> None:
+    define("web", DISK.format("file", f"file='{disks}/web'", "vda"))
+    use.take_back("disks", registry.load()["disks"])
+    assert "disks" not in hypervisor.pools()
+
+
+def test_a_folder_in_a_thin_pool_is_as_full_as_that(disks: Path, monkeypatch) -> None:
+    monkeypatch.setattr(fill, "mounted", lambda: {disks: ThinUsage(9, 8, 7, 6)})
+    assert fill.storage_usage() == (
+        fill.StorageUsage("disks", "directory", True, str(disks), 9, 8, 7, 6),
+    )

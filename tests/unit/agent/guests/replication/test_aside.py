@@ -11,6 +11,7 @@ from agent.guests.replication import aside
 from tests.accidents.actions import CUTS, FAILURES, Incident
 from tests.unit.agent.guests import disks_in_memory
 from tests.unit.agent.guests.disks_in_memory import Disks
+from tests.unit.agent.own_node import own_folders, stand_in
 
 
 @pytest.fixture
@@ -70,3 +71,19 @@ def test_only_a_file_system_gives_up_its_place(kind):
     leaves = ["zfs unmount tank/web || true", "zfs set canmount=noauto tank/web"]
     assert explain(before).splitlines() == (leaves if kind == "filesystem" else [])
     assert renamed.argv == ("zfs", "rename", "tank/web", "tank/kept")
+
+
+def test_the_replica_goes_on_with_what_was_set_on_the_disk(tmp_path):
+    """Not with what it has inherited, or was given to leave its place."""
+    answers = """case "$*" in
+"get -H -p -o value type,written tank/web") printf 'filesystem\\n5\\n' ;;
+"get -H -p -s local -o property,value all tank/web") printf 'canmount\\tnoauto\\nquota\\t9\\n' ;;
+"list -H -d 1 -t snapshot -S createtxg -o name,guid tank/web") printf 'tank/web@a\\t7\\n' ;;
+*) exit 1 ;;
+esac"""
+    with own_folders(tmp_path):
+        stand_in("zfs", answers)
+        seen = {"tank/web": aside.look("tank/web")}
+        assert aside.look("tank/kept") is None
+    *_, clone, _ = aside.plan("tank/web", "tank/kept", seen, ["7"])
+    assert str(clone) == "zfs clone -o quota=9 tank/kept@a tank/web"

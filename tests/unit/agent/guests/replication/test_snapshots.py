@@ -2,7 +2,13 @@
 
 from __future__ import annotations
 
+from datetime import datetime
+from types import SimpleNamespace
+
+from agent.core import wait
+from agent.guests.replication import snapshots
 from agent.guests.replication.snapshots import left, unneeded
+from tests.unit.fake_time import FakeTime
 
 # Newest first. The guest was on node9 before, and this node may have had another name then.
 HERE = (
@@ -21,3 +27,15 @@ def test_each_target_needs_its_newest() -> None:
 def test_a_replica_keeps_what_its_source_has_and_what_people_made_there() -> None:
     there = (*HERE, "made-at-the-replica", "syncoid_node3_node1_2026-12-20:12:00:00-GMT00:00")
     assert unneeded(there, HERE) == there[-1:]
+
+
+def test_a_run_waits_for_a_second_that_no_snapshot_is_named_after(monkeypatch) -> None:
+    time = FakeTime()
+    taken = f"syncoid_node2_node1_{datetime.fromtimestamp(time.now):%Y-%m-%d:%H:%M:%S}-GMT00:00"
+    monkeypatch.setattr(wait, "time", time)
+    monkeypatch.setattr(snapshots, "snapshots_of", lambda _: ((taken, "1"),))
+    clock = SimpleNamespace(now=lambda: datetime.fromtimestamp(time.now))
+    monkeypatch.setattr(snapshots, "datetime", clock)
+    for _ in range(2):
+        snapshots.wait_for_a_name("tank/web")
+    assert sum(time.slept) == 1

@@ -173,3 +173,10 @@ def test_only_disks_that_the_node_replicates_are_written(
     assert done.status == 126 and f"{node} replicates no disk {dataset}" in done.stderr
     both = f"zfs destroy 'rpool/guests/web'@syncoid_a; zfs destroy '{dataset}'@syncoid_a"
     assert dataset == "rpool/guests/web" or ask(both).status == 126
+
+
+def test_files_follow_the_members_and_are_roots_alone(tmp_path: Path) -> None:
+    path = tmp_path / "authorized_keys"
+    for text in ("one", "two"):
+        trust.write({path: text})
+        assert (path.read_text(), path.stat().st_mode & 0o777) == (text, 0o600)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import random
+import shutil
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -22,6 +23,7 @@ from agent.core.template import TEMPLATES
 from agent.guests.definitions.replicas import Ahead, ahead_name, left_behind, outcome_name, outcomes
 from agent.guests.ha import look as ha
 from agent.guests.replication import trust, work
+from agent.guests.replication.refresh import refresh
 from agent.node import config
 from tests.accidents.actions import PowerCut
 from tests.accidents.chance import SEED, seconds
@@ -325,3 +327,41 @@ def test_nothing_is_lost_by_random_runs(cib: Memory, monkeypatch: pytest.MonkeyP
         if time.monotonic() > end:
             print(f"{number} steps, {len(only_there)} disks were kept")
             return
+
+
+def test_when_all_targets_were_reached_the_source_keeps_what_they_need(cib: Memory) -> None:
+    work.add("web", ["node2"], 900, show=False)
+    for before in ("node8", "node9"):
+        command.run(["zfs", "snapshot", f"tank/web@syncoid_node2_{before}_2026-01-01:00:00:00"])
+    work.run_job("web", show=False)
+    (here,), (there,) = ((place / "web").glob("@*") for place in (HERE, THERE))
+    assert here.name == there.name and here.name.startswith("@syncoid_node2_node1_")
+
+
+def test_a_replica_that_never_came_has_no_time(cib: Memory) -> None:
+    cib.replace("replica-vm-web", "900:node1,node2")
+    cib.replace(outcome_name("vm-web", "node2"), "node1:0:0:no route")
+    (row,) = work.listed().jobs
+    assert (row.last, row.age, row.bytes, row.error) == (None, None, None, "no route")
+
+
+def test_newer_disks_are_told_of_until_somebody_has_removed_them(cib: Memory) -> None:
+    (HERE / "web.returned").mkdir()
+    (HERE / "web.returned/data").write_text("newer")
+    cib.replace(ahead_name("vm-web", "node1"), str(Ahead(1000, 940, ("tank/web.returned",))))
+    cib.replace(ahead_name("vm-web", "node2"), str(Ahead(1000, 940, ("tank/elsewhere",))))
+    refresh()
+    assert [row.node for row in work.listed().newer] == ["node1", "node2"]
+    shutil.rmtree(HERE / "web.returned")
+    refresh()
+    assert [row.node for row in work.listed().newer] == ["node2"]
+    assert "ssh-node1" not in cib.texts()
+
+
+def test_the_job_of_another_members_guest_is_not_run_here(cib: Memory) -> None:
+    cib.replace("replica-vm-web", "900:node1,node2")
+    cib.replace("guest-vm-web__2", "node2:" + "1" * 64)
+    with pytest.raises(SlipwayError, match="vm web belongs to node2"):
+        work.run_job("web", show=False)
+    refresh()
+    assert not list(Path("/etc/systemd/system").glob("slipway-replicate-*"))

@@ -1,0 +1,20 @@
+"""The mark by which udev's rule knows thin volumes of ZFS."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from agent.core.template import TEMPLATES
+from agent.storages import zvols
+from tests.unit.agent.own_node import install, own_folders
+
+
+def test_a_dataset_is_marked(tmp_path: Path) -> None:
+    with own_folders(tmp_path):
+        install("zfs")
+        Path("/etc/zfs/node1/tank").mkdir(parents=True)
+        assert not zvols.are_thin("tank") and not zvols.are_thin("gone")
+        zvols.make_thin("tank")
+        assert zvols.are_thin("tank")
+    (rule,) = TEMPLATES.rglob("90-slipway-zvol.rules")
+    assert f" {zvols.PROPERTY} " in rule.read_text()
