@@ -255,3 +255,20 @@ def test_a_container_keeps_its_name(mail: Path, tmp_path: Path) -> None:
     assert work.run_backups(["mail"], tmp_path, 1, show=False) == ()
     with pytest.raises(SlipwayError, match="comes back under its own name"):
         work.restore("mail", tmp_path, None, "post", show=False)
+
+
+def test_what_would_be_done_is_only_told(
+    mail: Path, disks: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """In a cluster the others are told of the guest that has come back."""
+    assert work.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    before = sorted(tmp_path.rglob("*"))
+    assert work.run_backups(["mail"], tmp_path, 0, show=True) == ()
+    assert "tar --create" in capsys.readouterr().out and sorted(tmp_path.rglob("*")) == before
+    remove(disks)
+    with pytest.MonkeyPatch.context() as patched:
+        patched.setattr(work.own, "taken", dict)
+        patched.setattr(work.local, "configured", lambda: True)
+        work.restore("mail", tmp_path, None, "mail", show=True)
+    assert capsys.readouterr().out.endswith("\nsystemctl start slipway-guests.service || true\n")
+    assert not mail.exists()

@@ -56,3 +56,13 @@ def test_the_oldest_go(keep: int, gone: tuple[str, ...]) -> None:
     found = outdated(backups(*TIMES), "vm", "web", keep)
     assert tuple(each.time for each in found) == gone
     assert outdated(backups(*TIMES), "container", "web", keep) == ()
+
+
+def test_backups_of_two_guests_with_one_name_are_told_apart(tmp_path: Path) -> None:
+    """Its definition may be missing; nodes that share a place have left them."""
+    for time in TIMES[:2]:
+        (tmp_path / "vm/web" / time).mkdir(parents=True)
+    (tmp_path / "vm/web" / TIMES[0] / "vmconfig.copy.xml").write_text("<uuid>3b6f</uuid>")
+    with pytest.raises(SlipwayError, match="backups of 2 guests called web") as told:
+        choose(backups_in(tmp_path), "web", None)
+    assert told.value.hint.endswith(f"{TIMES[0]} (3b6f), {TIMES[1]} (unknown)")

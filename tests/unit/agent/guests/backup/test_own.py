@@ -9,11 +9,14 @@ import pytest
 
 from agent.cluster.pacemaker import configuration
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.pacemaker.configuration import READER
 from agent.core.command import run
+from agent.core.errors import SlipwayError
 from agent.guests.backup import own
 from agent.guests.definitions.model import copy_of
 from agent.node import config, hypervisor
 from agent.node.hypervisor import Guest
+from tests.places import DATA
 from tests.unit.agent.own_node import install, own_folders
 
 # As tests/data/programs/zfs has it.
@@ -53,3 +56,17 @@ def test_a_container_that_has_failed_over_and_is_off() -> None:
     assert own.own() == {"mail": "container"}
     seen = own.container("mail")
     assert (seen.configuration, seen.record.disk_bytes) == (copy.read_text(), 1 << 30)
+
+
+def test_a_container_that_is_not_here_is_said_to_be_none() -> None:
+    with pytest.raises(SlipwayError, match="container mail does not exist"):
+        own.container("mail")
+
+
+def test_names_of_other_members_guests_are_taken(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Not those of a node that is no member any more."""
+    made = READER.validate_json((DATA / "cluster/config.json").read_text())
+    monkeypatch.setattr(configuration, "read", lambda: made)
+    more = {f"guest-container-{name}__1": f"{name}:{'1' * 64}" for name in ("node3", "node9")}
+    monkeypatch.setattr(Cib, "texts", lambda _: CLAIMS | more)
+    assert own.taken() == {"db": "vm", "node3": "container"}

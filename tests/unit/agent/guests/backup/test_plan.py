@@ -6,6 +6,7 @@ import re
 from pathlib import Path
 
 from agent.guests.backup import plan
+from agent.guests.backup.model import Backup
 from agent.guests.containers.model import Record
 from agent.guests.containers.plan import Seen
 from agent.guests.containers.volumes import volumes_of
@@ -21,7 +22,9 @@ def test_a_container_is_archived_from_a_snapshot() -> None:
     commands = plan.backup_container(Path("/b"), seen, volumes_of(STORAGE), TIME)
     programs = [each.argv[0] for each in commands]
     at = programs.index("tar")
-    assert "lvcreate" in programs[:at] and "mount" in programs[:at]
+    assert (
+        "lvcreate" in programs[:at] and "mount" in programs[:at] and "lvremove" not in programs[:at]
+    )
     assert programs[at + 1 :] == ["umount", "lvremove", "rm", "sync", "mv"]
     assert "/var/lib/lxc/mail_backup/rootfs" in commands[at].argv
     assert commands[-4].argv[-1] == "slipway/container-mail_backup"
@@ -55,3 +58,17 @@ def test_a_backup_is_on_disk_before_it_is_complete() -> None:
     ):
         last, end = commands[-2:]
         assert last.argv == ("sync", "--file-system", end.argv[-2]) and end.argv[0] == "mv"
+
+
+def test_a_machine_that_has_started_meanwhile_has_no_backup_from_its_files() -> None:
+    *_, end = plan.backup_off_vm(Path("/b"), "web", TIME, "<domain/>", {})
+    (proof,) = end.proofs
+    assert (proof.argv, proof.otherwise) == (("virsh", "domid", "web"), "web has started meanwhile")
+
+
+def test_a_restore_that_fails_keeps_the_variables_of_the_firmware() -> None:
+    """They may be older than the restore."""
+    backup = Backup("vm", "web", TIME, Path("/b"))
+    commands = plan.restore_vm(backup, "web", "<domain/>", {}, Path("/images"))
+    (defined,) = (each for each in commands if "define" in each.argv)
+    assert defined.undo == ("virsh", "undefine", "web", "--keep-nvram")

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from agent.__main__ import main, make_parser
+from agent.cluster.pacemaker import configuration
 from agent.core.command import run
 from agent.core.commands import perform
 from agent.core.errors import SlipwayError
@@ -153,3 +154,20 @@ def test_times_are_systemds() -> None:
     schedule.check_calendar("Mon..Fri 22:30")
     with pytest.raises(SlipwayError, match="no time"):
         schedule.check_calendar("whenever")
+
+
+def test_a_schedule_of_the_cluster_ends_for_all_and_is_begun_once() -> None:
+    """A timer that starts anew would forget when it is due."""
+    shared, made = Memory(), Schedule(3, "nas", (), "daily")
+    configuration.PATH.touch()
+    schedule.tell("all", made, show=True, shared=shared)
+    assert not shared.texts()
+    schedule.tell("all", made, show=False, shared=shared)
+    schedule.refresh(shared.texts())
+    (ACTIVE / "slipway-backup-all.timer").unlink()
+    schedule.refresh(shared.texts())
+    assert not list(ACTIVE.iterdir())
+    schedule.forget("all", show=True, shared=shared)
+    assert shared.texts()
+    schedule.forget("all", show=False, shared=shared)
+    assert not shared.texts()

@@ -49,3 +49,24 @@ def test_guests_that_nobody_backs_up_are_told() -> None:
 def test_the_longest_pause_of_a_week_counts() -> None:
     assert status._pause("daily") == DAY
     assert status._pause("Mon..Fri 22:30") == 3 * DAY
+
+
+def test_late_is_who_has_missed_more_than_a_turn_and_no_backup_is_of_tomorrow() -> None:
+    known = {"nightly": Schedule(7, "nas", (), "daily")}
+    found = {"nas": (made("db", -1), made("mail", 3), made("web", 2))}
+    own = dict.fromkeys(("db", "mail", "web"), "vm")
+    rows = status.compose(own, known, found, {}, {"nightly": DAY}, NOW, {}).guests
+    assert [(row.age / DAY, row.late, row.very_late) for row in rows] == [
+        (0, False, False),
+        (3, True, False),
+        (2, False, False),
+    ]
+
+
+def test_ages_are_those_in_the_places_of_the_schedules(tmp_path: Path, monkeypatch) -> None:
+    (tmp_path / "vm/web" / name_of(datetime.now(UTC) - timedelta(days=9))).mkdir(parents=True)
+    known = {"a": Schedule(7, str(tmp_path), (), "daily"), "b": Schedule(7, "/gone", (), "weekly")}
+    monkeypatch.setattr(status.work, "guests", lambda: {"web": "vm"})
+    monkeypatch.setattr(status.schedule, "of_node", lambda: known)
+    (row,) = status.read().guests
+    assert (row.age // DAY, row.very_late, row.error) == (9, True, "/gone: there is no such folder")
