@@ -1,8 +1,15 @@
-"""Which tests stay together when `./build.sh test` runs several at a time."""
+"""Which tests stay together when `./build.sh test` runs several at a time, and what keeps them
+quick.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Generator
+
 import pytest
+
+from agent.core import command
+from tests.spawning import Spawning
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -21,3 +28,12 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 def _shares_with_its_module(item: pytest.Function) -> bool:
     fixtures = item._fixtureinfo.name2fixturedefs.values()
     return any(definitions[-1].scope == "module" for definitions in fixtures)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
+    """Around its fixtures too."""
+    with pytest.MonkeyPatch.context() as patched:
+        if not item.get_closest_marker("lab"):
+            patched.setattr(command, "sh", Spawning())
+        return (yield)

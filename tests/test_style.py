@@ -20,7 +20,6 @@ SHELL = ["build.sh", ".ci/run"]
 CHECKS = {
     # It knows files by their whole path, so every checkout has the same one while it looks.
     "black": ["unshare", "--mount", "sh", "-c", "mount --bind . /mnt && black --check /mnt"],
-    "isort": ["isort", "--check", "--diff", "."],
     "codespell": ["codespell"],
     "shellcheck": ["shellcheck", *SHELL],
     "shfmt": ["shfmt", "--diff", *SHELL],
@@ -32,11 +31,14 @@ def test_style(check: str) -> None:
     _passes(CHECKS[check])
 
 
-def test_lint() -> None:
+@pytest.mark.parametrize(
+    ("check", "settings"), [("flake8", ".flake8"), ("isort --check --diff", "pyproject.toml")]
+)
+def test_lint(check: str, settings: str) -> None:
     """What has passed once is not looked at again: each file is judged for itself."""
-    passed = CACHE / "flake8"
+    passed = CACHE / "lint"
     passed.mkdir(exist_ok=True)
-    rules = (TOP / ".flake8").read_bytes()
+    rules = (TOP / settings).read_bytes()
     marks = {
         passed / sha256(rules + path.read_bytes()).hexdigest(): path
         for folder in SOURCES
@@ -44,7 +46,7 @@ def test_lint() -> None:
     }
     new = {mark: path for mark, path in marks.items() if not mark.exists()}
     if new:
-        _passes(["flake8", *map(str, new.values())])
+        _passes([*check.split(), *map(str, new.values())])
     for mark in new:
         mark.touch()
 

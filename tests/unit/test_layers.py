@@ -7,6 +7,8 @@ import re
 from collections.abc import Iterator
 from functools import cache
 
+import pytest
+
 from tests.places import TOP
 
 PROGRAMS = ("agent", "installer", "image")
@@ -28,6 +30,7 @@ FILES = {
 }
 
 
+@cache
 def _room(module: str) -> str:
     """The room that a module is in; empty where the table has none.
 
@@ -55,8 +58,8 @@ def _imports(module: str) -> Iterator[str]:
         yield from (found & FILES.keys()) - set(PROGRAMS)
 
 
-@cache
-def _all_imports() -> list[tuple[str, str]]:
+@pytest.fixture(scope="module")
+def imports() -> list[tuple[str, str]]:
     """Each module with one that it imports."""
     return [(module, known) for module in FILES for known in _imports(module)]
 
@@ -70,33 +73,31 @@ def test_every_module_is_in_a_room() -> None:
     assert [room for room in ROOMS if not (TOP / room.replace(".", "/")).is_dir()] == []
 
 
-def test_a_module_imports_what_its_room_may() -> None:
+def test_a_module_imports_what_its_room_may(imports: list[tuple[str, str]]) -> None:
     wrong = [
         f"{module} imports {known}, which {_room(module)} may not"
-        for module, known in _all_imports()
+        for module, known in imports
         if _room(module) != _room(known)
         and not any(_allows(rule, known) for rule in ROOMS[_room(module)])
     ]
     assert wrong == []
 
 
-def test_every_rule_is_used() -> None:
+def test_every_rule_is_used(imports: list[tuple[str, str]]) -> None:
     idle = [
         f"{room} may import {rule} and does not"
         for room, rules in ROOMS.items()
         for rule in rules
-        if not any(
-            _room(module) == room and _allows(rule, known) for module, known in _all_imports()
-        )
+        if not any(_room(module) == room and _allows(rule, known) for module, known in imports)
     ]
     assert idle == []
 
 
-def test_no_room_knows_one_below_it() -> None:
+def test_no_room_knows_one_below_it(imports: list[tuple[str, str]]) -> None:
     order = list(ROOMS)
     wrong = [
         f"{module} imports {known}, and {_room(known)} stands below {_room(module)}"
-        for module, known in _all_imports()
+        for module, known in imports
         if order.index(_room(known)) > order.index(_room(module))
     ]
     assert wrong == []

@@ -22,6 +22,8 @@ from tests.unit.agent.own_node import own_network
 from tests.unit.image.fresh_debian import HOME, USER, Computer, fresh_debian
 from tests.unit.installer.session.machines import inventory
 
+pytestmark = pytest.mark.lab
+
 Slipway = Callable[..., Result]
 
 
@@ -143,7 +145,6 @@ def on_computer(suite: str, source: str, *marks: pytest.MarkDecorator) -> object
     return pytest.param(suite, source, id=f"{suite}-{source}", marks=marks)
 
 
-@pytest.mark.lab
 @pytest.mark.parametrize(
     ("suite", "source"),
     [

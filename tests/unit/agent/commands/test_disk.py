@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import pytest
@@ -37,15 +38,19 @@ def disks(tmp_path_factory, monkeypatch):
             yield disks
 
 
+def content(disk: str | Path) -> str:
+    return run(["cksum", disk]).stdout
+
+
 @pytest.mark.parametrize("after", ["make_plan", "execute"])
 def test_another_disk_with_the_name_is_left_alone(disks, monkeypatch, capsys, after):
     """The new disk falls out, and a disk with data gets its name: at once, or after a step."""
     old, _, new = disks
     other, last = Path("/var/lib/libvirt/other.img"), getattr(disk, after)
-    data = b"the only copy".ljust(DISK_BYTES, b"\0")
-    other.write_bytes(data)
+    other.write_bytes(b"the only copy")
+    os.truncate(other, DISK_BYTES)
     run(["/usr/sbin/sfdisk", "--quiet", other], input=TABLE)
-    before = other.read_bytes()
+    before = content(other)
 
     def fall_out(*args, **options):
         done = last(*args, **options)
@@ -58,7 +63,7 @@ def test_another_disk_with_the_name_is_left_alone(disks, monkeypatch, capsys, af
     monkeypatch.setattr(disk, after, fall_out)
     assert main(("disk", "replace", old, new)) == 1
     assert f"{new}: another disk has this name now" in capsys.readouterr().err
-    assert other.read_bytes() == before
+    assert content(other) == before
 
 
 def test_a_disk_that_a_machine_has_is_left_alone(disks, monkeypatch, capsys):
@@ -68,7 +73,7 @@ def test_a_disk_that_a_machine_has_is_left_alone(disks, monkeypatch, capsys):
     <target dev='vda'/></disk></devices></domain>"""
     web = Guest("web", active=False, autostart=False, xml=xml)
     monkeypatch.setattr(hypervisor, "guests", lambda: (web,))
-    before = Path(new).read_bytes()
+    before = content(new)
     assert main(("disk", "replace", old, new, "--wipe")) == 1
     assert f"{new}: guests need it: vm web" in capsys.readouterr().err
-    assert Path(new).read_bytes() == before
+    assert content(new) == before

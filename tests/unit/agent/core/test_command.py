@@ -7,8 +7,16 @@ import signal
 
 import pytest
 
-from agent.core.command import run
+from agent.core import command
+from agent.core.command import run, sh
 from agent.core.errors import CommandFailed, CommandTimeout, ToolMissing
+from tests.spawning import Spawning
+
+
+@pytest.fixture(autouse=True, params=[sh, Spawning()], ids=["sh", "spawning"])
+def starter(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The real one, and what stands in for it in the other quick tests."""
+    monkeypatch.setattr(command, "sh", request.param)
 
 
 def test_output_and_status() -> None:

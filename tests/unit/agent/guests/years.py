@@ -25,7 +25,7 @@ from agent.cluster import local
 from agent.cluster.pacemaker import configuration
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.trust.folder import Folder
-from agent.core.command import sh
+from agent.core import command
 from agent.core.errors import SlipwayError
 from agent.guests.backup import work as backup
 from agent.guests.containers import look as containers
@@ -78,7 +78,7 @@ class Years(World):
 
     def patch(self, patch: pytest.MonkeyPatch) -> None:
         """Every program that the product starts runs here, and it looks here."""
-        patch.setattr(sh, "Command", self.program)
+        patch.setattr(command.sh, "Command", self.program)
         patch.setattr(time, "time", lambda: self.time + self.nodes[self.here].ahead)
         patch.setattr(backup, "datetime", Clock)
         patch.setattr(socket, "gethostname", lambda: self.nodes[self.here].hostname)

@@ -87,3 +87,9 @@ esac"""
         assert aside.look("tank/kept") is None
     *_, clone, _ = aside.plan("tank/web", "tank/kept", seen, ["7"])
     assert str(clone) == "zfs clone -o quota=9 tank/kept@a tank/web"
+
+
+def test_a_disk_gets_its_name_back_when_its_replica_cannot_be_made():
+    seen = {"tank/web": aside.SeenDataset((("a", "7"),), written=1)}
+    renamed, *_ = aside.plan("tank/web", "tank/kept", seen, ["7"])
+    assert renamed.undo == ("zfs", "rename", "tank/kept", "tank/web")

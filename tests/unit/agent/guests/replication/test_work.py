@@ -365,3 +365,13 @@ def test_the_job_of_another_members_guest_is_not_run_here(cib: Memory) -> None:
         work.run_job("web", show=False)
     refresh()
     assert not list(Path("/etc/systemd/system").glob("slipway-replicate-*"))
+
+
+def test_nothing_is_told_twice(cib: Memory, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Each change of the CIB has every member look."""
+    work.add("web", ["node2"], 900, show=False)
+    cib.replace("disks-vm-web", "node1:tank/web")
+    cib.replace("maintenance-node2", "empty:5:return:")
+    monkeypatch.setattr(Cib, "replace", lambda _, name, _text: pytest.fail(name))
+    refresh()
+    work.run_job("web", show=False)

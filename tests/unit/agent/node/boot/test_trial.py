@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+import pytest
+
 from agent.core.command import run
 from agent.node.boot import trial
 from agent.node.boot.layout import esp_files
@@ -21,6 +23,7 @@ set timeout=0
 """
 
 
+@pytest.mark.lab
 def test_the_new_system_once_then_the_copy_and_the_root_in_turn(tmp_path: Path) -> None:
     esp, disk, grub = tmp_path / "esp", tmp_path / "disk", tmp_path / "grub"
     own = ["root=own", "console=ttyS0"]
