@@ -74,3 +74,11 @@ def test_cookies(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert sessions.form_token(cookie) != sessions.form_token(sessions.new())
     monkeypatch.setattr(session, "SECONDS", -1)
     assert not sessions.valid(sessions.new())
+
+
+def test_of_too_many_who_guess_the_oldest_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(session, "CLIENTS", 2)
+    guesses = session.Guesses(lambda: 100.0)
+    for client in "aaaaabbbbbc":
+        guesses.wait(client)
+    assert (guesses.wait("b"), guesses.wait("a")) == (1, 0)

@@ -11,7 +11,7 @@ from agent.core.errors import SlipwayError
 from installer.execute import executor
 from installer.execute.executor import Installation
 from installer.execute.storage import identity
-from installer.plan.model import Plan, PlannedDisk
+from installer.plan.model import InstallBootLoader, Plan, PlannedDisk
 from installer.plan.storage_actions import MakeSwap, PartitionDisk
 from installer.report.events import Report
 
@@ -83,3 +83,11 @@ def test_disks_that_are_left_alone_may_come_and_go(tmp_path, computer):
     del computer.serials["/dev/sdb"]
     installation(tmp_path, PARTITION).execute()
     assert computer.done == ["partition-disk"]
+
+
+def test_no_boot_loader_goes_to_a_disk_that_has_taken_the_name(tmp_path, computer):
+    where = {"disk": "/dev/sda", "esp": "/dev/sda2", "esp_number": 2, "esp_uuid": "1A2B-3C4D"}
+    loader = InstallBootLoader(**where, bios=True, firmware_entry=False, kernel_parameters=())
+    computer.serials = {"/dev/sda": "BACKUPS"}
+    with pytest.raises(SlipwayError, match="BACKUPS"):
+        installation(tmp_path, loader).execute()
