@@ -427,7 +427,10 @@ def main() -> None:
     sys.path[0] = str(copy)
     os.environ.pop("SLIPWAY_OUT", None)
     os.environ["PYTHONPYCACHEPREFIX"] = sys.pycache_prefix = f"{copy}/out/python"
-    mutate(options.folder, [f"tests/unit/{options.folder}", *options.also], options)
+    own = f"tests/unit/{options.folder}"
+    # Of a folder that is named with one of its files, pytest takes that file alone.
+    others = (place for place in options.also if not Path(place).is_relative_to(own))
+    mutate(options.folder, [own, *others], options)
 
 
 def mutate(folder: Path, tests: list[str], options: argparse.Namespace) -> None:
