@@ -26,6 +26,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import redirect_stderr, redirect_stdout, suppress
 from copy import deepcopy
 from dataclasses import dataclass
+from inspect import CO_OPTIMIZED
 from pathlib import Path
 from types import CodeType, FunctionType
 
@@ -300,7 +301,9 @@ class Watch:
     def line(self, code: CodeType, number: int) -> object:
         if code.co_filename.startswith(self.folder):
             path = os.path.relpath(code.co_filename)
-            self.lines[self.test][path].append(number)
+            # Outside of functions a line runs once, for whoever imports its module first.
+            test = self.test if code.co_flags & CO_OPTIMIZED else ""
+            self.lines[test][path].append(number)
         return sys.monitoring.DISABLE
 
     def pytest_runtest_logstart(self, nodeid: str) -> None:

@@ -101,6 +101,12 @@ def test_units_of_every_role_are_active(node: RunningNode) -> None:
     assert {unit for unit, state in states.items() if state != "active"} == set()
 
 
+def test_guests_under_ha_stop_before_what_they_need(node: RunningNode) -> None:
+    """systemd stops in the other order than it starts."""
+    after = node.ssh.output("systemctl", "show", "--value", "--property=After", "pacemaker.service")
+    assert {"libvirtd.service", "virt-guest-shutdown.target", "lxc.service"} <= set(after.split())
+
+
 def test_no_unit_failed(node: RunningNode) -> None:
     listing = ["systemctl", "list-units", "--failed", "--plain", "--no-legend"]
     assert node.ssh.output(*listing) == ""

@@ -59,7 +59,9 @@ OFF = (
 ON = (
     "cockpit.socket",
     "libvirtd.service",
+    "mdcheck_start.timer",
     "slipway-agent.service",
+    "slipway-btrfs-scrub.timer",
     "slipway-leave.service",
     "slipway-overview.socket",
     "slipway-shutdown.service",

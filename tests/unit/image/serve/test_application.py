@@ -362,3 +362,8 @@ def test_what_was_served_is_shown_without_secrets(client: TestClient, token: str
     names = {re.split("[ {]", line)[0] for line in metrics.splitlines() if line[0] != "#"}
     assert {name.removesuffix("_sum").removesuffix("_count") for name in names} == set(told)
     assert told["slipway_install_seconds"] == "summary"
+
+
+def test_a_time_that_is_none_gets_all_machines(client: TestClient, token: str) -> None:
+    boots(SimulatedMachine(1, HTTP), client)
+    assert mac_of(1) in client.get("/?since=yesterday").text

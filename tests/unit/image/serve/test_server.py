@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
+from ipaddress import IPv4Network
 from pathlib import Path
 from queue import Queue
 from stat import S_IMODE
@@ -16,7 +17,9 @@ from image.serve import front, server
 from image.serve.certificate import Certificate
 from image.serve.child import Child, as_user
 from image.serve.load_site import load_site
-from tests.serve.process import ANSWER, open_to_others
+from image.serve.machine_api import Addresses
+from image.serve.site import Dhcp
+from tests.serve.process import ANSWER, make_site, open_to_others
 
 
 def loaded(folder: Path, lines: str):
@@ -114,3 +117,15 @@ def test_another_user_begins_anew_below_sudo(monkeypatch: pytest.MonkeyPatch) ->
         options.function(options)
     kept = "--preserve-env=SLIPWAY_OUT"
     assert asked == ["sudo", "sudo", kept, "--", sys.executable, "slipway", "serve"]
+
+
+def test_dnsmasq_has_its_leases_at_the_next_start(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(front, "Child", lambda *_: None)
+    make_site(tmp_path, "")
+    dhcp = Dhcp(interface="eth0", network=IPv4Network("192.0.2.0/24"))
+    addresses = Addresses("http://192.0.2.1", "", "", "")
+    for run in ("first", "second"):
+        folders = (tmp_path / run, tmp_path / "leases", tmp_path / "netboot")
+        front.start_dnsmasq(dhcp, "192.0.2.1", addresses, folders, print)
+        assert f"{tmp_path}/leases/dnsmasq.leases" in (tmp_path / run / "dnsmasq.conf").read_text()
+    assert (tmp_path / "leases").owner() == "dnsmasq"
