@@ -21,26 +21,28 @@ esac
 SLIPWAY = (
     '#!/bin/sh\n[ ! -e "$OCF_ROOT/running" ] || exit 1\necho "$*" >>"$OCF_ROOT/said"\nexit 1\n'
 )
+LXC_STOP = '#!/bin/sh\necho "lxc-stop $*" >>"$OCF_ROOT/said"\n'
+CONFIG = "/var/lib/slipway/definitions/container-mail.conf"
 
 
 @pytest.fixture
 def root(tmp_path: Path) -> Path:
-    for path, text in {"resource.d/heartbeat/lxc": USUAL, "bin/slipway": SLIPWAY}.items():
-        (tmp_path / path).parent.mkdir(parents=True)
+    programs = {"resource.d/heartbeat/lxc": USUAL, "bin/slipway": SLIPWAY, "bin/lxc-stop": LXC_STOP}
+    for path, text in programs.items():
+        (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / path).write_text(text)
         (tmp_path / path).chmod(0o755)
     return tmp_path
 
 
-def ask(root: Path, action: str) -> Result:
-    config = "/var/lib/slipway/definitions/container-mail.conf"
+def ask(root: Path, action: str, **more: str) -> Result:
     environment = {
         "OCF_ROOT": str(root),
         "PATH": f"{root}/bin:/usr/bin:/bin",
-        "OCF_RESKEY_config": config,
+        "OCF_RESKEY_config": CONFIG,
         "OCF_RESKEY_CRM_meta_timeout": "900000",
     }
-    return run(["sh", AGENT, "lxc", action], check=False, env=environment)
+    return run(["sh", AGENT, "lxc", action], check=False, env=environment | more)
 
 
 def said(root: Path) -> list[str]:
@@ -65,3 +67,12 @@ def test_all_else_is_as_usual(root: Path) -> None:
     (root / "running").touch()
     assert ask(root, "stop").status == 1
     assert "replicate" not in " ".join(said(root))
+
+
+def test_a_container_is_asked_to_stop_as_its_definition_says(root: Path) -> None:
+    """It may name another signal than LXC's own."""
+    (root / "running").touch()
+    for _ in range(2):
+        assert ask(root, "stop", OCF_RESKEY_container="mail").status == 0
+    asked = f"lxc-stop --name mail --rcfile {CONFIG} --nowait"
+    assert said(root)[1:3] == [asked, "stop 300000"] and said(root).count(asked) == 1
