@@ -28,6 +28,7 @@ class Tools:
 
     def run(self, argv: Sequence[str], *, check: bool = True, **given: object) -> Result:
         words = tuple(argv)
+        assert all(words)
         if words[0] == "systemd-escape":
             return run(argv)
         status, output = 0, ""
@@ -156,3 +157,8 @@ def test_libvirts_pools() -> None:
         "local-zfs": Zfs(dataset="rpool/data"),
         "tank": Zfs(dataset="tank"),
     }
+
+
+@pytest.mark.parametrize("storage", [POOL, Zfs(dataset="rpool/data")])
+def test_what_is_mounted_needs_nothing(storage: LvmThin | Zfs) -> None:
+    assert Images(Path("/proc"), storage).commands() == ()
