@@ -39,7 +39,7 @@ def disks(tmp_path_factory, monkeypatch):
 
 
 def content(disk: str | Path) -> str:
-    return run(["cksum", disk]).stdout
+    return run(["sha256sum", disk]).stdout
 
 
 @pytest.mark.parametrize("after", ["make_plan", "execute"])

@@ -217,6 +217,7 @@ def test_the_machine_that_was_replaced_is_no_member_any_more(lab: Lab) -> None:
     assert [each.serial for each in known.revocations()] == serials[:1]
     assert [each.serial for each in known.certificates()] == serials[1:]
     for asked in (old.ready(lab), lab.ask(Renew(certificate=old.certificate))):
+        assert asked == member.REPLACED
         assert asked.status == 403 and "another machine has taken the place" in asked.error
     assert lab.ask(Renew(certificate=new.certificate)).status == 200
 

@@ -228,7 +228,7 @@ def test_zfs_is_refused_where_its_key_is_unknown() -> None:
         ({"name": "slipway", "layout": "lvm-thin"}, "the node's own pool"),
         (
             {"name": "mirror", "layout": "zfs", "zfs": {"raid": "raid0"}},
-            "ZFS pool cannot be called",
+            "ZFS pool cannot be called mirror",
         ),
         ({"name": "disk", "layout": "lvm-thin"}, "cannot be called disk\n  .* /dev/disk belongs"),
         ({"name": "shm", "layout": "lvm-thin"}, "cannot be called shm"),
