@@ -16,11 +16,11 @@ import pytest
 from agent.cluster.pacemaker import configuration
 from agent.core.command import run
 from tests.lab.wait import until
-from tests.places import DATA
+from tests.places import DATA, TOP
 
 LIBC = ctypes.CDLL(None, use_errno=True)
 # Flags of mount(2).
-MS_REC, MS_PRIVATE = 1 << 14, 1 << 18
+MS_BIND, MS_REC, MS_PRIVATE = 1 << 12, 1 << 14, 1 << 18
 FOLDERS = (
     "/etc",
     "/usr/local/sbin",
@@ -72,12 +72,16 @@ def own_folders(memory: Path, name: str = "node1") -> Iterator[None]:
         socket.sethostname(name)
         mount("none", "/", flags=MS_REC | MS_PRIVATE)
         mount("tmpfs", memory, "tmpfs")
+        checkout = os.open(TOP, os.O_PATH)
         for number, folder in enumerate(FOLDERS):
             upper, work = memory / f"{number}", memory / f"{number}.work"
             upper.mkdir()
             work.mkdir()
             layers = f"lowerdir={folder},upperdir={upper},workdir={work}"
             mount("overlay", folder, "overlay", options=layers)
+        # It may lie below one of them, and an overlay hides what is mounted there.
+        mount(f"/proc/self/fd/{checkout}", TOP, flags=MS_BIND | MS_REC)
+        os.close(checkout)
         for folder in STATES:
             folder.mkdir(exist_ok=True)
             mount("tmpfs", folder, "tmpfs")
