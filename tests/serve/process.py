@@ -18,6 +18,7 @@ from pathlib import Path
 import httpx
 
 from image.serve.front import TFTP_FILES
+from tests.serve.forked import Forked
 from tests.serve.simulated import trusting
 
 TOP = Path(__file__).resolve().parents[2]
@@ -71,7 +72,7 @@ class Serving:
     folder: Path
     http: str
     https: str
-    process: subprocess.Popen[bytes]
+    process: Forked | subprocess.Popen[bytes]
 
     @property
     def log(self) -> str:
@@ -81,7 +82,7 @@ class Serving:
     def restart(self, how: signal.Signals = signal.SIGKILL) -> None:
         """End the server and start it again."""
         stop(self.process, how)
-        self.process = start(self.folder)
+        self.process = fork(self.folder)
         wait_until_it_answers(self)
 
 
@@ -113,9 +114,7 @@ def serving(
     """A real server for a site in this folder, with netboot files of this size."""
     http, https = free_ports(2)
     make_site(folder, text(http, https), file_bytes)
-    server = Serving(
-        folder, f"http://127.0.0.1:{http}", f"https://127.0.0.1:{https}", start(folder)
-    )
+    server = Serving(folder, f"http://127.0.0.1:{http}", f"https://127.0.0.1:{https}", fork(folder))
     try:
         wait_until_it_answers(server)
         yield server
@@ -123,12 +122,17 @@ def serving(
         stop(server.process, signal.SIGTERM)
 
 
+def fork(folder: Path) -> Forked:
+    """Start the server's process, quickly."""
+    return Forked(["serve", "--site", str(folder / "site.toml")], folder / "server.log")
+
+
 def start(
     folder: Path,
     around: Sequence[str] = (),
     program: Sequence[str | Path] = (sys.executable, "-m", "image"),
 ) -> subprocess.Popen[bytes]:
-    """Start the server's process. around: a program that runs it; program: what has `serve`."""
+    """Start the server as a program. around: a program that runs it; program: what has `serve`."""
     with (folder / "server.log").open("ab") as log:
         return subprocess.Popen(
             [*around, *program, "serve", "--site", folder / "site.toml"],
@@ -138,7 +142,7 @@ def start(
         )
 
 
-def stop(process: subprocess.Popen[bytes], how: signal.Signals) -> None:
+def stop(process: Forked | subprocess.Popen[bytes], how: signal.Signals) -> None:
     """End it, and wait until it is gone."""
     process.send_signal(how)
     try:

@@ -18,9 +18,9 @@ from installer.answers.places import Web
 from tests.serve.process import (
     STOP_SECONDS,
     Serving,
+    fork,
     processes_below,
     serving,
-    start,
     stop,
     wait_until_gone,
     wait_until_it_answers,
@@ -139,7 +139,7 @@ def test_the_state_is_lost(tmp_path: Path, client: httpx.Client) -> None:
         asyncio.run(installed())
         stop(server.process, signal.SIGTERM)
         shutil.rmtree(tmp_path / "site.state")
-        server.process = start(tmp_path)
+        server.process = fork(tmp_path)
         wait_until_it_answers(server)
         assert machine.understand(client.get(machine.boot_url()).text) == "install"
         told = {key.removeprefix("slipway."): x for key, x in machine.parameters.items()}

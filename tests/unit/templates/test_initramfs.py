@@ -13,27 +13,23 @@ SCRIPT = TEMPLATES / "initramfs/etc/initramfs-tools/scripts/local-premount/slipw
 ROOT = "ZFS=rpool/ROOT/system"
 OTHER = "   pool: tank\n     id: 1\n  state: ONLINE\n config:\n\n\ttank  ONLINE\n"
 OURS = "   pool: rpool\n     id: 2\n  state: {0}\n config:\n\n\trpool  {0}\n"
+TOOLS = """slept=0
+modprobe() { :; }
+sleep() { slept=$((slept + $1)); }
+zpool() {
+    while IFS= read -r line; do echo "$line"; done <"look$((slept < last ? slept : last))"
+}"""
 
 
 def seconds_waited(folder: Path, root: str, *found: str) -> int:
-    """How often the script sleeps, while each look at the disks finds another state. The last
+    """How long the script sleeps, while each look at the disks finds another state. The last
     stays.
     """
     for number, state in enumerate(found):
         text = OTHER + (OURS.format(state) if state else "")
         (folder / f"look{number}").write_text(text)
-    programs = {
-        "modprobe": "exit 0",
-        "sleep": f"echo >>{folder}/slept",
-        "zpool": f"n=$(wc -l <{folder}/slept); cat {folder}/look$n 2>/dev/null || "
-        f"cat {folder}/look{len(found) - 1}",
-    }
-    for name, line in programs.items():
-        (folder / name).write_text(f"#!/bin/sh\n{line}\n")
-        (folder / name).chmod(0o755)
-    (folder / "slept").touch()
-    run(["sh", SCRIPT], env={"ROOT": root, "PATH": f"{folder}:/usr/bin:/bin"})
-    return len((folder / "slept").read_text().splitlines())
+    line = f"{TOOLS}\ntrap 'echo $slept' EXIT\nlast={len(found) - 1}\n. {SCRIPT}"
+    return int(run(["sh", "-c", line], env={"ROOT": root}, cwd=folder).stdout)
 
 
 @pytest.mark.parametrize(

@@ -80,7 +80,7 @@ PYTHON = 'python3 -m py_compile "$@"'
 SHELL = 'shellcheck --severity=warning --exclude=SC1091 "$@"'
 SETTINGS = 'shellcheck --shell=sh --exclude=SC2034 "$@"'
 SOURCES = "apt-get update --print-uris | grep 0.2.0-3f9a1c"
-SSHD = "mkdir -p /run/sshd; ssh-keygen -A; sshd -t"
+SSHD = "mkdir -p /run/sshd; ssh-keygen -t ed25519 -N '' -f /key; sshd -t -h /key"
 SSSD = "sssctl config-check"
 # It says so when it has read all, if it may, and goes on.
 STUNNEL = """sed 's/^foreground = .*/foreground = yes/' "$1" >/loud
