@@ -5,9 +5,11 @@ No test begins before that.
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 from collections.abc import Iterable
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
@@ -24,7 +26,17 @@ PROCESSES = 2
 @pytest.hookimpl(tryfirst=True)
 def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
     """For `--numprocesses auto`, which build.sh says."""
-    return PROCESSES * (2 if "not lab" in config.option.markexpr else 1)
+    return PROCESSES * (2 if _only_quick(config) else 1)
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Each process would read the laboratory, to find no quick test in it."""
+    folder = f"{os.path.relpath(collection_path, config.rootpath)}/"
+    return _only_quick(config) and folder in NEED_IT or None
+
+
+def _only_quick(config: pytest.Config) -> bool:
+    return config.option.markexpr in ("not lab", "not lab and not matrix")
 
 
 def pytest_xdist_node_collection_finished(node: WorkerController, ids: list[str]) -> None:

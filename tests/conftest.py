@@ -4,12 +4,16 @@ quick.
 
 from __future__ import annotations
 
+import gc
 from collections.abc import Generator
 
 import pytest
 
 from agent.core import command
 from tests.spawning import Spawning
+
+# Thousands of tests stay in memory, and Python would look them over for garbage again and again.
+gc.set_threshold(50_000)
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cache, cached_property
 from pathlib import Path
 from typing import Any
 
@@ -78,9 +78,14 @@ def json_schema() -> dict[str, Any]:
     return Site.model_json_schema(by_alias=True, mode="validation")
 
 
+@cache
+def _allowed() -> Allowed:
+    return Allowed(json_schema())
+
+
 def _load(content: bytes, path: Path) -> LoadedSite:
     document = parse(content, str(path), "toml")
-    allowed = Allowed(json_schema())
+    allowed = _allowed()
     try:
         data = respell(document.data, allowed)
         site = Site.model_validate_json(json.dumps(data), strict=False)

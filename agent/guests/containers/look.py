@@ -28,6 +28,7 @@ from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 
 INTERFACES = Path("/sys/class/net")
 RESOLVER = Path("/etc/resolv.conf")
+_OBJECT = TypeAdapter(dict[str, object])
 # The block of addresses that LXC's own tools take network cards from.
 MAC_PREFIX = "00:16:3e"
 
@@ -175,7 +176,7 @@ def record_in(folder: Path) -> Record:
     """The record of a container, or of its backup. Raises SlipwayError."""
     path = folder / RECORD
     try:
-        data = TypeAdapter(dict[str, object]).validate_json(path.read_bytes())
+        data = _OBJECT.validate_json(path.read_bytes())
         return Record.model_validate(formats.opened(data, path))
     except (ValidationError, OSError) as error:
         raise ContainerError(f"the container's record is damaged: {error}", where=str(path)) from (

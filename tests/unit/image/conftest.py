@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import random
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from agent.core import command
 from image.finished_iso import FinishedIso, read_iso
 from image.iso import Contents, make_iso
 from tests.unit.installer.answers.files import MINIMAL_TOML
@@ -20,6 +22,14 @@ SIZES = {
     # Packages have names that are longer than Joliet's usual 64 characters.
     f"pool/{'long-name-' * 8}.deb": 1000,
 }
+
+
+@pytest.fixture(scope="module")
+def quick_packages() -> Iterator[None]:
+    """dpkg-deb makes them in a tenth of the time, and a little larger."""
+    with pytest.MonkeyPatch.context() as patched:
+        patched.setitem(command.ENVIRONMENT, "DPKG_DEB_COMPRESSOR_LEVEL", "0")
+        yield
 
 
 @pytest.fixture(scope="session")

@@ -17,7 +17,7 @@ from tests.places import TOP
 
 
 @pytest.fixture(scope="module")
-def root(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def root(tmp_path_factory: pytest.TempPathFactory, quick_packages: None) -> Path:
     """A system root with the package alone, and its scripts in DEBIAN."""
     folder = tmp_path_factory.mktemp("administrator")
     make_wheel(TOP, folder)

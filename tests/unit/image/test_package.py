@@ -12,7 +12,7 @@ from image.package import make_package, package_file
 from tests.places import TOP
 
 
-def test_contents_and_control(tmp_path: Path) -> None:
+def test_contents_and_control(tmp_path: Path, quick_packages: None) -> None:
     make_package(TOP, TOP / "image/stacks/kvm-ha.toml", tmp_path)
     deb = package_file(tmp_path)
     fields = run(["dpkg-deb", "--field", deb, "Package", "Version", "Architecture"]).stdout

@@ -6,6 +6,7 @@ It stands in for `sh` where programs are started. What is in files is in files.
 from __future__ import annotations
 
 import json
+import os
 import shutil
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -81,7 +82,7 @@ class Disks:
 
     def show(self) -> None:
         """Subvolumes are seen as folders, too."""
-        there = {str(path) for path in Path(BTRFS).iterdir()}
+        there = {f"{BTRFS}/{name}" for name in os.listdir(BTRFS)}
         wanted = {name for name in self.disks if name.startswith(BTRFS)}
         for name in there - wanted:
             Path(name).rmdir()

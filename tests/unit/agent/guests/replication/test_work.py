@@ -31,10 +31,7 @@ from tests.accidents.node import HOWS
 from tests.accidents.tools import Accident, Programs
 from tests.places import DATA, TOP
 from tests.unit.agent.cluster.shared import Memory
-from tests.unit.agent.own_node import ACTIVE, PROGRAMS, install, own_folders
-
-# syncoid looks at all processes of the machine for one that writes to the same dataset.
-pytestmark = pytest.mark.xdist_group("syncoid")
+from tests.unit.agent.own_node import ACTIVE, PROGRAMS, install, own_folders, stand_in
 
 SECONDS = seconds(1)
 HERE, THERE = Path("/etc/zfs/node1/tank"), Path("/etc/zfs/node2/tank")
@@ -77,6 +74,8 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Memory]:
         monkeypatch.setattr(ha, "cib", lambda: ElementTree.fromstring(EMPTY))
         monkeypatch.setattr(sbd, "read", lambda: sbd.Sbd(True, True, 10, 30))
         install("crm_mon", "ssh", "systemctl", "zfs", "zpool")
+        # syncoid looks for a process that writes to the same dataset: those of other tests do.
+        stand_in("ps", "")
         corosync = configuration.PATH
         kept = configuration.KEPT / f"{hashlib.sha256(b'three nodes').hexdigest()}.json"
         files = {
