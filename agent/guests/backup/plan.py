@@ -116,6 +116,7 @@ def backup_container(
     live = volumes.copies_live
     source = copy if live else seen.name
     own = container_folder(copy)
+    cloning = volumes.linked_clone(seen.name, copy, seen.record.disk_bytes) if live else ()
     return (
         *begin,
         write_file(Path(partial, CONFIGURATION), seen.configuration),
@@ -124,8 +125,7 @@ def backup_container(
         *(_forget_copy(copy, volumes) if leftover else ()),
         # Nobody else's: no container can have this name.
         destroy(*remove_tree(own), proofs=()),
-        make_folder(own),
-        *(volumes.linked_clone(seen.name, copy, seen.record.disk_bytes) if live else ()),
+        *map(_surely_own, (make_folder(own), *cloning)),
         *volumes.open(source),
         command(
             "tar",
@@ -145,6 +145,11 @@ def backup_container(
     )
 
 
+def _surely_own(each: Command) -> Command:
+    """What it makes has a name that nobody else uses: it goes even if nobody heard it end."""
+    return replace(each, makes=False)
+
+
 def _forget_copy(copy: str, volumes: Volumes) -> Iterator[Command]:
     """Remove a copy, mounted or not."""
     for each in volumes.close(copy):
@@ -162,7 +167,7 @@ def _frame(place: Path, kind: Kind, guest: str, time: str) -> tuple[tuple[Comman
     begin = (
         command("install", "--directory", "--mode=0700", folder),
         command("find", folder, *old),
-        make_folder(partial),
+        _surely_own(make_folder(partial)),
     )
     return begin, command("mv", "--no-target-directory", partial, complete)
 

@@ -5,11 +5,13 @@ at each of its actions: nothing is lost, and it can be done in the end.
 from __future__ import annotations
 
 import shutil
+from itertools import count
 from pathlib import Path
 
 import pytest
 
 from agent.__main__ import main
+from agent.guests.backup.model import PARTIAL
 from agent.guests.containers.model import FOLDER, Record
 from tests.accidents.actions import Incident
 from tests.unit.agent.guests.disks_in_memory import BTRFS, DATASET, POOL, STORAGES, new_node
@@ -144,3 +146,18 @@ def test_a_container_goes_on_after_a_rollback_that_was_cut_off(node_in_memory, k
     assert node.disk("web") not in node.tools.disks
     assert main(words.split()) == 0
     assert node.tools.disks[node.disk("web")].text == "web now"
+
+
+@pytest.mark.parametrize("kind", STORAGES)
+def test_a_backup_that_is_stopped_leaves_nothing(node_in_memory, kind):
+    """The program that it is at may have done its work."""
+    for number in count():
+        node = Node(kind, left=False)
+        before = set(node.tools.disks), set(FOLDER.iterdir())
+        incident = Incident(number, "interrupted")
+        incident.meet(lambda: main(COMMANDS["back up"].split()))
+        if not incident.happened:
+            break
+        assert (set(node.tools.disks), set(FOLDER.iterdir())) == before, number
+        assert not list(BACKUPS.glob(f"container/web/*{PARTIAL}")), number
+    assert number
