@@ -29,6 +29,12 @@ def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
     return PROCESSES * (2 if _only_quick(config) else 1)
 
 
+def pytest_configure(config: pytest.Config) -> None:
+    """A file's quick tests share their fixtures; and where they wait, one process does, not all."""
+    if _only_quick(config) and config.option.dist == "loadgroup":
+        config.option.dist = "loadfile"
+
+
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     """Each process would read the laboratory, to find no quick test in it."""
     folder = f"{os.path.relpath(collection_path, config.rootpath)}/"

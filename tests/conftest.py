@@ -18,20 +18,13 @@ gc.set_threshold(50_000)
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """What tests share is made once: the installed node, the machines or servers of a module."""
+    """What tests of the laboratory share is made once: the installed node, a module's machines."""
     for item in items:
         if not isinstance(item, pytest.Function) or item.get_closest_marker("xdist_group"):
             continue
-        if item.get_closest_marker("lab") or _shares_with_its_module(item):
-            on_node = item.get_closest_marker("lab") and "installed" in item.fixturenames
-            item.add_marker(
-                pytest.mark.xdist_group("installed" if on_node else item.module.__name__)
-            )
-
-
-def _shares_with_its_module(item: pytest.Function) -> bool:
-    fixtures = item._fixtureinfo.name2fixturedefs.values()
-    return any(definitions[-1].scope == "module" for definitions in fixtures)
+        if item.get_closest_marker("lab"):
+            group = "installed" if "installed" in item.fixturenames else item.module.__name__
+            item.add_marker(pytest.mark.xdist_group(group))
 
 
 @pytest.hookimpl(wrapper=True)
