@@ -54,7 +54,9 @@ def test_jobs_that_cannot_work() -> None:
     assert "vm web belongs to node2" in refusal(
         replace(WEB, claim=Claim("node2", ("1" * 64,))), "node3"
     )
-    assert "not a member of the cluster: node9" in refusal(WEB, "node2", "node9")
+    assert "not a member of the cluster: node7, node8, node9" in refusal(
+        WEB, "node9", "node2", "node7", "node8"
+    )
     assert "a replica is on another node" in refusal(WEB, "node1")
     assert "once a minute at most" in refusal(WEB, "node2", every=30)
     assert "nor replicated" in refusal(replace(WEB, key="vm-a_20b"), "node2")

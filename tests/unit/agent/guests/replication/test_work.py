@@ -22,6 +22,8 @@ from agent.core.errors import SlipwayError
 from agent.core.template import TEMPLATES
 from agent.guests.definitions.replicas import Ahead, ahead_name, left_behind, outcome_name, outcomes
 from agent.guests.ha import look as ha
+from agent.guests.ha.model import Group, Resource
+from agent.guests.ha.plan import HaSituation
 from agent.guests.replication import trust, work
 from agent.guests.replication.refresh import refresh
 from agent.node import config
@@ -190,6 +192,23 @@ def test_a_disk_that_returns_is_kept_before_a_replica_is_received_over_it(cib: M
     (HERE / "web/data").write_text("and on")
     work.run_job("web", show=False)
     assert replica() == "and on" and (kept / "data").exists()
+
+
+def test_a_disk_that_returns_with_nothing_newer_is_not_told_of(cib: Memory) -> None:
+    work.add("web", ["node2"], 900, show=False)
+    work.run_job("web", show=False)
+    cib.replace(ahead_name("vm-web", "node2"), str(Ahead(1000, 940)))
+    work.run_job("web", show=False)
+    assert work.listed().newer == () and list(THERE.iterdir()) == [THERE / "web"]
+
+
+def test_timers_that_were_written_stay_when_one_does_not_start(cib: Memory) -> None:
+    """They run after the next start of the node."""
+    cib.replace("replica-vm-web", "900:node1,node2")
+    stand_in("systemctl", '[ "$1" != restart ]')
+    with pytest.raises(SlipwayError, match="systemctl"):
+        refresh()
+    assert Path("/etc/systemd/system", TIMER).exists()
 
 
 @pytest.mark.parametrize(
@@ -374,3 +393,16 @@ def test_nothing_is_told_twice(cib: Memory, monkeypatch: pytest.MonkeyPatch) -> 
     monkeypatch.setattr(Cib, "replace", lambda _, name, _text: pytest.fail(name))
     refresh()
     work.run_job("web", show=False)
+
+
+def test_a_guest_under_ha_needs_its_disks_where_it_may_start(
+    cib: Memory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    pair = Group(name="pair", nodes={"node1": 2, "node3": 1}, restricted=True)
+    guests = {"vm-web": ("pair", True), "vm-any": (None, True), "vm-shared": (None, False)}
+    resources = {
+        key: Resource(key, group, "started", False, local) for key, (group, local) in guests.items()
+    }
+    seen = HaSituation("node1", frozenset(NODES), groups={"pair": pair}, resources=resources)
+    monkeypatch.setattr(ha, "ha_situation", lambda _: seen)
+    assert work.cluster("node1").needed == {"vm-web": {"node1", "node3"}, "vm-any": set(NODES)}

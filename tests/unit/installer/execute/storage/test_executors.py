@@ -58,10 +58,11 @@ def test_swap_is_swap(image: Path) -> None:
     assert "TYPE=swap" in run(["blkid", "--probe", "--output", "export", image]).stdout
 
 
-def test_a_mount_is_where_it_belongs_and_has_its_options(tmp_path: Path) -> None:
+@pytest.mark.parametrize("there", ["", "a/b"])
+def test_a_mount_is_where_it_belongs_and_has_its_options(tmp_path: Path, there: str) -> None:
     action = Mount(device="none", path="/a/b", filesystem="tmpfs", options=("noexec", "size=8k"))
     # Its folder may be there: the target's own is.
-    (tmp_path / "a/b").mkdir(parents=True)
+    (tmp_path / there).mkdir(parents=True, exist_ok=True)
     mount(action, tmp_path)
     try:
         found = run(["findmnt", "--noheadings", "--output", "FSTYPE,OPTIONS", tmp_path / "a/b"])

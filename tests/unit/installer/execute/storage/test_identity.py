@@ -17,6 +17,8 @@ from installer.report.events import Report
 
 PARTITION = PartitionDisk(device="/dev/sda", partitions=())
 SWAP = MakeSwap(device="/dev/slipway/swap")
+WHERE = {"disk": "/dev/sda", "esp": "/dev/sda2", "esp_number": 2, "esp_uuid": "1A2B-3C4D"}
+LOADER = InstallBootLoader(**WHERE, bios=True, firmware_entry=False, kernel_parameters=())
 
 
 def planned(path, serial, use="system"):
@@ -43,6 +45,7 @@ class Computer:
             if path in self.serials
         ]
         said = json.dumps({"blockdevices": there}) if there else ""
+        assert there or not check, "lsblk fails, and nobody is told which disk is gone"
         return Result(tuple(argv), 0 if there else 32, said, "")
 
     def keep(self, action, _target):
@@ -86,8 +89,17 @@ def test_disks_that_are_left_alone_may_come_and_go(tmp_path, computer):
 
 
 def test_no_boot_loader_goes_to_a_disk_that_has_taken_the_name(tmp_path, computer):
-    where = {"disk": "/dev/sda", "esp": "/dev/sda2", "esp_number": 2, "esp_uuid": "1A2B-3C4D"}
-    loader = InstallBootLoader(**where, bios=True, firmware_entry=False, kernel_parameters=())
     computer.serials = {"/dev/sda": "BACKUPS"}
     with pytest.raises(SlipwayError, match="BACKUPS"):
-        installation(tmp_path, loader).execute()
+        installation(tmp_path, LOADER).execute()
+
+
+@pytest.mark.parametrize(("said", "told"), [("", []), ("no entry", ["warning: no entry"])])
+def test_people_are_told_what_the_firmware_did_not_take(
+    tmp_path, computer, monkeypatch, said, told
+):
+    messages = []
+    monkeypatch.setattr(executor.target, "install_boot_loader", lambda *_: said)
+    monkeypatch.setattr(Report, "message", lambda _, text: messages.append(text))
+    installation(tmp_path, LOADER).execute()
+    assert messages == told

@@ -230,3 +230,9 @@ def test_nics_that_share_an_address_keep_their_names() -> None:
     zero = "00:00:00:00:00:00"
     made = pinned(nic(1), nic(2, mac=zero), nic(3, mac=zero), nic1="lan0")
     assert [pin.name for pin in made.pins] == ["lan0"]
+
+
+def test_a_match_without_properties_shows_the_nics_alone() -> None:
+    with pytest.raises(NetworkError, match="no NIC matches interface") as caught:
+        plan(static(interface={"driver": "e1000"}), machine(nic(1)))
+    assert str(caught.value.hint).count("eno1") == 1

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from installer.answers.network import FqdnFromDhcp
+from installer.plan.network import check_network
 from installer.plan.network.addressing import NoLease, lease_interfaces
 from installer.plan.network.model import IpConfig, NetworkError
 from tests.unit.installer.plan.network.machines import (
@@ -221,3 +222,19 @@ def test_summary_is_one_line_for_a_person() -> None:
 
 def test_an_address_of_two_leases_is_there_once() -> None:
     assert len(lease_interfaces((lease(), lease(gateway="198.51.100.253")))) == 1
+
+
+@pytest.mark.parametrize(
+    ("keys", "words"),
+    [
+        ({"bridges": [{"name": "x", "cidr": "192.0.2.10/24"}]}, "192.0.2.10 is given twice"),
+        ({"gateway": "192.0.2.10"}, "is the node's own address"),
+        ({"routes": [{"to": "2001:db8::/32", "via": "fe80::1"}]}, "needs an IPv6 address"),
+        ({"bridges": [{"name": "x", "kind": "openvswitch"}]}, "no plugin for Open vSwitch"),
+    ],
+)
+def test_what_fits_no_machine_is_refused_without_one(keys: dict[str, object], words: str) -> None:
+    check_network(static())
+    check_network(network(source="from-dhcp"))
+    with pytest.raises(NetworkError, match=words):
+        check_network(static(**keys))

@@ -51,3 +51,14 @@ def test_swap_is_whole_extents() -> None:
 @pytest.mark.parametrize(("disk_gib", "swap_mib"), [(15, 1024), (16, 1024), (17, 2176)])
 def test_small_disks_have_little_swap(disk_gib: int, swap_mib: int) -> None:
     assert default_swap_kib(disk_gib * 2**20, 4096) == swap_mib * 1024
+
+
+@pytest.mark.parametrize(("disk_gib", "swap_mib"), [(31, 1024), (32, 2048), (63, 2048), (64, 4096)])
+def test_large_disks_have_more_swap_than_little_memory(disk_gib: int, swap_mib: int) -> None:
+    assert default_swap_kib(disk_gib * 2**20, 1024) == swap_mib * 1024
+
+
+@pytest.mark.parametrize("left_mib", [8 << 10, (8 << 10) + 4, (12 << 10) - 4])
+def test_the_root_has_all_of_a_small_disk_but_an_extent(left_mib: int) -> None:
+    sizes = lvm_sizes((left_mib + 1024) * 1024, 4096, LvmOptions(swapsize=1))
+    assert sizes == LvmSizes(2**20, left_mib * 1024 - EXTENT_KIB, None)

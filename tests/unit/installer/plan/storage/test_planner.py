@@ -288,3 +288,10 @@ def test_4kn_disks_of_extra_pools_need_no_uefi() -> None:
     native = disk("sdb", logical_sector_bytes=4096)
     plan = _plan(setup(data=[pool]), machine(disk("sda"), native, firmware="bios"))
     assert _disk(plan, "/dev/sdb").use == "data"
+
+
+def test_an_extra_pool_on_btrfs_is_mounted_with_all_its_options() -> None:
+    options = {"raid": "raid1", "compress": "zstd"}
+    pool = {"name": "bulk", "layout": "btrfs", "disk_list": ["sdb", "sdc"], "btrfs": options}
+    plan = _plan(setup(data=[pool]), machine(*(disk(f"sd{letter}") for letter in "abc")))
+    assert plan.fstab[-1][2:] == ("btrfs", "nofail,compress=zstd,degraded", 0, 0)
