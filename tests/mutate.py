@@ -20,6 +20,7 @@ import shutil
 import signal
 import sys
 import threading
+import time
 import warnings
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
@@ -52,8 +53,10 @@ OPPOSITE: dict[type[ast.cmpop], type[ast.cmpop]] = {
 LOGS = {"debug", "info", "warning", "error", "exception"}
 WORDS = {"help", "description", "title", "metavar", "epilog"}
 TYPES = {"Literal", "TypeVar", "cast"}
-# A test that takes so many times longer than it does without a change is in an endless loop.
+# A test that takes so many times longer than any does without a change is in an endless loop.
 PATIENCE = 10
+# What pytest may take before the first test.
+START_SECONDS = 30
 
 
 @dataclass(frozen=True)
@@ -78,12 +81,14 @@ class Change:
 
 @dataclass(frozen=True)
 class Reached:
-    """What the tests do without a change: each test file's seconds, and the lines that it runs.
+    """What the tests do without a change: each test file's seconds, those of its longest test, and
+    the lines that it runs.
 
     Lines that run while the tests are imported are those of the file "".
     """
 
     seconds: dict[str, float]
+    longest: dict[str, float]
     lines: dict[str, dict[str, list[int]]]
 
     def tests(self, change: Change) -> list[str]:
@@ -292,6 +297,7 @@ class Watch:
         self.folder = f"{folder}/"
         self.test = ""
         self.seconds: dict[str, float] = defaultdict(float)
+        self.longest: dict[str, float] = defaultdict(float)
         self.lines: dict[str, dict[str, list[int]]] = defaultdict(lambda: defaultdict(list))
         events = sys.monitoring
         events.use_tool_id(events.COVERAGE_ID, "mutate")
@@ -314,9 +320,10 @@ class Watch:
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         self.seconds[self.test] += report.duration
+        self.longest[self.test] = max(self.longest[self.test], report.duration)
 
     def pytest_sessionfinish(self) -> None:
-        Path("reached.json").write_text(json.dumps([self.seconds, self.lines]))
+        Path("reached.json").write_text(json.dumps([self.seconds, self.longest, self.lines]))
 
 
 def apart() -> Path:
@@ -343,7 +350,8 @@ def _is_free_loop(device: Path) -> bool:
 
 
 def status(tests: Callable[[], int], limit: float | None = None) -> int | None:
-    """What tests end with, in a process of their own; None when they found no end."""
+    """What tests end with, in a process of their own; None when none has ended for so long."""
+    Path("output").touch()
     for thread in threading.enumerate()[1:]:
         thread.join()
     os.unshare(os.CLONE_NEWPID)
@@ -352,10 +360,12 @@ def status(tests: Callable[[], int], limit: float | None = None) -> int | None:
         _end_with(tests)
     with open("/proc/self/ns/pid", "rb") as own:
         os.setns(own.fileno(), os.CLONE_NEWPID)
-    if not select.select([os.pidfd_open(child)], [], [], limit)[0]:
-        os.kill(child, signal.SIGKILL)
-        os.waitpid(child, 0)
-        return None
+    with open(os.pidfd_open(child), "rb") as ended:
+        while not select.select([ended], [], [], 1)[0]:
+            if limit and time.time() - Path("output").stat().st_mtime > limit:
+                os.kill(child, signal.SIGKILL)
+                os.waitpid(child, 0)
+                return None
     return os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
 
 
@@ -365,9 +375,17 @@ def _end_with(tests: Callable[[], int]) -> None:
     try:
         os.unshare(os.CLONE_NEWNS)
         run(["mount", "--types", "proc", "proc", "/proc"])
-        result = tests()
+        child = os.fork()
+        result = _reap_until(child) if child else tests()
     finally:
         os._exit(result)
+
+
+def _reap_until(child: int) -> int:
+    """As every first process must: libvirt waits a minute for a QEMU that nobody has buried."""
+    while (ended := os.wait())[0] != child:
+        pass
+    return os.waitstatus_to_exitcode(ended[1])
 
 
 def run_tests(*arguments: str, plugins: Sequence[object] = ()) -> int:
@@ -476,7 +494,7 @@ def survives(change: Change, tests: list[str], reached: Reached, imported: Impor
 
     path.write_bytes(change.apply(before))
     try:
-        limit = 10 + PATIENCE * sum(reached.seconds[test] for test in tests)
+        limit = START_SECONDS + PATIENCE * max(reached.longest[test] for test in tests)
         return status(attempt, limit) == 0
     finally:
         path.write_bytes(before)
