@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import html
 import re
+import shutil
 import time
 from collections.abc import Collection, Iterator
 from pathlib import Path
@@ -13,11 +14,12 @@ from typing import Any
 import pytest
 from starlette.testclient import TestClient
 
-from image.serve import neighbours
+from image.serve import machines, neighbours
 from image.serve.app import application
 from image.serve.load_site import load_site
 from image.serve.machine_api import Addresses, MachineApi
 from image.serve.page import session
+from image.serve.page.overview import duration
 from image.serve.page.session import COOKIE, Sessions
 from image.serve.page.views import Page
 from image.serve.reports import LOGS
@@ -122,7 +124,7 @@ def test_the_way_of_a_machine(client: TestClient, token: str) -> None:
 def test_grub_is_told_the_same(client: TestClient, token: str) -> None:
     machine = SimulatedMachine(1, HTTP)
     address = machine.boot_url().replace("ipxe", "grub")
-    assert f"{HTTP.removeprefix('http://')}" in client.get("/grub/grub.cfg").text
+    assert "(http,192.0.2.1)/boot/grub" in client.get("/grub/grub.cfg").text
     new = client.get(address).text
     # The server may have forgotten it.
     assert "/EFI/slipway/" in new and "sleep" in new and "slipway.answer" not in new
@@ -237,7 +239,8 @@ def test_only_who_knows_the_password_sees_the_page(client: TestClient) -> None:
     assert wrong.status_code == 403 and "not the password" in wrong.text
     assert not client.cookies
     assert client.post("/machines/1/approve", data={"token": ""}).headers["location"] == "/login"
-    assert client.post("/login", data={"password": PASSWORD}).headers["location"] == "/"
+    entered = client.post("/login", data={"password": PASSWORD})
+    assert (entered.status_code, entered.headers["location"]) == (303, "/")
     found = re.search(r'name="token" value="([^"]+)"', client.get("/").text)
     assert found
     token = found[1]
@@ -250,7 +253,8 @@ def test_only_who_knows_the_password_sees_the_page(client: TestClient) -> None:
         assert client.post("/logout", data=sent).status_code == 403
     assert client.post("/machines/1/approve", content=b"token=\xff").status_code == 403
     assert shown(client)["state"] == "seen"
-    assert client.post("/logout", data={"token": token}).headers["location"] == "/login"
+    left = client.post("/logout", data={"token": token})
+    assert (left.status_code, left.headers["location"]) == (303, "/login")
     assert client.get("/").status_code == 303
 
 
@@ -367,3 +371,58 @@ def test_what_was_served_is_shown_without_secrets(client: TestClient, token: str
 def test_a_time_that_is_none_gets_all_machines(client: TestClient, token: str) -> None:
     boots(SimulatedMachine(1, HTTP), client)
     assert mac_of(1) in client.get("/?since=yesterday").text
+
+
+def test_without_netboot_files_people_are_told_how_to_get_them(
+    client: TestClient, token: str, tmp_path: Path
+) -> None:
+    machine = SimulatedMachine(1, HTTP)
+    boots(machine, client)
+    client.post("/machines/1/approve", data={"token": token})
+    shutil.rmtree(tmp_path / "netboot")
+    told = client.get(machine.boot_url())
+    assert told.status_code == 500 and "./build.sh" in told.json()["hint"]
+
+
+def test_a_defect_is_in_the_log_and_not_in_the_answer(
+    client: TestClient,
+    token: str,
+    monkeypatch: pytest.MonkeyPatch,
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    monkeypatch.setattr(machines, "all_machines", lambda _: {}["a secret"])
+    told = client.get("/api/machines")
+    assert told.status_code == 500 and "its log tells more" in told.json()["error"]
+    assert "a secret" not in told.text and "a secret" in caplog.text
+
+
+def test_what_needs_no_password(client: TestClient) -> None:
+    assert client.get("/healthz").text == "ok\n"
+    form = client.get("/login")
+    assert form.status_code == 200
+    assert 'name="password"' in form.text and "not the password" not in form.text
+
+
+def test_who_forgets_a_machine_is_asked_first(client: TestClient, token: str) -> None:
+    boots(SimulatedMachine(1, HTTP), client)
+    form = {"token": token, "machine": "1 seen"}
+    assert mac_of(1) in client.post("/machines/forget", data=form).text
+    assert shown(client)["state"] == "seen"
+    client.post("/machines/forget", data=form | {"sure": "yes"})
+    assert client.get("/api/machines").json() == {"machines": []}
+
+
+@pytest.mark.parametrize(
+    ("seconds", "words"),
+    [
+        (59.4, "59 s"),
+        (60, "1 min 0 s"),
+        (3599, "59 min 59 s"),
+        (3600, "1 h 0 min"),
+        (86399, "23 h 59 min"),
+        (86400, "1 d 0 h"),
+        (3 * 86400 - 1, "2 d 23 h"),
+    ],
+)
+def test_times_in_words(seconds: float, words: str) -> None:
+    assert duration(seconds) == words

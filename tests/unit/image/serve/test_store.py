@@ -175,3 +175,15 @@ def test_a_file_that_fails_loses_the_changes_that_wait_and_no_other(tmp_path: Pa
             change.result(30)
     assert store.change(lambda db: numbers.counter(db, "a", 2)).result(30) == 1
     store.close()
+
+
+def test_what_was_removed_is_not_in_the_file(tmp_path: Path) -> None:
+    """And a change is on the disk when it is said to be."""
+    store = Store(tmp_path / "state.sqlite")
+    for statement in ("CREATE TABLE kit AS SELECT 'a secret' AS text", "DELETE FROM kit"):
+        store.change(lambda db, statement=statement: db.execute(statement).rowcount).result(30)
+    settings = ("secure_delete", "synchronous", "foreign_keys", "journal_mode")
+    asked = store.change(lambda db: [db.execute(f"PRAGMA {x}").fetchone()[0] for x in settings])
+    assert asked.result(30) == [1, 2, 1, "wal"]
+    store.close()
+    assert b"a secret" not in (tmp_path / "state.sqlite").read_bytes()

@@ -92,3 +92,9 @@ def test_where_the_server_cannot_be(tmp_path: Path, lines: str, words: str) -> N
     path.write_text(f"[server]\n{lines}\n")
     with pytest.raises(SiteError, match=words):
         load_site(path)
+
+
+def test_a_machine_that_fits_a_pattern_has_a_whole_address(tmp_path: Path) -> None:
+    more = '[[groups]]\nname = "a"\nmatch.mac = "52:54:00:*"\n'
+    name = "answer.global.fqdn = \"n{{ mac | replace(':', '') }}.example.org\"\n"
+    assert found(tmp_path, more + name) == []

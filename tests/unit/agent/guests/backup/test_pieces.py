@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import hashlib
 import os
+import shutil
 from pathlib import Path
 
 import lz4.frame
 import pytest
 
 from agent.core.command import run
-from agent.guests.backup import pieces
+from agent.guests.backup import pieces, plan, work
+from tests.places import DATA
 
 KIB, MIB = 1 << 10, 1 << 20
 
@@ -69,3 +71,34 @@ def test_a_disk_is_no_such_image(tmp_path: Path) -> None:
     for content in (b"", bytes(MIB), bytes(KIB) + b"data", b"\x04\x22\x4d\x18 of somebody else"):
         disk.write_bytes(content)
         assert not pieces.is_compressed(disk)
+
+
+@pytest.mark.parametrize("cut", [1, 4, 5, 4 + 100, 4 + 64 * KIB, 4 + 64 * KIB + 3])
+def test_a_block_that_is_cut_gives_what_is_left_of_it(cut: int, tmp_path: Path) -> None:
+    """cut: how much of the second block is there, of its length, its data and their checksum."""
+    packed, disk, data = tmp_path / "packed", tmp_path / "disk", os.urandom(128 * KIB)
+    image(packed, 0, {0: data})
+    os.truncate(packed, pieces.HEADER + (4 + 64 * KIB + 4) + cut)
+    kept = 64 * KIB + min(max(cut - 4, 0), 64 * KIB)
+    assert pieces.lost(packed) == len(data) - kept
+    pieces._write(packed, disk)
+    assert digest(disk.read_bytes().rstrip(b"\0")) == digest(data[:kept].rstrip(b"\0"))
+
+
+@pytest.mark.parametrize("second", [64 * KIB, 512 * KIB])
+def test_who_restores_is_told_what_is_not_in_the_backup(
+    second: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """second: where the second piece begins, at the end of the first or far behind it."""
+    shutil.copytree(DATA / "released/formats/node1/srv/backups/vm", tmp_path / "vm")
+    (backup,) = tmp_path.glob("vm/old/*")
+    raw = plan.data_of(backup, "vdb")
+    image(raw, MIB, {0: os.urandom(64 * KIB), second: b"then"})
+    monkeypatch.setattr(work.own, "taken", dict)
+    monkeypatch.setattr(work, "_pool", lambda _: (tmp_path, True))
+    work.restore("old", tmp_path, None, "old", "tank", show=True)
+    said = capsys.readouterr()
+    assert f"-m {pieces.__name__} {raw} " in said.out
+    assert f"vol-create-as tank old-vdb {MIB}B" in said.out
+    warning = f"{pieces.lost(raw)} bytes of vdb are not in this backup"
+    assert said.err.startswith(warning) if second == 64 * KIB else not said.err

@@ -72,3 +72,8 @@ def test_a_restore_that_fails_keeps_the_variables_of_the_firmware() -> None:
     commands = plan.restore_vm(backup, "web", "<domain/>", {}, Path("/images"))
     (defined,) = (each for each in commands if "define" in each.argv)
     assert defined.undo == ("virsh", "undefine", "web", "--keep-nvram")
+
+
+def test_a_backup_is_made_where_no_holes_can_be() -> None:
+    commands = plan.backup_vm(Path("/b"), "web", TIME, ["vda"])
+    assert [each.argv[0] for each in commands if each.may_fail] == ["fallocate"]

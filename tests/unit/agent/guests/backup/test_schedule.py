@@ -20,7 +20,7 @@ from agent.overview.model import Answer, Part
 from agent.overview.problems.node import of_node
 from tests.accidents.actions import CUTS, Incident
 from tests.unit.agent.cluster.shared import Memory
-from tests.unit.agent.own_node import ACTIVE, install, own_folders
+from tests.unit.agent.own_node import ACTIVE, install, own_folders, stand_in
 
 UNITS = Path("/etc/systemd/system")
 
@@ -93,6 +93,7 @@ def test_an_ended_schedule_leaves_nothing() -> None:
     begin("daily")
     perform(schedule.remove("nightly"))
     assert sorted(UNITS.rglob("*")) == before and list(ACTIVE.iterdir()) == []
+    assert not list(Path("/etc/systemd/loaded").glob("slipway-backup-*"))
 
 
 @pytest.mark.parametrize("how", CUTS)
@@ -171,3 +172,18 @@ def test_a_schedule_of_the_cluster_ends_for_all_and_is_begun_once() -> None:
     assert shared.texts()
     schedule.forget("all", show=False, shared=shared)
     assert not shared.texts()
+
+
+def test_no_member_is_told_of_a_schedule_that_none_can_have() -> None:
+    shared = Memory()
+    with pytest.raises(SlipwayError, match="cannot be called 'a b'"):
+        schedule.tell("a b", Schedule(3, "nas", (), "daily"), show=False, shared=shared)
+    assert not shared.texts()
+
+
+def test_units_of_the_clusters_schedule_stay_when_its_timer_does_not_start() -> None:
+    """It does at the next start of the node."""
+    stand_in("systemctl", '[ "$1" != restart ]')
+    with pytest.raises(SlipwayError, match="systemctl"):
+        schedule.refresh({"schedule-all": "3|nas||daily"})
+    assert schedule.of_node() == {"all": Schedule(3, "nas", (), "daily")}

@@ -70,3 +70,7 @@ def test_ages_are_those_in_the_places_of_the_schedules(tmp_path: Path, monkeypat
     monkeypatch.setattr(status.schedule, "of_node", lambda: known)
     (row,) = status.read().guests
     assert (row.age // DAY, row.very_late, row.error) == (9, True, "/gone: there is no such folder")
+
+
+def test_a_schedule_that_does_not_come_again_has_nobody_late() -> None:
+    assert status._pause("2099-01-01") == float("inf")
