@@ -15,7 +15,7 @@ from urllib.parse import parse_qs
 
 class Pcsd(ThreadingMixIn, UnixStreamServer):
     """members: addresses by link; tokens: what is shown to the pcsd of each known host; tasks:
-    parameters of the last task of each name.
+    parameters of the last task of each name, and its options; places: where known hosts are.
     """
 
     daemon_threads = True
@@ -25,6 +25,8 @@ class Pcsd(ThreadingMixIn, UnixStreamServer):
         self.members = members
         self.tokens = {name: "" for name in members}
         self.tasks: dict[str, dict[str, Any]] = {}
+        self.options: dict[str, object] = {}
+        self.places: dict[str, object] = {}
         self.device = ""
 
     def do(self, task: str, params: dict[str, Any]) -> object:
@@ -67,9 +69,11 @@ class _Request(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         body = self.rfile.read(int(self.headers["Content-Length"])).decode()
         if self.path == "/remote/known_hosts_change":
+            assert self.headers["Content-Type"] == "application/x-www-form-urlencoded"
             change = json.loads(parse_qs(body)["data_json"][0])
             for name, host in change["known_hosts_add"].items():
                 self.server.tokens[name] = host["token"]
+                self.server.places[name] = host["dest_list"]
             for name in change["known_hosts_remove"]:
                 self.server.tokens.pop(name, None)
             self._say("")
@@ -77,7 +81,9 @@ class _Request(BaseHTTPRequestHandler):
         if self.path != "/api/v2/task/run":
             self.send_error(404)
             return
+        assert self.headers["Content-Type"] == "application/json"
         asked = json.loads(body)
+        self.server.options[asked["command_name"]] = asked["options"]
         try:
             result = self.server.do(asked["command_name"], asked["params"])
         except ValueError as error:

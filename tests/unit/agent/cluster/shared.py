@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import re
 import threading
+
+NAME = re.compile(r"[a-z]+(-.+)?")
 
 
 class Memory:
@@ -16,13 +19,16 @@ class Memory:
         return dict(self.kept)
 
     def create(self, name: str, text: str) -> bool:
+        assert NAME.fullmatch(name), name
         with self._lock:
             return self.kept.setdefault(name, text) is text
 
     def replace(self, name: str, text: str) -> None:
+        assert NAME.fullmatch(name), name
         self.kept[name] = text
 
     def delete(self, name: str, text: str | None = None) -> None:
+        assert NAME.fullmatch(name), name
         with self._lock:
             if text is None or self.kept.get(name) == text:
                 self.kept.pop(name, None)

@@ -15,6 +15,7 @@ from agent.cluster.messages import (
     Answer,
     Enrol,
     EnrolRequest,
+    GuestsRequest,
     Message,
     Ready,
     ReadyRequest,
@@ -207,3 +208,34 @@ def test_a_member_that_is_gone_or_silent_in_the_middle(
         gone, deaf = closed_port(), f"127.0.0.1:{silent.getsockname()[1]}"
         with pytest.raises(Retry, match=f"^{gone}: Connection refused; {deaf}: .*timed out$"):
             Members([gone, deaf], "", folder).ask("/v1/ready", READY)
+
+
+def test_a_member_that_dies_in_the_middle_is_noticed(tmp_path: Path, monkeypatch) -> None:
+    """By the kernel, which is asked to look after the connection."""
+    options: list[tuple[int, ...]] = []
+    set_option = socket.socket.setsockopt
+    monkeypatch.setattr(
+        socket.socket, "setsockopt", lambda *given: (options.append(given[1:]), set_option(*given))
+    )
+    with running(tmp_path, answering(Answer())[0]) as member:
+        members(member).ask("/v1/enrol", request(member))
+    assert (socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1) in options
+    said = {name: value for level, name, value in options if level == socket.IPPROTO_TCP}
+    assert said[socket.TCP_KEEPIDLE] + said[socket.TCP_KEEPINTVL] * said[socket.TCP_KEEPCNT] == 30
+
+
+@pytest.mark.parametrize(
+    ("status", "error", "hint"),
+    [
+        (400, WaitForOperator, "different versions"),
+        (401, WaitForOperator, "different versions"),
+        (413, WaitForOperator, "different versions"),
+        (404, client.Unknown, "different versions"),
+        (409, WaitForOperator, "virsh domrename"),
+    ],
+)
+def test_what_else_no_second_try_mends(tmp_path: Path, status: int, error: type, hint: str) -> None:
+    asked = GuestsRequest(id="0" * 16, secret="s" * 43, node="node2", guests={})
+    with running(tmp_path, answering(Answer(status=status))[0]) as member:
+        with pytest.raises(error, match=hint):
+            members(member).ask("/v1/guests", asked)

@@ -78,6 +78,9 @@ def test_a_cluster_of_one(lab: Lab) -> None:
     issued = {each.serial for each in known.certificates()}
     assert issued == {certificate.serial_number, shown.serial_number}
     assert lab.folder.member.read_text() == "node1"
+    assert lab.folder.authority.read_text() == authority.pem(own.certificate)
+    public = {path.name for path in lab.folder.root.iterdir() if path.stat().st_mode & 0o044}
+    assert public == {"authority.crt", "node.crt", "member"}
 
 
 def test_nothing_is_made_twice(lab: Lab) -> None:
@@ -103,5 +106,6 @@ def test_a_kit_gives_the_authority_and_lets_the_others_in(lab: Lab) -> None:
     lab.create(NewCluster("lab", "node1", ("192.0.2.1",), own.text(), records, ha=True))
     assert lab.folder.authority_secret.read_text() == own.text()
     assert set(Records(lab.shared.texts()).tokens().values()) == set(records)
-    assert lab.started[0] == "ha 3"
+    assert lab.started[0] == "ha 3" and len(set(filter(None, lab.told))) == 6
+    assert "PRIVATE" not in repr(NewCluster("lab", "node1", (), own.text()))
     assert int(lab.pcsd.tasks["sbd.enable_sbd"]["sbd_options"]["SBD_WATCHDOG_TIMEOUT"]) > 0

@@ -39,3 +39,11 @@ def test_a_node_without_certificates(folder: Folder) -> None:
     found = credentials.read(folder)
     assert (found.certificate_ends, found.authority_ends) == (None, None)
     assert len(credentials.lines(found)) == 1
+
+
+def test_a_token_for_any_node(folder: Folder) -> None:
+    (token,) = credentials.read(folder).tokens
+    found = credentials.Credentials(tokens=(token.model_copy(update={"node": "*"}),))
+    assert credentials.lines(found) == [
+        f"join token {token.id}: any node, until 2033-05-18 03:33 UTC"
+    ]

@@ -117,6 +117,7 @@ def test_it_was_cut_off_while_it_was_added(node: Node, counted, quorum, starts, 
     node.told, node.counted, node.quorum, node.starts = True, counted, quorum, list(starts)
     node.join()
     assert node.done[1:-2] == done
+    assert ("the cluster knows this node; starting it" in node.said) == (done[0] == "started")
     assert ("it does not take part yet: it is alone" in node.said) == (False in starts)
 
 
@@ -124,3 +125,10 @@ def test_what_it_was_joining_with_is_damaged(node: Node) -> None:
     node.member.folder.write(node.member.folder.request, "{")
     with pytest.raises(SlipwayError, match="is damaged"):
         node.join()
+
+
+def test_a_token_that_has_expired_says_when(node: Node) -> None:
+    wanted = request(node.member)
+    old = wanted.model_copy(update={"token": wanted.token.model_copy(update={"expires": 86400})})
+    with pytest.raises(SlipwayError, match="expired at 1970-01-02 00:00 UTC; here it is 2"):
+        join.join(old, None, node.member.folder)

@@ -5,8 +5,11 @@ from __future__ import annotations
 import socket
 from pathlib import Path
 
-from agent.cluster.names import own_name, renamed
+import pytest
+
+from agent.cluster.names import check_addresses, check_node_name, own_name, renamed
 from agent.cluster.trust.folder import Folder
+from agent.core.errors import SlipwayError
 from tests.unit.agent.own_node import own_folders
 
 
@@ -18,3 +21,23 @@ def test_a_member_that_was_renamed_is_the_same(tmp_path: Path) -> None:
         socket.sethostname("web-server")
         assert own_name() == "node1"
         assert "hostnamectl hostname node1" in renamed()
+
+
+@pytest.mark.parametrize(
+    ("addresses", "words"),
+    [
+        ([], "1 to 8 addresses, not 0"),
+        ([f"::{number}" for number in range(9)], "1 to 8 addresses, not 9"),
+        (["::1", "0::1"], "given twice"),
+        (["node1"], "'node1' does not appear to be"),
+    ],
+)
+def test_what_are_no_addresses_of_a_node(addresses: list[str], words: str) -> None:
+    with pytest.raises(SlipwayError, match=words):
+        check_addresses(addresses)
+
+
+def test_what_is_no_name_of_a_node() -> None:
+    assert check_node_name("a-1") == "a-1"
+    with pytest.raises(SlipwayError, match='"A" is not the name of a node'):
+        check_node_name("A")

@@ -13,11 +13,12 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from cryptography.x509.oid import NameOID
 
 from agent.cluster import qdevice_certificates
-from agent.cluster.qdevice_certificates import Credentials, check_cluster, parse
+from agent.cluster.qdevice_certificates import DATABASE, Credentials, check_cluster, parse
 from agent.cluster.trust import authority
 from agent.cluster.trust.folder import Folder
 from agent.core.command import run
 from agent.core.errors import SlipwayError
+from tests.unit.agent.own_node import own_folders, stand_in
 
 BEGIN = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)
 
@@ -103,6 +104,8 @@ def test_the_key_goes_into_the_database_before_its_certificate_is_told(
     def fake(argv: list[str | Path], **options: object) -> object:
         if argv[0] != "pk12util":
             return run(argv)
+        assert argv[:2] + argv[3:] == ["pk12util", "-i", "-d", DATABASE, "-W", ""]
+        assert argv[2].with_suffix(".pem").stat().st_mode & 0o777 == 0o600
         shown = ["openssl", "pkcs12", "-in", argv[2], "-passin", "pass:", "-noenc"]
         imported.append(run(shown).stdout)
         return None
@@ -113,3 +116,12 @@ def test_the_key_goes_into_the_database_before_its_certificate_is_told(
     assert qdevice_certificates.answer("cluster", folder) == CLUSTER
     assert GOOD.key in imported[0] and CLUSTER in imported[0]
     assert "friendlyName: Cluster Cert" in imported[0]
+
+
+@pytest.mark.parametrize(("which", "name"), [("authority", "QNet CA"), ("cluster", "Cluster Cert")])
+def test_afterwards_they_come_from_the_database(tmp_path: Path, which: str, name: str) -> None:
+    """NSS ends its lines as mail does."""
+    with own_folders(tmp_path):
+        stand_in("certutil", "printf '%s\\r\\n' \"$@\"")
+        said = qdevice_certificates.answer(which, Folder(), Path("/nssdb"))
+    assert said == f"-L\n-d\n/nssdb\n-n\n{name}\n-a\n"

@@ -16,10 +16,10 @@ from agent.cluster.network import libvirt, links, tunnel
 from agent.cluster.pacemaker import configuration, monitor
 from agent.cluster.pacemaker.monitor import PacemakerView
 from agent.cluster.pacemaker.pcs import Pcsd
-from agent.cluster.trust import authority, identity, renewal, serving
+from agent.cluster.trust import authority, identity, renewal, serving, token
 from agent.cluster.trust.authority import Authority
 from agent.cluster.trust.folder import Folder
-from agent.cluster.trust.records import Records
+from agent.cluster.trust.records import Enrolment, Records, consume
 from agent.core.errors import Retry, SlipwayError
 from agent.node import clock
 from tests.unit.agent.cluster import pcsd
@@ -218,9 +218,11 @@ def test_one_that_does_not_gets_what_strangers_are_shown(member: Member, tmp_pat
     assert made.serial_number in revoked
 
 
-@pytest.mark.parametrize(("signers", "signs"), [(("node2",), True), (("a", "b", "c"), False)])
+@pytest.mark.parametrize(
+    ("signers", "signs"), [("", False), ("a", True), ("ab", True), ("abc", False)]
+)
 def test_the_authoritys_key_is_handed_on_when_few_have_it(
-    member: Member, monkeypatch: pytest.MonkeyPatch, signers: tuple[str, ...], signs: bool
+    member: Member, monkeypatch: pytest.MonkeyPatch, signers: str, signs: bool
 ) -> None:
     """A member that signed was removed."""
     text = member.folder.authority_secret.read_text()
@@ -339,7 +341,12 @@ def test_the_last_member_that_signed_is_lost(member: Member, tmp_path: Path) -> 
     folder = without_key(member, tmp_path / "node2", ended=False)
     member.shared.kept = {"revoked-ab": f"1:{ENDS}", "token-0": "", "signer-node1": "yes"}
     member.refresh()
+    made = token.issue(["192.0.2.1:2226"], "ab" * 32, ENDS)
+    member.shared.create(f"token-{made.id}", str(made.record()))
+    consume(member.shared, made.id, Enrolment("node3", "a" * 64, ENDS, False))
     renewal.replace_authority("lab", "node2", folder, member.shared)
+    known = Records(member.shared.texts())
+    assert known.signers() == ("node2",) and not known.tokens() and not known.enrolments()
     refresh.refresh(folder, member.shared, Pcsd(), member.systemd)
     new = authority.load_certificate(folder.authority.read_text())
     assert is_good(folder, new)

@@ -5,12 +5,14 @@ from __future__ import annotations
 import json
 from collections.abc import Sequence
 from dataclasses import replace
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
 
-from agent.cluster import status
-from agent.cluster.pacemaker import configuration, knet, sbd
+from agent.cluster import credentials, status
+from agent.cluster.credentials import Credentials
+from agent.cluster.pacemaker import configuration, fencing, knet, monitor, quorum, sbd
 from agent.cluster.pacemaker.configuration import READER, Configuration
 from agent.cluster.pacemaker.fencing import Watchdog
 from agent.cluster.pacemaker.monitor import PacemakerView, parse
@@ -165,3 +167,76 @@ def test_the_state_for_a_person(made: Configuration, view: PacemakerView) -> Non
     alone = made.model_copy(update={"nodes": made.nodes[:1]})
     said = status.text(status.compose(alone, view, replace(ON, running=False), None, "node1"))
     assert "fencing: off; no watchdog\n" in said and "\nnote: add two more nodes" in said
+
+
+@pytest.mark.parametrize(
+    ("options", "may_fail"), [({"two_node": "1"}, 1), ({"two_node": "0", "wait_for_all": "1"}, 0)]
+)
+def test_two_nodes(made: Configuration, view: PacemakerView, options, may_fail: int) -> None:
+    two = made.model_copy(update={"nodes": made.nodes[:2], "quorum_options": options})
+    found = state(two, view)
+    assert (found.quorum.nodes, found.quorum.online, found.quorum.may_fail) == (2, 2, may_fail)
+    assert found.quorum.options == tuple(name for name in options if options[name] == "1")
+    assert quorum.words(status.votes(two, view)) in status.text(found)
+
+
+def test_the_tie_breaker_is_told(made: Configuration, view: PacemakerView) -> None:
+    two = made.model_copy(update={"nodes": made.nodes[:2]})
+    counted = status.votes(two, view)
+    assert counted.tie_breaker and not counted.two_node
+    assert "1 if the one with the lowest id is not among them" in status.text(state(two, view))
+
+
+@pytest.mark.parametrize(("votes", "words"), [(True, "votes"), (False, "GIVES NO VOTE")])
+def test_a_quorum_device(made: Configuration, view: PacemakerView, votes: bool, words: str) -> None:
+    device = configuration.QuorumDevice(model_options={"host": "q.example.org"})
+    update = {"nodes": made.nodes[:2], "quorum_device": device, "quorum_options": {}}
+    two = made.model_copy(update=update)
+    found = status.compose(two, view, ON, HARDWARE, "node1", device_votes=votes)
+    assert (found.quorum.device_votes, found.quorum.may_fail) == (votes, int(votes))
+    assert f"\nquorum device: q.example.org (ffsplit), {words}\n" in status.text(found)
+    assert quorum.words(status.votes(two, view, device_votes=votes)) in status.text(found)
+    assert status.votes(two, view).silent and not state(two, view).quorum.device_votes
+
+
+def test_what_programs_read(made: Configuration, view: PacemakerView) -> None:
+    found = state(made, view).model_dump(mode="json")
+    assert (found["schema_version"], found["running"], found["quorum"]["needed"]) == (1, True, 2)
+    assert [member["controller"] for member in found["members"]] == [True, False, False]
+    assert found["fencing"]["hardware"] and found["fencing"]["running"]
+    off = status.compose(made, None, ON, replace(HARDWARE, hardware=False), "node1")
+    assert not (off.running or off.quorum.quorate or off.quorum.may_fail or off.fencing.hardware)
+    assert off.why_off.endswith("journalctl -b -u corosync -u pacemaker")
+    assert off.why_off == status.why_off(made, None, ON, HARDWARE)
+    assert status.why_off(made, view, ON, HARDWARE) == ""
+
+
+def test_a_minority_is_not_told_to_unblock(made: Configuration, view: PacemakerView) -> None:
+    alone = replace(view, quorate=False, nodes=view.nodes[:1])
+    assert state(made, alone).why_off == "the cluster has no quorum, node2, node3 is missing"
+
+
+def test_what_does_not_work_yet_says_why(made: Configuration, view: PacemakerView) -> None:
+    assert str(status.not_yet("no HA", state(made, view))) == "no HA"
+    error = status.not_yet("no HA", state(made, view, replace(ON, enabled=False)))
+    assert (error.message, error.hint) == ("no HA: fencing is off", "slipway ha enable")
+
+
+def test_all_that_is_read_is_told(made: Configuration, view: PacemakerView, monkeypatch) -> None:
+    ends = Credentials(certificate_ends=datetime.now(UTC), authority_ends=datetime.now(UTC))
+    for module, name, value in (
+        (configuration, "read", made),
+        (monitor, "read_pacemaker", view),
+        (monitor, "lately_fenced", ("node3",)),
+        (knet, "lost_links", {2: (1,)}),
+        (sbd, "read", ON),
+        (fencing, "present", HARDWARE),
+        (credentials, "read", ends),
+        (status, "renamed", "give it its name back"),
+    ):
+        monkeypatch.setattr(module, name, lambda *_, value=value: value)
+    found, seen = status.read_cluster("node1")
+    assert seen == view and found.ha and found.members[1].lost_links == (1,)
+    assert (found.fenced, found.credentials) == (("node3",), ends)
+    assert found.advice[-1] == "give it its name back"
+    assert "\ncertificate: until " in status.text(found)

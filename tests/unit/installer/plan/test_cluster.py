@@ -10,12 +10,20 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from agent.node import config
+from installer.answers.cluster import Cluster
 from installer.execute.files import write_secret
 from installer.plan.cluster import ClusterError, cluster_warnings, plan_cluster
 from installer.plan.model import Plan, WriteSecret
 from installer.plan.planner import make_plan, secrets_of
 from tests.unit.installer.answers.files import MINIMAL, load
-from tests.unit.installer.plan.network.machines import STATIC, machine, network, nic, plan, static
+from tests.unit.installer.plan.network.machines import (
+    STATIC,
+    machine,
+    network,
+    nic,
+    plan,
+    static,
+)
 from tests.unit.installer.plan.storage.machines import disk
 from tests.unit.installer.plan.storage.machines import machine as storage_machine
 
@@ -147,3 +155,15 @@ def test_the_quorum_device_comes_later_and_the_refusal_says_how() -> None:
         planned({"mode": "create", "name": "lab", "qdevice": device})
     command = "slipway cluster qdevice add q.example.org --algorithm lms"
     assert command in (caught.value.hint or "")
+
+
+def test_a_link_without_an_address_does_not_get_that_of_another() -> None:
+    bridges = [
+        {"name": "x", "ports": ["eno2"]},
+        {"name": "leased", "ports": ["eno3"], "dhcp": True},
+    ]
+    made = plan(static(interface="eno1", bridges=bridges), machine(nic(1), nic(2), nic(3)))
+    plan_cluster(Cluster(mode="create", name="lab", links=("10.9.0.0/24",)), made)
+    with pytest.raises(ClusterError, match="no address that fits the link x") as refused:
+        plan_cluster(Cluster(mode="create", name="lab", links=("x",)), made)
+    assert refused.value.where == "[cluster]"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from pathlib import Path
-from typing import Any
+from typing import Any, get_args
 
 import pytest
 
@@ -12,6 +12,7 @@ from agent.core.errors import SlipwayError
 from agent.node.config import WEBHOOK
 from installer.medium import NODE_IMAGE, ZFS_IMAGE
 from installer.plan.model import (
+    Action,
     AddUser,
     InstallBootLoader,
     Plan,
@@ -21,6 +22,7 @@ from installer.plan.model import (
     WriteSecret,
 )
 from installer.plan.planner import make_plan, secrets_of
+from installer.plan.show import TITLES
 from tests.credentials import HASH, SSH_KEY
 from tests.unit.installer.answers.files import MINIMAL, REMOVED, changed, load
 from tests.unit.installer.plan.network.machines import STATIC, nic
@@ -163,3 +165,26 @@ def test_the_program_of_the_first_boot(table: dict[str, str], source: str, enabl
     assert Path(unit.path).parent == Path("/etc/systemd/system") and action.path in unit.content
     wanted = "/etc/systemd/system/multi-user.target.wants/slipway-first-boot.service"
     assert [(x.path, x.link_target) for x in links] == [(wanted, unit.path)] * enabled
+
+
+def test_the_order_of_all_that_follows_the_storage() -> None:
+    data = MINIMAL | {"system": {"commands": [["touch", "/etc/mine"]]}}
+    actions = plan(data).actions
+    after = actions[[action.kind for action in actions].index("mount") + 1 :]
+    assert [action.kind for action in after] == [
+        *("unpack-image", "unpack-image", "copy-kernel", "set-password", "write-files"),
+        *("write-identity", "run-in-target", "install-boot-loader", "keep-log", "unmount"),
+        "name-partition",
+    ]
+    by_kind = {action.kind: action for action in after}
+    assert by_kind["run-in-target"].argv == ("touch", "/etc/mine")
+    assert by_kind["keep-log"].path == "/var/log/slipway/installer.log"
+    assert by_kind["install-boot-loader"].kernel_parameters[:2] == (
+        "root=/dev/mapper/slipway-root",
+        "ro",
+    )
+
+
+def test_every_action_has_words() -> None:
+    kinds = {each.model_fields["kind"].default for each in get_args(get_args(Action)[0])}
+    assert {kind for kind, title in TITLES.items() if title} == kinds

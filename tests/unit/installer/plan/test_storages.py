@@ -9,7 +9,7 @@ import pytest
 from pydantic import TypeAdapter
 
 from agent.node.storage import Directory, Zfs
-from agent.storages import model
+from agent.storages import model, registry
 from installer.answers.storages import AnyStorage
 from installer.plan.storages import (
     plan_storage_of,
@@ -69,3 +69,11 @@ def test_secrets_are_beside_the_files() -> None:
 def test_local_storages_are_those_of_the_node() -> None:
     kinds = [type(plan_storage_of(parse(table))) for table in TABLES[:4]]
     assert kinds == [Directory, model.Lvm, model.ThinPool, Zfs]
+
+
+def test_a_secret_lies_beside_the_storage_that_has_one() -> None:
+    tables = [TABLES[4] | {"name": "open"}, TABLES[6] | {"name": "locked"}]
+    storages = [ANSWER.validate_python(table) for table in tables]
+    (action,) = storage_secret_files(storages)
+    assert action.path == str(registry.secret_of("locked"))
+    assert storage_secrets(storages)[action.secret].get_secret_value() == "geheim"

@@ -161,3 +161,23 @@ def test_the_state_is_read_from_crm_mon() -> None:
       <node name="node3" online="true" pending="true"/>
       <node name="node4" online="false" pending="false"/></nodes></pacemaker-result>"""
     assert read_state(xml) == ("node2", frozenset({"node1", "node2"}))
+
+
+def test_a_node_is_told_why_not() -> None:
+    def error(found: object) -> str:
+        assert isinstance(found, Answer) and found.error
+        return found.error
+
+    def asking(*addresses: str) -> object:
+        return answer(VIEW, REQUEST.model_copy(update={"addresses": list(addresses)}))
+
+    elsewhere = replace(VIEW, own="node2")
+    assert error(asking("192.0.2.3")) == "the cluster has 2 links, the node has 1"
+    assert error(asking(*MEMBERS["node2"])) == "a member has the address 192.0.2.2"
+    assert "member already" in error(answer(replace(VIEW, members={"node3": ()}), REQUEST))
+    assert "no enrolment" in error(decide.ready(VIEW, known(), MADE.id, "node3", ""))
+    assert "renew-authority" in error(decide.may_sign(VIEW, Records({})))
+    assert "signs" in error(decide.may_sign(elsewhere, known()))
+    assert "is the controller" in error(decide.may_add(elsewhere))
+    assert "choosing" in error(decide.may_add(replace(VIEW, leader="node9")))
+    assert "refused" in error(decide.REFUSED) and "quorum" in error(decide.NO_QUORUM)

@@ -22,6 +22,7 @@ from agent.cluster.enrolment import application, decide, server
 from agent.cluster.enrolment.limits import RateLimit
 from agent.cluster.messages import MAXIMUM_BYTES, Answer, DeviceCertificate, Message
 from agent.cluster.trust import authority
+from agent.core.errors import SlipwayError
 from tests.unit.agent.cluster.enrolment.endpoint import LIMIT, Running, no_answer, running
 from tests.unit.fake_time import FakeTime
 
@@ -283,3 +284,33 @@ def test_a_full_line_is_told_to_come_again() -> None:
 def test_a_refusal_names_the_keys_that_are_wrong(member: Running) -> None:
     _, answer = post(member, "/v1/enrol", json.dumps({**GOOD, "id": 1, "node": 1}).encode())
     assert answer == {"error": "the request is not valid: id, node"}
+
+
+def test_an_answer_says_no_more_than_it_has_to(tmp_path: Path) -> None:
+    async def ask(message: Message) -> Answer:
+        await asyncio.sleep(0)
+        if message.node == "broken":
+            raise SlipwayError("where its secrets are")
+        return Answer(status=409, error="no")
+
+    with running(tmp_path, ask) as member:
+        told = post(member, "/v1/enrol", json.dumps(GOOD).encode())
+        assert told == (409, {"error": "no", "quorate": True})
+        told = post(member, "/v1/enrol", json.dumps(GOOD | {"node": "broken"}).encode())
+        assert told == (503, {"error": "the member could not do it now; see its log"})
+        unsigned = GOOD | {"request": "-----BEGIN CERTIFICATE REQUEST-----\n"}
+        told = post(member, "/v1/enrol", json.dumps(unsigned).encode())
+        assert told == (400, {"error": "the certificate request cannot be read"})
+        assert post(member, "/v1/enrol", b"[") == (400, {"error": "the request is not valid: body"})
+        for path in ("/v1/ready", "/v1/renew"):
+            told = post(member, path, b"{}")
+            assert told == (401, {"error": "a certificate of the cluster is needed"})
+        head = closed_by_server(member, b"GET /v1/ca HTTP/1.0\r\n\r\n").lower()
+        assert b"application/x-pem-file" in head and b"uvicorn" not in head
+
+
+def test_strangers_wait_in_a_line_of_their_own(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(application, "WAITING", -application.WORKERS)
+    with running(tmp_path, no_answer) as member:
+        status, answer = post(member, "/v1/enrol", json.dumps(GOOD).encode())
+    assert status == 503 and "too many requests at once" in answer["error"]

@@ -14,7 +14,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from agent.cluster.enrolment import decide, member, signer
 from agent.cluster.enrolment.member import Member, guarded
-from agent.cluster.messages import Answer, Enrol, Guests, Message, Ready, Renew
+from agent.cluster.messages import Answer, DeviceCertificate, Enrol, Guests, Message, Ready, Renew
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.trust import authority, records, token
 from agent.cluster.trust.authority import Authority
@@ -134,6 +134,8 @@ def test_only_who_has_a_token_learns_of_guests(lab: Lab) -> None:
     )
     asked = Guests(id=made.id, secret=made.secret, node="node2", guests={"vm-web": "one"})
     assert lab.ask(asked) == Answer(status=409, error="node2: vm-web")
+    two = asked.model_copy(update={"guests": {"a": "", "b": ""}})
+    assert lab.ask(two).error == "node2: a; node2: b"
     assert lab.ask(asked.model_copy(update={"guests": {}})) == Answer()
     assert lab.ask(asked.model_copy(update={"secret": "x" * 43})) == decide.REFUSED
 
@@ -260,3 +262,14 @@ def test_the_signer_signs_the_list_of_revoked_certificates() -> None:
     line = b'{"command": "revoke", "revoked": [[171, 1]]}'
     made = signer.answer(line, OWN, NOW).revocations or ""
     assert authority.revoked_serials(made) == {171}
+
+
+def test_pcs_is_given_the_certificate_of_the_quorum_device(lab: Lab, monkeypatch) -> None:
+    monkeypatch.setattr(member.qdevice_certificates, "answer", lambda which, _: f"of the {which}")
+    assert lab.ask(DeviceCertificate(which="cluster")) == Answer(certificate="of the cluster")
+
+
+def test_a_node_that_is_still_leaving_waits(lab: Lab) -> None:
+    lab.shared.replace("parting-node2", "yes")
+    told = Node(lab.token()).enrol(lab)
+    assert told == Answer(status=503, error="node2 is still leaving the cluster")

@@ -6,8 +6,10 @@ from ipaddress import ip_interface
 
 import pytest
 
-from agent.cluster.network.links import resolve
+from agent.cluster.network.links import own_addresses, resolve
+from agent.core.command import run
 from agent.core.errors import Retry, WaitForOperator
+from tests.unit.agent.own_node import own_network
 
 ADDRESSES = {
     "vmbr0": [ip_interface("2001:db8::5/64"), ip_interface("192.0.2.5/24")],
@@ -35,3 +37,14 @@ def test_several_addresses_in_a_network_need_a_person() -> None:
 def test_two_links_over_one_address() -> None:
     with pytest.raises(WaitForOperator, match="the same"):
         resolve(["vmbr0", "192.0.2.0/24"], ADDRESSES)
+
+
+def test_addresses_at_which_others_reach_this_node() -> None:
+    with own_network():
+        for address in ("192.0.2.1/24", "169.254.0.1/16 scope link"):
+            run(["ip", "address", "add", *address.split(), "dev", "lo"])
+        run(["ip", "link", "set", "lo", "up"])
+        assert own_addresses()["lo"][0] == ip_interface("192.0.2.1/24")
+        assert not [
+            each for each in own_addresses()["lo"] if each.is_link_local or each.is_loopback
+        ]

@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.pacemaker.ask import one_look
+from agent.cluster.pacemaker.cib import Cib, read, section
 from agent.core import command
 from agent.core.errors import CommandFailed
 
@@ -43,3 +44,13 @@ def test_a_cib_that_cannot_be_reached(cib: Cib, monkeypatch: pytest.MonkeyPatch)
         cib.texts()
     with pytest.raises(CommandFailed):
         cib.replace("a", "b")
+    monkeypatch.setitem(command.ENVIRONMENT, "CIB_file", __file__)
+    with pytest.raises(CommandFailed):
+        cib.delete("a")
+
+
+def test_one_look_finds_the_same_sections(cib: Cib) -> None:
+    cib.replace("a", "b")
+    with one_look():
+        assert read().tag == "cib" and cib.texts() == {"a": "b"}
+        assert (section("tags").tag, len(section("tags"))) == ("tags", 0)

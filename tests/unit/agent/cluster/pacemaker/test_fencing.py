@@ -61,3 +61,15 @@ def test_no_watchdog_at_all(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
     with pytest.raises(WaitForOperator, match="no watchdog"):
         fencing.prepare(tmp_path / "watchdog.conf")
     assert "cannot be fenced" in warning(None)
+
+
+def test_with_a_quorum_device_the_watchdog_waits_for_its_vote() -> None:
+    found = timeouts(2, device=True)
+    assert found.watchdog > 30 and found.fencing == 2 * found.watchdog
+
+
+def test_a_watchdog_that_tells_no_name(tmp_path: Path) -> None:
+    (tmp_path / "watchdog0").mkdir()
+    assert str(present(tmp_path)) == "/dev/watchdog (unknown, hardware)"
+    assert str(choose([SOFT])) == "/dev/watchdog (Software Watchdog, software)"
+    assert present() == present(Path("/sys/class/watchdog"))

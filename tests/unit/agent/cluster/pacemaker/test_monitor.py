@@ -58,3 +58,30 @@ def test_who_was_fenced_in_the_last_day(hours: int, status: str, found: tuple[st
     view = monitor.parse((DATA / "cluster/crm_mon.xml").read_text().replace("success", status))
     now = datetime.fromisoformat(view.fenced[0].completed) + timedelta(hours=hours)
     assert monitor.lately_fenced(view, now) == found
+
+
+@pytest.mark.parametrize(
+    ("corosync", "pacemaker", "is_halted"),
+    [(1, 0, True), (0, 0, False), (1, 1, False), (HOUR - 121, 0, True), (HOUR - 120, 0, False)],
+)
+def test_pacemaker_has_two_minutes_to_start(corosync: int, pacemaker: int, is_halted: bool) -> None:
+    found = monitor.halted(STATE.format(1, corosync, pacemaker, "down"), HOUR)
+    assert found == ({"node1"} if is_halted else set())
+
+
+def test_a_cluster_without_a_controller_has_no_quorum() -> None:
+    text = (DATA / "cluster/crm_mon.xml").read_text()
+    view = monitor.parse(text.replace('current_dc present="true"', 'current_dc present="false"'))
+    assert (view.quorate, view.controller) == (False, "")
+    assert not monitor.parse(text.replace('with_quorum="true"', 'with_quorum="false"')).quorate
+
+
+@pytest.mark.parametrize("flag", ["online", "unclean", "standby", "pending"])
+def test_each_word_about_a_node_counts(flag: str) -> None:
+    (node,) = monitor.parse(f'<a><nodes><node name="n" {flag}="true"/></nodes></a>').nodes
+    assert {name: value for name, value in vars(node).items() if value} == {"name": "n", flag: True}
+
+
+def test_where_a_resource_runs() -> None:
+    root = ElementTree.fromstring('<resource id="a" active="true"><node name="n"/></resource>')
+    assert monitor.resources(root) == (monitor.Resource("a", True, "unknown", "n"),)

@@ -9,6 +9,7 @@ import pytest
 
 from agent.cluster.pacemaker import pcs
 from agent.cluster.pacemaker.pcs import Pcsd, PcsFailed
+from agent.core import ports
 from tests.unit.agent.cluster import pcsd
 from tests.unit.agent.own_node import install, own_folders, stand_in
 
@@ -30,6 +31,7 @@ def test_a_cluster_grows_and_shrinks(tmp_path: Path) -> None:
     own = Pcsd(tmp_path / "pcsd")
     with pcsd.serving(server):
         own.know_host("node1", "192.0.2.1", "first")
+        assert server.places == {"node1": [{"addr": "192.0.2.1", "port": ports.PCSD}]}
         own.set_up("lab", "node1", ["192.0.2.1", "198.51.100.1"])
         with pytest.raises(
             PcsFailed, match="^cluster.add_nodes: Host 'node2' is not known to pcs$"
@@ -48,7 +50,20 @@ def test_a_cluster_grows_and_shrinks(tmp_path: Path) -> None:
         assert set(own.members()) == {"node1"}
         own.forget_host("node1")
         assert server.tokens == {}
-    assert server.tasks["cluster.setup"]["enable"]
+    assert server.tasks["cluster.setup"] == {
+        "cluster_name": "lab",
+        "nodes": [{"name": "node1", "addrs": ["192.0.2.1", "198.51.100.1"]}],
+        "totem_options": {"token_coefficient": str(pcs.TOKEN_COEFFICIENT)},
+        # Nobody can set these while the cluster runs.
+        "quorum_options": {"auto_tie_breaker": "1", "wait_for_all": "1"},
+        "enable": True,
+    }
+    # What is left of an addition that was cut off gives way.
+    assert server.tasks["cluster.add_nodes"]["force_flags"] == ["FORCE"]
+    assert "FORCE" in server.tasks["cluster.remove_nodes"]["force_flags"]
+    # Each node may take as long as it takes to start a cluster.
+    for task in ("cluster.setup", "cluster.add_nodes"):
+        assert server.options[task] == {"request_timeout": pcs.REQUEST_SECONDS}
     # One that is off can be removed.
     assert "SKIP_OFFLINE_NODES" in server.tasks["cluster.remove_nodes"]["force_flags"]
 
@@ -98,9 +113,13 @@ def test_what_only_the_command_can_do(tmp_path: Path) -> None:
         pcs.keep_guests_off("node1")
         pcs.let_guests_in("node1")
         pcs.destroy()
+        pcs.send_configuration()
+        pcs.renew_corosync_key()
         assert Path("/var/tmp/ran").read_text().splitlines() == [
             "host auth node1 addr=192.0.2.1 --token abcd",
             "node standby node1",
             "node unstandby node1",
             "cluster destroy",
+            "cluster sync corosync",
+            "cluster authkey corosync",
         ]

@@ -6,6 +6,7 @@ import datetime
 from pathlib import Path
 
 import pytest
+from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
@@ -135,3 +136,45 @@ def test_only_p256_keys_are_taken(key: rsa.RSAPrivateKey | ec.EllipticCurvePriva
 def test_a_damaged_list_of_revoked_certificates_is_no_empty_one() -> None:
     with pytest.raises(SlipwayError, match="cannot be read"):
         authority.revoked_serials("damaged")
+
+
+def uses(certificate: x509.Certificate) -> dict[str, str]:
+    """What openssl says of each extension, by its name; that has a ! if it must be understood."""
+    asked = "basicConstraints,keyUsage,extendedKeyUsage,subjectAltName"
+    said = run(["openssl", "x509", "-noout", "-ext", asked], input=authority.pem(certificate))
+    lines = [line.strip() for line in said.stdout.splitlines()]
+    names = (x.removeprefix("X509v3 ").replace(": critical", "!").rstrip(":") for x in lines[::2])
+    return dict(zip(names, lines[1::2], strict=True))
+
+
+def test_what_each_certificate_is_good_for(lab: Authority) -> None:
+    assert uses(lab.certificate) == {
+        "Basic Constraints!": "CA:TRUE, pathlen:0",
+        "Key Usage!": "Certificate Sign, CRL Sign",
+    }
+    node = lab.sign(authority.new_key().public_key(), "node7", ADDRESSES[:1], NOW)
+    both = {
+        "Basic Constraints!": "CA:FALSE",
+        "Key Usage!": "Digital Signature, Key Encipherment, Key Agreement",
+    }
+    names, server = "DNS:node7, IP Address:192.0.2.7", "TLS Web Server Authentication"
+    assert uses(node) == both | {
+        "Subject Alternative Name": names,
+        "Extended Key Usage": f"{server}, TLS Web Client Authentication",
+    }
+    shown = lab.sign_server(authority.new_key().public_key(), node)
+    assert uses(shown) == both | {"Subject Alternative Name!": names, "Extended Key Usage": server}
+    assert (
+        shown.not_valid_before_utc == node.not_valid_before_utc == NOW.replace(microsecond=0) - HOUR
+    )
+    days = [(each.not_valid_after_utc - NOW + HOUR).days for each in (lab.certificate, node)]
+    assert days == [3650, 825]
+
+
+def test_what_is_no_certificate_or_request_says_so() -> None:
+    with pytest.raises(SlipwayError, match="the certificate cannot be read"):
+        authority.load_certificate("damaged")
+    with pytest.raises(SlipwayError, match="request cannot be read"):
+        authority.requested_key("damaged")
+    with pytest.raises(SlipwayError, match="not signed by a P-256 key"):
+        authority.requested_key(authority.request(ec.generate_private_key(ec.SECP384R1()), "a"))

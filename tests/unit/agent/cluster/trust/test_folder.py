@@ -82,3 +82,42 @@ def test_keys_of_a_cluster_outlive_a_power_cut(
         if ended:
             assert number > len(own)
             return
+
+
+@pytest.mark.parametrize("step", ["set_aside", "forget_earlier"])
+def test_what_a_power_cut_has_left_half_done_is_not_in_the_way(tmp_path: Path, step: str) -> None:
+    folder = Folder(tmp_path)
+    folder.write(folder.certificate, "own")
+    if step == "forget_earlier":
+        folder.set_aside()
+    (tmp_path / "earlier.part").mkdir()
+    (tmp_path / "earlier.part/node.crt").touch()
+    getattr(folder, step)()
+    left = {str(path.relative_to(tmp_path)) for path in tmp_path.rglob("*")}
+    assert left == ({"earlier", "earlier/node.crt"} if step == "set_aside" else set())
+
+
+def test_files_keep_the_names_that_members_have_on_their_disks() -> None:
+    names = {
+        "authority": "authority.crt",
+        "authority_secret": "authority.pem",
+        "key": "node.key",
+        "certificate": "node.crt",
+        "serving_key": "serving.key",
+        "serving": "serving.pem",
+        "revoked": "revoked.crl",
+        "request": "join.json",
+        "pcsd_token": "pcsd-token",
+        "quorum_device": "qdevice.pem",
+    } | {name: name for name in ("rotation", "member", "left", "earlier")}
+    for meaning, name in names.items():
+        assert getattr(Folder(), meaning) == Path("/var/lib/slipway/cluster", name)
+
+
+def test_only_root_gets_into_the_folder(tmp_path: Path) -> None:
+    written, locked = Folder(tmp_path / "a/b"), Folder(tmp_path / "c/d")
+    written.write(written.authority, "for all", secret=False)
+    with locked.alone():
+        locked.set_aside()
+    modes = [x.stat().st_mode & 0o777 for x in (written.root, locked.root, locked.earlier)]
+    assert modes == [0o700] * 3 and written.authority.stat().st_mode & 0o777 == 0o644

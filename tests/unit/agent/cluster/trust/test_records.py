@@ -14,7 +14,7 @@ from agent.cluster import removal, tokens
 from agent.cluster.lock import HELD_SECONDS, NAME, add_lock
 from agent.cluster.trust import records, token
 from agent.cluster.trust.records import Enrolment, Records
-from agent.core.errors import Retry
+from agent.core.errors import Retry, SlipwayError
 from tests.lab.wait import until
 from tests.unit.agent.cluster.shared import Memory
 
@@ -159,3 +159,57 @@ def test_a_machine_is_known_by_its_certificate_or_its_key(serial, key, replaced)
     known = Records({"issued-ab": f"node2:{NOW}:own"})
     assert known.replaced("node2", serial, key) == replaced
     assert not known.replaced("node3", serial, key)
+
+
+def test_nothing_else_is_said_of_a_removed_node_and_all_of_the_others() -> None:
+    kinds = "signer copies ssh maintenance leaving links tokens renew renewed serving served"
+    shared = Memory()
+    shared.kept = {f"{kind}-{node}": "yes" for kind in kinds.split() for node in ("a", "b")}
+    removal.disown("a", shared)
+    assert list(shared.kept) == [f"{kind}-b" for kind in kinds.split()]
+
+
+@pytest.mark.parametrize("replace", [False, True])
+def test_an_enrolment_comes_back_from_its_text(replace: bool) -> None:
+    made = Enrolment("node2", "a" * 64, NOW, replace)
+    assert Enrolment.parse(str(made)) == made
+    with pytest.raises(SlipwayError, match="an enrolment is damaged"):
+        Enrolment.parse(f"{made}:")
+
+
+def test_what_ends_now_is_out_of_date() -> None:
+    texts = {
+        f"token-{MADE.id}": str(MADE.record()),
+        f"used-{MADE.id}": str(Enrolment("node2", "a" * 64, MADE.expires, False)),
+        "issued-ff": f"node2:{MADE.expires}",
+        "revoked-fe": f"1:{MADE.expires}",
+    }
+    assert Records(texts).outdated(MADE.expires) == tuple(texts)
+    assert Records(texts).outdated(MADE.expires - 1) == ()
+    assert Records(texts).revocations() == (records.Revocation(0xFE, 1, MADE.expires),)
+
+
+@pytest.mark.parametrize(
+    ("members", "other", "revoked"),
+    [
+        (None, "", []),
+        (["node1"], "", [0xAB]),
+        # It has become one, or is to take the place of another machine.
+        (["node2"], "", []),
+        (["node2"], "b" * 64, [0xAB]),
+    ],
+)
+def test_who_has_not_joined_in_time_loses_its_certificate(members, other, revoked) -> None:
+    shared = Memory()
+    records.consume(shared, MADE.id, enrolment())
+    shared.create("issued-ab", f"node2:{NOW + 200}:{'a' * 64}")
+    shared.create("issued-cd", f"node2:{NOW + 200}:{other}")
+    records.purge(shared, NOW + 99, members)
+    assert not Records(shared.texts()).revocations()
+    records.purge(shared, NOW + 100, members)
+    assert [each.serial for each in Records(shared.texts()).revocations()] == revoked
+
+
+def test_a_token_that_is_revoked_while_it_is_used_lets_nobody_in(monkeypatch) -> None:
+    monkeypatch.setattr(Memory, "create", lambda *_: False)
+    assert records.consume(Memory(), MADE.id, enrolment()) is False

@@ -97,3 +97,35 @@ def test_an_unknown_token_lets_nobody_in() -> None:
 def test_a_token_for_any_node_says_no_name() -> None:
     word = token.issue(["192.0.2.1:2226"], "ab" * 32, NOW).encode()
     assert json.loads(base64.urlsafe_b64decode(word + "==")).keys() == {*"vske", "fp", "id"}
+
+
+@pytest.mark.parametrize(
+    ("key", "good", "bad"),
+    [
+        ("s", [["a:1"], ["a:1"] * 32], [[], ["a:1"] * 33, ["a"], ["::1:1"]]),
+        ("fp", ["0" * 64], ["0" * 63]),
+        ("id", ["0" * 16], ["0" * 17]),
+        ("k", ["-" * 43], ["-" * 42]),
+        ("n", [None], ["A"]),
+        ("e", [0, 10**12 - 1], [-1, 10**12]),
+        ("x", [], [1]),
+        # Each is a member, but together they are longer than any token.
+        ("s", [], [["a" * 250 + ":1"] * 32]),
+    ],
+)
+def test_what_a_token_may_say(key: str, good: list[object], bad: list[object]) -> None:
+    def decode(value: object) -> Token:
+        fields = json.loads(MADE.model_dump_json(by_alias=True)) | {key: value}
+        return Token.decode(base64.urlsafe_b64encode(json.dumps(fields).encode()).decode())
+
+    for value in good:
+        assert json.loads(decode(value).model_dump_json(by_alias=True))[key] == value
+    for value in bad:
+        with pytest.raises(SlipwayError, match="not a join token\n.*slipway token create"):
+            decode(value)
+
+
+def test_members_of_every_version_read_its_keys() -> None:
+    said = json.loads(base64.urlsafe_b64decode(MADE.encode() + "=="))
+    assert said.keys() == {"v", "s", "fp", "id", "k", "n", "e"}
+    assert str(MADE.record()).endswith(f":{NOW + 60}:node2:new")

@@ -236,3 +236,11 @@ def test_a_match_without_properties_shows_the_nics_alone() -> None:
     with pytest.raises(NetworkError, match="no NIC matches interface") as caught:
         plan(static(interface={"driver": "e1000"}), machine(nic(1)))
     assert str(caught.value.hint).count("eno1") == 1
+    assert caught.value.where == "[network]"
+
+
+def test_of_several_that_match_a_lease_counts_only_for_dhcp() -> None:
+    found = machine(nic(1), nic(2), leases=(lease(interface="eno2"),))
+    intel = {"filter": {"ID_VENDOR": "Intel"}}
+    assert management_nics(plan(network(source="from-dhcp", **intel), found)) == ["eno2"]
+    assert management_nics(plan(static(**intel), found)) == ["eno1"]

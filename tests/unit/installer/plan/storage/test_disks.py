@@ -9,8 +9,10 @@ from typing import Any
 import pytest
 
 from agent.core.errors import SlipwayError
+from installer.answers.places import DEFAULT_LABEL
 from installer.inventory.disks import membership
 from installer.inventory.model import Disk
+from installer.plan.disk_checks import way_on, why_unusable
 from installer.plan.disks import Choice, choose_disks
 from tests.unit.installer.plan.storage.machines import content, disk, machine, setup
 
@@ -391,3 +393,53 @@ def test_an_extra_pool_may_be_smaller_than_a_node() -> None:
     for way in ({"disk_list": ["sdb"]}, {"select": {"sort": "name"}}):
         choice = _choose(disk("sda"), disk("sdb", gib=4), data=[pool | way])
         assert [item.name for item in choice.data["x"]] == ["sdb"]
+
+
+@pytest.mark.parametrize(
+    "kind", ["vfat", "exfat", "ntfs", "iso9660", "udf", "ext2", "ext3", "ext4", "xfs"]
+)
+@pytest.mark.parametrize("stick", [{"bus": "usb"}, {"bus": "mmc", "removable": True}, {}])
+def test_what_may_hold_an_answer(kind: str, stick: dict[str, Any]) -> None:
+    labelled = disk("sdb", contents=(content("/dev/sdb1", kind, label=DEFAULT_LABEL),), **stick)
+    holds = bool(stick) and kind != "xfs"
+    assert (DEFAULT_LABEL in why_unusable(labelled)) is holds
+    assert ("serial number" in (way_on(labelled) or "")) is holds
+
+
+@pytest.mark.parametrize(("system", "gib"), [(True, 8), (False, 1)])
+def test_the_smallest_disks(system: bool, gib: int) -> None:
+    assert why_unusable(disk("sda", gib), system=system) == ""
+    assert why_unusable(disk("sda", gib - 0.001), system=system) == f"smaller than {gib} GiB"
+
+
+def test_one_of_several_paths_is_refused_with_the_way_on() -> None:
+    with pytest.raises(SlipwayError, match="multipath disk: choose one that has a single path"):
+        _choose(disk("sda", in_use="one of 2 paths to a disk"))
+
+
+@pytest.mark.parametrize(
+    ("table", "reasons"),
+    [
+        ({"disk_list": ["sdb"]}, ("not named in disk-list", "named sdb in disk-list")),
+        ({"select": {"name": "sdb"}}, ("does not fit select", "fits select")),
+        (
+            {"select": {"sort": "largest"}},
+            ("fits select, but comes after the first 1", "fits select, largest first"),
+        ),
+    ],
+)
+def test_why_a_disk_is_taken_and_why_not(table: dict[str, Any], reasons: tuple[str, str]) -> None:
+    assert tuple(_choose(disk("sda"), disk("sdb", 64), **table).reasons.values()) == reasons
+
+
+def test_a_refusal_describes_disks_of_which_little_is_known() -> None:
+    bare = disk("sda", size_bytes=10**10, model="", serial="", bus="", links=(), udev={})
+    with pytest.raises(SlipwayError) as refused:
+        _choose(bare, disk("sdb", size_bytes=2 * 10**10), select={"name": "sd*", "count": 1})
+    assert refused.value.where == "disk-setup.select"
+    assert str(refused.value.hint).endswith(
+        "/dev/sda (unknown model, serial unknown, unknown bus, 10.0 GB), "
+        "/dev/sdb (QEMU HARDDISK, serial SER-SDB, ata, 20.0 GB)"
+    )
+    with pytest.raises(SlipwayError, match="There are no disks"):
+        choose_disks(setup(), "none", machine())

@@ -61,3 +61,9 @@ def test_ids_go_with_the_disk_and_not_with_its_place() -> None:
     assert derived_uuid([here], "root") == derived_uuid([moved], "root")
     assert derived_uuid([here], "root") != derived_uuid([here], "data")
     assert derived_uuid([here], "root") != derived_uuid([here, disk("sdb")], "root")
+
+
+@pytest.mark.parametrize("opaque", ["wwn-0x5", "nvme-eui.1", "nvme-nvme.1", "nvme-uuid.1"])
+def test_a_name_that_people_can_read_comes_first(opaque: str) -> None:
+    links = (f"/dev/disk/by-id/{opaque}", "/dev/disk/by-id/x-model_serial")
+    assert stable_link(disk("sda", links=links, udev={})) == links[1]

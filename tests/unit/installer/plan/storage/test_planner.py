@@ -11,7 +11,7 @@ from agent.node.storage import Directory, LvmThin, Zfs
 from installer.answers.disks import DiskSetup
 from installer.inventory.model import Firmware, Inventory
 from installer.plan.model import PlannedDisk, StoragePlan
-from installer.plan.storage import plan_storage
+from installer.plan.storage import check_pool_name, plan_storage
 from installer.plan.storage_actions import (
     CreateRaid,
     CreateSubvolume,
@@ -295,3 +295,30 @@ def test_an_extra_pool_on_btrfs_is_mounted_with_all_its_options() -> None:
     pool = {"name": "bulk", "layout": "btrfs", "disk_list": ["sdb", "sdc"], "btrfs": options}
     plan = _plan(setup(data=[pool]), machine(*(disk(f"sd{letter}") for letter in "abc")))
     assert plan.fstab[-1][2:] == ("btrfs", "nofail,compress=zstd,degraded", 0, 0)
+
+
+@pytest.mark.parametrize(
+    ("kind", "layout"), [("btrfs", "btrfs"), ("zfs", "zfs"), ("lvm", "lvm-thin")]
+)
+@pytest.mark.parametrize("extra", [False, True])
+def test_a_mirror_of_one_disk_is_refused_at_its_table(kind: str, layout: str, extra: bool) -> None:
+    one = {"select": {"name": "sdb"}, kind: {"raid": "raid1"}}
+    root = {"filesystem": "ext4" if kind == "lvm" else kind}
+    table = setup(data=[{"name": "x", "layout": layout, **one}]) if extra else setup(**root, **one)
+    with pytest.raises(SlipwayError, match="needs at least 2 disks, and 1 is chosen") as refused:
+        _plan(table, machine(disk("sda"), disk("sdb")))
+    assert refused.value.where == ("disk-setup.data.x" if extra else f"disk-setup.{kind}")
+
+
+@pytest.mark.parametrize(
+    ("layout", "name", "words"),
+    [
+        ("lvm-thin", "null", "a volume group cannot be called null"),
+        ("zfs", "usr", "a ZFS pool cannot be called usr"),
+        *(("zfs", f"{x}1", "a word of ZFS") for x in ("mirror", "raidz", "draid", "spare", "log")),
+        *(("btrfs", x, "the node's own pool") for x in ("local", "rpool", "slipway")),
+    ],
+)
+def test_why_a_pool_cannot_have_its_name(layout: Any, name: str, words: str) -> None:
+    with pytest.raises(SlipwayError, match=words):
+        check_pool_name(name, layout, "here")

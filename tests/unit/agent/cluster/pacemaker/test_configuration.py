@@ -1,0 +1,61 @@
+"""What pcs and sbd say of a cluster's settings."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from agent.cluster.pacemaker import ask, configuration, sbd
+from agent.cluster.pacemaker.configuration import READER
+from agent.core.errors import SlipwayError
+from tests.unit.agent.own_node import own_folders, stand_in
+
+BARE = {"cluster_name": "lab", "nodes": []}
+
+
+@pytest.mark.parametrize(
+    ("device", "kind", "server"),
+    [
+        (None, "none", ""),
+        ({}, "ffsplit", ""),
+        ({"model_options": {"host": "q.example.org"}}, "ffsplit", "q.example.org"),
+        ({"model_options": {"algorithm": "lms"}}, "lms", ""),
+    ],
+)
+def test_the_quorum_device(device: object, kind: str, server: str) -> None:
+    made = READER.validate_python(BARE | {"quorum_device": device})
+    assert (made.device, made.server) == (kind, server)
+
+
+def test_addresses_are_in_the_order_of_their_links() -> None:
+    addresses = [{"addr": "192.0.2.1", "link": "1"}, {"addr": "192.0.2.2", "link": "0"}]
+    nodes = [{"name": "node1", "nodeid": "1", "addrs": addresses}]
+    (node,) = READER.validate_python(BARE | {"nodes": nodes}).nodes
+    assert node.addresses == ("192.0.2.2", "192.0.2.1")
+
+
+def test_pcs_reads_a_copy_and_what_is_not_understood_is_not_kept(tmp_path: Path) -> None:
+    with own_folders(tmp_path):
+        words = "cluster config show --output-format=json --corosync_conf"
+        stand_in("pcs", f'[ "$1 $2 $3 $4 $5" = "{words}" ] && cat "$6"')
+        configuration.PATH.write_text("{}")
+        with pytest.raises(SlipwayError, match="is not understood"):
+            configuration.read()
+        assert not configuration.KEPT.exists()
+        configuration.PATH.write_text(json.dumps(BARE))
+        assert configuration.read_own().cluster_name == "lab"
+
+
+@pytest.mark.parametrize(("value", "seconds"), [("30", 30), ("30s", 30), (" 30 ", 30), ("-1", 0)])
+def test_how_long_the_members_wait(monkeypatch, value: str, seconds: int) -> None:
+    monkeypatch.setattr(sbd.cib, "properties", lambda: {"stonith-watchdog-timeout": value})
+    assert sbd.fencing_seconds() == seconds
+
+
+def test_one_look_hears_of_one_moment() -> None:
+    question = ("cat", "/proc/sys/kernel/random/uuid")
+    with ask.one_look():
+        assert ask.looking() and ask.ask(*question) == ask.ask(*question)
+    assert not ask.looking() and ask.ask(*question) != ask.ask(*question)
