@@ -93,4 +93,12 @@ def test_the_others_are_tried_after_a_start_and_each_hour(member: Member, tmp_pa
         rotation.try_others(member.shared, tried, now)
         return "tokens-node2" in member.shared.texts()
 
-    assert [asks(0), asks(60), asks(3601), asks(-60)] == [True, False, True, True]
+    assert [asks(0), asks(0), asks(3599), asks(3600), asks(-1)] == [True, False, False, True, True]
+
+
+def test_the_others_are_tried_at_once_after_a_rotation(member: Member) -> None:
+    rotation.try_others(member.shared)
+    member.rotate()
+    REFUSING.write_text("  node2: Unable to authenticate\n")
+    rotation.try_others(member.shared)
+    assert "tokens-node2" in member.shared.texts()

@@ -14,7 +14,7 @@ from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.trust import authority, token
 from agent.cluster.trust.authority import Authority
 from agent.cluster.trust.folder import Folder
-from agent.cluster.trust.records import Enrolment, consume
+from agent.cluster.trust.records import Enrolment, Records, consume
 from agent.core.errors import Retry, SlipwayError
 from tests.unit.agent.cluster import pcsd
 from tests.unit.agent.cluster.shared import Memory
@@ -97,3 +97,18 @@ def test_a_revoked_token_opens_nothing(member: Member) -> None:
     assert member.shared.texts() == {}
     with pytest.raises(SlipwayError, match="there is no token"):
         tokens.revoke(member.shared, made.id)
+
+
+@pytest.mark.parametrize(("members", "revoked"), [(["node1"], [0xAB]), (["node3"], [])])
+def test_who_is_joining_with_it_loses_its_certificate(member: Member, members, revoked) -> None:
+    made = member.create(None)
+    consume(member.shared, made.id, Enrolment("node3", "0" * 64, made.expires, False))
+    member.shared.create("issued-ab", f"node3:{made.expires}:{'0' * 64}")
+    tokens.revoke(member.shared, made.id, members)
+    assert [each.serial for each in Records(member.shared.texts()).revocations()] == revoked
+
+
+def test_a_token_of_a_large_cluster_stays_short(member: Member, monkeypatch) -> None:
+    many = {f"node{n}": (f"192.0.2.{n}", f"198.51.100.{n}") for n in range(1, 33)}
+    monkeypatch.setattr(Pcsd, "members", lambda _: many)
+    assert member.create(None).members == tuple(f"192.0.2.{n}:2226" for n in range(1, 9))

@@ -151,3 +151,9 @@ def test_a_node_that_is_started_is_waited_for(monkeypatch: pytest.MonkeyPatch) -
     with pytest.raises(Retry, match="waiting for node1 to take part"):
         local.start_configured("node1", systemd)
     assert systemd.asked == ["start corosync.service pacemaker.service"]
+
+
+def test_members_of_every_version_make_the_same_key_for_csync2() -> None:
+    assert (
+        csync2.secret(b"key") == "e58c7fa782c400f000937a8e9f46c67082339e02790fc0971b73a7cc6ba622aa"
+    )

@@ -10,6 +10,7 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from agent.node.config import WEBHOOK
+from installer.inventory.model import VolumeGroup
 from installer.medium import NODE_IMAGE, ZFS_IMAGE
 from installer.plan.model import (
     Action,
@@ -188,3 +189,11 @@ def test_the_order_of_all_that_follows_the_storage() -> None:
 def test_every_action_has_words() -> None:
     kinds = {each.model_fields["kind"].default for each in get_args(get_args(Action)[0])}
     assert {kind for kind, title in TITLES.items() if title} == kinds
+
+
+def test_old_storage_is_renamed_only_where_the_answer_allows_it() -> None:
+    old = {"volume_groups": (VolumeGroup(name="slipway", uuid="uj2BKv", devices=("/dev/sdb",)),)}
+    with pytest.raises(SlipwayError, match="rename-old-storage = true"):
+        plan(MINIMAL, **old)
+    actions = plan(MINIMAL | {"rename-old-storage": True}, **old).actions
+    assert "retire-volume-group" in [action.kind for action in actions]

@@ -12,11 +12,14 @@ import threading
 import tracemalloc
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
+from cryptography.hazmat.primitives.serialization import Encoding
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
+from starlette.testclient import TestClient
 
 from agent.cluster.enrolment import application, decide, server
 from agent.cluster.enrolment.limits import RateLimit
@@ -309,8 +312,31 @@ def test_an_answer_says_no_more_than_it_has_to(tmp_path: Path) -> None:
         assert b"application/x-pem-file" in head and b"uvicorn" not in head
 
 
-def test_strangers_wait_in_a_line_of_their_own(tmp_path: Path, monkeypatch) -> None:
+def said_at_every_door(limit: RateLimit) -> set[tuple[int, str | None, str]]:
+    """To a node with a certificate on this machine: status, when to come again, and the error."""
+    known = {key: GOOD[key] for key in ("id", "secret", "node")}
+    bodies = {
+        "/v1/enrol": GOOD,
+        "/v1/guests": known | {"guests": {}},
+        "/v1/ready": {"id": GOOD["id"], "pcsd_token": "t" * 64},
+        "/v1/renew": {},
+    }
+    inner = application.Endpoint("", no_answer, limit).application()
+    shown = authority.Authority.create("lab", datetime.now(UTC)).certificate
+
+    async def as_tls_does(scope, receive, send) -> None:
+        told = {application.PEER: shown.public_bytes(Encoding.DER), "client": ("127.0.0.1", 1)}
+        await inner(scope | told, receive, send)
+
+    client = TestClient(as_tls_does)
+    said = [client.post(path, json=body) for path, body in bodies.items()]
+    said += [client.request(how, path) for how, path in application.PCS_ASKS]
+    assert {each.headers["connection"] for each in said} == {"close"}
+    return {(x.status_code, x.headers.get("retry-after"), x.json()["error"]) for x in said}
+
+
+def test_every_door_has_a_line_and_a_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(application, "WAITING", -application.WORKERS)
-    with running(tmp_path, no_answer) as member:
-        status, answer = post(member, "/v1/enrol", json.dumps(GOOD).encode())
-    assert status == 503 and "too many requests at once" in answer["error"]
+    assert said_at_every_door(NoLimit()) == {(503, None, "too many requests at once; try again")}
+    monkeypatch.setattr(NoLimit, "wait", lambda *_: 7.0)
+    assert said_at_every_door(NoLimit()) == {(429, "7", "too many requests")}

@@ -82,6 +82,15 @@ def test_each_word_about_a_node_counts(flag: str) -> None:
     assert {name: value for name, value in vars(node).items() if value} == {"name": "n", flag: True}
 
 
+def test_what_is_stopped_is_told_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    stopped = '<primitive id="a" class="ocf" provider="pacemaker" type="Dummy"/>'
+    file = tmp_path / "cib.xml"
+    file.write_text(CIB.format("").replace("<resources/>", f"<resources>{stopped}</resources>"))
+    monkeypatch.setitem(command.ENVIRONMENT, "CIB_file", str(file))
+    found = monitor.resources(ElementTree.fromstring(monitor.query()))
+    assert found == (monitor.Resource("a", False, "stopped", ""),)
+
+
 def test_where_a_resource_runs() -> None:
     root = ElementTree.fromstring('<resource id="a" active="true"><node name="n"/></resource>')
     assert monitor.resources(root) == (monitor.Resource("a", True, "unknown", "n"),)

@@ -174,3 +174,10 @@ def test_the_networks_mtu_is_that_of_its_own_bridge_alone() -> None:
     bridges = [{"name": "vmbr0", "ports": ["eno1"]}, {"name": "vmbr1", "ports": ["eno2"]}]
     made = plan(static(mtu=9000, bridges=bridges), machine(nic(1), nic(2)))
     assert (profile(made, "vmbr0").mtu, profile(made, "vmbr1").mtu) == (9000, None)
+
+
+def test_a_link_may_carry_one_with_the_same_mtu() -> None:
+    bonds = [{"name": "b", "mode": "broadcast", "interfaces": ["eno2"], "mtu": 9000}]
+    vlans = [{"name": "v", "id": 1, "interface": "b", "mtu": 9000}]
+    made = plan(static(interface="eno1", bonds=bonds, vlans=vlans), machine(nic(1), nic(2)))
+    assert {"b", "v"} <= {each.id for each in made.profiles}

@@ -62,3 +62,9 @@ def test_large_disks_have_more_swap_than_little_memory(disk_gib: int, swap_mib: 
 def test_the_root_has_all_of_a_small_disk_but_an_extent(left_mib: int) -> None:
     sizes = lvm_sizes((left_mib + 1024) * 1024, 4096, LvmOptions(swapsize=1))
     assert sizes == LvmSizes(2**20, left_mib * 1024 - EXTENT_KIB, None)
+
+
+@pytest.mark.parametrize(("memory_mib", "swap_mib"), [(256, 512), (8188, 8188), (65536, 8192)])
+def test_swap_has_limits(memory_mib: int, swap_mib: int) -> None:
+    disk_gib = 8 if memory_mib < 512 else 1000
+    assert default_swap_kib(disk_gib * 2**20, memory_mib) == swap_mib * 1024
