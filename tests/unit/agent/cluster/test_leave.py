@@ -16,11 +16,12 @@ from agent.cluster.pacemaker.sbd import Sbd
 from agent.cluster.trust.folder import Folder
 from agent.cluster.trust.records import Records
 from agent.core import wait
+from agent.core.command import run
 from agent.core.errors import Retry, SlipwayError, WaitForOperator
 from tests.places import DATA
 from tests.unit.agent.cluster import pcsd
 from tests.unit.agent.cluster.shared import Memory
-from tests.unit.agent.own_node import install, own_folders, own_network
+from tests.unit.agent.own_node import ACTIVE, install, own_folders, own_network
 from tests.unit.fake_time import FakeTime
 
 SIGNERS = Records({"signer-node1": "yes", "signer-node2": "yes"})
@@ -116,7 +117,7 @@ def test_what_it_had_of_the_cluster_is_gone(
 ) -> None:
     closed: list[object] = []
     monkeypatch.setattr(libvirt, "close", closed.append)
-    monkeypatch.setattr(packages, "release", lambda: None)
+    monkeypatch.setattr(packages, "release", lambda: closed.append("packages"))
     with own_folders(tmp_path), own_network():
         install("systemctl")
         folder = Folder()
@@ -127,11 +128,17 @@ def test_what_it_had_of_the_cluster_is_gone(
         with pytest.raises(SlipwayError, match="is a member of a cluster"):
             leave.live_alone(folder)
         configuration.PATH.unlink()
+        ACTIVE.mkdir()
+        for unit in (*units.SERVICES, *units.TRANSPORT, "other.service"):
+            (ACTIVE / unit).touch()
+        run(["nft", "add table inet slipway_tunnel; add table inet other"])
         for _ in range(2):
             leave.live_alone(folder)
         assert [path.name for path in folder.root.iterdir()] == [folder.left.name]
         assert "node2" not in hosts.PATH.read_text()
-    assert len(closed) == 2 and units.SERVICES
+        assert [path.name for path in ACTIVE.iterdir()] == ["other.service"]
+        assert run(["nft", "list", "tables"]).stdout == "table inet other\n"
+    assert len(closed) == 4 and closed[1::2] == ["packages"] * 2
 
 
 def test_the_last_member_ends_the_cluster_and_others_wait_to_be_let_go(
@@ -147,3 +154,28 @@ def test_the_last_member_ends_the_cluster_and_others_wait_to_be_let_go(
     monkeypatch.setattr(leave, "read_cluster", lambda _: (state(True, True), None))
     leave.ask("node1", shared)
     assert (destroyed, list(shared.texts()), len(time.slept)) == ([True], ["parting-node1"], 3)
+
+
+def test_a_minority_lets_nobody_go() -> None:
+    cluster = state(True)
+    cut_off = cluster.quorum.model_copy(update={"quorate": False})
+    with pytest.raises(WaitForOperator, match="no quorum here"):
+        leave.check("node1", cluster.model_copy(update={"quorum": cut_off}), SIGNERS)
+
+
+def test_a_device_counts_while_it_votes() -> None:
+    cluster = state(True, True, False, device="ffsplit")
+    leave.check("node1", cluster, SIGNERS)
+    silent = cluster.quorum.model_copy(update={"device_votes": False})
+    with pytest.raises(WaitForOperator, match="no quorum without node1"):
+        leave.check("node1", cluster.model_copy(update={"quorum": silent}), SIGNERS)
+
+
+def test_nobody_is_let_go_whom_the_others_need(monkeypatch: pytest.MonkeyPatch) -> None:
+    shared, view = Memory(), parse((DATA / "cluster/crm_mon.xml").read_text())
+    shared.replace("parting-node2", "yes")
+    monkeypatch.setattr(leave, "read_cluster", lambda _: (state(True, True, False), view))
+    monkeypatch.setattr(leave.monitor, "read_pacemaker", lambda: view)
+    assert leave.let_go("node3", shared) is False
+    with pytest.raises(WaitForOperator, match="no quorum without node2"):
+        leave.let_go("node1", shared)
