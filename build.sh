@@ -174,7 +174,7 @@ clean() {
     rm -rf "$out"/{cache,cluster,cluster-lab,cluster-page,lab,logs,manifest.json,netboot,repository,serve,SHA256SUMS}
     [[ ! -d $out ]] || rmdir --ignore-fail-on-non-empty "$out"
     [[ ${1-} == --all && -d $cache ]] || return 0
-    rm -rf "$cache"/{apt,black,lint,lock,mypy,packages.bin,python,steps,tools}
+    rm -rf "$cache"/{apt,black,libvirt,lint,lock,mypy,packages.bin,python,steps,tools}
     rmdir --ignore-fail-on-non-empty "$cache"
 }
 

@@ -26,22 +26,23 @@ PROCESSES = 2
 @pytest.hookimpl(tryfirst=True)
 def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
     """For `--numprocesses auto`, which build.sh says."""
-    return PROCESSES * (2 if _only_quick(config) else 1)
+    return PROCESSES * (2 if only_quick(config) else 1)
 
 
 def pytest_configure(config: pytest.Config) -> None:
     """A file's quick tests share their fixtures; and where they wait, one process does, not all."""
-    if _only_quick(config) and config.option.dist == "loadgroup":
+    if only_quick(config) and config.option.dist == "loadgroup":
         config.option.dist = "loadfile"
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     """Each process would read the laboratory, to find no quick test in it."""
     folder = f"{os.path.relpath(collection_path, config.rootpath)}/"
-    return _only_quick(config) and folder in NEED_IT or None
+    return only_quick(config) and folder in NEED_IT or None
 
 
-def _only_quick(config: pytest.Config) -> bool:
+def only_quick(config: pytest.Config) -> bool:
+    """Whether the laboratory is left out."""
     return config.option.markexpr in ("not lab", "not lab and not matrix")
 
 

@@ -8,12 +8,25 @@ import gc
 from collections.abc import Generator
 
 import pytest
+from hypothesis import HealthCheck, settings
 
 from agent.core import command
+from tests.build import only_quick
 from tests.spawning import Spawning
 
 # Thousands of tests stay in memory, and Python would look them over for garbage again and again.
 gc.set_threshold(50_000)
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """Hypothesis looks at no clock. The quick tests draw fewer examples, and others each time."""
+    settings.register_profile(
+        "slipway",
+        deadline=None,
+        suppress_health_check=[HealthCheck.too_slow],
+        max_examples=25 if only_quick(config) else 100,
+    )
+    settings.load_profile("slipway")
 
 
 @pytest.hookimpl(tryfirst=True)

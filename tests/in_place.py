@@ -13,10 +13,11 @@ tree=$1
 shift
 mount -t tmpfs tmpfs /mnt
 mkdir /mnt/written /mnt/work /mnt/root
-mount -t overlay -o "lowerdir=$tree:/,upperdir=/mnt/written,workdir=/mnt/work" overlay /mnt/root
-for folder in dev proc sys tmp; do
-    mount --rbind "/$folder" "/mnt/root/$folder"
-done
+{
+    echo "overlay /mnt/root overlay lowerdir=$tree:/,upperdir=/mnt/written,workdir=/mnt/work"
+    for folder in dev proc sys tmp; do echo "/$folder /mnt/root/$folder none rbind"; done
+} >/mnt/fstab
+mount --all --fstab /mnt/fstab
 exec chroot /mnt/root "$@"
 """
 

@@ -3,7 +3,7 @@
     ./build.sh run -- python3 -m tests.mutate agent/guests/backup --count 100 --seed 1
 
 The tests are the quick ones of the mirrored folder under tests/unit, and of every --also; those are
-also asked where no test is seen to get, as they may start the source as a program. It works on a
+also asked where they are not seen to get, as they may start the source as a program. It works on a
 copy, without disks and with a loopback of its own, because a changed program may do anything.
 """
 
@@ -470,7 +470,7 @@ def mutate(folder: Path, tests: list[str], options: argparse.Namespace) -> None:
     ]
     chosen, noticed = list(choose(found, options.count, options.seed)), 0
     for change in chosen:
-        asked = reached.tests(change) or reached.below(options.also)
+        asked = list(dict.fromkeys([*reached.tests(change), *reached.below(options.also)]))
         if not asked:
             print(f"{change}  (no test gets there)", flush=True)
         elif survives(change, asked, reached, imported):

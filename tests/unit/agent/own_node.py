@@ -8,13 +8,14 @@ import shutil
 import socket
 import subprocess
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import pytest
 
 from agent.cluster.pacemaker import configuration
 from agent.core.command import run
+from agent.core.files import write_atomically
 from tests.lab.wait import until
 from tests.places import DATA, TOP
 
@@ -30,6 +31,10 @@ FOLDERS = (
     "/var/tmp",
 )
 RUN = Path("/run/libvirt")
+# What libvirt has learnt of QEMU, in some seconds, and where tests keep it. libvirt knows when it
+# is out of date.
+LEARNT = Path("/var/cache/libvirt/qemu/capabilities")
+KEPT = Path(os.environ["SLIPWAY_CACHE"], "libvirt")
 # What is true until the next start, of libvirt and of Slipway.
 STATES = (RUN, Path("/run/slipway"))
 # Where programs are looked for first.
@@ -127,6 +132,7 @@ def libvirt() -> Iterator[None]:
     """libvirt's daemon, in such folders, as programs find it on a node."""
     for name, text in LIBVIRT.items():
         Path("/etc/libvirt", name).write_text(text)
+    _copy(KEPT, LEARNT)
     argv = ["libvirtd", "--pid-file", RUN / "pid"]
     with subprocess.Popen(argv, stderr=subprocess.DEVNULL) as daemon:
         try:
@@ -140,6 +146,14 @@ def libvirt() -> Iterator[None]:
             yield
         finally:
             daemon.terminate()
+    # tests.mutate can write nowhere.
+    with suppress(OSError):
+        _copy(LEARNT, KEPT)
+
+
+def _copy(source: Path, target: Path) -> None:
+    for path in source.glob("*.xml"):
+        write_atomically(target / path.name, path.read_text())
 
 
 def define(name: str, devices: str = "", firmware: str = "") -> None:

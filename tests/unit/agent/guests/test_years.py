@@ -47,6 +47,7 @@ def test_nothing_is_lost_and_nothing_runs_twice(tmp_path: Path) -> None:
         live(SEED or secrets.token_hex(4), tmp_path / str(number))
 
 
+@pytest.mark.lab
 @pytest.mark.matrix
 @pytest.mark.parametrize(
     ("module", "name", "fault", "what"),

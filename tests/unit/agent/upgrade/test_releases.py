@@ -38,6 +38,8 @@ def node(tmp_path: Path, keys: SiteKeys, monkeypatch: pytest.MonkeyPatch) -> Ite
     with own_folders(memory):
         # With a lock that other tests want too.
         mount("tmpfs", "/var/cache/apt", "tmpfs")
+        # No package here has questions, and Perl would be started to see that.
+        Path("/etc/apt/apt.conf.d/70debconf").unlink()
         key = Path("/etc/apt/site.asc")
         key.write_text(keys.packages.read_text())
         monkeypatch.setattr(releases, "SITE_KEY", key)

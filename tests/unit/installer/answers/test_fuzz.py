@@ -35,7 +35,6 @@ def all_keys(node: Any) -> set[str]:
 
 
 # A loaded machine is not a failure.
-UNHURRIED = settings(deadline=None)
 KEYS = sorted(all_keys(json_schema()))
 texts = st.text(max_size=20) | st.sampled_from(["from-dhcp", "zfs", "raid1", "10.0.0.1/8", "sda"])
 keys = st.sampled_from(KEYS) | st.text(max_size=8)
@@ -46,7 +45,6 @@ data = st.recursive(
 )
 
 
-@settings(UNHURRIED)
 @given(st.binary(max_size=400), st.sampled_from(FORMATS))
 @example(b"\xef\xbb\xbf", "toml")
 @example(b"\x00", "json")
@@ -54,13 +52,11 @@ def test_any_bytes(content: bytes, format: Literal["toml", "json"]) -> None:
     try_to_load(content, format)
 
 
-@settings(UNHURRIED)
 @given(data)
 def test_any_data_with_known_keys(content: object) -> None:
     try_to_load(json.dumps(content).encode(), "json")
 
 
-@settings(UNHURRIED)
 @given(st.dictionaries(st.sampled_from(KEYS), data, max_size=5), data)
 def test_a_valid_answer_with_anything_added(added: dict[str, object], inner: object) -> None:
     tables = {name: {**table, **added} for name, table in MINIMAL.items()}
@@ -69,7 +65,7 @@ def test_a_valid_answer_with_anything_added(added: dict[str, object], inner: obj
     )
 
 
-@settings(UNHURRIED, max_examples=200)
+@settings(max_examples=2 * settings().max_examples)
 @given(st.randoms(use_true_random=False), st.integers(1, 6))
 def test_a_damaged_answer(chance: random.Random, changes: int) -> None:
     content = bytearray(MINIMAL_TOML.encode())
@@ -86,7 +82,6 @@ def test_a_damaged_answer(chance: random.Random, changes: int) -> None:
     try_to_load(bytes(content), "toml")
 
 
-@settings(UNHURRIED)
 @given(st.integers(1, 3000), st.sampled_from(["[", "{a=", "a.", "[a.", "[[", '"""', "'a'."]))
 def test_deep_nesting(depth: int, opening: str) -> None:
     try_to_load(b"a = " + opening.encode() * depth, "toml")

@@ -7,7 +7,7 @@ import tomllib
 from typing import Any
 
 import pytest
-from hypothesis import HealthCheck, given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from agent.core.errors import SlipwayError
@@ -113,7 +113,6 @@ def test_node_configuration_is_what_the_agent_reads() -> None:
     assert config.boot.kernel_parameters == PARAMETERS
 
 
-@settings(suppress_health_check=[HealthCheck.too_slow], deadline=None)
 @given(st.lists(st.text(st.characters(min_codepoint=0x21, max_codepoint=0x7E), min_size=1)))
 def test_any_kernel_parameter_reaches_the_configuration(parameters: list[str]) -> None:
     made = plan_files(PLAIN, plan(static()), STORAGE, ClusterConfig(), tuple(parameters))

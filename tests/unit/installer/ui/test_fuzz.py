@@ -16,6 +16,7 @@ from installer.session.session import Session
 from installer.ui.page import Button, Go
 from installer.ui.pages import CHOICES
 from installer.ui.screen import Screen
+from tests.build import only_quick
 from tests.unit.installer.conftest import Hall
 from tests.unit.installer.session.machines import PASSWORD
 
@@ -122,9 +123,9 @@ def test_random_keys(monkey: Monkey) -> None:
     assert set(PLACES) <= pages, f"seed {seed}"
 
 
-def test_there_is_a_way_out_of_every_page(monkey: Monkey) -> None:
+def test_there_is_a_way_out_of_every_page(monkey: Monkey, pytestconfig: pytest.Config) -> None:
     """From wherever random keys have led, a restart is at most the menu and a button away."""
-    for turn in range(3 * len(PLACES)):
+    for turn in range(len(PLACES) * (1 if only_quick(pytestconfig) else 3)):
         monkey.put(PLACES[turn % len(PLACES)])
         for _key in range(KEYS_EACH):
             monkey.press_any()

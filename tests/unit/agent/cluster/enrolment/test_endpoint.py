@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 from cryptography.hazmat.primitives.serialization import Encoding
-from hypothesis import HealthCheck, given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 from starlette.testclient import TestClient
 
@@ -85,9 +85,6 @@ JSON = st.recursive(
 )
 
 
-@settings(
-    max_examples=60, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture]
-)
 @given(body=st.binary() | JSON.map(lambda value: json.dumps(value).encode()))
 @pytest.mark.parametrize("path", ["/v1/enrol"])
 def test_anything_else_than_a_request_is_refused(member: Running, path: str, body: bytes) -> None:
@@ -96,9 +93,6 @@ def test_anything_else_than_a_request_is_refused(member: Running, path: str, bod
     assert answer["error"].startswith("the request is not valid")
 
 
-@settings(
-    max_examples=60, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture]
-)
 @given(key=st.sampled_from(sorted(GOOD)), value=JSON.filter(lambda value: value != []))
 def test_a_request_with_one_bad_field_is_refused(member: Running, key: str, value: object) -> None:
     status, answer = post(member, "/v1/enrol", json.dumps({**GOOD, key: value}).encode())

@@ -6,7 +6,7 @@ from ipaddress import ip_address, ip_interface
 from typing import Any
 
 import pytest
-from hypothesis import HealthCheck, given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 from pydantic import ValidationError
 
@@ -189,7 +189,6 @@ KEYS = st.sampled_from(sorted({*STATIC, "filter", "interface", "routes", "mtu", 
 
 
 # The first draw of text reads Unicode's tables, which takes a second.
-@settings(suppress_health_check=[HealthCheck.too_slow], deadline=None)
 @given(st.dictionaries(KEYS, VALUES))
 def test_any_value_is_accepted_or_refused_in_words(values: dict[str, Any]) -> None:
     try:
