@@ -239,3 +239,11 @@ def test_what_else_no_second_try_mends(tmp_path: Path, status: int, error: type,
     with running(tmp_path, answering(Answer(status=status))[0]) as member:
         with pytest.raises(error, match=hint):
             members(member).ask("/v1/guests", asked)
+
+
+def test_a_member_that_never_greets_is_left(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(client, "CONNECT_SECONDS", 0.01)
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        asked = Members([f"127.0.0.1:{silent.getsockname()[1]}"], "", Folder(tmp_path))
+        with pytest.raises(Retry, match="timed out"):
+            asked.ask("/v1/renew", RenewRequest())

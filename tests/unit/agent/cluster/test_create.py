@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -16,7 +17,7 @@ from agent.cluster.trust import authority, token
 from agent.cluster.trust.authority import Authority
 from agent.cluster.trust.folder import Folder
 from agent.cluster.trust.records import Records
-from agent.core.errors import Retry
+from agent.core.errors import Retry, SlipwayError
 from tests.unit.agent.cluster import pcsd
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.own_node import own_folders
@@ -109,3 +110,10 @@ def test_a_kit_gives_the_authority_and_lets_the_others_in(lab: Lab) -> None:
     assert lab.started[0] == "ha 3" and len(set(filter(None, lab.told))) == 6
     assert "PRIVATE" not in repr(NewCluster("lab", "node1", (), own.text()))
     assert int(lab.pcsd.tasks["sbd.enable_sbd"]["sbd_options"]["SBD_WATCHDOG_TIMEOUT"]) > 0
+
+
+@pytest.mark.parametrize("wrong", [{"node": "Node1"}, {"links": ("node1",)}])
+def test_nothing_is_made_for_what_can_be_no_member(lab: Lab, wrong: dict[str, object]) -> None:
+    with pytest.raises(SlipwayError, match="ode1"):
+        lab.create(replace(NEW, **wrong))
+    assert not lab.folder.root.exists()

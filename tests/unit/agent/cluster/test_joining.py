@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime
+import json
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -132,3 +133,12 @@ def test_a_token_that_has_expired_says_when(node: Node) -> None:
     old = wanted.model_copy(update={"token": wanted.token.model_copy(update={"expires": 86400})})
     with pytest.raises(SlipwayError, match="expired at 1970-01-02 00:00 UTC; here it is 2"):
         join.join(old, None, node.member.folder)
+
+
+def test_what_it_joins_with_is_kept_as_every_version_reads_it(node: Node) -> None:
+    node.quorum = False
+    with pytest.raises(NoQuorum):
+        node.join()
+    kept = json.loads(node.member.folder.request.read_text())
+    assert {"v", "k", "fp"} <= kept["token"].keys()
+    assert node.member.folder.request.stat().st_mode & 0o777 == 0o600

@@ -179,3 +179,8 @@ def test_the_status_names_it(made: Configuration, votes: bool, may: int, said: s
     now = qdevice.situation_of(state, view.resources)
     assert now.device == WANTED
     assert {"node3", "10.77.1.3"} <= now.members
+
+
+@pytest.mark.parametrize("missing", ["tie_breaker", "wait_for_all"])
+def test_both_options_come_back(missing: str) -> None:
+    assert BOTH in map(str, qdevice.plan_remove(replace(WITHOUT, **{missing: False})))

@@ -359,3 +359,13 @@ def test_the_last_member_that_signed_is_lost(member: Member, tmp_path: Path) -> 
     assert authority.has_signed(known.revocation_list(), new)
     needed = refresh.needed(known, member.folder, identity.own_certificate(member.folder), NOW)
     assert needed.certificate and not needed.announce
+
+
+def test_one_that_does_not_sign_asks_in_time_over_tls(
+    member: Member, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    folder = without_key(member, tmp_path / "node2", ended=False)
+    own = identity.own_certificate(folder)
+    monkeypatch.setattr(refresh, "renew", lambda *_: "by a member")
+    assert refresh._renewed(own, folder, member.shared, Pcsd()) == "by a member"
+    assert refresh.take_up(folder, member.shared) is False

@@ -113,6 +113,8 @@ def test_a_device_and_fencing_in_either_order(cluster: Daemons, order: int) -> N
         "",
         ("auto_tie_breaker", "wait_for_all"),
     )
+    with pytest.raises(SlipwayError, match="has no quorum device"):
+        qdevice.remove("node1")
 
 
 def test_the_devices_key_lies_there_only_while_nobody_joins(cluster: Daemons) -> None:

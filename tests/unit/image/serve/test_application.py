@@ -19,7 +19,6 @@ from image.serve.app import application
 from image.serve.load_site import load_site
 from image.serve.machine_api import Addresses, MachineApi
 from image.serve.page import session
-from image.serve.page.overview import duration
 from image.serve.page.session import COOKIE, Sessions
 from image.serve.page.views import Page
 from image.serve.reports import LOGS
@@ -261,7 +260,11 @@ def test_only_who_knows_the_password_sees_the_page(client: TestClient) -> None:
 def test_the_cookie_stays_with_the_browser_and_the_server(client: TestClient) -> None:
     given = client.post("/login", data={"password": PASSWORD}).headers["set-cookie"].lower()
     assert given.startswith("__host-slipway=")
-    assert {"secure", "httponly", "samesite=strict", "path=/"} <= set(given.split("; "))
+    flags = {"secure", "httponly", "samesite=strict", "path=/"}
+    assert flags | {f"max-age={session.SECONDS}"} <= set(given.split("; "))
+    (token,) = set(re.findall(r'name="token" value="([^"]+)"', client.get("/").text))
+    taken = client.post("/logout", data={"token": token}).headers["set-cookie"].lower()
+    assert flags | {"max-age=0"} <= set(taken.split("; "))
 
 
 def test_one_button_for_many(client: TestClient, token: str) -> None:
@@ -412,17 +415,42 @@ def test_who_forgets_a_machine_is_asked_first(client: TestClient, token: str) ->
     assert client.get("/api/machines").json() == {"machines": []}
 
 
-@pytest.mark.parametrize(
-    ("seconds", "words"),
-    [
-        (59.4, "59 s"),
-        (60, "1 min 0 s"),
-        (3599, "59 min 59 s"),
-        (3600, "1 h 0 min"),
-        (86399, "23 h 59 min"),
-        (86400, "1 d 0 h"),
-        (3 * 86400 - 1, "2 d 23 h"),
-    ],
-)
-def test_times_in_words(seconds: float, words: str) -> None:
-    assert duration(seconds) == words
+def test_what_a_machine_says_of_itself_is_no_part_of_the_page(
+    client: TestClient, token: str
+) -> None:
+    machine = SimulatedMachine(1, HTTP)
+    boots(machine, client)
+    client.post("/machines/1/approve", data={"token": token})
+    boots(machine, client)
+    said = identity(1)
+    said["disks"] = [{"name": "sda", "model": "<b>", "serial": "S1", "size_bytes": 10**12}, "x"]
+    asked = machine.answer_request()
+    client.post(asked.url, json=said, headers={"Authorization": asked.headers["authorization"]})
+    text = client.post("/machines/retry", data={"token": token, "machine": "1 installing"}).text
+    assert "sda 1000 GB &lt;b&gt; S1" in text and "begins again when it restarts" in text
+
+
+def test_the_words_of_the_buttons(client: TestClient, token: str) -> None:
+    boots(SimulatedMachine(1, HTTP), client)
+    assert {"Approve", "Hold"} <= set(re.findall(r">(\w+)</button>", client.get("/").text))
+    assert "Forget" not in client.get("/").text
+    asked = client.post("/machines/forget", data={"token": token, "machine": "1 seen"})
+    assert ">Forget</button>" in asked.text and "Its name is free then" in asked.text
+    assert client.get("/static/page.js").status_code == 200
+
+
+def test_what_other_programs_are_told(client: TestClient, token: str) -> None:
+    boots(SimulatedMachine(1, HTTP), client)
+    found = shown(client)
+    assert " ".join(found) == (
+        "id name state boot attempt percent step reason fqdn macs serial uuid seen changed stages "
+        "last logs"
+    )
+    assert list(found["last"]) == ["time", "kind", "text"]
+    assert client.get("/api/machines").headers["cache-control"] == "no-store"
+    metrics = client.get("/metrics")
+    assert metrics.headers["content-type"].startswith("text/plain; version=0.0.4")
+    assert 'slipway_machines{state="ready"} 0\n' in metrics.text
+    assert metrics.text.endswith("_sum 0.000\nslipway_install_seconds_count 0\n")
+    assert "slipway_events_total 1\n" in metrics.text
+    assert all(len(x.split()) > 3 for x in metrics.text.splitlines() if x.startswith("#"))

@@ -113,3 +113,7 @@ def test_linux_gets_one_serial_line() -> None:
     entries = [line for line in menu.splitlines() if line.strip().startswith("linux ")]
     assert {entry.count("=ttyS") for entry in entries} == {1}
     assert sum("=ttyS1" in entry for entry in entries) == 1
+
+
+def test_a_slash_at_the_end_of_an_address_means_nothing() -> None:
+    assert ")/here/boot/grub?" in scripts.grub_first("http://192.0.2.1/here/")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import socket
 import sys
 from ipaddress import IPv4Network
 from pathlib import Path
@@ -128,4 +129,18 @@ def test_dnsmasq_has_its_leases_at_the_next_start(tmp_path: Path, monkeypatch) -
         folders = (tmp_path / run, tmp_path / "leases", tmp_path / "netboot")
         front.start_dnsmasq(dhcp, "192.0.2.1", addresses, folders, print)
         assert f"{tmp_path}/leases/dnsmasq.leases" in (tmp_path / run / "dnsmasq.conf").read_text()
+    given = {path.name for path in (tmp_path / "first/tftp").rglob("*") if path.is_file()}
+    assert given == {"undionly.kpxe", "shimx64.efi", "grubx64.efi", "mmx64.efi", "grub.cfg"}
     assert (tmp_path / "leases").owner() == "dnsmasq"
+
+
+def test_a_file_that_firmware_needs_is_named(tmp_path: Path) -> None:
+    with pytest.raises(SlipwayError, match="undionly.kpxe: cannot be read: No such file"):
+        front.fill_tftp(tmp_path / "tftp", tmp_path, "http://192.0.2.1")
+
+
+def test_nginx_listens_on_ipv6_where_the_kernel_has_it(tmp_path: Path, monkeypatch) -> None:
+    assert front.IPV6.is_file() == socket.has_dualstack_ipv6()
+    for path, places in ((tmp_path, ("*", "[::]")), (tmp_path / "none", ("*",))):
+        monkeypatch.setattr(front, "IPV6", path)
+        assert front.listening_on("boot.example.org") == places

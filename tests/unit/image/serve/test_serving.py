@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -510,3 +511,32 @@ def test_a_card_that_was_in_another_machine_waits_for_a_person(make: Make) -> No
     again = Facts((card,), "", first["dmi"]["system"]["uuid"])
     decision = server.do(lambda db: boot.decide(db, server.loaded, again, "192.0.2.9"))
     assert (decision.boot, decision.machine.name) == ("disk", "node1.example.org")
+
+
+def test_a_token_is_good_for_a_week(make: Make, monkeypatch: pytest.MonkeyPatch) -> None:
+    server, now = make(), [0.0]
+    monkeypatch.setattr(tokens, "time", SimpleNamespace(time=lambda: now[0]))
+    first, second = server.boot(1), server.boot(2)
+    now[0] = 7 * 86400
+    assert server.answer(1, first)
+    now[0] += 1
+    with pytest.raises(WrongToken, match="too old"):
+        server.answer(2, second)
+
+
+def test_only_the_token_that_began_an_installation_gets_its_answer_again(make: Make) -> None:
+    server = make()
+    earlier, later = server.boot(1), server.boot(1)
+    assert server.answer(1, later) and server.answer(1, later)
+    with pytest.raises(Denied, match="is installing already"):
+        server.answer(1, earlier)
+
+
+def test_the_history_says_who_has_approved(make: Make) -> None:
+    server = make(LISTED, approve="listed")
+    server.answer(1, server.boot(1, serial="", uuid=""))
+    history = overview.history(server.store.reader, server.machine(1))
+    assert [(entry.kind, entry.text) for entry in history[:2]] == [
+        ("installing", "got its answer, at 192.0.2.9"),
+        ("approved", "approved by the site file"),
+    ]

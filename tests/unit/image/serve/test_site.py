@@ -158,3 +158,9 @@ def test_the_reference_is_up_to_date() -> None:
 )
 def test_where_the_server_listens(address: str, places: tuple[str, ...]) -> None:
     assert front.listening_on(address) == places
+
+
+@pytest.mark.parametrize("kind", ["groups", "machines"])
+def test_two_tables_with_one_name(tmp_path: Path, kind: str) -> None:
+    with pytest.raises(SiteError, match=f"two {kind} tables have the same name"):
+        site(tmp_path, f'[[{kind}]]\nname = "a"\nmatch.mac = "*"\n' * 2)

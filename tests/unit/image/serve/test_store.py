@@ -147,7 +147,13 @@ def test_a_counter_begins_where_it_is_told_and_ends(tmp_path: Path) -> None:
     def count(machine: int, first: int) -> int:
         return store.change(lambda db: numbers.counter(db, "a", machine, first)).result(30)
 
-    assert [count(1, 10), count(2, 10), count(3, 50), count(4, 1)] == [10, 11, 50, 51]
+    assert [count(7, 0), count(1, 10), count(2, 10), count(3, 50), count(4, 1)] == [
+        0,
+        10,
+        11,
+        50,
+        51,
+    ]
     assert count(5, 2**31 - 1) == 2**31 - 1
     with pytest.raises(numbers.OutOfNumbers):
         count(6, 1)

@@ -98,3 +98,20 @@ def test_a_machine_that_fits_a_pattern_has_a_whole_address(tmp_path: Path) -> No
     more = '[[groups]]\nname = "a"\nmatch.mac = "52:54:00:*"\n'
     name = "answer.global.fqdn = \"n{{ mac | replace(':', '') }}.example.org\"\n"
     assert found(tmp_path, more + name) == []
+
+
+@pytest.mark.parametrize(
+    ("match", "told", "text"),
+    [
+        ('serial = "A?[xy]*"', "identity.dmi.system.serial", "A0x"),
+        ('uuid = "AB*"', "identity.dmi.system.uuid", "ab"),
+        ('mac = "52:54:00:AB:00:01"', "mac", "52:54:00:ab:00:01"),
+        ('identity = { "/disks/0/model" = "M*" }', "identity.disks[0].model", "M"),
+        ('identity = { "/new/a~1b~0" = "M" }', "identity.new['a/b~']", "M"),
+        ('serial = "*"', "identity.dmi.system.serial", "SERIAL1"),
+    ],
+)
+def test_a_made_up_machine_fits_its_table(tmp_path: Path, match: str, told: str, text: str) -> None:
+    more = f'[[machines]]\nname = "a"\nmatch.{match}\nanswer.wipe = "{{{{ {told} }}}}"\n'
+    (problem, *_) = found(tmp_path, more)
+    assert f'machines[0].answer.wipe: "{text}" is given' in problem

@@ -176,6 +176,9 @@ def test_a_node_is_told_why_not() -> None:
     assert error(asking(*MEMBERS["node2"])) == "a member has the address 192.0.2.2"
     assert "member already" in error(answer(replace(VIEW, members={"node3": ()}), REQUEST))
     assert "no enrolment" in error(decide.ready(VIEW, known(), MADE.id, "node3", ""))
+    off = replace(VIEW, online=frozenset())
+    asked = (opened(), MADE.id, "node3", authority.key_digest(KEY))
+    assert error(decide.ready(off, *asked)) == "members are offline: node1, node2"
     assert "renew-authority" in error(decide.may_sign(VIEW, Records({})))
     assert "signs" in error(decide.may_sign(elsewhere, known()))
     assert "is the controller" in error(decide.may_add(elsewhere))

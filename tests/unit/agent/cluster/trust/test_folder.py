@@ -79,6 +79,7 @@ def test_keys_of_a_cluster_outlive_a_power_cut(
         ended = ends(getattr(folder, step), number, monkeypatch)
         with folder.alone():
             assert {path: folder.read(path) for path in own} == own
+            assert not folder.earlier.exists()
         if ended:
             assert number > len(own)
             return

@@ -77,7 +77,7 @@ def test_the_replica_goes_on_with_what_was_set_on_the_disk(tmp_path):
     """Not with what it has inherited, or was given to leave its place."""
     answers = """case "$*" in
 "get -H -p -o value type,written tank/web") printf 'filesystem\\n5\\n' ;;
-"get -H -p -s local -o property,value all tank/web") printf 'canmount\\tnoauto\\nquota\\t9\\n' ;;
+"get -H -p -s local -o property,value all tank/web") printf 'canmount\\tnoauto\\na:b\\t9\\t1\\n' ;;
 "list -H -d 1 -t snapshot -S createtxg -o name,guid tank/web") printf 'tank/web@a\\t7\\n' ;;
 *) exit 1 ;;
 esac"""
@@ -86,7 +86,7 @@ esac"""
         seen = {"tank/web": aside.look("tank/web")}
         assert aside.look("tank/kept") is None
     *_, clone, _ = aside.plan("tank/web", "tank/kept", seen, ["7"])
-    assert str(clone) == "zfs clone -o quota=9 tank/kept@a tank/web"
+    assert clone.argv == ("zfs", "clone", "-o", "a:b=9\t1", "tank/kept@a", "tank/web")
 
 
 def test_a_disk_gets_its_name_back_when_its_replica_cannot_be_made():

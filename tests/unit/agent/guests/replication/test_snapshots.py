@@ -39,3 +39,18 @@ def test_a_run_waits_for_a_second_that_no_snapshot_is_named_after(monkeypatch) -
     for _ in range(2):
         snapshots.wait_for_a_name("tank/web")
     assert sum(time.slept) == 1
+
+
+def test_many_go_in_several_commands(monkeypatch) -> None:
+    names, asked = [f"syncoid_{number}" for number in range(201)], []
+
+    def target(argv: tuple[str, ...]) -> SimpleNamespace:
+        asked.append(argv[-1])
+        return SimpleNamespace(stdout="".join(f"tank/web@{x}\tguid\t1\t-\n" for x in names))
+
+    monkeypatch.setattr(snapshots, "run", target)
+    monkeypatch.setattr(snapshots, "snapshots_of", lambda _: ())
+    snapshots.prune("tank/web", ["node2"], ["node2"])
+    commands = [line.split("; ") for line in asked[1:]]
+    assert list(map(len, commands)) == [100, 100, 1]
+    assert sum(commands, []) == [f"zfs destroy -d 'tank/web'@{name}" for name in names]

@@ -406,3 +406,38 @@ def test_a_guest_under_ha_needs_its_disks_where_it_may_start(
     seen = HaSituation("node1", frozenset(NODES), groups={"pair": pair}, resources=resources)
     monkeypatch.setattr(ha, "ha_situation", lambda _: seen)
     assert work.cluster("node1").needed == {"vm-web": {"node1", "node3"}, "vm-any": set(NODES)}
+
+
+def test_times_of_a_member_whose_clock_is_ahead(cib: Memory) -> None:
+    cib.replace("replica-vm-web", "900:node1,node2")
+    cib.replace(outcome_name("vm-web", "node2"), f"node1:{2**32}:7:")
+    cib.replace(ahead_name("vm-web", "node2"), str(Ahead(60, 61)))
+    cib.replace(ahead_name("vm-web", "node3"), str(Ahead(60, 0)))
+    found = work.listed()
+    assert [(row.every, row.age, row.bytes) for row in found.jobs] == [(900, 0, 7)]
+    assert [(row.started, row.lost) for row in found.newer] == [
+        ("1970-01-01T00:01:00+00:00", 0),
+        ("1970-01-01T00:01:00+00:00", None),
+    ]
+    work.remove("web", show=False)
+    assert [row.node for row in work.listed().newer] == ["node3"]
+
+
+def test_every_target_that_fails_is_told_of_in_a_line(cib: Memory) -> None:
+    """Also when the guest has been stopped. Nothing is removed that one of them may need."""
+    stand_in("syncoid", "printf '%0400d' 0 >&2; exit 2")
+    command.run(["zfs", "snapshot", "tank/web@syncoid_node9_node1_2026-01-01:00:00:00"])
+    work.add("web", ["node2", "node3"], 900, show=False)
+    cib.replace(ahead_name("vm-web", "node1"), str(Ahead(1000, 940)))
+    for run in (lambda: work.run_job("web", show=False), lambda: work.finish("vm-web")):
+        with pytest.raises(SlipwayError) as raised:
+            run()
+        said = [f"web: not replicated to {node}: {'0' * 300}" for node in NODES[1:]]
+        assert str(raised.value).splitlines() == said
+    assert len(list((HERE / "web").glob("@*"))) == 1
+    assert cib.texts()["disks-vm-web"] == "node1:tank/web" and not work.listed().newer
+
+
+def test_only_root_reads_who_may_come(cib: Memory) -> None:
+    work.add("web", ["node2"], 900, show=False)
+    assert trust.AUTHORIZED_KEYS.stat().st_mode & 0o777 == 0o600
