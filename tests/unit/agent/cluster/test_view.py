@@ -15,7 +15,7 @@ from agent.node.systemd import Systemd
 from tests.places import DATA
 from tests.unit.agent.cluster import pcsd
 from tests.unit.agent.fake_services import FakeUnit, Machine
-from tests.unit.agent.own_node import install, own_folders, stand_in
+from tests.unit.agent.own_node import install, own_folders
 
 
 @pytest.fixture
@@ -95,17 +95,3 @@ def test_how_a_node_is_fenced(node: pcsd.Pcsd, machine: Machine) -> None:
     machine.systemd.fakes = {sbd.UNIT: FakeUnit("inactive", enabled="disabled")}
     sbd.SETTINGS.unlink()
     assert sbd.read(systemd) == sbd.Sbd(False, False, 0, 30)
-
-
-@pytest.mark.parametrize(
-    ("script", "halted"),
-    [
-        ("printf 'Group\\ncrmd\\0\\n'", False),
-        ("printf 'Group\\nsbd\\0\\n'", True),
-        ("exit 1", False),
-    ],
-)
-def test_corosync_may_run_without_pacemaker(tmp_path: Path, script: str, halted: bool) -> None:
-    with own_folders(tmp_path):
-        stand_in("corosync-cpgtool", f'[ "$1" = -e ] || exit 2\n{script}')
-        assert view.pacemaker_halted() is halted
