@@ -41,6 +41,7 @@ def test_the_others_have_a_line_each() -> None:
 
 def test_who_is_removed_disappears_and_the_rest_stays() -> None:
     full = hosts.with_members(OWN + "192.0.2.99 printer\n", MEMBERS, "node1")
+    assert full.endswith("\n")
     less = hosts.with_members(full, {"node1": ("192.0.2.1",)}, "node1")
     assert less == OWN + "192.0.2.99 printer\n"
 

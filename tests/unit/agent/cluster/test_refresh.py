@@ -188,6 +188,7 @@ def test_a_member_that_signs_renews_itself(member: Member) -> None:
     member.refresh()
     new = authority.load_certificate(member.folder.certificate.read_text())
     assert new.not_valid_after_utc > NOW and new.public_key() == key.public_key()
+    assert "tokens-node1" not in member.shared.texts()
     shown = authority.load_certificate(member.folder.serving.read_text())
     issued = {each.serial for each in Records(member.shared.texts()).certificates()}
     assert {new.serial_number, shown.serial_number} <= issued

@@ -144,11 +144,16 @@ def test_a_device_that_cannot_serve(cluster: Daemons, monkeypatch) -> None:
         add_device()
 
 
-def test_a_device_goes_from_a_cluster_that_is_down(cluster: Daemons) -> None:
+@pytest.mark.parametrize("corosync", [False, True])
+def test_a_device_goes_from_a_cluster_that_is_down(
+    cluster: Daemons, monkeypatch: pytest.MonkeyPatch, corosync: bool
+) -> None:
+    """corosync: it still runs, and has to be stopped."""
     add_device()
+    monkeypatch.setattr(qdevice.view, "pacemaker_halted", lambda: corosync)
     cluster.running = False
     qdevice.remove("node1")
-    assert seen().running and not seen().quorum.server and cluster.stops == 1
+    assert seen().running and not seen().quorum.server and cluster.stops == 1 + corosync
 
 
 def test_a_member_is_certified_for_both_addresses_while_they_change(
@@ -170,6 +175,8 @@ def test_a_member_is_certified_for_both_addresses_while_they_change(
 def test_addresses_stay_where_they_cannot_change(cluster: Daemons, capsys) -> None:
     readdress.readdress("node2", NEW, "node1", explain=True)
     assert "pcs cluster link update 1 node2=10.77.1.22\n" in capsys.readouterr().out
+    with pytest.raises(SlipwayError, match="given twice"):
+        readdress.readdress("node2", (NEW[1], NEW[1]), "node1", explain=False)
     with pytest.raises(SlipwayError, match="belongs to node1"):
         readdress.readdress("node2", ("10.77.0.1", NEW[1]), "node1", explain=False)
     with pytest.raises(Retry, match="a certificate of node2 for 10.77.0.2, 10.77.1.22, "):

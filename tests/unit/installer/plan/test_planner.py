@@ -24,6 +24,7 @@ from installer.plan.model import (
 )
 from installer.plan.planner import make_plan, secrets_of
 from installer.plan.show import TITLES
+from installer.plan.unfinished import installation_id
 from tests.credentials import HASH, SSH_KEY
 from tests.unit.installer.answers.files import MINIMAL, REMOVED, changed, load
 from tests.unit.installer.plan.network.machines import STATIC, nic
@@ -197,3 +198,18 @@ def test_old_storage_is_renamed_only_where_the_answer_allows_it() -> None:
         plan(MINIMAL, **old)
     actions = plan(MINIMAL | {"rename-old-storage": True}, **old).actions
     assert "retire-volume-group" in [action.kind for action in actions]
+
+
+@pytest.mark.parametrize(
+    ("more", "same"),
+    [
+        ({"wipe": "selected"}, True),
+        ({"webhook": {"url": "https://192.0.2.1/"}}, True),
+        ({"post-installation-webhook": {"url": "https://192.0.2.1/"}}, True),
+        ({"global": MINIMAL["global"] | {"reboot-on-error": True}}, True),
+        ({"global": MINIMAL["global"] | {"keyboard": "fi"}}, False),
+    ],
+)
+def test_what_may_change_between_two_tries_of_an_installation(more: Any, same: bool) -> None:
+    first, second = (installation_id(load(x).answer, machine()) for x in (MINIMAL, MINIMAL | more))
+    assert (first == second) is same

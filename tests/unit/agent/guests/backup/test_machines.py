@@ -163,6 +163,8 @@ def test_a_machine_under_ha_that_is_off_is_backed_up_from_its_copy(
     for target in ("vda", "vdb"):
         new = IMAGES / f"db-{target}.qcow2"
         run(["qemu-img", "compare", "-f", "qcow2", "-F", "raw", new, tmp_path / "db"])
+    (backup,) = work.backups_in(tmp_path)
+    assert work._size(backup, "vda", plan.IMAGE) == (tmp_path / "db").stat().st_size
 
 
 def test_a_machine_that_is_there_is_not_restored_over(lost: Path) -> None:

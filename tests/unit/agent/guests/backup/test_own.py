@@ -12,7 +12,7 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.configuration import READER
 from agent.core.command import run
 from agent.core.errors import SlipwayError
-from agent.guests.backup import own
+from agent.guests.backup import own, work
 from agent.guests.definitions.model import copy_of
 from agent.node import config, hypervisor
 from agent.node.hypervisor import Guest
@@ -36,7 +36,7 @@ CLAIMS = {"guest-container-mail__2": "node1:" + "1" * 64, "guest-vm-db__1": "nod
 @pytest.fixture(autouse=True)
 def member(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     monkeypatch.setattr(Cib, "texts", lambda _: CLAIMS)
-    db = Guest("db", active=False, autostart=False, xml="")
+    db = Guest("db", active=False, autostart=False, xml="<domain/>")
     monkeypatch.setattr(hypervisor, "guests", lambda: (db,))
     with own_folders(tmp_path):
         install("zfs")
@@ -70,3 +70,15 @@ def test_names_of_other_members_guests_are_taken(monkeypatch: pytest.MonkeyPatch
     more = {f"guest-container-{name}__1": f"{name}:{'1' * 64}" for name in ("node3", "node9")}
     monkeypatch.setattr(Cib, "texts", lambda _: CLAIMS | more)
     assert own.taken() == {"db": "vm", "node3": "container"}
+
+
+def test_a_new_backup_comes_after_the_guests_own_whatever_the_clock_says(tmp_path: Path) -> None:
+    for guest, year in (("db", 2900), ("other", 2950)):
+        (tmp_path / f"vm/{guest}/{year}0101T000000Z").mkdir(parents=True)
+    assert work._plan("db", "vm", tmp_path)[-1].argv[-1].endswith("/vm/db/29000101T000001Z")
+
+
+def test_restored_disks_lie_where_the_nodes_own_do() -> None:
+    assert work._images() == work.POOL_PATH
+    config.PATH.write_text(SETTINGS.replace('"zfs"\ndataset = "tank"', '"directory"\npath = "/d"'))
+    assert work._images() == Path("/d")

@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+import pytest
+
 from agent.guests.backup import plan
 from agent.guests.backup.model import Backup
 from agent.guests.containers.model import Record
@@ -77,3 +79,19 @@ def test_a_restore_that_fails_keeps_the_variables_of_the_firmware() -> None:
 def test_a_backup_is_made_where_no_holes_can_be() -> None:
     commands = plan.backup_vm(Path("/b"), "web", TIME, ["vda"])
     assert [each.argv[0] for each in commands if each.may_fail] == ["fallocate"]
+
+
+@pytest.mark.parametrize("variables", ["", "/nvram/web.fd"])
+def test_the_variables_of_a_machine_that_is_off_are_kept_if_it_has_any(variables: str) -> None:
+    xml = f"<domain><os><nvram>{variables}</nvram></os></domain>"
+    copies = [x for x in plan.backup_off_vm(Path("/b"), "web", TIME, xml, {}) if x.argv[0] == "cp"]
+    assert [(x.argv[1], x.may_fail) for x in copies] == ([(variables, True)] if variables else [])
+
+
+def test_a_container_gets_the_configuration_that_it_is_given_or_that_of_its_backup(
+    tmp_path,
+) -> None:
+    (tmp_path / "config").write_text("lxc.start.order = 77\n")
+    asked = (Backup("container", "web", TIME, tmp_path), RECORD, volumes_of(STORAGE))
+    assert plan.restore_container(*asked, "given")[-1].input == "given"
+    assert "lxc.start.order = 77" in plan.restore_container(*asked)[-1].input

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from agent.core.command import run
 from agent.core.commands import explain
 from agent.core.errors import SlipwayError
 from agent.guests.definitions.model import Claim
@@ -145,3 +146,9 @@ CRITICAL ERROR:  zfs send 'tank/web' | ssh root@node1 ' zfs receive' failed: 322
 """
     assert plan.reason(said) == "tank/web is in use on node1"
     assert plan.reason("CRITICAL ERROR: no snapshot\n") == "CRITICAL ERROR: no snapshot"
+
+
+def test_ssh_asks_nobody_trusts_no_stranger_and_shows_one_key() -> None:
+    options = [word for word in plan.on_target("node2", "true").argv if "=" in word]
+    said = run(["ssh", "-G", *(f"-o{each}" for each in options), "node2"]).stdout.splitlines()
+    assert {"batchmode yes", "stricthostkeychecking true", "identitiesonly yes"} <= set(said)

@@ -244,3 +244,8 @@ def test_of_several_that_match_a_lease_counts_only_for_dhcp() -> None:
     intel = {"filter": {"ID_VENDOR": "Intel"}}
     assert management_nics(plan(network(source="from-dhcp", **intel), found)) == ["eno2"]
     assert management_nics(plan(static(**intel), found)) == ["eno1"]
+
+
+@pytest.mark.parametrize("driver", ["cdc_ether", "cdc_eem", "rndis_host"])
+def test_management_controllers_have_several_drivers(driver: str) -> None:
+    assert chosen(machine(nic(1, driver=driver), nic(2, link_up=None))) == ["eno2"]

@@ -238,3 +238,10 @@ def test_what_fits_no_machine_is_refused_without_one(keys: dict[str, object], wo
     check_network(network(source="from-dhcp"))
     with pytest.raises(NetworkError, match=words):
         check_network(static(**keys))
+
+
+def test_a_route_of_ipv6_with_a_metric_and_no_router() -> None:
+    table = static(
+        cidr=["192.0.2.10/24", "2001:db8::10/64"], routes=[{"to": "fd00::/8", "metric": 7}]
+    )
+    assert profile(plan(table, machine()), "vmbr0").ipv6.routes == ("fd00::/8,::,7",)

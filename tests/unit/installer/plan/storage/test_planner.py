@@ -12,6 +12,7 @@ from installer.answers.disks import DiskSetup
 from installer.inventory.model import Firmware, Inventory
 from installer.plan.model import PlannedDisk, StoragePlan
 from installer.plan.storage import check_pool_name, plan_storage
+from installer.plan.storage.lvm import RAID_OVERHEAD_KIB
 from installer.plan.storage_actions import (
     CreateRaid,
     CreateSubvolume,
@@ -322,3 +323,13 @@ def test_a_mirror_of_one_disk_is_refused_at_its_table(kind: str, layout: str, ex
 def test_why_a_pool_cannot_have_its_name(layout: Any, name: str, words: str) -> None:
     with pytest.raises(SlipwayError, match=words):
         check_pool_name(name, layout, "here")
+
+
+def test_an_extra_pool_on_a_mirror_leaves_room_for_md() -> None:
+    def pool_kib(**table: Any) -> int:
+        data = [{"name": "fast", "layout": "lvm-thin", **table}]
+        plan = _plan(setup(data=data), machine(*(disk(f"sd{letter}") for letter in "abc")))
+        return [x.size_kib for x in plan.prepare if x.kind == "create-thin-pool"][-1]
+
+    mirror = pool_kib(disk_list=["sdb", "sdc"], lvm={"raid": "raid1"})
+    assert pool_kib(disk_list=["sdb"]) - mirror == RAID_OVERHEAD_KIB
