@@ -247,3 +247,9 @@ def test_a_member_that_never_greets_is_left(tmp_path: Path, monkeypatch) -> None
         asked = Members([f"127.0.0.1:{silent.getsockname()[1]}"], "", Folder(tmp_path))
         with pytest.raises(Retry, match="timed out"):
             asked.ask("/v1/renew", RenewRequest())
+
+
+def test_a_server_that_shows_no_certificate_is_no_member(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(client, "fetch_authority", lambda _: ("<html>", None))
+    with pytest.raises(Retry, match="it is not a member"):
+        Members(["192.0.2.1:2226"], "", Folder(tmp_path)).ask("/v1/renew", RenewRequest())

@@ -189,6 +189,8 @@ def test_a_member_that_signs_renews_itself(member: Member) -> None:
     new = authority.load_certificate(member.folder.certificate.read_text())
     assert new.not_valid_after_utc > NOW and new.public_key() == key.public_key()
     assert "tokens-node1" not in member.shared.texts()
+    for public in (member.folder.authority, member.folder.certificate):
+        assert public.stat().st_mode & 0o777 == 0o644
     shown = authority.load_certificate(member.folder.serving.read_text())
     issued = {each.serial for each in Records(member.shared.texts()).certificates()}
     assert {new.serial_number, shown.serial_number} <= issued

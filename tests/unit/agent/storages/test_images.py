@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import stat
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
@@ -162,3 +163,7 @@ def test_libvirts_pools() -> None:
 @pytest.mark.parametrize("storage", [POOL, Zfs(dataset="rpool/data")])
 def test_what_is_mounted_needs_nothing(storage: LvmThin | Zfs) -> None:
     assert Images(Path("/proc"), storage).commands() == ()
+
+
+def test_others_pass_through_the_folder_and_do_nothing_else() -> None:
+    assert stat.filemode(stat.S_IFDIR | images.MODE) == "drwx--x--x"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import socket
 import stat
+from dataclasses import astuple
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -11,11 +12,12 @@ import libvirt
 import pytest
 from pydantic import TypeAdapter
 
-from agent.core.command import run
+from agent.core.command import Result, run
 from agent.core.commands import command, execute
 from agent.core.errors import SlipwayError
 from agent.node.storage import MOUNTS, Directory, Zfs, pool_xml
-from agent.storages import plan, reach, registry
+from agent.storages import plan, reach, registry, thin
+from agent.storages.disks import disks_of
 from agent.storages.images import UNITS, unit_of
 from agent.storages.model import (
     Gluster,
@@ -315,3 +317,24 @@ def test_libvirt_keeps_a_secret_and_tells_it_nobody() -> None:
     secret = ElementTree.fromstring(text)
     assert secret.attrib == {"ephemeral": "no", "private": "yes"}
     assert secret.findtext("uuid") == secret_id("san")
+
+
+def test_a_drive_is_a_disk_unless_it_says_otherwise() -> None:
+    drive = "<disk {}><source file='/a'/></disk>"
+    cdrom = drive.format("device='cdrom'")
+    xml = f"<domain><devices>{drive.format('')}{cdrom}</devices></domain>"
+    assert [each.disk for each in disks_of(xml, {})] == [True, False]
+
+
+def test_lvm_is_asked_for_bytes_in_json(monkeypatch: pytest.MonkeyPatch) -> None:
+    def lvs(argv: list[str]) -> Result:
+        assert " ".join(argv).startswith("lvs --reportformat json --units b --nosuffix --options ")
+        return Result((), 0, '{"report": [{"lv": []}]}', "")
+
+    monkeypatch.setattr(thin, "devices", lambda _: {Path("/a"): f"{thin.MAPPER}a-b"})
+    monkeypatch.setattr(thin, "run", lvs)
+    assert thin.mounted() == {}
+
+
+def test_secrets_have_the_names_that_people_give_them_by() -> None:
+    assert [astuple(kind.SECRET)[0] for kind in (Smb, Rbd)] == ["password", "key"]

@@ -156,6 +156,7 @@ def test_how_full_storages_are(disks: Path) -> None:
     assert (full.name, full.kind, full.in_use, full.where) == (
         ("disks", "directory", True, str(disks))
     )
+    assert (full.metadata_bytes, full.metadata_used_bytes) == (0, 0)
     size, used = run(["df", "--block-size=1", "--output=size,used", disks]).stdout.split()[-2:]
     assert full.capacity_bytes == int(size)
     assert abs(full.used_bytes - int(used)) < 64 << 20

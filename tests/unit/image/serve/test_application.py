@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 from starlette.testclient import TestClient
 
-from image.serve import machines, neighbours
+from image.serve import machines, neighbours, web
 from image.serve.app import application
 from image.serve.load_site import load_site
 from image.serve.machine_api import Addresses, MachineApi
@@ -454,3 +454,16 @@ def test_what_other_programs_are_told(client: TestClient, token: str) -> None:
     assert metrics.text.endswith("_sum 0.000\nslipway_install_seconds_count 0\n")
     assert "slipway_events_total 1\n" in metrics.text
     assert all(len(x.split()) > 3 for x in metrics.text.splitlines() if x.startswith("#"))
+
+
+@pytest.mark.parametrize("path", ["/machines/approve", "/machines/1/approve"])
+def test_the_history_says_from_where_a_button_was_pressed(client, token: str, path: str) -> None:
+    boots(SimulatedMachine(1, HTTP), client)
+    form = {"token": token, "machine": "1 seen"}
+    client.post(path, data=form, headers={web.CLIENT_HEADER: "192.0.2.9"})
+    assert shown(client)["last"]["text"] == "approve was pressed, at 192.0.2.9"
+
+
+@pytest.mark.parametrize("error", [web.Ambiguous, web.AnswerProblem, web.StoreError])
+def test_machines_are_told_to_ask_again_for_what_a_person_can_mend(error: type) -> None:
+    assert web.STATUS[error] == 503

@@ -540,3 +540,17 @@ def test_the_history_says_who_has_approved(make: Make) -> None:
         ("installing", "got its answer, at 192.0.2.9"),
         ("approved", "approved by the site file"),
     ]
+
+
+def test_a_machine_that_tells_its_numbers_later_keeps_them(make: Make) -> None:
+    server = make()
+    server.boot(1, serial="", uuid="")
+    assert server.boot(1).machine.serial == "SIM00001"
+
+
+def test_an_answer_is_shown_as_it_is_written_and_knows_its_group(make: Make, tmp_path) -> None:
+    name = "answer.global.fqdn = '{{ group }}.example.org'"
+    server = make(f'[[groups]]\nname = "rack"\nmatch.mac = "*"\n{name}\n')
+    server.install(1)
+    rendered, _ = preview(server.loaded, tmp_path / "state.sqlite", "rack.example.org")
+    assert {"global", "disk-setup"} <= json.loads(rendered.shown).keys()

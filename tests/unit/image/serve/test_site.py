@@ -162,5 +162,7 @@ def test_where_the_server_listens(address: str, places: tuple[str, ...]) -> None
 
 @pytest.mark.parametrize("kind", ["groups", "machines"])
 def test_two_tables_with_one_name(tmp_path: Path, kind: str) -> None:
-    with pytest.raises(SiteError, match=f"two {kind} tables have the same name"):
+    with pytest.raises(
+        SiteError, match=f"(?s)has 1 error\\n.*two {kind} tables have the same name"
+    ):
         site(tmp_path, f'[[{kind}]]\nname = "a"\nmatch.mac = "*"\n' * 2)

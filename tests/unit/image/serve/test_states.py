@@ -89,3 +89,8 @@ def test_a_success_after_a_restart_counts() -> None:
     restarted = next_standing(next_standing(next_standing(NEW, "approve"), "answered"), "restarted")
     assert (restarted.state, restarted.boot) == ("failed", "disk")
     assert next_standing(restarted, "ready") == READY
+
+
+def test_the_table_knows_no_other_states() -> None:
+    assert {state for state, _ in TABLE} <= set(STATES)
+    assert {standing.state for standing in TABLE.values()} <= set(STATES)

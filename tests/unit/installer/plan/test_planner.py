@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from pathlib import Path
-from typing import Any, get_args
+from typing import Any
 
 import pytest
 
@@ -12,8 +12,8 @@ from agent.core.errors import SlipwayError
 from agent.node.config import WEBHOOK
 from installer.inventory.model import VolumeGroup
 from installer.medium import NODE_IMAGE, ZFS_IMAGE
+from installer.plan.keyboard import SPECIAL
 from installer.plan.model import (
-    Action,
     AddUser,
     InstallBootLoader,
     Plan,
@@ -23,7 +23,7 @@ from installer.plan.model import (
     WriteSecret,
 )
 from installer.plan.planner import make_plan, secrets_of
-from installer.plan.show import TITLES
+from installer.plan.show import plan_text
 from installer.plan.unfinished import installation_id
 from tests.credentials import HASH, SSH_KEY
 from tests.unit.installer.answers.files import MINIMAL, REMOVED, changed, load
@@ -187,11 +187,6 @@ def test_the_order_of_all_that_follows_the_storage() -> None:
     )
 
 
-def test_every_action_has_words() -> None:
-    kinds = {each.model_fields["kind"].default for each in get_args(get_args(Action)[0])}
-    assert {kind for kind, title in TITLES.items() if title} == kinds
-
-
 def test_old_storage_is_renamed_only_where_the_answer_allows_it() -> None:
     old = {"volume_groups": (VolumeGroup(name="slipway", uuid="uj2BKv", devices=("/dev/sdb",)),)}
     with pytest.raises(SlipwayError, match="rename-old-storage = true"):
@@ -213,3 +208,14 @@ def test_old_storage_is_renamed_only_where_the_answer_allows_it() -> None:
 def test_what_may_change_between_two_tries_of_an_installation(more: Any, same: bool) -> None:
     first, second = (installation_id(load(x).answer, machine()) for x in (MINIMAL, MINIMAL | more))
     assert (first == second) is same
+
+
+def test_who_confirms_reads_the_summary() -> None:
+    made = plan(MINIMAL)
+    assert plan_text(made).splitlines()[1:3] == [f"  {x}" for x in made.summary.splitlines()]
+
+
+def test_a_second_layout_of_the_keyboard_has_its_variant() -> None:
+    for each in SPECIAL.values():
+        assert not each.variant or each.variant.count(",") == each.layout.count(",")
+    assert all(each.variant for each in SPECIAL.values() if "," in each.layout)

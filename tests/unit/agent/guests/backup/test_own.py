@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -10,6 +11,7 @@ import pytest
 from agent.cluster.pacemaker import configuration
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.configuration import READER
+from agent.core import formats
 from agent.core.command import run
 from agent.core.errors import SlipwayError
 from agent.guests.backup import own, work
@@ -82,3 +84,15 @@ def test_restored_disks_lie_where_the_nodes_own_do() -> None:
     assert work._images() == work.POOL_PATH
     config.PATH.write_text(SETTINGS.replace('"zfs"\ndataset = "tank"', '"directory"\npath = "/d"'))
     assert work._images() == Path("/d")
+
+
+def test_what_is_no_name_or_of_a_later_version_is_refused(tmp_path: Path) -> None:
+    (problem,) = work.run_backups(["../x"], tmp_path, 1, show=True)
+    assert "there is no guest" not in problem
+    backup = tmp_path / "vm/old/20260101T000000Z"
+    backup.mkdir(parents=True)
+    with pytest.raises(SlipwayError, match=re.escape(problem.partition(": ")[2])):
+        work.restore("old", tmp_path, None, "../x", show=False)
+    (backup / formats.KEY).write_text("2")
+    with pytest.raises(SlipwayError, match="stored as version"):
+        work.restore("old", tmp_path, None, "old", show=True)

@@ -73,7 +73,7 @@ def test_a_disk_is_no_such_image(tmp_path: Path) -> None:
         assert not pieces.is_compressed(disk)
 
 
-@pytest.mark.parametrize("cut", [1, 4, 5, 4 + 100, 4 + 64 * KIB, 4 + 64 * KIB + 3])
+@pytest.mark.parametrize("cut", [1, 4, 5, 4 + 100, 4 + 64 * KIB, 4 + 64 * KIB + 3, 8 + 64 * KIB])
 def test_a_block_that_is_cut_gives_what_is_left_of_it(cut: int, tmp_path: Path) -> None:
     """cut: how much of the second block is there, of its length, its data and their checksum."""
     packed, disk, data = tmp_path / "packed", tmp_path / "disk", os.urandom(128 * KIB)

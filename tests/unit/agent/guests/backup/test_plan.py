@@ -78,7 +78,13 @@ def test_a_restore_that_fails_keeps_the_variables_of_the_firmware() -> None:
 
 def test_a_backup_is_made_where_no_holes_can_be() -> None:
     commands = plan.backup_vm(Path("/b"), "web", TIME, ["vda"])
-    assert [each.argv[0] for each in commands if each.may_fail] == ["fallocate"]
+    assert [each.argv[:2] for each in commands if each.may_fail] == [("fallocate", "--dig-holes")]
+
+
+@pytest.mark.parametrize("raw", [[], ["vda"]])
+def test_only_a_backup_without_raw_disks_is_compressed(raw: list[str]) -> None:
+    (made,) = (x for x in plan.backup_vm(Path("/b"), "web", TIME, raw) if "--domain" in x.argv)
+    assert ("--compress" in made.argv) == (not raw)
 
 
 @pytest.mark.parametrize("variables", ["", "/nvram/web.fd"])

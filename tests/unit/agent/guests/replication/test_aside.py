@@ -93,3 +93,13 @@ def test_a_disk_gets_its_name_back_when_its_replica_cannot_be_made():
     seen = {"tank/web": aside.SeenDataset((("a", "7"),), written=1)}
     renamed, *_ = aside.plan("tank/web", "tank/kept", seen, ["7"])
     assert renamed.undo == ("zfs", "rename", "tank/kept", "tank/web")
+
+
+def test_a_disk_that_is_not_there_has_nothing_newer() -> None:
+    assert aside.plan("tank/web", "tank/kept", {}, ["7"]) == ()
+
+
+def test_a_replica_that_cannot_go_on_is_taken_back() -> None:
+    seen = {"tank/web": aside.SeenDataset((("a", "7"),), 5)}
+    *_, clone, _ = aside.plan("tank/web", "tank/kept", seen, ["7"])
+    assert clone.undo == ("zfs", "destroy", "tank/web")

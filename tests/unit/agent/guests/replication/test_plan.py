@@ -152,3 +152,7 @@ def test_ssh_asks_nobody_trusts_no_stranger_and_shows_one_key() -> None:
     options = [word for word in plan.on_target("node2", "true").argv if "=" in word]
     said = run(["ssh", "-G", *(f"-o{each}" for each in options), "node2"]).stdout.splitlines()
     assert {"batchmode yes", "stricthostkeychecking true", "identitiesonly yes"} <= set(said)
+
+
+def test_a_reason_in_syncoids_own_words_is_one_line() -> None:
+    assert plan.reason("WARN: a\nCRITICAL ERROR: b\n") == "WARN: a CRITICAL ERROR: b"

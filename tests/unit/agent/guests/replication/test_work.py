@@ -20,6 +20,7 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.core import command
 from agent.core.errors import SlipwayError
 from agent.core.template import TEMPLATES
+from agent.guests.definitions.model import copy_of
 from agent.guests.definitions.replicas import Ahead, ahead_name, left_behind, outcome_name, outcomes
 from agent.guests.ha import look as ha
 from agent.guests.ha.model import Group, Resource
@@ -441,3 +442,23 @@ def test_every_target_that_fails_is_told_of_in_a_line(cib: Memory) -> None:
 def test_only_root_reads_who_may_come(cib: Memory) -> None:
     work.add("web", ["node2"], 900, show=False)
     assert trust.AUTHORIZED_KEYS.stat().st_mode & 0o777 == 0o600
+
+
+def test_snapshots_that_cannot_be_removed_fail_no_run(cib: Memory, monkeypatch, caplog) -> None:
+    stand_in("syncoid", "")
+    monkeypatch.setattr(work.snapshots, "prune", lambda *_: command.run(["false"]))
+    work.add("web", ["node2"], 900, show=False)
+    work.run_job("web", show=False)
+    assert "snapshots of vm web stay until the next run" in caplog.text
+
+
+def test_a_machine_under_ha_that_is_off_has_the_disks_of_its_copy(cib: Memory) -> None:
+    copy_of("vm-web").parent.mkdir(parents=True, exist_ok=True)
+    copy_of("vm-web").write_text(MACHINE)
+    Path("/etc/libvirt/qemu/web.xml").unlink()
+    assert work.disks("web").datasets == ("tank/web",)
+
+
+def test_a_key_is_made_wherever_its_folder_is_or_is_not(cib: Memory, tmp_path: Path) -> None:
+    for name in ("first", "second"):
+        assert trust.own_keys(tmp_path / "a/b" / name).endswith(" AAAAhost")

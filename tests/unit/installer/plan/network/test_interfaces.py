@@ -97,6 +97,7 @@ def test_a_lease_of_a_management_controller_is_not_taken() -> None:
         nic(9, name="ibp65s0", mac="00:00:10:29:fe:80:00:00:00:00:00:00:b8:ce:f6:03:00:31:33:3e"),
         nic(9, name="wlp3s0"),
         nic(9, name="lan1", udev={"DEVTYPE": "wlan"}),
+        nic(9, name="lan1", udev={"DEVTYPE": "wwan"}),
     ],
 )
 def test_only_ethernet_is_put_below_a_bridge(other: Any) -> None:

@@ -13,6 +13,7 @@ from installer.answers.places import DEFAULT_LABEL
 from installer.inventory.disks import membership
 from installer.inventory.model import Disk
 from installer.plan.disk_checks import way_on, why_unusable
+from installer.plan.disk_match import is_stable_name
 from installer.plan.disks import Choice, choose_disks
 from tests.unit.installer.plan.storage.machines import content, disk, machine, setup
 
@@ -443,3 +444,13 @@ def test_a_refusal_describes_disks_of_which_little_is_known() -> None:
     )
     with pytest.raises(SlipwayError, match="There are no disks"):
         choose_disks(setup(), "none", machine())
+
+
+def test_a_link_to_a_place_is_no_consent() -> None:
+    place = "pci-0000:00:1f.2-ata-1"
+    assert not is_stable_name(disk("sda", links=(f"/dev/disk/by-path/{place}",)), place)
+
+
+def test_a_disk_that_is_not_named_is_told_with_what_it_lies_on() -> None:
+    choice = _choose(disk("sda"), disk("sdb", holders=("md0",)), disk("md0"))
+    assert choice.reasons["/dev/md0"] == "lies on /dev/sdb"

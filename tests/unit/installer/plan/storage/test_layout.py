@@ -6,7 +6,13 @@ import pytest
 
 from agent.node.boot.partition import partition_device
 from installer.plan.storage.layout import derived_uuid, fat_id, stable_link, stable_partition
-from installer.plan.storage.partitions import data_partitions
+from installer.plan.storage.partitions import (
+    LARGE_DISK_KIB,
+    LARGE_ESP_MIB,
+    SMALL_ESP_MIB,
+    data_partitions,
+    esp_mib,
+)
 from tests.unit.installer.plan.storage.machines import disk
 
 BY_ID = "/dev/disk/by-id"
@@ -67,3 +73,8 @@ def test_ids_go_with_the_disk_and_not_with_its_place() -> None:
 def test_a_name_that_people_can_read_comes_first(opaque: str) -> None:
     links = (f"/dev/disk/by-id/{opaque}", "/dev/disk/by-id/x-model_serial")
     assert stable_link(disk("sda", links=links, udev={})) == links[1]
+
+
+@pytest.mark.parametrize(("more", "mib"), [(0, SMALL_ESP_MIB), (1024, LARGE_ESP_MIB)])
+def test_where_a_disk_begins_to_be_large(more: int, mib: int) -> None:
+    assert esp_mib(disk("sda", size_bytes=LARGE_DISK_KIB * 1024 + more)) == mib
