@@ -338,3 +338,8 @@ def test_lvm_is_asked_for_bytes_in_json(monkeypatch: pytest.MonkeyPatch) -> None
 
 def test_secrets_have_the_names_that_people_give_them_by() -> None:
     assert [astuple(kind.SECRET)[0] for kind in (Smb, Rbd)] == ["password", "key"]
+
+
+def test_where_the_installer_leaves_a_storage() -> None:
+    assert registry.path_of("nas") == Path("/etc/slipway/storages/nas.toml")
+    assert registry.secret_of("nas") == Path("/etc/slipway/storages/nas.secret")

@@ -11,7 +11,7 @@ from agent.core.errors import SlipwayError
 from installer.execute import executor
 from installer.execute.executor import Installation
 from installer.execute.storage import identity
-from installer.plan.model import InstallBootLoader, Plan, PlannedDisk
+from installer.plan.model import InstallBootLoader, Plan, PlannedDisk, Unmount
 from installer.plan.storage_actions import MakeSwap, PartitionDisk
 from installer.report.events import Report
 
@@ -103,3 +103,10 @@ def test_people_are_told_what_the_firmware_did_not_take(
     monkeypatch.setattr(Report, "message", lambda _, text: messages.append(text))
     installation(tmp_path, LOADER).execute()
     assert messages == told
+
+
+def test_who_the_node_is_is_read_while_its_disk_is_mounted(tmp_path, monkeypatch):
+    done = []
+    monkeypatch.setattr(Installation, "_do", lambda _, action, _progress: done.append(action.kind))
+    monkeypatch.setattr(executor.files, "read_identity", lambda _: list(done))
+    assert installation(tmp_path, SWAP, Unmount(), PARTITION).execute() == ["make-swap"]
