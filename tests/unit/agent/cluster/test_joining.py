@@ -129,8 +129,7 @@ def test_what_it_was_joining_with_is_damaged(node: Node) -> None:
 
 
 def test_a_token_that_has_expired_says_when(node: Node) -> None:
-    wanted = request(node.member)
-    old = wanted.model_copy(update={"token": wanted.token.model_copy(update={"expires": 86400})})
+    old = request(node.member, expires=86400)
     with pytest.raises(SlipwayError, match="expired at 1970-01-02 00:00 UTC; here it is 2"):
         join.join(old, None, node.member.folder)
 

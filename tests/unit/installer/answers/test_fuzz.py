@@ -34,7 +34,6 @@ def all_keys(node: Any) -> set[str]:
     return set(node.get("properties", ())) | {x for v in node.values() for x in all_keys(v)}
 
 
-# A loaded machine is not a failure.
 KEYS = sorted(all_keys(json_schema()))
 texts = st.text(max_size=20) | st.sampled_from(["from-dhcp", "zfs", "raid1", "10.0.0.1/8", "sda"])
 keys = st.sampled_from(KEYS) | st.text(max_size=8)

@@ -16,14 +16,7 @@ from installer.plan.cluster import ClusterError, cluster_warnings, plan_cluster
 from installer.plan.model import Plan, WriteSecret
 from installer.plan.planner import make_plan, secrets_of
 from tests.unit.installer.answers.files import MINIMAL, load
-from tests.unit.installer.plan.network.machines import (
-    STATIC,
-    machine,
-    network,
-    nic,
-    plan,
-    static,
-)
+from tests.unit.installer.plan.network.machines import STATIC, machine, network, nic, plan, static
 from tests.unit.installer.plan.storage.machines import disk
 from tests.unit.installer.plan.storage.machines import machine as storage_machine
 

@@ -19,7 +19,6 @@ from installer.execute.storage import EXECUTORS
 from installer.execute.storage.zfs import create_zpool
 from installer.plan import storage_actions as actions
 from installer.plan.storage.partitions import system_partitions
-from installer.plan.storage_actions import CreateZpool
 from tests.unit.agent.own_node import btrfs, mount, own_folders, stand_in
 from tests.unit.installer.plan.storage.machines import GIB, disk
 
@@ -151,5 +150,5 @@ def test_a_pool_and_its_datasets_have_options_of_their_own(monkeypatch) -> None:
     ran: list[list[str]] = []
     monkeypatch.setattr("installer.execute.storage.zfs.run", ran.append)
     own = {"properties": {"ashift": "12"}, "dataset_properties": {"atime": "on"}}
-    create_zpool(CreateZpool(name="tank", vdevs=("/dev/a",), **own), Path("/target"))
+    create_zpool(actions.CreateZpool(name="tank", vdevs=("/dev/a",), **own), Path("/target"))
     assert " ".join(ran[0]) == "zpool create -f -o ashift=12 -O atime=on tank /dev/a"

@@ -188,7 +188,6 @@ VALUES = st.recursive(
 KEYS = st.sampled_from(sorted({*STATIC, "filter", "interface", "routes", "mtu", "bonds", "vlans"}))
 
 
-# The first draw of text reads Unicode's tables, which takes a second.
 @given(st.dictionaries(KEYS, VALUES))
 def test_any_value_is_accepted_or_refused_in_words(values: dict[str, Any]) -> None:
     try:
