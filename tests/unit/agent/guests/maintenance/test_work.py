@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -25,6 +27,7 @@ from agent.guests.maintenance.model import maintained, moved
 from agent.guests.maintenance.plan import Resident, table
 from agent.guests.migration.plan import MOVE_SECONDS, MigrationMembers, Moving
 from tests.unit.agent.cluster.shared import Memory
+from tests.unit.fake_time import FakeTime
 
 WEB = Resident("vm-web")
 STUCK = Resident("vm-db", barred={"node2": Obstacle(what="it has no storage nas")})
@@ -177,10 +180,19 @@ def test_a_node_that_goes_down_gives_away_what_can_move(node: Node) -> None:
 def test_a_member_that_does_not_answer_holds_no_node_up(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    aborted = threading.Event()
+    moving, aborted, clock = threading.Event(), threading.Event(), FakeTime()
+
+    class Mover(threading.Thread):
+        def join(self, timeout: float) -> None:
+            """The time is over when the first machine has begun to move."""
+            if aborted.is_set():
+                super().join()
+            assert moving.wait(60)
+            clock.sleep(timeout)
 
     def migrate(name: str, *_: Any, show: bool) -> None:
         node.say(name)
+        moving.set()
         assert aborted.wait(60)
         raise SlipwayError("the job was cancelled")
 
@@ -190,8 +202,10 @@ def test_a_member_that_does_not_answer_holds_no_node_up(
 
     monkeypatch.setattr(work, "migrate", migrate)
     monkeypatch.setattr(work, "run", run)
+    monkeypatch.setattr(work, "threading", SimpleNamespace(Thread=Mover))
+    monkeypatch.setattr(work, "time", SimpleNamespace(monotonic=clock.monotonic, time=time.time))
     node.residents = (WEB, Resident("vm-zoo"))
-    work.leave("node1", 0.1, node.shared)
+    work.leave("node1", 120, node.shared)
     assert node.ran == ["web", "virsh domjobabort web"]
     assert node.needed()
 
