@@ -8,17 +8,16 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
-from functools import cache
 from pathlib import Path
 from typing import Any
 
 from pydantic import SecretStr, TypeAdapter, ValidationError
 
-from installer.answers.allowed import Allowed
 from installer.answers.disks import DiskSetup
 from installer.answers.explain import explain
+from installer.answers.load import allowed_in_answers as allowed
 from installer.answers.problems import Problem
-from installer.answers.schema import Answer, json_schema
+from installer.answers.schema import Answer
 
 Document = dict[str, Any]
 # What front ends see in place of a secret.
@@ -68,12 +67,6 @@ def disk_setup(document: Document) -> DiskSetup | None:
         return DISK_SETUP.validate_json(json.dumps(document.get("disk-setup", {})), strict=True)
     except ValidationError:
         return None
-
-
-@cache
-def allowed() -> Allowed:
-    """What the schema allows at each place."""
-    return Allowed(json_schema())
 
 
 def masked(document: Document) -> Document:
