@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 from contextlib import suppress
+from glob import glob
 from hashlib import sha256
 from pathlib import Path
 
@@ -13,40 +14,44 @@ import pytest
 from agent.core.command import run
 
 TOP = Path(__file__).resolve().parents[1]
-# What black and mypy have seen outlives the checkout.
+# What has been seen outlives the checkout.
 CACHE = Path(os.environ["SLIPWAY_CACHE"])
 SOURCES = ("agent", "installer", "image", "tests")
+PYTHON = [f"{folder}/**/*.py" for folder in SOURCES]
 SHELL = ["build.sh", ".ci/run"]
 CHECKS = {
-    # It knows files by their whole path, so every checkout has the same one while it looks.
-    "black": ["unshare", "--mount", "sh", "-c", "mount --bind . /mnt && black --check /mnt"],
-    "codespell": ["codespell"],
-    "shellcheck": ["shellcheck", *SHELL],
-    "shfmt": ["shfmt", "--diff", *SHELL],
+    "black --check": PYTHON,
+    "codespell": ["*", *(f"{folder}/**/*" for folder in (*SOURCES, "config-templates", "docs"))],
+    "flake8": PYTHON,
+    "isort --check --diff": PYTHON,
+    "shellcheck": SHELL,
+    "shfmt --diff": SHELL,
 }
+# The checks' settings and versions.
+RULES = (
+    TOP / "pyproject.toml",
+    TOP / ".flake8",
+    TOP / ".editorconfig",
+    Path("/var/lib/dpkg/status"),
+)
 
 
 @pytest.mark.parametrize("check", CHECKS)
 def test_style(check: str) -> None:
-    _passes(CHECKS[check])
-
-
-@pytest.mark.parametrize(
-    ("check", "settings"), [("flake8", ".flake8"), ("isort --check --diff", "pyproject.toml")]
-)
-def test_lint(check: str, settings: str) -> None:
     """What has passed once is not looked at again: each file is judged for itself."""
     passed = CACHE / "lint"
     passed.mkdir(exist_ok=True)
-    rules = (TOP / settings).read_bytes()
+    rules = sha256(b"".join(path.read_bytes() for path in RULES)).hexdigest()
+    names = [x for pattern in CHECKS[check] for x in glob(pattern, root_dir=TOP, recursive=True)]
+    assert names
     marks = {
-        passed / sha256(rules + path.read_bytes()).hexdigest(): path
-        for folder in SOURCES
-        for path in (TOP / folder).rglob("*.py")
+        passed / sha256(f"{rules} {check} {name} ".encode() + path.read_bytes()).hexdigest(): name
+        for name in names
+        if (path := TOP / name).is_file() and path.suffix != ".pyc"
     }
-    new = {mark: path for mark, path in marks.items() if not mark.exists()}
+    new = {mark: name for mark, name in marks.items() if not mark.exists()}
     if new:
-        _passes([*check.split(), *map(str, new.values())])
+        _passes([*check.split(), *new.values()])
     for mark in new:
         mark.touch()
 
