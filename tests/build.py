@@ -13,13 +13,22 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
+from xdist.scheduler import LoadScopeScheduling
 
 if TYPE_CHECKING:
+    from xdist.remote import Producer
     from xdist.workermanage import WorkerController
 
 NEED_IT = ("tests/lab/", "tests/cluster/")
 # Emulated machines take a whole processor each; without them, tests wait for much of their time.
 PROCESSES = 2
+# Few tests that take long: at the end they would leave a processor idle.
+FIRST = (
+    "tests/serve",
+    "tests/unit/installer/ui",
+    "tests/unit/agent/guests/replication",
+    "tests/unit/agent/guests",
+)
 
 
 # Before xdist's own, which counts processors.
@@ -29,10 +38,22 @@ def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
     return PROCESSES * (2 if only_quick(config) else 1)
 
 
-def pytest_configure(config: pytest.Config) -> None:
-    """A file's quick tests share their fixtures; and where they wait, one process does, not all."""
-    if only_quick(config) and config.option.dist == "loadgroup":
-        config.option.dist = "loadfile"
+class ByFolder(LoadScopeScheduling):
+    """A folder's tests share their fixtures. After FIRST come the folders with most tests."""
+
+    def _split_scope(self, nodeid: str) -> str:
+        return os.path.dirname(nodeid.partition("::")[0])
+
+    def _assign_work_unit(self, node: WorkerController) -> None:
+        for folder in reversed(FIRST):
+            if folder in self.workqueue:
+                self.workqueue.move_to_end(folder, last=False)
+        super()._assign_work_unit(node)
+
+
+def pytest_xdist_make_scheduler(config: pytest.Config, log: Producer) -> ByFolder | None:
+    """The laboratory's tests have their groups, see conftest.py."""
+    return ByFolder(config, log) if only_quick(config) else None
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:

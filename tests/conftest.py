@@ -4,6 +4,7 @@ quick.
 
 from __future__ import annotations
 
+import atexit
 import gc
 from collections.abc import Generator
 
@@ -14,8 +15,10 @@ from agent.core import command
 from tests.build import only_quick
 from tests.spawning import Spawning
 
-# Thousands of tests stay in memory, and Python would look them over for garbage again and again.
+# Thousands of tests stay in memory, and Python would look them over for garbage again and again,
+# and once more at its end.
 gc.set_threshold(50_000)
+atexit.register(gc.freeze)
 
 
 def pytest_configure(config: pytest.Config) -> None:
