@@ -8,7 +8,7 @@ import re
 import sys
 import traceback
 from collections.abc import Callable, Iterable
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from functools import partial
 from mmap import mmap
 from pathlib import Path
@@ -50,6 +50,7 @@ class Programs:
     happened: mmap | bytearray
     cut: Callable[[], object]
     begun: int = 0
+    starter: Any = field(default_factory=lambda: command.sh)
 
     def __getattr__(self, name: str) -> Any:
         return getattr(sh, name)
@@ -59,7 +60,7 @@ class Programs:
 
     def _run(self, program: str, *arguments: str, **options: object) -> object:
         def run() -> sh.RunningCommand:
-            return sh.Command(program)(*arguments, **options).wait()
+            return self.starter.Command(program)(*arguments, **options).wait()
 
         if ASKING.match(" ".join([program, *arguments])):
             return run()

@@ -1,4 +1,4 @@
-"""A boot firmware's share of DHCP (RFC 2131, 4578) and TFTP (RFC 1350), run in a namespace.
+"""A boot firmware's share of DHCP (RFC 2131, 4578) and TFTP (RFC 1350), in a namespace.
 
 No DHCP client says what firmware says, so this one writes the packets itself.
 """
@@ -8,7 +8,6 @@ from __future__ import annotations
 import os
 import socket
 import struct
-import sys
 
 SERVER = "192.0.2.1"
 OWN = "192.0.2.9"
@@ -55,7 +54,7 @@ def offer(kind: str) -> dict[str, str]:
                 continue
             if packet[4:8] == transaction:
                 return understand(packet)
-    raise SystemExit(f"no offer for {kind}")
+    raise AssertionError(f"no offer for {kind}")
 
 
 def boot_server(kind: str) -> dict[str, str]:
@@ -94,18 +93,8 @@ def tftp(name: str) -> bytes:
             packet, sender = client.recvfrom(4096)
             kind, block = struct.unpack("!HH", packet[:4])
             if kind != 3:
-                raise SystemExit(f"no {name}: {packet[4:]!r}")
+                raise AssertionError(f"no {name}: {packet[4:]!r}")
             content += packet[4:]
             client.sendto(struct.pack("!HH", 4, block), sender)
             if len(packet) < 516:
                 return content
-
-
-if __name__ == "__main__":
-    if sys.argv[1] == "tftp":
-        sys.stdout.buffer.write(tftp(sys.argv[2]))
-    else:
-        told = offer(sys.argv[2])
-        # UEFI asks on where the offer names no file.
-        told = told if told["file"] else boot_server(sys.argv[2])
-        print("\n".join(f"{key}={value}" for key, value in told.items()))

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import signal
 import subprocess
-import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -18,7 +17,9 @@ import pytest
 from agent.core.command import run
 from image.serve import front
 from image.serve.site import Dhcp
-from tests.serve.process import TOP, free_ports, make_site, site_text, start, stop
+from tests.serve import firmware
+from tests.serve.process import free_ports, make_site, site_text, start, stop
+from tests.unit.agent.own_node import own_network
 
 SERVER = "192.0.2.1"
 NETWORK = "192.0.2.0/24"
@@ -110,7 +111,9 @@ def test_exchange(wire: Wire, tmp_path: Path, mode: str) -> None:
     process = start(tmp_path, enter(wire.server))
     try:
         wait_for(tmp_path / "server.log", "DHCP", process)
-        told = {kind: offer(wire.machine, kind) for kind in ("bios", "uefi", "uefi-http", "ipxe")}
+        with inside(wire.machine):
+            told = {kind: offer(kind) for kind in firmware.ARCHITECTURE}
+            loader, menu = map(firmware.tftp, ("undionly.kpxe", "grub/grub.cfg"))
         address = f"http://{SERVER}:{http}"
         assert told["bios"]["file"] == "undionly.kpxe"
         assert told["uefi"]["file"] == "shimx64.efi"
@@ -120,8 +123,8 @@ def test_exchange(wire: Wire, tmp_path: Path, mode: str) -> None:
         assert leased == (mode == "full")
         assert told["uefi-http"]["file"] == f"{address}/netboot/shimx64.efi"
         assert told["uefi-http"]["vendor"] == "HTTPClient"
-        assert tftp(wire.machine, "undionly.kpxe") == bytes(1000)
-        assert address.removeprefix("http://") in tftp(wire.machine, "grub/grub.cfg").decode()
+        assert loader == bytes(1000)
+        assert address.removeprefix("http://") in menu.decode()
     finally:
         stop(process, signal.SIGKILL)
     # Its life is tied to the server's, which had no chance to end it.
@@ -136,19 +139,18 @@ def table(mode: str) -> str:
     return text + ('range = ["192.0.2.100", "192.0.2.200"]\n' if mode == "full" else "")
 
 
-def offer(holder: int, kind: str) -> dict[str, str]:
-    """What a machine with this firmware is offered."""
-    return dict(line.split("=", 1) for line in inside(holder, "offer", kind).decode().splitlines())
+def offer(kind: str) -> dict[str, str]:
+    """What a machine with this firmware is offered. UEFI asks on where that names no file."""
+    told = firmware.offer(kind)
+    return told if told["file"] else firmware.boot_server(kind)
 
 
-def tftp(holder: int, name: str) -> bytes:
-    """A file by TFTP."""
-    return inside(holder, "tftp", name)
-
-
-def inside(holder: int, *words: str) -> bytes:
-    argv = [*enter(holder), sys.executable, "-m", "tests.serve.firmware", *words]
-    return subprocess.run(argv, cwd=TOP, check=True, capture_output=True, timeout=LIMIT).stdout
+@contextmanager
+def inside(holder: int) -> Iterator[None]:
+    """This thread has the holder's network."""
+    with own_network(), open(f"/proc/{holder}/ns/net", "rb") as network:
+        os.setns(network, os.CLONE_NEWNET)
+        yield
 
 
 def wait_for(path: Path, words: str, process: subprocess.Popen[bytes]) -> None:

@@ -41,14 +41,13 @@ def prose(page):
     return re.sub(r"^```.*?^```", "", page.read_text(), flags=re.MULTILINE | re.DOTALL)
 
 
-def commands():
-    """Each command of the manual; those in code blocks are whole, others may be names alone."""
-    for page in PAGES:
-        inline = re.findall(r"`([^`\n]+)`", prose(page))
-        for whole, lines in ((True, fenced(page)), (False, inline)):
-            for line in lines:
-                for found in COMMAND.findall(EXPLANATION.sub("", line)):
-                    yield pytest.param(found, whole, id=f"{page.name}: {found.strip()}")
+def commands(page):
+    """Each command of a page; those in code blocks are whole, others may be names alone."""
+    inline = re.findall(r"`([^`\n]+)`", prose(page))
+    for whole, lines in ((True, fenced(page)), (False, inline)):
+        for line in lines:
+            for found in COMMAND.findall(EXPLANATION.sub("", line)):
+                yield found, whole
 
 
 def understand(words, whole):
@@ -94,9 +93,11 @@ def _choices(parser):
     return groups[0].choices if groups else {}
 
 
-@pytest.mark.parametrize(("command", "whole"), commands())
-def test_a_program_understands_the_command(command, whole):
-    understand(shlex.split(command, comments=True), whole)
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
+def test_a_program_understands_each_command(page):
+    for command, whole in commands(page):
+        print(command)
+        understand(shlex.split(command, comments=True), whole)
 
 
 @pytest.mark.parametrize("command", ["slipway guest begin", "./build.sh serf", "python3 -m imag"])

@@ -48,7 +48,9 @@ def test_what_no_test_notices_is_listed(tmp_path: Path) -> None:
         (tmp_path / path).write_text(text)
     for folder in ("tests", "tests/unit", "tests/unit/agent", "tests/unit/agent/numbers"):
         (tmp_path / folder / "__init__.py").touch()
-    result = run([sys.executable, "-m", "tests.mutate", "agent/numbers"], cwd=tmp_path)
+    # It would compile all of pytest's plugins anew.
+    env = {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTEST_PLUGINS": "_hypothesis_pytestplugin"}
+    result = run([sys.executable, "-m", "tests.mutate", "agent/numbers"], cwd=tmp_path, env=env)
     *survivors, summary = result.stdout.splitlines()
     assert sorted(survivors) == [
         "agent/numbers/big.py:11: 100  ->  (101)",

@@ -20,11 +20,10 @@ COMMANDS = json.loads((DATA / "released/commands.json").read_text())
 PROGRAMS = {"agent": slipway, "image": image, "installer": installer}
 
 
-@pytest.mark.parametrize("module", NAMES)
-def test_names(module):
-    there = importlib.import_module(module)
+def test_names():
     wrong = [
-        f"{name}: {problem}"
+        f"{module}.{name}: {problem}"
+        for module, there in zip(NAMES, map(importlib.import_module, NAMES), strict=True)
         for name, words in NAMES[module].items()
         if (problem := _problem(there, name, words))
     ]
@@ -67,11 +66,11 @@ def test_a_name_that_never_was():
     assert "agent.backup.never" not in sys.modules
 
 
-@pytest.mark.parametrize("command", COMMANDS)
-def test_commands(command, capsys):
-    program, *words = command.split()
-    with pytest.raises(SystemExit) as ended:
-        PROGRAMS[program]([*words, "--help"])
-    said = capsys.readouterr().out
-    assert ended.value.code == 0
-    assert [option for option in COMMANDS[command] if option not in said] == []
+def test_commands(capsys):
+    for command, options in COMMANDS.items():
+        program, *words = command.split()
+        with pytest.raises(SystemExit) as ended:
+            PROGRAMS[program]([*words, "--help"])
+        said = capsys.readouterr().out
+        assert ended.value.code == 0, command
+        assert [option for option in options if option not in said] == [], command

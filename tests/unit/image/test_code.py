@@ -36,7 +36,7 @@ def id_of_packages(top: Path, apt: Path) -> str:
 )
 def test_packages(tmp_path: Path, file: str, old: str, new: str, *, matters: bool) -> None:
     for folder in ("agent", "image"):
-        shutil.copytree(TOP / folder, tmp_path / folder)
+        shutil.copytree(TOP / folder, tmp_path / folder, ignore=shutil.ignore_patterns("*.pyc"))
     text = (tmp_path / file).read_text()
     assert text.count(old) == 1
     (tmp_path / file).write_text(text.replace(old, new))

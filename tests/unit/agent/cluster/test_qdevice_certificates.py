@@ -39,7 +39,8 @@ def certificate(name: str, key: rsa.RSAPrivateKey, issuer: str, signed: rsa.RSAP
 
 
 def new_key() -> rsa.RSAPrivateKey:
-    return rsa.generate_private_key(public_exponent=65537, key_size=2048)
+    """A short one: a key is checked each time it is read."""
+    return rsa.generate_private_key(public_exponent=65537, key_size=1024)
 
 
 def private(key: rsa.RSAPrivateKey) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 from pathlib import Path
 
@@ -39,7 +40,8 @@ def disks(tmp_path_factory, monkeypatch):
 
 
 def content(disk: str | Path) -> str:
-    return run(["sha256sum", disk]).stdout
+    with open(disk, "rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()
 
 
 @pytest.mark.parametrize("after", ["make_plan", "execute"])

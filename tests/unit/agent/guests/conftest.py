@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 from functools import cache
+from pathlib import Path
 
 import pytest
 
@@ -12,13 +13,17 @@ from agent.core import command
 from agent.guests.containers import look
 from agent.guests.templates.store import FOLDER as TEMPLATES
 from agent.node import config, hypervisor
-from tests.unit.agent.own_node import own_folders
+from tests.unit.agent.own_node import mount, own_folders
 
 
 @pytest.fixture(scope="module")
 def _folders(tmp_path_factory):
     with own_folders(tmp_path_factory.mktemp("node")):
-        config.PATH.parent.mkdir(exist_ok=True)
+        # Thousands of commands write small files there, which takes longer through an overlay.
+        for folder in (config.PATH.parent, Path("/var/lib")):
+            folder.mkdir(exist_ok=True)
+            mount("tmpfs", folder, "tmpfs")
+        Path("/var/lib/libvirt").mkdir()
         archive = TEMPLATES / "debian.tar"
         archive.parent.mkdir(parents=True)
         archive.write_text("a system")

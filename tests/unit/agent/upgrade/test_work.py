@@ -180,16 +180,16 @@ def upgrade(world: World, monkeypatch: pytest.MonkeyPatch, *failed: Check) -> Pr
 
 @pytest.mark.parametrize("lvm", [False, True])
 @pytest.mark.parametrize("broken", [False, True])
-@pytest.mark.parametrize("cut", [x / 2 for x in range(2, 2 * ACTIONS)])
-def test_it_ends_whole(
-    cut: float, broken: bool, lvm: bool, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    world = World(cut=cut, broken=broken, lvm=lvm)
-    end = upgrade(world, monkeypatch)
-    if end.step == "done":
-        assert not broken and world.root == "new" and world.next == ""
-    else:
-        assert end.step == "failed" and end.why and world.root == "old" and world.next == ""
+def test_it_ends_whole(broken: bool, lvm: bool) -> None:
+    for cut in (x / 2 for x in range(2, 2 * ACTIONS)):
+        print(f"{cut=}")
+        world = World(cut=cut, broken=broken, lvm=lvm)
+        with pytest.MonkeyPatch.context() as patched:
+            end = upgrade(world, patched)
+        if end.step == "done":
+            assert not broken and world.root == "new" and world.next == ""
+        else:
+            assert end.step == "failed" and end.why and world.root == "old" and world.next == ""
 
 
 def test_without_a_cut_it_is_upgraded(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -34,9 +34,9 @@ def all_keys(node: Any) -> set[str]:
     return set(node.get("properties", ())) | {x for v in node.values() for x in all_keys(v)}
 
 
-KEYS = sorted(all_keys(json_schema()))
+known_keys = st.deferred(lambda: st.sampled_from(sorted(all_keys(json_schema()))))
 texts = st.text(max_size=20) | st.sampled_from(["from-dhcp", "zfs", "raid1", "10.0.0.1/8", "sda"])
-keys = st.sampled_from(KEYS) | st.text(max_size=8)
+keys = known_keys | st.text(max_size=8)
 data = st.recursive(
     st.none() | st.booleans() | st.integers() | st.floats() | texts,
     lambda inner: st.lists(inner, max_size=4) | st.dictionaries(keys, inner, max_size=6),
@@ -56,7 +56,7 @@ def test_any_data_with_known_keys(content: object) -> None:
     try_to_load(json.dumps(content).encode(), "json")
 
 
-@given(st.dictionaries(st.sampled_from(KEYS), data, max_size=5), data)
+@given(st.dictionaries(known_keys, data, max_size=5), data)
 def test_a_valid_answer_with_anything_added(added: dict[str, object], inner: object) -> None:
     tables = {name: {**table, **added} for name, table in MINIMAL.items()}
     try_to_load(

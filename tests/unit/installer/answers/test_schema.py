@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from functools import cache
 from typing import Any
 
 import jsonschema
@@ -18,11 +19,15 @@ from tests.unit.installer.answers.files import changed
 
 PAGE = TOP / "docs/answer-file.md"
 REFERENCE = TOP / "docs/answer-reference.md"
-VALIDATOR = jsonschema.Draft202012Validator(json_schema())
+
+
+@cache
+def validator() -> jsonschema.Draft202012Validator:
+    return jsonschema.Draft202012Validator(json_schema())
 
 
 def test_is_a_valid_schema() -> None:
-    jsonschema.Draft202012Validator.check_schema(json_schema())
+    jsonschema.Draft202012Validator.check_schema(validator().schema)
 
 
 @pytest.mark.parametrize(("path", "value"), test_keys.ACCEPTED + test_own_tables.ACCEPTED)
@@ -30,7 +35,7 @@ def test_accepts_what_the_loader_accepts(path: str, value: object) -> None:
     data = changed(path, value)
     # Upper-case RAID levels are taken and not proposed.
     if "RAID" not in json.dumps(data):
-        VALIDATOR.validate(json.loads(json.dumps(data).replace("arc_max", "arc-max")))
+        validator().validate(json.loads(json.dumps(data).replace("arc_max", "arc-max")))
 
 
 @pytest.mark.parametrize(
@@ -47,11 +52,11 @@ def test_accepts_what_the_loader_accepts(path: str, value: object) -> None:
     ],
 )
 def test_refuses_what_the_loader_refuses(path: str, value: object) -> None:
-    assert not VALIDATOR.is_valid(changed(path, value))
+    assert not validator().is_valid(changed(path, value))
 
 
 def test_proposes_keys_in_kebab_case_only() -> None:
-    schema = json_schema()
+    schema = validator().schema
     tables = [schema, *schema["$defs"].values()]
     for table in tables:
         for key in table.get("properties", ()):
@@ -60,7 +65,7 @@ def test_proposes_keys_in_kebab_case_only() -> None:
 
 
 def test_every_key_has_a_meaning() -> None:
-    schema = json_schema()
+    schema = validator().schema
     silent = [
         f"{table['title']}.{key}"
         for table in (schema, *schema["$defs"].values())
@@ -71,7 +76,7 @@ def test_every_key_has_a_meaning() -> None:
 
 
 def test_secrets_are_marked() -> None:
-    definitions: dict[str, Any] = json_schema()["$defs"]
+    definitions: dict[str, Any] = validator().schema["$defs"]
     password = definitions["Global"]["properties"]["root-password"]
     assert any(choice.get("writeOnly") for choice in password["anyOf"])
 

@@ -101,10 +101,12 @@ def monkey(hall: Hall, monkeypatch: pytest.MonkeyPatch) -> Monkey:
     return Monkey(hall, int(os.environ.get("SLIPWAY_FUZZ_SEED", str(random.randrange(1 << 30)))))
 
 
-def test_random_keys(monkey: Monkey) -> None:
+def test_random_keys(monkey: Monkey, pytestconfig: pytest.Config) -> None:
     seed, beginning = monkey.seed, time.monotonic()
+    print(f"SLIPWAY_FUZZ_SEED={seed}")
     pressed, pages = 0, set()
-    while time.monotonic() < beginning + SECONDS or pressed < len(PLACES) * KEYS_EACH:
+    least = len(PLACES) * KEYS_EACH * (1 if only_quick(pytestconfig) else 4)
+    while time.monotonic() < beginning + SECONDS or pressed < least:
         try:
             if pressed % KEYS_EACH == 0:
                 monkey.put(PLACES[pressed // KEYS_EACH % len(PLACES)])
@@ -117,26 +119,23 @@ def test_random_keys(monkey: Monkey) -> None:
         for order in monkey.orders():
             # The word has all its letters among the keys; typing it by chance is what is excluded.
             assert not isinstance(order, Start), f"seed {seed}"
+        if pressed % KEYS_EACH == 0:
+            find_the_way_out(monkey)
     if folder := os.environ.get("SLIPWAY_FIGURES"):
         said = f"{pressed} keys in {SECONDS:g} s, seed {seed}: {', '.join(sorted(pages))}"
         Path(folder, "console-fuzz.txt").write_text(f"{said}\n")
     assert set(PLACES) <= pages, f"seed {seed}"
 
 
-def test_there_is_a_way_out_of_every_page(monkey: Monkey, pytestconfig: pytest.Config) -> None:
+def find_the_way_out(monkey: Monkey) -> None:
     """From wherever random keys have led, a restart is at most the menu and a button away."""
-    for turn in range(len(PLACES) * (1 if only_quick(pytestconfig) else 3)):
-        monkey.put(PLACES[turn % len(PLACES)])
-        for _key in range(KEYS_EACH):
-            monkey.press_any()
-        monkey.orders()
-        # These go on by themselves.
-        if monkey.hall.session.state.stage in ("leaving", "installing"):
-            monkey.hall.session.choose()
-            monkey.screen.refresh()
-        for key in ("esc", "f10", "f10"):
-            monkey.press(key)
-        page = monkey.dialogue.page()
-        assert page.name == "menu"
-        presses = [x.press for x in page.fields if isinstance(x, Button)]
-        assert (Leave(mode="reboot"),) in presses
+    # These go on by themselves.
+    if monkey.hall.session.state.stage in ("leaving", "installing"):
+        monkey.hall.session.choose()
+        monkey.screen.refresh()
+    for key in ("esc", "f10", "f10"):
+        monkey.press(key)
+    page = monkey.dialogue.page()
+    assert page.name == "menu"
+    presses = [x.press for x in page.fields if isinstance(x, Button)]
+    assert (Leave(mode="reboot"),) in presses

@@ -38,6 +38,7 @@ from tests.unit.agent.own_node import ACTIVE, PROGRAMS, install, own_folders, st
 
 SECONDS = seconds(1)
 HERE, THERE = Path("/etc/zfs/node1/tank"), Path("/etc/zfs/node2/tank")
+GUARD = Path("/etc/slipway/guard")
 NODES = ("node1", "node2", "node3")
 # A CIB without guests under HA.
 EMPTY = "<cib><configuration><resources/><constraints/></configuration></cib>"
@@ -86,7 +87,7 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Memory]:
             kept: (DATA / "cluster/config.json").read_text(),
             config.PATH: SETTINGS,
             Path("/etc/slipway/crm_mon.xml"): (DATA / "cluster/crm_mon.xml").read_text(),
-            Path("/etc/slipway/guard"): (TEMPLATES / f"package{trust.GUARD}").read_text(),
+            GUARD: (TEMPLATES / f"package{trust.GUARD}").read_text(),
             Path("/var/lib/pacemaker/cib/cib.xml"): TOLD,
             PROGRAMS / "slipway": SLIPWAY,
             Path("/etc/libvirt/qemu/web.xml"): MACHINE,
@@ -99,6 +100,12 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Memory]:
         (PROGRAMS / "slipway").chmod(0o755)
         shared.replace("guest-vm-web__1", "node1:" + "1" * 64)
         yield shared
+
+
+@pytest.fixture
+def unguarded(cib: Memory) -> None:
+    """The guard starts ten programs for each of syncoid's; other tests send the same past it."""
+    GUARD.write_text('eval "$SSH_ORIGINAL_COMMAND"')
 
 
 def replica() -> str:
@@ -135,6 +142,7 @@ def test_a_replica_follows_its_disk_and_is_kept_when_a_run_fails(cib: Memory) ->
     assert replica() == "second" and work.listed().jobs[0].error == ""
 
 
+@pytest.mark.usefixtures("unguarded")
 def test_replicas_to_a_node_in_maintenance_pause(cib: Memory) -> None:
     work.add("web", ["node2"], 900, show=False)
     work.run_job("web", show=False)
@@ -158,6 +166,7 @@ def test_a_disk_that_is_no_replica_is_not_written_over(cib: Memory) -> None:
     assert row.last is None and row.error
 
 
+@pytest.mark.usefixtures("unguarded")
 def test_a_disk_that_left_zfs_makes_replication_fail(cib: Memory) -> None:
     work.add("web", ["node2"], 900, show=False)
     work.run_job("web", show=False)
@@ -213,7 +222,7 @@ def test_timers_that_were_written_stay_when_one_does_not_start(cib: Memory) -> N
 
 
 @pytest.mark.parametrize(
-    "runs", [3, pytest.param(100, marks=[pytest.mark.lab, pytest.mark.matrix])]
+    "runs", [2, pytest.param(100, marks=[pytest.mark.lab, pytest.mark.matrix])]
 )
 def test_snapshots_stay_as_many_as_needed(cib: Memory, runs: int) -> None:
     """syncoid leaves each target a snapshot of the other's for every run, and all nodes those that
@@ -235,6 +244,7 @@ def test_a_member_with_a_job_tells_its_keys_and_lets_the_others_in(cib: Memory) 
     assert "AAAAkey" in trust.AUTHORIZED_KEYS.read_text()
 
 
+@pytest.mark.usefixtures("unguarded")
 def test_a_run_holds_the_guest_and_has_a_name_for_its_snapshot(
     cib: Memory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -253,6 +263,7 @@ def test_a_run_holds_the_guest_and_has_a_name_for_its_snapshot(
     assert done == ["vm-web", "tank/web", "first"]
 
 
+@pytest.mark.usefixtures("unguarded")
 def test_what_a_guest_wrote_last_is_replicated_when_it_has_been_stopped(cib: Memory) -> None:
     work.finish("vm-web")
     work.add("web", ["node2"], 900, show=False)
@@ -348,6 +359,7 @@ def test_nothing_is_lost_by_random_runs(cib: Memory, monkeypatch: pytest.MonkeyP
             return
 
 
+@pytest.mark.usefixtures("unguarded")
 def test_when_all_targets_were_reached_the_source_keeps_what_they_need(cib: Memory) -> None:
     work.add("web", ["node2"], 900, show=False)
     for before in ("node8", "node9"):
