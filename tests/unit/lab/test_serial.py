@@ -77,6 +77,7 @@ def test_text_that_comes_later_is_found_with_its_time(console: Console) -> None:
 
 def test_a_timeout_says_what_and_shows_the_last_lines(console: Console) -> None:
     console.says("".join(f"line {number}\n" for number in range(100)) + "unfinished")
+    console.serial.wait_for("unfinished", LIMIT, "all of it")
     with pytest.raises(LabTimeout) as caught:
         console.serial.wait_for("never", 0.3, "the installer")
     text = str(caught.value)

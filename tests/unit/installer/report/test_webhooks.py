@@ -16,6 +16,7 @@ from installer.answers.identity import identity
 from installer.answers.schema import Answer
 from installer.report.events import Event, Report
 from installer.report.webhooks import LOG_BYTES, Webhooks, secrets_in, webhooks
+from tests.lab.wait import until
 from tests.unit.installer.answers.files import MINIMAL, load
 from tests.unit.installer.answers.servers import AnswerServer, reply, serving
 from tests.unit.installer.plan.storage.machines import disk, machine
@@ -163,13 +164,17 @@ def test_a_node_that_cannot_be_described_is_installed_nevertheless(log_path: Pat
     assert post.asked == []
 
 
-def test_servers_that_are_down_fail_nothing(log_path: Path, told: list[Event]) -> None:
+def test_servers_that_are_down_fail_nothing(log_path: Path, told: list[Event], caplog) -> None:
+    def both_were_tried() -> bool | None:
+        return len({each.args[0] for each in caplog.records if "again" in each.msg}) == 2 or None
+
     with socket.socket() as unused:
         unused.bind(("127.0.0.1", 0))
         hook = {"url": f"http://127.0.0.1:{unused.getsockname()[1]}/hunter2"}
         made = answer(webhook=hook, **{"post-installation-webhook": hook})
-        with webhooks(made, identify, log_path, Report([told.append]), close_seconds=0.1) as hooks:
+        with webhooks(made, identify, log_path, Report([told.append]), close_seconds=0) as hooks:
             hooks.succeeded(lambda: NODE)
+            until(both_were_tried, 300, "a try of each", where="webhooks", interval=0.01)
     assert [event.text for event in told] == [
         "warning: [webhook]: Connection refused; given up",
         "warning: [post-installation-webhook]: Connection refused; given up",
