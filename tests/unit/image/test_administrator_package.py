@@ -15,6 +15,8 @@ from image.changelog import newest_release
 from image.wheel import make_wheel, wheel_file
 from tests.places import TOP
 
+pytestmark = pytest.mark.lab
+
 
 @pytest.fixture(scope="module")
 def root(tmp_path_factory: pytest.TempPathFactory, quick_packages: None) -> Path:

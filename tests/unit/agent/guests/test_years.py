@@ -17,10 +17,11 @@ from agent.guests.backup.model import TIME
 from agent.guests.definitions import plan as definitions
 from agent.guests.definitions import start
 from agent.guests.replication import work as replication
+from tests.build import only_quick
 from tests.unit.agent.guests.events import EVENTS, virsh_define
 from tests.unit.agent.guests.years import Years
 
-LIVES = int(os.environ.get("SLIPWAY_YEARS", 15))
+LIVES = os.environ.get("SLIPWAY_YEARS")
 SEED = os.environ.get("SLIPWAY_YEARS_SEED")
 EVENTS_OF_A_LIFE = 150
 # In so many lives a fault shows itself.
@@ -42,8 +43,11 @@ def live(seed: str, place: Path) -> None:
             raise
 
 
-def test_nothing_is_lost_and_nothing_runs_twice(tmp_path: Path) -> None:
-    for number in range(1 if SEED else LIVES):
+def test_nothing_is_lost_and_nothing_runs_twice(
+    tmp_path: Path, pytestconfig: pytest.Config
+) -> None:
+    lives = int(LIVES or (5 if only_quick(pytestconfig) else 15))
+    for number in range(1 if SEED else lives):
         live(SEED or secrets.token_hex(4), tmp_path / str(number))
 
 

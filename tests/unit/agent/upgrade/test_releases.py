@@ -63,6 +63,7 @@ def installed() -> str:
     return run(["dpkg-query", "--show", "--showformat=${Version}", releases.NODE]).stdout
 
 
+@pytest.mark.lab
 def test_a_node_installs_what_its_site_has_signed(node: Path, keys: SiteKeys) -> None:
     release = publish(node, keys, "1.0")
     assert [each.name for each in releases.on_medium(node)] == ["1.0"]
@@ -71,6 +72,7 @@ def test_a_node_installs_what_its_site_has_signed(node: Path, keys: SiteKeys) ->
     assert installed() == "1.0"
 
 
+@pytest.mark.lab
 def test_a_repository_may_go_away_in_the_middle(node: Path, keys: SiteKeys) -> None:
     publish(node, keys, "1.0")
     with served(node, "127.0.0.1") as address:
@@ -122,6 +124,7 @@ def test_what_a_node_needs_is_not_removed() -> None:
     assert releases.removed(f"{said}Remv pacemaker [3.0.0-2]\n") == ["pacemaker"]
 
 
+@pytest.mark.lab
 def test_what_is_held_is_fetched_and_what_would_go_is_named(node: Path, keys: SiteKeys) -> None:
     releases.prepare("1.0", f"file:{publish(node, keys, '1.0')}", zfs=False)
     releases.install(zfs=False)
