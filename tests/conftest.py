@@ -9,7 +9,7 @@ import gc
 from collections.abc import Generator
 
 import pytest
-from hypothesis import HealthCheck, settings
+from hypothesis import HealthCheck, find, settings, strategies
 
 from agent.core import command
 from tests.build import only_quick
@@ -30,6 +30,12 @@ def pytest_configure(config: pytest.Config) -> None:
         max_examples=25 if only_quick(config) else 100,
     )
     settings.load_profile("slipway")
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_sessionstart() -> None:
+    """At its first example Hypothesis looks at all objects of the process: there are few yet."""
+    find(strategies.none(), lambda _: True)
 
 
 @pytest.hookimpl(tryfirst=True)
