@@ -222,7 +222,7 @@ def test_timers_that_were_written_stay_when_one_does_not_start(cib: Memory) -> N
 
 
 @pytest.mark.parametrize(
-    "runs", [2, pytest.param(100, marks=[pytest.mark.lab, pytest.mark.matrix])]
+    "runs", [3, pytest.param(100, marks=[pytest.mark.lab, pytest.mark.matrix])]
 )
 def test_snapshots_stay_as_many_as_needed(cib: Memory, runs: int) -> None:
     """syncoid leaves each target a snapshot of the other's for every run, and all nodes those that
