@@ -3,24 +3,34 @@
 from __future__ import annotations
 
 import os
+import secrets
 from dataclasses import dataclass
 from pathlib import Path
+
+
+def temporary_path(path: Path) -> Path:
+    """Return a hidden name beside the file that no other writer uses."""
+    return path.with_name(f".{path.name[:50]}.{secrets.token_hex(6)}.new")
 
 
 def write_atomically(path: Path, text: str | bytes, *, mode: int = 0o644) -> None:
     """Replace the file's content in one step that survives a power cut.
 
     The text goes to a hidden file beside it, is forced to disk, and takes the file's place by a
-    rename; the folder is made if needed and forced to disk as well. Raises OSError.
+    rename; the folder is made if needed and forced to disk as well. Of two writers at the same
+    time, the later rename wins. Raises OSError.
     """
     path.parent.mkdir(parents=True, exist_ok=True)
-    new = path.with_name(f".{path.name}.new")
-    with open(new, "wb", opener=_private) as stream:
-        stream.write(text.encode() if isinstance(text, str) else text)
-        stream.flush()
-        os.fchmod(stream.fileno(), mode)
-        os.fsync(stream.fileno())
-    os.replace(new, path)
+    new = temporary_path(path)
+    try:
+        with open(new, "xb", opener=_private) as stream:
+            stream.write(text.encode() if isinstance(text, str) else text)
+            stream.flush()
+            os.fchmod(stream.fileno(), mode)
+            os.fsync(stream.fileno())
+        os.replace(new, path)
+    finally:
+        new.unlink(missing_ok=True)
     folder = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(folder)

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from threading import Barrier
 from typing import Any
 
 import pytest
@@ -66,3 +68,17 @@ def test_mode_and_folder(tmp_path: Path) -> None:
     path = tmp_path / "a" / "b"
     write_atomically(path, "text", mode=0o640)
     assert path.stat().st_mode & 0o777 == 0o640
+
+
+def test_two_writers_at_once_both_succeed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    path, written, replace = tmp_path / ("f" * 255), Barrier(2, timeout=30), os.replace
+
+    def replace_together(*names: Path) -> None:
+        written.wait()
+        replace(*names)
+
+    monkeypatch.setattr(os, "replace", replace_together)
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(lambda text: write_atomically(path, text), ("long text", "short")))
+    assert path.read_text() in ("long text", "short")
+    assert list(tmp_path.iterdir()) == [path]
