@@ -12,6 +12,7 @@ import pytest
 from hypothesis import HealthCheck, find, settings, strategies
 
 from agent.core import command
+from agent.node import guest_lock
 from tests.build import only_quick
 from tests.spawning import Spawning
 
@@ -56,3 +57,9 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
         if not item.get_closest_marker("lab"):
             patched.setattr(command, "sh", Spawning())
         return (yield)
+
+
+@pytest.fixture(autouse=True, scope="session")
+def _guest_locks(tmp_path_factory: pytest.TempPathFactory) -> None:
+    """Test processes that run at the same time use the same guest names, but not the same locks."""
+    guest_lock.FOLDER = tmp_path_factory.mktemp("guest-locks")

@@ -11,8 +11,9 @@ import logging
 import os
 import shlex
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from dataclasses import dataclass
 from pathlib import Path
 from threading import Event, Timer
@@ -46,6 +47,7 @@ QUIRKS: dict[str, object] = {
 }
 # Who starts it waits for it. Not True: sh would have the program ignore the end of its terminal.
 BACKGROUND: dict[str, object] = {"_bg": 1, "_bg_exc": False}
+_exported: ContextVar[Mapping[str, str]] = ContextVar("exported")
 
 
 @dataclass(frozen=True)
@@ -56,6 +58,21 @@ class Result:
     status: int
     stdout: str
     stderr: str
+
+
+@contextmanager
+def export_variable(name: str, value: str) -> Iterator[None]:
+    """Add a variable to the environment of every program that this thread runs in the context."""
+    before = _exported.set({**_exported.get({}), name: value})
+    try:
+        yield
+    finally:
+        _exported.reset(before)
+
+
+def read_variable(name: str) -> str:
+    """Return a variable that this thread has exported or this process has inherited, or ""."""
+    return _exported.get({}).get(name, os.environ.get(name, ""))
 
 
 def run(
@@ -94,7 +111,7 @@ def run(
             done = sh.Command(words[0])(
                 *words[1:],
                 _in=nothing if input is None else input,
-                _env={**ENVIRONMENT, **(env or {})},
+                _env={**ENVIRONMENT, **_exported.get({}), **(env or {})},
                 _cwd=os.fspath(cwd) if cwd else None,
                 **(QUIRKS | listening if on_line else QUIRKS),
                 **(BACKGROUND if timeout else {}),

@@ -13,7 +13,6 @@ from agent.core.command import Argument, Result, run
 from agent.core.commands import explain, perform
 from agent.core.errors import Retry, SlipwayError
 from agent.guests.definitions import look as definitions
-from agent.guests.definitions.lock import alone
 from agent.guests.definitions.model import guest
 from agent.guests.definitions.needs import check_unneeded, path_of
 from agent.guests.definitions.replicas import jobs
@@ -21,6 +20,7 @@ from agent.guests.ha import look as ha
 from agent.guests.ha.model import groups, resources, shown
 from agent.guests.migration.plan import MigrationMembers, Move, Moving, Target, check, plan
 from agent.node import hypervisor
+from agent.node.guest_lock import lock_guest
 from agent.storages.disks import Disk, disks_of
 
 
@@ -61,6 +61,11 @@ def moving(name: str) -> Moving:
 
 def migrate(name: str, node: str, own: str, *, show: bool) -> None:
     """Move a guest. Raises SlipwayError."""
+    with lock_guest(name, "migration", skip=show):
+        _migrate(name, node, own, show=show)
+
+
+def _migrate(name: str, node: str, own: str, *, show: bool) -> None:
     here, what = cluster(own), moving(name)
     check(what, node, here)
     # Pacemaker would start a machine anew where libvirt does not answer yet.
@@ -69,12 +74,11 @@ def migrate(name: str, node: str, own: str, *, show: bool) -> None:
     if show:
         print(explain((*move.begin, *move.finish, *move.forget)))
         return
-    with alone(what.key):
-        _check_disks(what)
-        _begin(move, guest(what.key)[1], node)
-        perform(move.finish, _tell, undo=False)
-        _check_disks(what)
-        perform(move.forget, _tell, undo=False)
+    _check_disks(what)
+    _begin(move, guest(what.key)[1], node)
+    perform(move.finish, _tell, undo=False)
+    _check_disks(what)
+    perform(move.forget, _tell, undo=False)
 
 
 def _check_disks(what: Moving) -> None:

@@ -42,6 +42,7 @@ from agent.guests.replication import aside, plan, snapshots
 from agent.guests.replication.plan import Disks, ReplicationMembers
 from agent.guests.replication.refresh import refresh
 from agent.node import config
+from agent.node.guest_lock import lock_guest
 from agent.node.storage import Zfs
 from agent.storages.disks import disks_of
 
@@ -167,7 +168,7 @@ def run_job(name: str, *, show: bool) -> None:
     own = own_name()
     key, _ = ha.known(name)
     # A schedule that comes due while somebody runs it by hand waits. The guest may move meanwhile.
-    with nullcontext() if show else alone(key):
+    with lock_guest(name, "replication", skip=show), nullcontext() if show else alone(key):
         here, what = cluster(own), disks(name)
         job = plan.check_run(what, here, ha.placement(what.key))
         if show:
