@@ -1,7 +1,9 @@
-"""Names under which programs could import Slipway's modules in released versions.
+"""Aliases for the module and function names of released versions.
 
-They go on working: a hook gives the module that has taken the old one's place. What moves or gets
-another name gets a line here; `tests/unit/test_released_names.py` imports every old name.
+An import hook resolves an old name to its replacement. A module or name that moves gets one line
+here; chains of renames resolve automatically. A function whose signature changes gets a new name,
+and its old name points to an adapter in the program's `released` package.
+`tests/unit/test_released_names.py` imports every released name.
 """
 
 from __future__ import annotations
@@ -90,62 +92,67 @@ MODULES = {
     "installer.web": "installer.core.web",
     "installer.web_server": "installer.core.web_server",
 }
-# Old names of a module that its successor, or the module itself, has no more: module and name now.
+# Names that a module no longer has, by the module's current name: the module and name to use.
 NAMES = {
-    "agent.backup.model": {
-        "check_guest": ("agent.guests.definitions.model", "check_name"),
-    },
-    "agent.boot.layout": {
-        "newest_first": ("agent.node.boot.kernels", "newest_first"),
-    },
-    "agent.cluster.guests.look": {
-        "look": ("agent.guests.definitions.look", "read_definitions"),
-    },
-    "agent.cluster.guests.plan": {
-        "State": ("agent.guests.definitions.plan", "DefinitionsState"),
-    },
     "agent.cluster.ha": {
         "Situation": ("agent.cluster.ha", "FencingSituation"),
     },
-    "agent.cluster.monitor": {
-        "View": ("agent.cluster.pacemaker.monitor", "PacemakerView"),
-        "look": ("agent.cluster.pacemaker.monitor", "read_pacemaker"),
-    },
     "agent.cluster.names": {
         "endpoint": ("agent.core.ports", "endpoint"),
+    },
+    "agent.cluster.pacemaker.monitor": {
+        "View": ("agent.cluster.pacemaker.monitor", "PacemakerView"),
+        "look": ("agent.cluster.pacemaker.monitor", "read_pacemaker"),
     },
     "agent.cluster.qdevice": {
         "Situation": ("agent.cluster.qdevice", "QuorumSituation"),
         "look": ("agent.cluster.qdevice", "read_quorum"),
     },
     "agent.cluster.status": {
-        "NO_CLUSTER": ("agent.cluster.pacemaker.configuration", "NO_CLUSTER"),
         "Cluster": ("agent.cluster.status", "ClusterState"),
+        "NO_CLUSTER": ("agent.cluster.pacemaker.configuration", "NO_CLUSTER"),
         "look": ("agent.cluster.status", "read_cluster"),
     },
     "agent.cluster.view": {
         "View": ("agent.cluster.view", "MemberView"),
         "look": ("agent.cluster.view", "read_members"),
     },
-    "agent.config": {
-        "Cluster": ("agent.node.config", "ClusterConfig"),
-        "Directory": ("agent.node.storage", "Directory"),
-        "LvmThin": ("agent.node.storage", "LvmThin"),
-        "Zfs": ("agent.node.storage", "Zfs"),
+    "agent.first_boot.step": {
+        "Fatal": ("agent.core.errors", "Fatal"),
+        "Retry": ("agent.core.errors", "Retry"),
+        "WaitForOperator": ("agent.core.errors", "WaitForOperator"),
+    },
+    "agent.first_boot.steps.cluster": {
+        "Cluster": ("agent.first_boot.steps.cluster", "ClusterStep"),
+    },
+    "agent.first_boot.steps.storage": {
+        "Storage": ("agent.first_boot.steps.storage", "StorageStep"),
+    },
+    "agent.guests.backup.model": {
+        "check_guest": ("agent.guests.definitions.model", "check_name"),
+    },
+    "agent.guests.definitions.look": {
+        "look": ("agent.guests.definitions.look", "read_definitions"),
+    },
+    "agent.guests.definitions.plan": {
+        "State": ("agent.guests.definitions.plan", "DefinitionsState"),
+    },
+    "agent.guests.ha.look": {
+        "place": ("agent.guests.ha.look", "placement"),
+        "situation": ("agent.guests.ha.look", "ha_situation"),
+    },
+    "agent.guests.ha.plan": {
+        "Situation": ("agent.guests.ha.plan", "HaSituation"),
+    },
+    "agent.guests.migration.plan": {
+        "Cluster": ("agent.guests.migration.plan", "MigrationMembers"),
     },
     "agent.guests.model": {
         "KINDS": ("agent.guests.definitions.model", "SHOWN_KINDS"),
         "Kind": ("agent.guests.definitions.model", "ShownKind"),
     },
-    "agent.ha.look": {
-        "place": ("agent.guests.ha.look", "placement"),
-        "situation": ("agent.guests.ha.look", "ha_situation"),
-    },
-    "agent.ha.plan": {
-        "Situation": ("agent.guests.ha.plan", "HaSituation"),
-    },
-    "agent.migration.plan": {
-        "Cluster": ("agent.guests.migration.plan", "MigrationMembers"),
+    "agent.guests.replication.plan": {
+        "Cluster": ("agent.guests.replication.plan", "ReplicationMembers"),
     },
     "agent.node": {
         "address_of": ("agent.node.address", "address_of"),
@@ -153,22 +160,17 @@ NAMES = {
         "kvm_present": ("agent.first_boot.facts", "kvm_present"),
         "web_url": ("agent.node.address", "web_url"),
     },
+    "agent.node.boot.layout": {
+        "newest_first": ("agent.node.boot.kernels", "newest_first"),
+    },
+    "agent.node.config": {
+        "Cluster": ("agent.node.config", "ClusterConfig"),
+        "Directory": ("agent.node.storage", "Directory"),
+        "LvmThin": ("agent.node.storage", "LvmThin"),
+        "Zfs": ("agent.node.storage", "Zfs"),
+    },
     "agent.overview.model": {
         "Model": ("agent.core.model", "Tolerant"),
-    },
-    "agent.replication.plan": {
-        "Cluster": ("agent.guests.replication.plan", "ReplicationMembers"),
-    },
-    "agent.step": {
-        "Fatal": ("agent.core.errors", "Fatal"),
-        "Retry": ("agent.core.errors", "Retry"),
-        "WaitForOperator": ("agent.core.errors", "WaitForOperator"),
-    },
-    "agent.steps.cluster": {
-        "Cluster": ("agent.first_boot.steps.cluster", "ClusterStep"),
-    },
-    "agent.steps.storage": {
-        "Storage": ("agent.first_boot.steps.storage", "StorageStep"),
     },
     "agent.storages.fill": {
         "Fill": ("agent.storages.fill", "StorageUsage"),
@@ -177,15 +179,19 @@ NAMES = {
     "agent.storages.plan": {
         "State": ("agent.storages.plan", "PoolState"),
     },
-    "agent.storages.pool": {
+    "agent.storages.secret": {
         "pool_xml": ("agent.node.storage", "pool_xml"),
     },
-    "image.debian_template": {"release": ("image.debian_template", "debian_version")},
+    "image.debian_template": {
+        "release": ("image.debian_template", "debian_version"),
+    },
     "image.netboot": {
         "place": ("image.netboot", "link_or_copy"),
         "place_tree": ("image.netboot", "link_tree"),
     },
-    "image.package": {"path_in": ("image.package", "package_file")},
+    "image.package": {
+        "path_in": ("image.package", "package_file"),
+    },
     "image.serve.machines": {
         "absorb": ("image.serve.machines", "merge"),
         "everyone": ("image.serve.machines", "all_machines"),
@@ -193,16 +199,26 @@ NAMES = {
         "meet": ("image.serve.machines", "find_or_add"),
         "note": ("image.serve.machines", "add_event"),
     },
-    "image.serve.match": {"find": ("image.serve.match", "matching_tables")},
-    "image.serve.states": {"after": ("image.serve.states", "next_standing")},
-    "image.zfs": {"place_modules": ("image.zfs", "add_modules")},
-    "installer.report.lines": {"line": ("installer.report.lines", "event_line")},
+    "image.serve.match": {
+        "find": ("image.serve.match", "matching_tables"),
+    },
+    "image.serve.states": {
+        "after": ("image.serve.states", "next_standing"),
+    },
+    "image.zfs": {
+        "place_modules": ("image.zfs", "add_modules"),
+    },
+    "installer.report.lines": {
+        "line": ("installer.report.lines", "event_line"),
+    },
     "installer.rescue.execute": {
         "end": ("installer.rescue.execute", "release_disks"),
         "look": ("installer.rescue.execute", "installed_systems"),
         "rows": ("installer.rescue.execute", "block_devices"),
     },
-    "installer.rescue.plan": {"plan_look": ("installer.rescue.plan", "plan_inspection")},
+    "installer.rescue.plan": {
+        "plan_look": ("installer.rescue.plan", "plan_inspection"),
+    },
     "installer.session.protocol": {
         "FoundSystem": ("installer.rescue.plan", "InstalledSystem"),
     },
@@ -248,10 +264,7 @@ class _Successor(Loader):
         return module
 
     def exec_module(self, module: ModuleType) -> None:
-        old = module.__spec__
         module.__spec__ = self._own_spec
-        if old and old.name in NAMES:
-            _add_old_names(module, old.name)
 
 
 class _WithOldNames(Loader):
@@ -265,17 +278,19 @@ class _WithOldNames(Loader):
 
     def exec_module(self, module: ModuleType) -> None:
         self.own.exec_module(module)
-        _add_old_names(module, module.__name__)
+        _add_old_names(module)
 
 
-def _add_old_names(module: ModuleType, old: str) -> None:
-    def look_up(name: str) -> object:
-        if name not in NAMES[old]:
-            raise AttributeError(f"module {old!r} has no attribute {name!r}")
-        now, current = NAMES[old][name]
-        return getattr(importlib.import_module(now), current)
+def _add_old_names(module: ModuleType) -> None:
+    aliases = NAMES[module.__name__]
 
-    module.__dict__["__getattr__"] = look_up
+    def resolve(name: str) -> object:
+        if name not in aliases:
+            raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
+        target_module, target_name = aliases[name]
+        return getattr(importlib.import_module(target_module), target_name)
+
+    module.__dict__["__getattr__"] = resolve
 
 
 def install() -> None:

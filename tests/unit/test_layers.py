@@ -61,7 +61,17 @@ def _imports(module: str) -> Iterator[str]:
 @pytest.fixture(scope="module")
 def imports() -> list[tuple[str, str]]:
     """Each module with one that it imports."""
-    return [(module, known) for module in FILES for known in _imports(module)]
+    current = [module for module in FILES if not _is_adapter(module)]
+    return [(module, known) for module in current for known in _imports(module)]
+
+
+def test_current_code_imports_no_adapter(imports: list[tuple[str, str]]) -> None:
+    assert [(module, known) for module, known in imports if _is_adapter(known)] == []
+
+
+def _is_adapter(module: str) -> bool:
+    """Adapters for released signatures may import anything, so the table does not list them."""
+    return module.split(".")[1:2] == ["released"]
 
 
 def _allows(rule: str, module: str) -> bool:
@@ -69,7 +79,7 @@ def _allows(rule: str, module: str) -> bool:
 
 
 def test_every_module_is_in_a_room() -> None:
-    assert [module for module in FILES if not _room(module)] == []
+    assert [module for module in FILES if not _room(module) and not _is_adapter(module)] == []
     assert [room for room in ROOMS if not (TOP / room.replace(".", "/")).is_dir()] == []
 
 

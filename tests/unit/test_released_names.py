@@ -15,16 +15,17 @@ from image.__main__ import main as image
 from installer.__main__ import main as installer
 from tests.places import DATA
 
-NAMES = json.loads((DATA / "released/names.json").read_text())
-COMMANDS = json.loads((DATA / "released/commands.json").read_text())
+each_release = pytest.mark.parametrize("release", ["0.1.0", "0.2.0"])
 PROGRAMS = {"agent": slipway, "image": image, "installer": installer}
 
 
-def test_names():
+@each_release
+def test_names(release):
+    names = json.loads((DATA / f"released/names-{release}.json").read_text())
     wrong = [
         f"{module}.{name}: {problem}"
-        for module, there in zip(NAMES, map(importlib.import_module, NAMES), strict=True)
-        for name, words in NAMES[module].items()
+        for module, there in zip(names, map(importlib.import_module, names), strict=True)
+        for name, words in names[module].items()
         if (problem := _problem(there, name, words))
     ]
     assert not wrong
@@ -66,8 +67,26 @@ def test_a_name_that_never_was():
     assert "agent.backup.never" not in sys.modules
 
 
-def test_commands(capsys):
-    for command, options in COMMANDS.items():
+def test_a_module_that_was_renamed_twice_has_the_names_of_both_versions(tmp_path, monkeypatch):
+    (tmp_path / "third.py").write_text("def read():\n    return 3\n")
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setitem(released_names.MODULES, "first", "second")
+    monkeypatch.setitem(released_names.MODULES, "second", "third")
+    aliases = {"see": ("third", "look"), "look": ("third", "read")}
+    monkeypatch.setitem(released_names.NAMES, "third", aliases)
+    try:
+        first, second = map(importlib.import_module, ("first", "second"))
+        assert first is second and first.__name__ == "third"
+        assert first.see() == second.look() == 3
+    finally:
+        for name in ("first", "second", "third"):
+            sys.modules.pop(name, None)
+
+
+@each_release
+def test_commands(release, capsys):
+    commands = json.loads((DATA / f"released/commands-{release}.json").read_text())
+    for command, options in commands.items():
         program, *words = command.split()
         with pytest.raises(SystemExit) as ended:
             PROGRAMS[program]([*words, "--help"])
