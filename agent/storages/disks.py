@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from xml.etree import ElementTree
 
+from agent.guest_model.parts import Kind, Source
+from agent.guest_model.vm import DRIVES, Vm
 from agent.node.storage import StorageKind, Zfs
 from agent.storages.model import Remote
-from agent.storages.users import is_on
+from agent.storages.users import is_stored_on
 
 ZVOLS = Path("/dev/zvol")
 
@@ -32,42 +33,30 @@ class Disk:
 
 def disks_of(xml: str, storages: Mapping[str, StorageKind]) -> tuple[Disk, ...]:
     """All disks that have a source. storages: those of the node, by the names of their pools."""
-    found = []
-    for element in ElementTree.fromstring(xml).findall("devices/disk"):
-        source, target = element.find("source"), element.find("target")
-        if source is None or not source.attrib:
-            continue
-        known = dict(source.attrib)
-        found.append(
-            Disk(
-                target="" if target is None else target.get("dev", ""),
-                place=_place(known),
-                shared=_shared(known, storages),
-                dataset=_dataset(known, storages),
-                disk=element.get("device", "disk") == "disk",
-            )
+    return tuple(
+        Disk(
+            target=part.name,
+            place=str(part.source),
+            shared=is_shared(part.source, storages),
+            dataset=_dataset(part.source, storages),
+            disk=part.kind in (Kind.DISK, Kind.NETWORK_DISK),
         )
-    return tuple(found)
+        for part in Vm(xml).parts_of(*DRIVES)
+        if part.source
+    )
 
 
-def _place(source: Mapping[str, str]) -> str:
-    if "pool" in source:
-        return f"{source['pool']}/{source.get('volume', '')}"
-    return next((source[each] for each in ("file", "dev", "name", "dir") if each in source), "")
-
-
-def _shared(source: dict[str, str], storages: Mapping[str, StorageKind]) -> bool:
-    if "protocol" in source:
-        return True
-    return any(
-        isinstance(storage, Remote) and is_on(name, storage, source)
+def is_shared(source: Source, storages: Mapping[str, StorageKind]) -> bool:
+    """Return whether every node reaches a source."""
+    return bool(source.protocol) or any(
+        isinstance(storage, Remote) and is_stored_on(name, storage, source)
         for name, storage in storages.items()
     )
 
 
-def _dataset(source: Mapping[str, str], storages: Mapping[str, StorageKind]) -> str:
-    storage = storages.get(source.get("pool", ""))
+def _dataset(source: Source, storages: Mapping[str, StorageKind]) -> str:
+    storage = storages.get(source.pool)
     if isinstance(storage, Zfs):
-        return f"{storage.dataset}/{source.get('volume', '')}"
-    path = Path(source.get("dev", ""))
+        return f"{storage.dataset}/{source.name}"
+    path = Path(source.path)
     return str(path.relative_to(ZVOLS)) if path.is_relative_to(ZVOLS) else ""

@@ -2,25 +2,31 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from xml.etree import ElementTree
+import os
 
+from agent.guest_model.parts import Source
+from agent.guest_model.vm import Vm
 from agent.node.storage import StorageKind
 
 
 def is_used_by(name: str, storage: StorageKind, domain_xml: str) -> bool:
-    """Whether the virtual machine of this definition has a disk there."""
-    return any(is_on(name, storage, source) for source in _sources(domain_xml))
+    """Return whether the VM with this definition has a disk or any other part there."""
+    sources = (part.source for part in Vm(domain_xml).parts if part.source)
+    return any(is_stored_on(name, storage, source) for source in sources)
 
 
-def _sources(domain_xml: str) -> Iterator[dict[str, str]]:
-    domain = ElementTree.fromstring(domain_xml)
-    return (dict(source.attrib) for source in domain.findall("devices/disk/source"))
+def is_stored_on(name: str, storage: StorageKind, source: Source) -> bool:
+    """Return whether a source is on the storage with this name."""
+    if source.pool:
+        return source.pool == name
+    if source.protocol:
+        return storage.has(name, f"{source.protocol}:{source.name}")
+    # With the slash, a storage's own folder counts too.
+    return storage.has(name, f"{os.path.normpath(source.path)}/")
 
 
 def is_on(name: str, storage: StorageKind, source: dict[str, str]) -> bool:
-    """Whether the source of a disk, an element of a definition, is there."""
-    path = source.get("file") or source.get("dev") or ""
-    if "protocol" in source:
-        path = f"{source['protocol']}:{source.get('name', '')}"
-    return source.get("pool") == name or storage.has(name, path)
+    """The same for the attributes of a <source> element, as 0.2.0 took them."""
+    path, pool = source.get("file") or source.get("dev", ""), source.get("pool", "")
+    typed = Source(path, pool, source.get("protocol", ""), source.get("name", ""))
+    return is_stored_on(name, storage, typed)

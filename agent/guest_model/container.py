@@ -1,0 +1,144 @@
+"""A container's LXC configuration: what it says, and changed copies of it. Pure.
+
+See lxc.container.conf(5). A change touches only the lines that it is about.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+from pathlib import PurePosixPath
+
+from agent.guest_model.parts import Kind, Part, Source
+
+LINE = re.compile(r"\s*(?P<key>lxc\.[^\s=]+)\s*=(?P<value>.*)", re.DOTALL)
+# Settings that work alike on every node.
+PLAIN = re.compile(
+    r"lxc\.(arch|autodev(\..+)?|environment|ephemeral|group|idmap|monitor\..+|mount\.auto"
+    r"|no_new_privs|hook\.version|rootfs\.(options|mount|managed)|uts\.name"
+    r"|console\.(size|buffer\.size|rotate)|log\.(level|syslog)|net|net\.\d+(\..+)?"
+    r"|(apparmor|cap|cgroup2?|init|keyring|namespace|prlimit|proc|pty|sched|seccomp|selinux|signal"
+    r"|start|sysctl|time|tty)\..+)"
+)
+OUTPUT = re.compile(r"lxc\.(log\.file|console\.(logfile|path))")
+FILE = re.compile(r"lxc\.(include|hook\.(?!version).+|seccomp\.profile|net\.\d+\.script.+)")
+# Files of packages that every node has.
+PACKAGE_FOLDERS = ("/usr/share/lxc", "/usr/share/lxcfs", "/usr/lib/slipway")
+# Devices that every node has, and that hold no state.
+COMMON_DEVICES = ("/dev/net/tun", "/dev/net", "/dev/fuse", "/dev/kvm", "/dev/kmsg", "/dev/null")
+VIRTUAL_FILESYSTEMS = ("tmpfs", "proc", "sysfs", "devpts", "mqueue", "cgroup", "cgroup2")
+
+
+@dataclass(frozen=True)
+class Line:
+    """A line that sets a key. number: from 0."""
+
+    number: int
+    key: str
+    value: str
+
+    def __str__(self) -> str:
+        return f"{self.key} = {self.value}"
+
+
+@dataclass(frozen=True)
+class ContainerConfig:
+    """The text of a container's configuration."""
+
+    text: str
+
+    @cached_property
+    def lines(self) -> tuple[Line, ...]:
+        """Every line that sets a key."""
+        texts = self.text.removeprefix("\ufeff").split("\n")
+        matches = ((number, LINE.fullmatch(text)) for number, text in enumerate(texts))
+        return tuple(Line(n, match["key"], match["value"].strip()) for n, match in matches if match)
+
+    @cached_property
+    def values(self) -> Mapping[str, tuple[str, ...]]:
+        """The values of each key, as they are written."""
+        found: dict[str, list[str]] = {}
+        for line in self.lines:
+            found.setdefault(line.key, []).append(line.value)
+        return {key: tuple(values) for key, values in found.items()}
+
+    @property
+    def mac(self) -> str:
+        """The MAC address of the first network interface, in lower case; empty without one."""
+        return self.values.get("lxc.net.0.hwaddr", ("",))[0].lower()
+
+    @cached_property
+    def parts(self) -> tuple[Part, ...]:
+        """Every part that the configuration names."""
+        # An empty value takes back the earlier values of its key.
+        cleared = {line.key: line.number for line in self.lines if not line.value}
+        return tuple(
+            replace(part, position=(line.number,))
+            for line in self.lines
+            if line.number > cleared.get(line.key, -1)
+            for part in _parts(line.key, _unquoted(line.value))
+        )
+
+    def without(self, parts: Iterable[Part]) -> ContainerConfig:
+        """Remove the lines of parts of this very configuration."""
+        gone = {part.position[0] for part in parts}
+        kept = (text for number, text in enumerate(self.text.split("\n")) if number not in gone)
+        return ContainerConfig("\n".join(kept))
+
+    def with_values(self, new: Mapping[str, Sequence[str]]) -> ContainerConfig:
+        """Replace the lines of these keys: in place of the first, or else at the end."""
+        left, keys = dict(new), {line.number: line.key for line in self.lines}
+        texts = []
+        for number, text in enumerate(self.text.removesuffix("\n").split("\n")):
+            key = keys.get(number, "")
+            texts += [f"{key} = {each}" for each in left.pop(key, ())] if key in new else [text]
+        texts += [f"{key} = {each}" for key, values in left.items() for each in values]
+        return ContainerConfig("\n".join(texts) + "\n")
+
+
+def _unquoted(value: str) -> str:
+    return value[1:-1] if len(value) > 1 and value[0] == value[-1] and value[0] in "'\"" else value
+
+
+def _parts(key: str, value: str) -> Iterator[Part]:
+    if key == "lxc.rootfs.path":
+        yield Part(Kind.ROOT_FILESYSTEM, source=Source(value))
+    elif key == "lxc.mount.entry":
+        yield from _mount(value)
+    elif key == "lxc.mount.fstab":
+        # The file's entries can name anything, wherever the file itself is.
+        yield Part(Kind.MOUNT, f"table {value}")
+    elif re.fullmatch(r"lxc\.net\.\d+\.type", key):
+        card = key.removesuffix(".type")
+        yield Part(Kind.HOST_DEVICE if value == "phys" else Kind.NIC, card)
+    elif re.fullmatch(r"lxc\.cgroup2?\.cpuset\.(cpus|mems)", key):
+        yield Part(Kind.PINNING, f"{key} = {value}")
+    elif OUTPUT.fullmatch(key):
+        yield from [Part(Kind.HOST_OUTPUT, key, Source(value))] if value != "none" else []
+    elif FILE.fullmatch(key):
+        yield from _file(key, PurePosixPath(value.partition(" ")[0]))
+    elif not PLAIN.fullmatch(key):
+        yield Part(Kind.UNKNOWN, key)
+
+
+def _file(key: str, path: PurePosixPath) -> Iterator[Part]:
+    if ".." in path.parts or not any(map(path.is_relative_to, PACKAGE_FOLDERS)):
+        yield Part(Kind.HOST_FILE, key, Source(str(path)))
+
+
+def _mount(entry: str) -> Iterator[Part]:
+    """entry: a line as in fstab."""
+    source, target, kind, options, *_ = (*map(_unescaped, entry.split()), "", "", "", "")
+    bound = bool({"bind", "rbind"} & set(options.split(",")))
+    if (kind in VIRTUAL_FILESYSTEMS and not bound) or source in COMMON_DEVICES:
+        return
+    if bound and source.startswith("/dev/"):
+        yield Part(Kind.HOST_DEVICE, source)
+    else:
+        yield Part(Kind.MOUNT, f"/{target.lstrip('/')}", Source(source))
+
+
+def _unescaped(word: str) -> str:
+    return re.sub(r"\\([0-7]{3})", lambda match: chr(int(match[1], 8)), word)

@@ -1,0 +1,91 @@
+"""XML that can be changed and written again without losing comments, order or prefixes."""
+
+from __future__ import annotations
+
+from xml.etree.ElementTree import Element, TreeBuilder, tostring
+from xml.parsers import expat
+
+from agent.core.errors import SlipwayError
+
+# libxml2, and therefore libvirt, accepts no deeper nesting either.
+MAX_DEPTH = 256
+
+
+class InvalidDefinition(SlipwayError):
+    """A text is not the definition of a VM."""
+
+    def __init__(self, reason: str) -> None:
+        super().__init__(f"the VM's definition is not valid domain XML: {reason}")
+
+
+def parse(text: str, tag: str) -> Element:
+    """Return the root element, which must have this tag. Raises InvalidDefinition.
+
+    Namespaces are not resolved: "qemu:commandline" is a tag, and "xmlns:qemu" an attribute.
+    """
+    builder, parser, depth = TreeBuilder(insert_comments=True), expat.ParserCreate(), 0
+
+    def start(name: str, attributes: dict[str, str]) -> None:
+        nonlocal depth
+        depth += 1
+        if depth > MAX_DEPTH:
+            raise InvalidDefinition(f"it is nested more than {MAX_DEPTH} levels deep")
+        builder.start(name, attributes)
+
+    def end(name: str) -> None:
+        nonlocal depth
+        depth -= 1
+        builder.end(name)
+
+    def reject_doctype(*_declaration: object) -> None:
+        raise InvalidDefinition("it has a DOCTYPE")
+
+    parser.StartElementHandler, parser.EndElementHandler = start, end
+    parser.CharacterDataHandler, parser.CommentHandler = builder.data, builder.comment
+    parser.StartDoctypeDeclHandler = reject_doctype
+    try:
+        parser.Parse(text, True)
+    except (expat.ExpatError, UnicodeError) as error:
+        raise InvalidDefinition(str(error)) from None
+    root = builder.close()
+    if root.tag != tag:
+        raise InvalidDefinition(f"it begins with <{root.tag}>, not <{tag}>")
+    return root
+
+
+def serialize(root: Element) -> str:
+    """Return the text of a document."""
+    return tostring(root, encoding="unicode") + "\n"
+
+
+def is_element(node: Element) -> bool:
+    """Return whether a node is an element: the tag of a comment is a function."""
+    return not callable(node.tag)
+
+
+def children(element: Element) -> list[tuple[int, Element]]:
+    """Return the child elements with their indexes, without comments."""
+    return [(index, child) for index, child in enumerate(element) if is_element(child)]
+
+
+def attribute(element: Element, path: str, name: str, default: str = "") -> str:
+    """Return an attribute of the first element at a path."""
+    found = element.find(path)
+    return default if found is None else found.get(name, default)
+
+
+def text_of(element: Element | None) -> str:
+    """Return an element's text as libvirt reads it: also what follows a comment or a child."""
+    if element is None:
+        return ""
+    inner = (
+        (text_of(child) if is_element(child) else "") + (child.tail or "") for child in element
+    )
+    return (element.text or "") + "".join(inner)
+
+
+def remove(root: Element, parent: str, child: str) -> None:
+    """Remove the matching children of all elements at a path."""
+    for element in root.findall(parent):
+        for old in element.findall(child):
+            element.remove(old)

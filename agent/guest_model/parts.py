@@ -1,0 +1,69 @@
+"""The parts of a guest: everything that its definition names besides plain settings."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+
+
+class Kind(StrEnum):
+    """A kind of part. The value is its name in messages."""
+
+    DISK = "disk"
+    NETWORK_DISK = "network disk"
+    BACKING_FILE = "backing file"
+    LUN = "LUN"
+    MEDIA = "removable media"
+    UEFI_VARIABLES = "UEFI variables"
+    TPM_STATE = "TPM state"
+    NIC = "network interface"
+    HOST_DEVICE = "host device"
+    SHARED_DIRECTORY = "shared directory"
+    HOST_FILE = "host file"
+    HOST_OUTPUT = "host log or socket"
+    HUGEPAGES = "hugepages"
+    PINNING = "CPU or NUMA pinning"
+    SMBIOS = "SMBIOS data"
+    GENERATION_ID = "generation ID"
+    SECURITY_OVERRIDE = "security override"
+    ROOT_FILESYSTEM = "root file system"
+    MOUNT = "mount"
+    UNKNOWN = "unknown device or setting"
+
+
+@dataclass(frozen=True)
+class Source:
+    """Where a part's data is: at a path, in a volume of a libvirt pool, or on a server.
+
+    name: of the volume in the pool, or of the image on the server. format: such as "qcow2"; empty
+    where the definition names none.
+    """
+
+    path: str = ""
+    pool: str = ""
+    protocol: str = ""
+    name: str = ""
+    format: str = ""
+
+    def __str__(self) -> str:
+        return f"{self.pool}/{self.name}" if self.pool else self.path or self.name
+
+
+@dataclass(frozen=True)
+class Part:
+    """One part of a guest.
+
+    name: what distinguishes it from others of its kind, such as "vda" or "PCI 0000:3b:00.0". A
+    backing file has the name of its disk. position: where the definition has it, for `without`;
+    empty if the definition only implies it.
+    """
+
+    kind: Kind
+    name: str = ""
+    source: Source | None = None
+    position: tuple[int, ...] = ()
+
+    def __str__(self) -> str:
+        joint = "of" if self.kind is Kind.BACKING_FILE else ""
+        source = f"({self.source})" if self.source else ""
+        return " ".join(filter(None, (self.kind.value, joint, self.name, source)))

@@ -1,0 +1,156 @@
+"""A VM's definition: what it says, and changed copies of it. Pure.
+
+A change touches only the elements that it is about. All other XML stays, known or not.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from copy import deepcopy
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import Path
+from xml.etree.ElementTree import Element, SubElement
+
+from agent.guest_model.document import attribute, parse, remove, serialize, text_of
+from agent.guest_model.domain import find_parts
+from agent.guest_model.parts import Kind, Part, Source
+
+# The kinds of part that are a <disk> with a source.
+DRIVES = (Kind.DISK, Kind.NETWORK_DISK, Kind.LUN, Kind.MEDIA)
+
+
+@dataclass(frozen=True)
+class Vm:
+    """A domain's XML, stored or running. Creating one raises InvalidDefinition."""
+
+    xml: str
+
+    def __post_init__(self) -> None:
+        _ = self._root
+
+    def __repr__(self) -> str:
+        # The XML may hold the console's password.
+        return f"Vm({self.name!r})"
+
+    @cached_property
+    def _root(self) -> Element:
+        return parse(self.xml, "domain")
+
+    @property
+    def name(self) -> str:
+        """The VM's name."""
+        return text_of(self._root.find("name"))
+
+    @property
+    def uuid(self) -> str:
+        """The VM's UUID; empty if libvirt has not assigned one yet."""
+        return text_of(self._root.find("uuid")).strip()
+
+    @property
+    def cpu_xml(self) -> str:
+        """The <cpu> element; empty without one."""
+        cpu = self._root.find("cpu")
+        return "" if cpu is None else serialize(cpu)
+
+    @cached_property
+    def parts(self) -> tuple[Part, ...]:
+        """Every part that the XML names. images.all_parts adds what only disk images name."""
+        return tuple(find_parts(self._root))
+
+    def parts_of(self, *kinds: Kind) -> tuple[Part, ...]:
+        """Return the parts of these kinds."""
+        return tuple(part for part in self.parts if part.kind in kinds)
+
+    def without(self, parts: Iterable[Part]) -> Vm:
+        """Remove parts of this very definition. A drive stays, with its media ejected."""
+        root = deepcopy(self._root)
+        ejected = {part.position: part.kind is Kind.MEDIA for part in parts if part.position}
+        for position in sorted(ejected, reverse=True):
+            parent = root
+            for index in position[:-1]:
+                parent = parent[index]
+            if ejected[position]:
+                _set_source(parent[position[-1]], None)
+            else:
+                del parent[position[-1]]
+        return Vm(serialize(root))
+
+    def with_source(self, target: str, source: Source) -> Vm:
+        """Give the drive with this target, such as "vda", another source and no backing chain."""
+        root = deepcopy(self._root)
+        for disk in root.findall("devices/disk"):
+            if attribute(disk, "target", "dev") == target:
+                _set_source(disk, source)
+        return Vm(serialize(root))
+
+    def with_new_generation_id(self) -> Vm:
+        """Have libvirt generate a new ID, which tells the guest that it has gone back in time."""
+        root = deepcopy(self._root)
+        for genid in root.findall("genid"):
+            genid.clear()
+        return Vm(serialize(root))
+
+    def with_variables_at(self, path: Path) -> Vm:
+        """Store the UEFI variables in this file, if the VM has any."""
+        if not self.parts_of(Kind.UEFI_VARIABLES):
+            return self
+        root = deepcopy(self._root)
+        for os in root.findall("os"):
+            for nvram in os.findall("nvram") or [SubElement(os, "nvram")]:
+                del nvram[:]
+                nvram.attrib.pop("type", None)
+                nvram.text = str(path)
+        return Vm(serialize(root))
+
+    def as_clone(self, name: str, uuid: str) -> Vm:
+        """Give the VM a new identity: name, UUID (also in SMBIOS), MAC addresses, generation ID,
+        and libvirt's default file for its UEFI variables.
+        """
+        root = deepcopy(self.with_new_generation_id()._root)
+        for parent, child in (
+            (".", "name"),
+            (".", "uuid"),
+            (".", "hwuuid"),
+            ("sysinfo/system", "entry[@name='uuid']"),
+            ("devices/interface", "mac"),
+            ("devices/interface", "target"),
+        ):
+            remove(root, parent, child)
+        for index, (tag, text) in enumerate((("name", name), ("uuid", uuid))):
+            root.insert(index, Element(tag))
+            root[index].text = text
+        for nvram in root.findall("os/nvram"):
+            del nvram[:]
+            nvram.attrib.pop("type", None)
+            nvram.text = None
+        return Vm(serialize(root))
+
+    def with_persistent_tpm(self) -> Vm:
+        """Keep libvirt from deleting the TPM state when the VM stops as a transient domain."""
+        path = "devices/tpm/backend[@type='emulator']"
+        if all(each.get("persistent_state") == "yes" for each in self._root.findall(path)):
+            return self
+        root = deepcopy(self._root)
+        for backend in root.findall(path):
+            backend.set("persistent_state", "yes")
+        return Vm(serialize(root))
+
+
+def _set_source(disk: Element, source: Source | None) -> None:
+    for child in ("source", "backingStore", "mirror", "auth"):
+        remove(disk, ".", child)
+    if source is None:
+        disk.set("type", "file")
+        return
+    if source.pool:
+        kind, attributes = "volume", {"pool": source.pool, "volume": source.name}
+    elif source.path.startswith("/dev/"):
+        kind, attributes = "block", {"dev": source.path}
+    else:
+        kind, attributes = "file", {"file": source.path}
+    disk.set("type", kind)
+    SubElement(disk, "source", attributes)
+    if source.format:
+        for driver in disk.findall("driver") or [SubElement(disk, "driver", name="qemu")]:
+            driver.set("type", source.format)
