@@ -6,6 +6,7 @@ import shutil
 from email.message import EmailMessage
 from pathlib import Path
 
+from agent.alerts.fields import SMTP_PORT, split_smarthost
 from agent.alerts.model import Letter
 from agent.alerts.settings import Settings
 from agent.core.command import run
@@ -14,7 +15,7 @@ from agent.core.template import render
 
 FOLDER = Path("/etc/dma")
 SECONDS = 60
-SMTPS = "465"
+SMTPS = 465
 
 
 def send(letter: Letter, settings: Settings) -> None:
@@ -29,11 +30,12 @@ def send(letter: Letter, settings: Settings) -> None:
 
 def texts(settings: Settings, name: str) -> dict[str, str]:
     """dma's files. name: the node's full one, by which it greets other servers."""
-    host, _, port = settings.smarthost.rpartition(":")
+    host, port = split_smarthost(settings.smarthost) if settings.smarthost else ("", SMTP_PORT)
     values = {
         "name": name,
-        "host": host or port,
-        "port": port if host else "25",
+        "host": host,
+        "port": port,
+        "sender": settings.sender,
         "fingerprint": settings.smarthost_fingerprint.replace(":", "").lower(),
         "user": settings.smarthost_user,
         "password": settings.smarthost_password,

@@ -8,16 +8,20 @@ from __future__ import annotations
 
 import base64
 import hashlib
+import json
 import logging
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Annotated
 
 from cryptography.fernet import Fernet, InvalidToken
-from pydantic import BaseModel, ConfigDict, Field, ValidationError
+from pydantic import AfterValidator, BaseModel, ConfigDict, Field, ValidationError
 
+from agent.alerts import fields
+from agent.alerts.fields import Recipient, WebhookFormat
 from agent.cluster.network.csync2 import SHARED_SECRET
 from agent.cluster.trust.records import Texts
+from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.node.config import ALERTS
 
@@ -26,25 +30,31 @@ SECRETS = ("smarthost_password", "webhook", "heartbeat")
 HIDDEN = "********"
 log = logging.getLogger(__name__)
 
-# Neither an option of sendmail, nor a program or file to a mail system.
-Recipient = Annotated[str, Field(pattern=r"^[A-Za-z0-9][^\s,|]*$")]
-WebAddress = Annotated[str, Field(pattern=r"^(https?://[!-~]+)?$")]
+
+def _unless_empty(check: Callable[[str], str]) -> AfterValidator:
+    return AfterValidator(lambda value: value and check(value))
+
+
+WebAddress = Annotated[str, _unless_empty(fields.check_url)]
 
 
 class Settings(BaseModel):
-    """mail: addresses, of which root's is an alias in /etc/aliases; smarthost: HOST or HOST:PORT of
-    a server that sends the mail on, with the SHA-256 of its certificate; webhook: address that gets
-    each message; heartbeat: one that is called while all is well.
+    """mail: the recipients, of which root is an alias in /etc/aliases; sender: the address that
+    mail comes from; smarthost: HOST or HOST:PORT of the server that relays it, with the SHA-256 of
+    its certificate; webhook: the URL that gets each alert; heartbeat: the URL that is called while
+    nothing is critical. An empty string means that a setting is not used.
     """
 
     model_config = ConfigDict(frozen=True, extra="ignore", hide_input_in_errors=True)
 
     mail: tuple[Recipient, ...] = ("root",)
-    smarthost: str = Field("", pattern=r"^([\w.-]+(:\d{1,5})?)?$")
-    smarthost_user: str = Field("", pattern=r"^[^|\s]*$")
-    smarthost_password: str = Field("", pattern=r"^[^\r\n]*$")
+    sender: Annotated[str, _unless_empty(fields.check_sender)] = ""
+    smarthost: Annotated[str, _unless_empty(fields.check_smarthost)] = ""
+    smarthost_user: Annotated[str, _unless_empty(fields.check_user)] = ""
+    smarthost_password: Annotated[str, _unless_empty(fields.check_password)] = ""
     smarthost_fingerprint: str = Field("", pattern=r"^([0-9A-Fa-f]{2}(:?[0-9A-Fa-f]{2}){31})?$")
     webhook: WebAddress = ""
+    webhook_format: WebhookFormat = "auto"
     heartbeat: WebAddress = ""
 
     def shown(self) -> dict[str, object]:
@@ -53,15 +63,50 @@ class Settings(BaseModel):
         return self.model_dump(mode="json") | hidden
 
 
-def load(path: Path = ALERTS) -> Settings:
-    """Those of this node."""
+def parse(text: str | bytes) -> Settings:
+    """The settings in this JSON text. Raises SlipwayError when any of them is invalid."""
+    found, errors = salvage(text)
+    if errors:
+        raise SlipwayError(f"the alert settings are invalid: {'; '.join(errors)}")
+    return found
+
+
+def salvage(text: str | bytes) -> tuple[Settings, tuple[str, ...]]:
+    """The valid settings in this JSON text, and an error for each of the others.
+
+    One invalid value, or one invalid recipient, must not disable the other channels.
+    """
     try:
-        return Settings.model_validate_json(path.read_bytes())
+        given = json.loads(text)
+    except (ValueError, RecursionError):
+        given = None
+    if not isinstance(given, dict):
+        return Settings(), ("the text is not a JSON object",)
+    try:
+        return Settings.model_validate(given), ()
+    except ValidationError as error:
+        wrong = {each["loc"]: each["msg"] for each in error.errors(include_input=False)}
+    valid = {name: value for name, value in given.items() if (name,) not in wrong}
+    if "mail" in valid:
+        valid["mail"] = [x for index, x in enumerate(valid["mail"]) if ("mail", index) not in wrong]
+    errors = (f"{str(place[0]).replace('_', '-')}: {why}" for place, why in wrong.items())
+    return Settings.model_validate(valid), tuple(errors)
+
+
+def read(path: Path = ALERTS) -> tuple[Settings, tuple[str, ...]]:
+    """This node's valid settings, and an error for each of the others. Raises OSError."""
+    try:
+        return salvage(path.read_bytes())
     except FileNotFoundError:
-        return Settings()
-    except ValidationError:
-        log.warning("%s is damaged: mail goes to root", path)
-        return Settings()
+        return Settings(), ()
+
+
+def load(path: Path = ALERTS) -> Settings:
+    """This node's settings; invalid ones have their defaults. Raises OSError."""
+    found, errors = read(path)
+    if errors:
+        log.warning("%s has invalid settings, which are ignored: %s", path, "; ".join(errors))
+    return found
 
 
 def save(settings: Settings, path: Path = ALERTS) -> None:
@@ -74,8 +119,8 @@ def agree(texts: Mapping[str, str], key: Fernet, path: Path = ALERTS) -> bool:
     one was removed they have another key. texts: what is in the CIB. Raises OSError.
     """
     try:
-        told = Settings.model_validate_json(key.decrypt(texts.get(TEXT, "").encode()))
-    except (InvalidToken, ValidationError):
+        told, _ = salvage(key.decrypt(texts.get(TEXT, "").encode()))
+    except InvalidToken:
         return False
     if told != load(path):
         save(told, path)

@@ -101,7 +101,7 @@ def _value(options: argparse.Namespace, name: str) -> object:
     if name == "mail":
         return words
     if name not in SECRETS:
-        return " ".join(words)
+        return " ".join(words) or Settings.model_fields[name].default
     if words:
         raise SlipwayError(
             f"{options.key} is a secret, and every user sees arguments",

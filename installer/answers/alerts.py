@@ -2,52 +2,40 @@
 
 from __future__ import annotations
 
-import re
+from collections.abc import Callable
 from typing import Annotated
 
 from pydantic import AfterValidator, Field, SecretStr, model_validator
 
-from agent.core.values import check_host, refuse
+from agent.alerts import fields
 from installer.answers.system import Email
 from installer.answers.table import Fingerprint, Table, conflict
 
 
-def _smarthost(value: str) -> str:
-    host, colon, port = value.rpartition(":")
-    if colon and not (port.isdecimal() and 0 < int(port) < 65536):
-        raise refuse('a server, like "mail.example.com" or "mail.example.com:587"')
-    check_host(host or port)
-    return value
+def _secret(check: Callable[[str], str]) -> AfterValidator:
+    return AfterValidator(lambda value: SecretStr(check(value.get_secret_value())))
 
 
-def _address(value: SecretStr) -> SecretStr:
-    if not re.fullmatch(r"https?://[!-~]+", value.get_secret_value()):
-        raise refuse("an address that starts with http:// or https://")
-    return value
-
-
-def _word(value: SecretStr) -> SecretStr:
-    if not value.get_secret_value().isprintable():
-        raise refuse("one line of printable text")
-    return value
-
-
-SecretAddress = Annotated[SecretStr, AfterValidator(_address)]
+Recipient = Annotated[Email, AfterValidator(fields.check_recipient)]
+SecretAddress = Annotated[SecretStr, _secret(fields.check_url)]
 
 
 class Alerts(Table):
     """Who is told when something is wrong. In a cluster its first node's table counts."""
 
-    mail: tuple[Email, ...] | None = Field(
+    mail: tuple[Recipient, ...] | None = Field(
         None, description="E-mail addresses; default: `mailto`. An empty list for no mail"
     )
-    smarthost: Annotated[str, AfterValidator(_smarthost)] | None = Field(
+    sender: Annotated[str, AfterValidator(fields.check_sender)] | None = Field(
+        None, description="Address that the node's mail comes from; default: root at its FQDN"
+    )
+    smarthost: Annotated[str, AfterValidator(fields.check_smarthost)] | None = Field(
         None, description="Server that sends the node's mail on, with `:PORT` when it is not 25"
     )
-    smarthost_user: Annotated[str, Field(pattern=r"^[^|\s]+$")] | None = Field(
+    smarthost_user: Annotated[str, AfterValidator(fields.check_user)] | None = Field(
         None, description="The node's user there"
     )
-    smarthost_password: Annotated[SecretStr, AfterValidator(_word)] | None = Field(
+    smarthost_password: Annotated[SecretStr, _secret(fields.check_password)] | None = Field(
         None, description="Its password"
     )
     smarthost_fingerprint: Fingerprint | None = Field(
@@ -55,6 +43,9 @@ class Alerts(Table):
     )
     webhook: SecretAddress | None = Field(
         None, description="Address that each message is POSTed to"
+    )
+    webhook_format: fields.WebhookFormat | None = Field(
+        None, description="Kind of the webhook's receiver; default: recognized by its address"
     )
     heartbeat: SecretAddress | None = Field(
         None, description="Address that is called once a minute while nothing is in danger"

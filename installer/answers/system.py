@@ -267,7 +267,7 @@ class System(Table):
         (), description="Time servers, and no others; default: those of Debian, or of the lease"
     )
     proxy: Annotated[WebAddress, AfterValidator(_proxy)] | None = Field(
-        None, description="HTTP proxy of the node for packages and templates"
+        None, description="HTTP proxy of the node for packages, templates and alerts"
     )
     kernel_parameters: tuple[KernelParameter, ...] = Field(
         (), description="Added to the node's kernel command line"

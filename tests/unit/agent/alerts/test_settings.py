@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import pytest
 
 from agent.alerts import mail, settings
+from agent.alerts.fields import split_smarthost
 from agent.alerts.settings import HIDDEN, Settings
 from agent.commands.alerts import changed_settings
 from agent.core.errors import SlipwayError
@@ -68,7 +70,12 @@ def test_secrets_are_not_shown() -> None:
         ("mail", ["|reboot"]),
         ("mail", ["a@example.org b@example.org"]),
         ("webhook", "ftp://s3cret.example.org"),
+        ("webhook", "http://[s3cret"),
+        ("webhook_format", "fax"),
+        ("sender", "a#b@example.org"),
+        ("sender", "a@example.org\nSMARTHOST other"),
         ("smarthost", "mail example"),
+        ("smarthost", "mail.example.org:65536"),
         ("smarthost_password", "s3cret\nSMARTHOST other"),
         ("smarthost_fingerprint", "12:34"),
     ],
@@ -99,3 +106,34 @@ def test_what_dma_is_told() -> None:
         "OPPORTUNISTIC_TLS",
     ]
     assert not any("SMARTHOST" in x for x in mail.texts(Settings(), "node1").values())
+
+
+def test_dma_uses_the_sender_and_needs_tls_with_a_fingerprint() -> None:
+    chosen = Settings(smarthost="relay", smarthost_fingerprint="ab" * 32, sender="a@example.org")
+    lines = mail.texts(chosen, "node1")["dma.conf"].splitlines()
+    assert "MASQUERADE a@example.org" in lines and "OPPORTUNISTIC_TLS" not in lines
+
+
+@pytest.mark.parametrize(
+    ("text", "host", "port"),
+    [
+        ("mail_1.example.org", "mail_1.example.org", 25),
+        ("192.0.2.1:587", "192.0.2.1", 587),
+        ("[2001:db8::1]:465", "2001:db8::1", 465),
+        ("[2001:db8::1:25]", "2001:db8::1:25", 25),
+        ("2001:db8::1", "2001:db8::1", 25),
+        ("2001:db8::1:587", "2001:db8::1", 587),
+    ],
+)
+def test_host_and_port_of_a_smarthost(text: str, host: str, port: int) -> None:
+    assert split_smarthost(text) == (host, port)
+
+
+def test_an_invalid_value_does_not_disable_the_other_settings(tmp_path: Path) -> None:
+    stored = SECRET.model_dump() | {"mail": ["-x", "ops@example.org"], "heartbeat": "http://[t0ken"}
+    path = tmp_path / "alerts.json"
+    path.write_text(json.dumps(stored))
+    assert settings.load(path) == SECRET
+    with pytest.raises(SlipwayError, match="mail: .*heartbeat: ") as error:
+        settings.parse(path.read_text())
+    assert "t0ken" not in str(error.value)

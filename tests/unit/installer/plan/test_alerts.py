@@ -8,12 +8,15 @@ import pytest
 
 from agent.alerts import settings
 from agent.alerts.settings import Settings
+from installer.answers.alerts import Alerts
 from installer.execute.files import write_secret
 from installer.plan.alerts import alerts_file, alerts_secret
 from tests.unit.installer.answers.files import MINIMAL, load
 
 ALL = {
     "mail": ["ops@example.org", "on.call@example.org"],
+    "sender": "alerts@example.org",
+    "webhook-format": "teams",
     "smarthost": "mail.example.org:587",
     "smarthost-user": "node",
     "smarthost-password": "pass: word",
@@ -23,7 +26,22 @@ ALL = {
 }
 
 
-@pytest.mark.parametrize("given", [ALL, {}, {"mail": []}, {"webhook": ALL["webhook"]}])
+def test_the_installer_and_the_agent_have_the_same_settings() -> None:
+    assert list(Alerts.model_fields) == list(Settings.model_fields)
+
+
+@pytest.mark.parametrize(
+    "given",
+    [
+        ALL,
+        {},
+        {"mail": []},
+        {"webhook": ALL["webhook"]},
+        ALL | {"mail": ["_ops@example.org", "+1@example.org"]},
+        ALL | {"smarthost": "2001:db8::1:587"},
+        ALL | {"smarthost": "[2001:db8::1]"},
+    ],
+)
 def test_the_node_reads_what_was_answered(given: dict[str, object], tmp_path: Path) -> None:
     table = load(MINIMAL | {"alerts": given}).answer.alerts
     (action,) = alerts_file(table)
