@@ -14,6 +14,7 @@ from tests.lab import iso
 from tests.lab.answers import ADDRESS, DNS, FQDN, GATEWAY, PASSWORD
 from tests.lab.conftest import RunningNode
 from tests.lab.install import AGENT_MILESTONES, LOGIN_LIMIT, WEB_PORT, wait_until_ready
+from tests.lab.planned_network import find_unplanned
 
 pytestmark = pytest.mark.lab
 
@@ -76,6 +77,10 @@ def test_address_and_routes(node: RunningNode) -> None:
     routes = json.loads(node.ssh.output("ip", "-json", "-4", "route", "show", "default"))
     assert [(route["gateway"], route["dev"]) for route in routes] == [(GATEWAY, "vmbr0")]
     assert f"nameserver {DNS}" in node.ssh.output("cat", "/etc/resolv.conf").splitlines()
+
+
+def test_the_network_has_nothing_beyond_the_plan(node: RunningNode) -> None:
+    assert find_unplanned(node.ssh.output) == []
 
 
 def test_the_node_knows_its_name(node: RunningNode) -> None:
