@@ -85,7 +85,11 @@ class NetworkInterface(Model):
 
 
 class Lease(Model):
-    """What DHCP offered on one link, as far as a plan needs it. Addresses carry their prefix."""
+    """What DHCP offered on one link, as far as a plan needs it. Addresses carry their prefix.
+
+    interface: always a NIC. For a bond or VLAN of the live system it is the NIC whose MAC address
+    that link has; bond_mode, bond_ports and vlan then describe the link.
+    """
 
     interface: str
     address: str
@@ -93,6 +97,9 @@ class Lease(Model):
     dns: tuple[str, ...] = ()
     hostname: str = ""
     domain: str = ""
+    bond_mode: str = ""
+    bond_ports: tuple[str, ...] = ()
+    vlan: int | None = None
 
 
 class Firmware(Model):

@@ -2,11 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+import json
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from ipaddress import ip_interface, ip_network
 from pathlib import Path
+from typing import Any
 
 from installer.inventory.model import Lease, NetworkInterface
 from installer.inventory.udev import Device
+
+ON_LINK_ROUTE = re.compile(r"dst = ([0-9a-f:]+/[0-9]+), nh = ::,")
+# The records of `ip -json -details link show` by name.
+Links = Mapping[str, Mapping[str, Any]]
 
 
 def read_interfaces(devices: Iterable[Device], sys: Path) -> tuple[NetworkInterface, ...]:
@@ -26,7 +34,8 @@ def _read_interface(device: Device, sys: Path) -> NetworkInterface:
     speed = _read(folder / "speed")
     return NetworkInterface(
         name=name,
-        mac=_read(folder / "address"),
+        # A bond replaces the MAC address of its ports with its own.
+        mac=_read(folder / "bonding_slave/perm_hwaddr") or _read(folder / "address"),
         driver=device.properties.get("ID_NET_DRIVER", ""),
         pci_path=device.properties.get("ID_PATH", ""),
         link_up=carrier == "1" if carrier else None,
@@ -44,16 +53,18 @@ def _read(path: Path) -> str:
         return ""
 
 
-def parse_leases(nmcli: str) -> tuple[Lease, ...]:
+def parse_leases(nmcli: str, ip_link: str = "[]") -> tuple[Lease, ...]:
     """What `nmcli --terse --fields all device show` says that the network offered.
 
-    A link's DHCPv4 lease; where it has none, the address that IPv6 gave it.
+    A link's IPv4 address, from DHCP or the boot parameter ip=; where it has none, the address that
+    IPv6 gave it. ip_link: the output of `ip -json -details link show`, for bonds and VLANs.
     """
-    leases = (_parse_lease(record) for record in nmcli.strip().split("\n\n"))
+    links = {link["ifname"]: link for link in json.loads(ip_link)}
+    leases = (_parse_lease(record, links) for record in nmcli.strip().split("\n\n"))
     return tuple(lease for lease in leases if lease is not None)
 
 
-def _parse_lease(record: str) -> Lease | None:
+def _parse_lease(record: str, links: Links) -> Lease | None:
     fields: dict[str, list[str]] = {}
     dhcp: dict[str, str] = {}
     for line in record.splitlines():
@@ -62,19 +73,51 @@ def _parse_lease(record: str) -> Lease | None:
         if key.startswith("DHCP4.OPTION"):
             name, _, content = value.partition(" = ")
             dhcp[name] = content
-    version = "IP4" if "ip_address" in dhcp else "IP6"
     # An address that the link has given itself is no offer: that of a management controller, say.
+    version = "IP4" if any(map(_is_global, fields.get("IP4.ADDRESS", ()))) else "IP6"
     address = next(filter(_is_global, fields.get(f"{version}.ADDRESS", ())), "")
-    if not address or fields.get("GENERAL.IS-SOFTWARE") == ["yes"]:
+    if not address:
         return None
-    return Lease(
+    lease = Lease(
         interface=fields["GENERAL.DEVICE"][0],
-        address=address,
+        address=_with_announced_prefix(address, fields.get("IP6.ROUTE", ())),
         gateway=_first(fields.get(f"{version}.GATEWAY", ())),
         dns=tuple(fields.get(f"{version}.DNS", ())),
         hostname=dhcp.get("host_name", ""),
         domain=dhcp.get("domain_name") or _first(fields.get(f"{version}.DOMAIN", ())),
     )
+    return _trace_to_nic(lease, links) if fields.get("GENERAL.IS-SOFTWARE") == ["yes"] else lease
+
+
+def _with_announced_prefix(address: str, routes: Iterable[str]) -> str:
+    """DHCPv6 gives addresses without a prefix length; the router announces the on-link prefix."""
+    if not address.endswith("/128"):
+        return address
+    own = ip_interface(address).ip
+    on_link = (ip_network(found[1]) for route in routes if (found := ON_LINK_ROUTE.match(route)))
+    lengths = [x.prefixlen for x in on_link if own in x and 0 < x.prefixlen < 128]
+    return f"{own}/{max(lengths, default=128)}"
+
+
+def _trace_to_nic(lease: Lease, links: Links) -> Lease | None:
+    """The lease of a VLAN or bond under the name of its NIC; None for other virtual links."""
+    link = links.get(lease.interface, {})
+    info = link.get("linkinfo", {})
+    match info.get("info_kind"):
+        case "vlan" if lease.vlan is None and link.get("link") in links:
+            lower = links[link["link"]]
+            lease = lease.model_copy(
+                update={"interface": lower["ifname"], "vlan": info["info_data"]["id"]}
+            )
+            virtual = lower.get("linkinfo", {}).get("info_kind")
+            return _trace_to_nic(lease, links) if virtual else lease
+        case "bond":
+            ports = [x for x in links.values() if x.get("master") == lease.interface]
+            ports.sort(key=lambda port: port.get("permaddr", port["address"]) != link["address"])
+            names = tuple(port["ifname"] for port in ports)
+            bond = {"bond_mode": info["info_data"]["mode"], "bond_ports": names}
+            return lease.model_copy(update={"interface": names[0], **bond}) if names else None
+    return None
 
 
 def is_link_local(address: str) -> bool:

@@ -92,4 +92,6 @@ def _probe_leases() -> tuple[Lease, ...]:
         shown = run(["nmcli", "--terse", "--fields", "all", "device", "show"], check=False)
     except ToolMissing:
         return ()
-    return parse_leases(shown.stdout) if shown.status == 0 else ()
+    if shown.status != 0:
+        return ()
+    return parse_leases(shown.stdout, run(["ip", "-json", "-details", "link", "show"]).stdout)

@@ -43,13 +43,21 @@ def offered_network(inventory: Inventory) -> Document:
 
 def network_of(lease: Lease) -> Document:
     """What DHCP offered, as it would be typed in."""
-    return {
+    table: Document = {
         "source": "from-answer",
         "cidr": [lease.address],
         "gateway": [lease.gateway] if lease.gateway else [],
         "dns": list(lease.dns),
-        "interface": lease.interface,
     }
+    carrier = lease.interface
+    if lease.bond_ports:
+        carrier = "bond0"
+        bond = {"name": carrier, "mode": lease.bond_mode, "interfaces": list(lease.bond_ports)}
+        table["bonds"] = [bond]
+    if lease.vlan:
+        table["vlans"] = [{"name": f"vlan{lease.vlan}", "id": lease.vlan, "interface": carrier}]
+        carrier = f"vlan{lease.vlan}"
+    return table | {"interface": carrier}
 
 
 def usable_disks(inventory: Inventory) -> list[Disk]:

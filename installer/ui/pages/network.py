@@ -84,7 +84,8 @@ def _address_fields(
 ) -> Iterator[Field]:
     offered = [x for x in (view.inventory.leases if view.inventory else ()) if x.gateway]
     for lease in offered[:1]:
-        if from_table(network_of(lease)) != replace(choices, nics=(lease.interface,)):
+        proposed = from_table(network_of(lease))
+        if proposed != replace(choices, nics=proposed.nics):
             label = _("Take what DHCP offers: {address}").format(address=lease.address)
             taken = view.set(("network",), network_of(lease))
             yield Button("offer", label, (taken,))

@@ -123,6 +123,7 @@ READ = {
     "image/etc/default/*": Read(trees.image, SETTINGS),
     "initramfs/etc/initramfs-tools/conf.d/*": Read(trees.image, SETTINGS),
     "initramfs*/etc/initramfs-tools/scripts/*/*": Read(trees.image, SHELL),
+    "initramfs-live/etc/initramfs-tools/*s/slipway-links": Read(trees.image, SHELL),
     "iso/boot/grub/*": Read(trees.boot_menus, GRUB),
     "live/etc/NetworkManager/conf.d/*": Read(trees.live, NETWORK_MANAGER),
     "live/etc/ssh/*": Read(trees.live, SSHD, "etc/ssh/sshd_config.d/*"),
