@@ -1,21 +1,29 @@
 """What every node keeps about the other members: their names, its firewall, who gets copies.
 
 corosync.conf is the list of members; pcs gives it to all of them at every change. systemd watches
-the file (slipway-members.path) and has this node look again.
+the file (slipway-members.path) and has this node look again. It watches the join tokens too, on
+which the firewall of a /32 or /128 link depends.
 """
 
 from __future__ import annotations
 
+import time
+from pathlib import Path
+
 from agent.cluster.names import own_name
 from agent.cluster.network import csync2, firewall, hosts
-from agent.cluster.network.links import own_addresses
+from agent.cluster.network.links import own_addresses, own_routes
 from agent.cluster.pacemaker import configuration
+from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.configuration import Configuration
-from agent.core.errors import Retry
+from agent.cluster.trust.records import Records
+from agent.core.errors import CommandFailed, Retry
 from agent.node.systemd import Systemd
 
 UNIT = "slipway-members.path"
 LOOKS = 20
+# note-records replaces this file when the join tokens in the CIB change.
+TOKENS = Path("/run/slipway/records/tokens")
 
 
 def refresh(systemd: Systemd | None = None) -> None:
@@ -25,15 +33,19 @@ def refresh(systemd: Systemd | None = None) -> None:
     the service runs. Raises Retry while this node has not the addresses that the cluster knows it
     by, OSError, SlipwayError.
     """
-    made = configuration.read()
+    seen = _read_inputs()
     for _ in range(LOOKS):
-        if made is None:
+        if seen[0] is None:
             return
-        _take_over(made, systemd or Systemd())
-        before, made = made, configuration.read()
-        if made == before:
+        _take_over(seen[0], systemd or Systemd())
+        before, seen = seen, _read_inputs()
+        if seen == before:
             return
     raise Retry("the cluster's members change all the time")
+
+
+def _read_inputs() -> tuple[Configuration | None, bytes]:
+    return configuration.read(), TOKENS.read_bytes() if TOKENS.exists() else b""
 
 
 def _take_over(made: Configuration, systemd: Systemd) -> None:
@@ -46,6 +58,15 @@ def _take_over(made: Configuration, systemd: Systemd) -> None:
     if not ours or not known.issuperset(ours):
         raise Retry(f"the node does not have its addresses in the cluster: {', '.join(ours)}")
     everyone = [address for node in members.values() for address in node]
-    networks = firewall.networks(ours, addresses, everyone)
+    networks = firewall.networks(ours, addresses, everyone, own_routes(), _has_valid_token)
     if firewall.update(networks, links=firewall.links_of(members, own)):
         systemd.restart(firewall.UNIT)
+
+
+def _has_valid_token() -> bool:
+    """Whether a node may be about to join. A member without a running Pacemaker enrols no node."""
+    try:
+        tokens = Records(Cib().texts()).tokens()
+    except CommandFailed:
+        return False
+    return any(token.expires > time.time() for token in tokens.values())

@@ -171,7 +171,7 @@ def create_cluster(options: argparse.Namespace) -> int:
         folder.forget_earlier()
     settings = config.load()
     places = settings.cluster.links or (settings.management_interface,)
-    own = links.resolve(places, links.own_addresses())
+    own = links.resolve(places, links.own_addresses(), settings.cluster.ipv4_links)
     if options.ha:
         fencing.prepare()
     new = NewCluster(options.name, settings.name, own, ha=options.ha)

@@ -73,7 +73,7 @@ def _request(options: argparse.Namespace) -> join.JoinRequest:
         return interrupted
     settings = config.load()
     places = options.link or settings.cluster.links or (settings.management_interface,)
-    own = links.resolve(places, links.own_addresses())
+    own = links.resolve(places, links.own_addresses(), settings.cluster.ipv4_links)
     return join.JoinRequest(token=token, node=settings.name, links=own)
 
 

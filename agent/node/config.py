@@ -48,13 +48,15 @@ class ClusterConfig(Model):
     """What the node does about a cluster.
 
     name: of the cluster, for create; links: for each link this node's address, a network or an
-    interface, by default the management interface; ha: fencing from the start, for create.
+    interface, by default the management interface; ha: fencing from the start, for create;
+    ipv4_links: the interfaces among the links whose IPv4 lease the node waits for.
     """
 
     mode: Literal["none", "create", "join"] = "none"
     name: str = ""
     links: tuple[str, ...] = ()
     ha: bool = False
+    ipv4_links: tuple[str, ...] = ()
 
 
 class TemplateSource(Model):

@@ -2,9 +2,19 @@
 
 from __future__ import annotations
 
+import re
 from typing import Annotated, Literal, Self
 
-from pydantic import Discriminator, Field, StrictBool, Tag, field_validator, model_validator
+from pydantic import (
+    AfterValidator,
+    BeforeValidator,
+    Discriminator,
+    Field,
+    StrictBool,
+    Tag,
+    field_validator,
+    model_validator,
+)
 
 from agent.core.values import refuse
 from installer.answers.addresses import (
@@ -19,6 +29,9 @@ from installer.answers.table import Table, conflict
 
 # More links or routes than this are a mistake, or an attempt to keep the planner busy.
 MOST = 256
+# VLAN 1 is the untagged VLAN of a bridge's ports.
+TAGGED_VLANS = range(2, 4095)
+VLAN_RANGE = re.compile(r"([0-9]{1,4})(?:-([0-9]{1,4}))?")
 Pattern = Annotated[str, Field(min_length=1, max_length=255)]
 Milliseconds = Annotated[int, Field(ge=0, le=60_000, strict=True)]
 
@@ -58,6 +71,12 @@ class InterfaceMatch(Table):
         if not self.udev and not any((self.name, self.mac, self.driver, self.pci_path)):
             raise refuse("at least one of name, mac, driver, pci-path and udev")
         return self
+
+    @property
+    def globs(self) -> tuple[str, ...]:
+        """All patterns of the match."""
+        given = (self.name, self.mac, self.driver, self.pci_path, *self.udev.values())
+        return tuple(filter(None, given))
 
 
 def _kind_of_choice(value: object) -> str:
@@ -162,6 +181,34 @@ class Vlan(Link):
     interface: LinkName = Field(description="NIC, bond or bridge that carries it")
 
 
+def vlan_ids(text: str) -> frozenset[int]:
+    """The VLAN IDs in a list such as "10,20-29". Spaces separate too, as in `bridge-vids`."""
+    ids: set[int] = set()
+    for word in text.replace(",", " ").split() or [""]:
+        found = VLAN_RANGE.fullmatch(word)
+        first, last = (int(found[1]), int(found[2] or found[1])) if found else (0, 0)
+        if first > last or first not in TAGGED_VLANS or last not in TAGGED_VLANS:
+            raise refuse('VLAN IDs and ranges from 2 to 4094, such as "10,20-29"')
+        ids.update(range(first, last + 1))
+    return frozenset(ids)
+
+
+def _join_vlans(value: object) -> object:
+    """One text for a single ID, or for an array of IDs and ranges."""
+    items = value if isinstance(value, (list, tuple)) else [value]
+    return ",".join(map(str, items)) if all(type(x) in (int, str) for x in items) else value
+
+
+def _check_vlans(text: str) -> str:
+    vlan_ids(text)
+    return text
+
+
+VlanList = Annotated[
+    str, Field(max_length=4096), BeforeValidator(_join_vlans), AfterValidator(_check_vlans)
+]
+
+
 class Bridge(Link):
     """A switch in the node that guests are connected to. It may have no ports."""
 
@@ -175,6 +222,17 @@ class Bridge(Link):
     vlan_aware: StrictBool = Field(
         False, description="Keep guests' VLAN tags: each guest can be in VLANs of its own"
     )
+    vlans: VlanList | None = Field(
+        None,
+        description='Tagged VLANs that the ports of a VLAN-aware bridge carry: `"10,20-29"` or '
+        '`[10, "20-29"]`; default: 2 to 4094. The node\'s own VLANs on the bridge are added',
+    )
+
+    @model_validator(mode="after")
+    def _vlans_need_filtering(self) -> Self:
+        if self.vlans and not self.vlan_aware:
+            raise conflict("vlans needs vlan-aware = true")
+        return self
 
     @model_validator(mode="after")
     def _open_vswitch_knows_vlans(self) -> Self:

@@ -10,6 +10,7 @@ from ipaddress import ip_interface
 from pydantic import SecretStr
 
 from agent.cluster.network.links import Addresses, addresses_at, network_of
+from agent.core import ports
 from agent.core.errors import SlipwayError
 from agent.core.values import NODE_NAME
 from agent.node import config
@@ -42,8 +43,13 @@ def plan_cluster(cluster: Cluster, network: NetworkPlan) -> config.ClusterConfig
             hint="use lower-case letters, digits and hyphens in global.fqdn",
         )
     _check_links(cluster.links, network)
+    places = cluster.links or (network.management_interface,)
     return config.ClusterConfig(
-        mode=cluster.mode, name=cluster.name or "", links=cluster.links, ha=cluster.ha
+        mode=cluster.mode,
+        name=cluster.name or "",
+        links=cluster.links,
+        ipv4_links=tuple(place for place in places if place in network.dhcp4_links),
+        ha=cluster.ha,
     )
 
 
@@ -52,11 +58,20 @@ def cluster_warnings(cluster: Cluster, network: NetworkPlan) -> Iterator[str]:
     if cluster.mode == "none":
         return
     used = {network.management_interface} if not cluster.links else set(cluster.links)
-    for interface in sorted(used & _dynamic(network)):
+    for name in sorted(used & _dynamic(network)):
         yield (
-            f"{interface} has its address from DHCP, and a member's address must not change: "
+            f"{name} has its address from DHCP, and a member's address must not change: "
             "reserve it in the DHCP server"
         )
+    static = _static_addresses(network)
+    own = {address for place in used for address in addresses_at(place, static)[:1]}
+    for interface in (x for link in static.values() for x in link if str(x.ip) in own):
+        if interface.network.num_addresses == 1:
+            yield (
+                f"the cluster link {interface} has no network of its own: unless a route covers "
+                f"that address, any host can reach the enrolment port {ports.ENROLMENT} while a "
+                "join token is valid"
+            )
     if len(cluster.links) < 2:
         yield "the cluster has one link: a second one keeps the members together when it fails"
 

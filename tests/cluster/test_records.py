@@ -17,8 +17,9 @@ pytestmark = pytest.mark.lab
 
 GUESTS, CERTIFICATES = "guests", "certificates"
 # Texts in the CIB, and the services that each concerns.
+TOKENS = "tokens"
 TELLS: dict[str, set[str]] = {
-    "token-1234": set(),
+    "token-1234": {TOKENS},
     "add-lock": set(),
     "replicated-vm-web__node2": set(),
     "guest-vm-web__1": {GUESTS},
@@ -41,7 +42,7 @@ def noted(offline: Offline) -> dict[str, int]:
     """Note the records: the inode of each file, another one when it was written anew."""
     run(["chroot", offline.root, "env", f"CIB_file={AFTER}", "/usr/lib/slipway/note-records"])
     folder = offline.root / "run/slipway/records"
-    return {name: (folder / name).stat().st_ino for name in (GUESTS, CERTIFICATES)}
+    return {name: (folder / name).stat().st_ino for name in (GUESTS, CERTIFICATES, TOKENS)}
 
 
 def write(offline: Offline, name: str, text: str) -> None:

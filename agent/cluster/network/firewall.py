@@ -6,12 +6,12 @@ The rules are a table of Slipway's own, replaced as a whole; tables of others ar
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from ipaddress import IPv4Network, IPv6Network, collapse_addresses, ip_network
 from pathlib import Path
 
-from agent.cluster.network.links import Addresses
+from agent.cluster.network.links import Addresses, Interface, Network
 from agent.core import ports
 from agent.core.files import write_atomically
 from agent.core.template import render
@@ -30,19 +30,42 @@ TCP = (
 
 
 def networks(
-    own: Iterable[str], addresses: Addresses, members: Iterable[str]
+    own: Iterable[str],
+    addresses: Addresses,
+    members: Iterable[str],
+    routes: Mapping[str, Sequence[Network]] | None = None,
+    has_valid_token: Callable[[], bool] = lambda: False,
 ) -> tuple[IPv4Network | IPv6Network, ...]:
     """The networks from which nodes may join.
 
     own: this node's addresses on the links; addresses: all of this node, with their prefixes;
-    members: addresses of all members, of which one may be behind a router.
+    members: addresses of all members, of which one may be behind a router; routes: by interface.
+
+    A /32 or /128 address does not say where its neighbours are. Its network is then the narrowest
+    route that covers it. Without such a route, nodes may join from anywhere, but only while the
+    cluster has a valid join token.
     """
     ours = set(own)
-    direct = [x.network for link in addresses.values() for x in link if str(x.ip) in ours]
+    direct = [
+        _join_network(address, (routes or {}).get(name, ()), has_valid_token)
+        for name, link in addresses.items()
+        for address in link
+        if str(address.ip) in ours
+    ]
     everyone = [*direct, *(ip_network(member) for member in members)]
     v4 = collapse_addresses(x for x in everyone if isinstance(x, IPv4Network))
     v6 = collapse_addresses(x for x in everyone if isinstance(x, IPv6Network))
     return (*v4, *v6)
+
+
+def _join_network(
+    address: Interface, routes: Sequence[Network], has_valid_token: Callable[[], bool]
+) -> Network:
+    if address.network.num_addresses > 1:
+        return address.network
+    if covering := [x for x in routes if address.ip in x and x.num_addresses > 1]:
+        return max(covering, key=lambda x: x.prefixlen)
+    return address.network.supernet(new_prefix=0) if has_valid_token() else address.network
 
 
 @dataclass(frozen=True)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from ipaddress import (
     IPv4Interface,
     IPv4Network,
@@ -18,6 +18,7 @@ from agent.core.errors import Retry, WaitForOperator
 from agent.node.address import REACHABLE
 
 Interface = IPv4Interface | IPv6Interface
+Network = IPv4Network | IPv6Network
 # The node's addresses, by the name of the interface.
 Addresses = Mapping[str, Sequence[Interface]]
 
@@ -43,9 +44,12 @@ def addresses_at(place: str, addresses: Addresses) -> tuple[str, ...]:
     return tuple(str(x.ip) for x in sorted(found, key=lambda x: x.version))
 
 
-def resolve(places: Sequence[str], addresses: Addresses) -> tuple[str, ...]:
+def resolve(
+    places: Sequence[str], addresses: Addresses, ipv4_links: Collection[str] = ()
+) -> tuple[str, ...]:
     """This node's address on each link, in their order.
 
+    ipv4_links: interfaces on which an IPv6 address does not count, because it only arrives earlier.
     Raises Retry where an address is missing, which may still come, and WaitForOperator where one
     place means several addresses, or two places the same.
     """
@@ -56,6 +60,11 @@ def resolve(places: Sequence[str], addresses: Addresses) -> tuple[str, ...]:
             raise Retry(
                 f"the node has no address on the cluster's link {place}",
                 hint="check the cable and the settings in Cockpit, nmtui or nmcli",
+            )
+        if place in ipv4_links and ":" in found[0]:
+            raise Retry(
+                f"the node has no IPv4 address on the cluster's link {place} yet",
+                hint="check the DHCP server, or remove ipv4_links from /etc/slipway/node.toml",
             )
         if network_of(place) and len(found) > 1:
             raise WaitForOperator(
@@ -82,3 +91,16 @@ def own_addresses() -> Addresses:
         )
         for link in links
     }
+
+
+def own_routes() -> Mapping[str, Sequence[Network]]:
+    """The destinations of the main routing table by interface, without default routes.
+
+    Raises CommandFailed.
+    """
+    routes: dict[str, list[Network]] = {}
+    for version in ("-4", "-6"):
+        for route in json.loads(run(["ip", "-j", version, "route", "show"]).stdout or "[]"):
+            if route["dst"] != "default" and "dev" in route:
+                routes.setdefault(route["dev"], []).append(ip_network(route["dst"]))
+    return routes

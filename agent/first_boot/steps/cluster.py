@@ -103,7 +103,7 @@ class ClusterStep(Step):
             join(waiting, self.systemd, self.folder, say, clash.own())
             return
         places = cluster.links or (self.config.management_interface,)
-        links = resolve(places, own_addresses())
+        links = resolve(places, own_addresses(), cluster.ipv4_links)
         if cluster.mode == "join":
             request = JoinRequest(token=self._token(), node=self.config.name, links=links)
             join(request, self.systemd, self.folder, say)

@@ -40,21 +40,28 @@ class Addresses:
 class NoLease(NetworkError):
     """The network is to be set up from DHCP, and no DHCP server answered."""
 
-    def __init__(self, interfaces: str) -> None:
+    def __init__(self, interfaces: str, lacp: str | None = None) -> None:
+        """lacp: the advice for NICs of an LACP bond."""
         super().__init__(
             f"no DHCP server answered on {interfaces}",
-            hint='check cable and DHCP server, or use source = "from-answer"',
+            hint=(
+                f'{lacp}; or use source = "dhcp" or "from-answer"'
+                if lacp
+                else 'check cable and DHCP server, or use source = "from-answer"'
+            ),
         )
 
 
 class NoVlanLease(NetworkError):
-    """The network is to be set up from DHCP, and is one that the installer cannot ask in."""
+    """The network is to be set up from DHCP in a VLAN in which the installer has no lease."""
 
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, parameter: str = "vlan=", lacp: str | None = None) -> None:
+        """parameter: the boot parameter that creates the VLAN; lacp: as for NoLease."""
+        advice = 'use source = "dhcp", and the node asks for its address itself, or "from-answer"'
         super().__init__(
-            f'source = "from-dhcp" cannot be used with the VLAN below {name}: the installer asks '
-            "for leases in untagged networks only",
-            hint='use source = "dhcp", and the node asks for its address itself, or "from-answer"',
+            f'source = "from-dhcp" cannot be used with the VLAN below {name}: the installer has '
+            f"leases in untagged networks only, unless it is booted with {parameter}",
+            hint=f"{advice}; {lacp}" if lacp else advice,
         )
 
 
@@ -87,7 +94,7 @@ def management_addresses(
 
 def _leased(network: NetworkTable, leases: Sequence[Lease], search: tuple[str, ...]) -> Addresses:
     with _readable_lease():
-        # Leases of one NIC, or of several NICs of a bond: the same server may be named often.
+        # Several leases of one NIC may name the same server.
         return Addresses(
             interfaces=lease_interfaces(leases),
             automatic=False,

@@ -101,12 +101,24 @@ def unknown_macs(nics: Sequence[Nic], pinning: InterfaceNamePinning | None) -> t
 def candidates(nics: Iterable[Nic], globs: Iterable[str] = ()) -> list[Nic]:
     """The NICs that may be below the management bridge without being named. globs: what the answer
     says of them, which names a controller's device if it means that one and no other."""
-    named_by = tuple(globs)
+    return [nic for nic in _without_bmc(nics, tuple(globs)) if nic.bridgeable]
+
+
+def matching_ports(nics: Iterable[Nic], match: InterfaceMatch) -> list[Nic]:
+    """The NICs that a match selects as ports of a bond or bridge.
+
+    A wildcard never selects the BMC's USB NIC. It selects InfiniBand and Wi-Fi only if it matches
+    no Ethernet NIC, because they cannot share a bond or bridge with one.
+    """
+    found = _without_bmc(matching(nics, match), match.globs)
+    return [nic for nic in found if nic.bridgeable] or found
+
+
+def _without_bmc(nics: Iterable[Nic], globs: Sequence[str]) -> list[Nic]:
     return [
         nic
         for nic in nics
-        if nic.bridgeable
-        and (nic.hardware.driver not in CONTROLLER_DRIVERS or nic.is_named_by(named_by))
+        if nic.hardware.driver not in CONTROLLER_DRIVERS or nic.is_named_by(globs)
     ]
 
 

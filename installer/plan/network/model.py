@@ -72,7 +72,8 @@ class NetworkPlan(Model):
 
     management_nics: the names of the NICs below the management interface; addresses: of the
     interface, with prefix; in dynamic plans those of the lease that the installer saw, or none.
-    dynamic: they may change while the node lives.
+    dynamic: they may change while the node lives. dhcp4_links: the links that use DHCP and on which
+    the installer got an IPv4 lease.
     """
 
     fqdn: str
@@ -81,6 +82,7 @@ class NetworkPlan(Model):
     addresses: tuple[str, ...]
     dynamic: bool
     profiles: tuple[Profile, ...]
+    dhcp4_links: tuple[str, ...] = ()
     pins: tuple[NamePin, ...] = ()
     warnings: tuple[str, ...] = ()
     summary: str

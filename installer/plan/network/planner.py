@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 
 from pydantic_core import PydanticCustomError
 
@@ -20,7 +20,6 @@ from installer.inventory.network import is_link_local
 from installer.plan.network.addressing import (
     Addresses,
     NoLease,
-    NoVlanLease,
     addressing,
     lease_interfaces,
     link_addresses,
@@ -38,9 +37,11 @@ from installer.plan.network.interfaces import (
     unknown_macs,
     with_properties,
 )
+from installer.plan.network.leases import lacp_hint, leases_below, leases_to_keep, missing_lease
 from installer.plan.network.model import NamePin, NetworkError, NetworkPlan
 from installer.plan.network.profiles import make_profiles
 from installer.plan.network.topology import Topology, check_bridge, stack
+from installer.plan.network.warnings import lease_warnings, link_warnings
 
 
 def plan_network(
@@ -53,30 +54,34 @@ def plan_network(
     nics = name_nics(inventory.interfaces, network.interface_name_pinning)
     offered = [lease for lease in inventory.leases if not is_link_local(lease.address)]
     topology = stack(_all_links(network, nics, offered), nics)
-    below = topology.nics_below(network.management_interface)
-    tagged = topology.is_tagged(network.management_interface)
-    # What was offered to the NIC itself is of another network than that of a VLAN.
-    leases = [] if tagged else _leases(below, offered)
+    name = network.management_interface
+    seen = leases_below(topology, name, offered)
+    leases = leases_to_keep(seen)
     if network.source == "from-dhcp" and not leases:
-        names = ", ".join(nic.hardware.name for nic in below) or "any NIC"
-        raise NoVlanLease(network.management_interface) if tagged else NoLease(names)
-    fqdn = _fqdn(fqdn_setting, leases)
+        raise missing_lease(topology, name)
+    fqdn = _fqdn(fqdn_setting, seen, None if seen else lacp_hint(topology, name))
 
     search = network.search or (fqdn.partition(".")[2],)
     management = management_addresses(network, leases, search)
     by_link = {link.name: link_addresses(link) for link in network.links}
-    by_link[network.management_interface] = management
+    by_link[name] = management
     _check_addresses(by_link)
     dynamic = isinstance(network, NetworkDhcp)
     known = (*management.interfaces, *(lease_interfaces(leases) if dynamic else ()))
     return NetworkPlan(
         fqdn=fqdn,
-        management_interface=network.management_interface,
-        management_nics=tuple(nic.name for nic in below),
+        management_interface=name,
+        management_nics=tuple(nic.name for nic in topology.nics_below(name)),
         addresses=tuple(map(str, known)),
         dynamic=dynamic,
         profiles=make_profiles(
-            topology, fqdn, {name: addressing(link) for name, link in by_link.items()}
+            topology, fqdn, {key: addressing(link) for key, link in by_link.items()}
+        ),
+        dhcp4_links=tuple(
+            key
+            for key, link in by_link.items()
+            if addressing(link)[0].method == "auto"
+            and any(":" not in x.address for x in leases_below(topology, key, offered))
         ),
         pins=tuple(NamePin(mac=n.hardware.mac.lower(), name=n.name) for n in nics if n.pinned),
         warnings=(
@@ -84,10 +89,11 @@ def plan_network(
                 f"interface-name-pinning names {mac}, which no NIC of this machine has"
                 for mac in unknown_macs(nics, network.interface_name_pinning)
             ),
-            *_without_link(below),
+            *link_warnings(topology, name),
+            *lease_warnings(topology, name, leases if network.source == "from-dhcp" else ()),
             *unusual(management),
         ),
-        summary=_summary(fqdn, network.management_interface, topology, management),
+        summary=_summary(fqdn, name, topology, management),
     )
 
 
@@ -113,22 +119,13 @@ def _all_links(network: Network, nics: Sequence[Nic], leases: Sequence[Lease]) -
     return (Bridge(name=name, ports=(port,), mtu=network.mtu), *network.links)
 
 
-def _without_link(nics: Sequence[Nic]) -> Iterator[str]:
-    """The warning that no NIC of the management link has a link."""
-    if nics and all(nic.hardware.link_up is False for nic in nics):
-        names = ", ".join(nic.hardware.name for nic in nics)
-        yield f"the node will not be reachable as it is: there is no link on {names}"
-
-
 def _management_port(network: Network, nics: Sequence[Nic], leases: Sequence[Lease]) -> str:
     if isinstance(network.interface, str):
         return network.interface
     if network.interface is None and network.filter is None:
         return _default_nic(network, nics, leases).name
     if isinstance(network.interface, InterfaceMatch):
-        match = network.interface
-        globs = (match.name, match.mac, match.driver, match.pci_path, *match.udev.values())
-        found = candidates(matching(nics, match), filter(None, globs))
+        found = candidates(matching(nics, network.interface), network.interface.globs)
         if len(found) > 1:
             raise NetworkError(
                 "interface matches several NICs, and one is wanted", hint=listed(found)
@@ -160,6 +157,11 @@ def _default_nic(network: Network, nics: Sequence[Nic], leases: Sequence[Lease])
         if leased:
             return (leading_out or leased)[0]
     if network.source == "from-dhcp":
+        if tagged := next((lease for lease in leases if lease.vlan), None):
+            raise NetworkError(
+                f"the installer's lease is in VLAN {tagged.vlan}, but the node's link is untagged",
+                hint="add the VLAN to network.vlans, and name it in network.interface",
+            )
         raise NoLease("any NIC")
     up = [nic for nic in fitting if nic.hardware.link_up]
     for sure in (fitting, up):
@@ -172,12 +174,20 @@ def _default_nic(network: Network, nics: Sequence[Nic], leases: Sequence[Lease])
 
 
 def _leases(nics: Sequence[Nic], leases: Sequence[Lease]) -> list[Lease]:
-    return [lease for nic in nics for lease in leases if lease.interface == nic.hardware.name]
+    """The leases that these NICs have in untagged networks."""
+    names = {nic.hardware.name for nic in nics}
+    return [lease for lease in leases if lease.interface in names and not lease.vlan]
 
 
-def _fqdn(setting: str | FqdnFromDhcp, leases: Sequence[Lease]) -> str:
+def _fqdn(setting: str | FqdnFromDhcp, leases: Sequence[Lease], lacp: str | None) -> str:
+    """lacp: the advice for an LACP bond that has no lease."""
     if isinstance(setting, str):
         return setting
+    if lacp:
+        raise NetworkError(
+            "no DHCP server answered, so the node has no host name",
+            hint=f"{lacp}; or set global.fqdn",
+        )
     lease = next((lease for lease in leases if lease.hostname), None)
     if lease is None:
         raise NetworkError(

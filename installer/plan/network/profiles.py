@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from itertools import groupby
 from uuid import NAMESPACE_DNS, uuid5
 
 from installer.answers.links import BOND_OPTION_MODES, Bond, Bridge, Link, Vlan
@@ -10,8 +11,6 @@ from installer.plan.network.interfaces import Nic
 from installer.plan.network.model import IpConfig, Profile, ProfileType
 from installer.plan.network.topology import Topology
 
-# All VLANs but the untagged one, as the peer gives them to the ports of VLAN-aware bridges.
-ALL_VLANS = "2-4094"
 BOND_TIMES = ("miimon", "updelay", "downdelay")
 TYPES: dict[type[Link], ProfileType] = {Bond: "bond", Vlan: "vlan", Bridge: "bridge"}
 # No address at all, not even IPv6's own.
@@ -51,7 +50,7 @@ def _link(
         vlan_id=link.id if isinstance(link, Vlan) else None,
         vlan_parent=_parent(topology, link, fqdn) if isinstance(link, Vlan) else "",
         vlan_filtering=isinstance(link, Bridge) and link.vlan_aware,
-        vlans=_port_vlans(controller) or _received_vlans(topology, link),
+        vlans=_port_vlans(topology, controller) or _received_vlans(topology, link),
         ipv4=None if controller else ipv4,
         ipv6=None if controller else ipv6,
     )
@@ -69,7 +68,7 @@ def _nic(topology: Topology, nic: Nic, fqdn: str) -> Profile:
         mtu=topology.mtu(nic.name),
         controller=_uuid(controller.name, fqdn) if controller else "",
         port_type=TYPES[type(controller)] if controller else "",
-        vlans=_port_vlans(controller),
+        vlans=_port_vlans(topology, controller),
         ipv4=None if controller else NO_ADDRESS,
         ipv6=None if controller else NO_ADDRESS,
     )
@@ -96,8 +95,11 @@ def _mac(topology: Topology, link: Link) -> str:
     return nics[0].hardware.mac.lower() if nics and not isinstance(link, Vlan) else ""
 
 
-def _port_vlans(controller: Link | None) -> str:
-    return ALL_VLANS if isinstance(controller, Bridge) and controller.vlan_aware else ""
+def _port_vlans(topology: Topology, controller: Link | None) -> str:
+    """The VLANs of a port as a keyfile lists them: "10,20-29"."""
+    ids = sorted(topology.port_vlans(controller)) if isinstance(controller, Bridge) else []
+    runs = ([x for _, x in run] for _, run in groupby(enumerate(ids), lambda x: x[1] - x[0]))
+    return ",".join(f"{run[0]}-{run[-1]}" if len(run) > 1 else str(run[0]) for run in runs)
 
 
 def _received_vlans(topology: Topology, link: Link) -> str:

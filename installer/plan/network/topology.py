@@ -5,8 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from installer.answers.links import Bond, Bridge, InterfaceMatch, Link, LinkChoice, Vlan
-from installer.plan.network.interfaces import Nic, listed, matching, named
+from installer.answers.links import (
+    TAGGED_VLANS,
+    Bond,
+    Bridge,
+    InterfaceMatch,
+    Link,
+    LinkChoice,
+    Vlan,
+    vlan_ids,
+)
+from installer.plan.network.interfaces import Nic, listed, matching_ports, named
 from installer.plan.network.model import NetworkError
 
 # The kernel stacks no more links than this (MAX_NEST_DEV in include/linux/netdevice.h).
@@ -41,18 +50,53 @@ class Topology:
 
     def is_tagged(self, name: str) -> bool:
         """Whether the link is a VLAN or stands on one."""
-        below = self.lower.get(name, ())
-        return isinstance(self.links.get(name), Vlan) or any(map(self.is_tagged, below))
+        return any(isinstance(link, Vlan) for link in self.links_below(name))
+
+    def links_below(self, name: str) -> list[Link]:
+        """The link and the bonds, VLANs and bridges that carry it, from the top down."""
+        if name not in self.links:
+            return []
+        below = (link for lower in self.lower[name] for link in self.links_below(lower))
+        return [self.links[name], *below]
+
+    def tags(self, name: str, nic: str) -> tuple[int, ...]:
+        """The VLAN tags that the link's frames have when they leave through this NIC."""
+        path = [x for x in self.links_below(name) if self.nics[nic] in self.nics_below(x.name)]
+        return tuple(link.id for link in path if isinstance(link, Vlan))
+
+    def port_vlans(self, bridge: Bridge) -> frozenset[int]:
+        """The tagged VLANs that the bridge registers on its ports; none without VLAN filtering."""
+        if not bridge.vlan_aware:
+            return frozenset()
+        own = {link.id for link in self.upper(bridge.name) if isinstance(link, Vlan)}
+        listed_ids = vlan_ids(bridge.vlans) if bridge.vlans else frozenset(TAGGED_VLANS)
+        return listed_ids | own.intersection(TAGGED_VLANS)
 
     def mtu(self, name: str) -> int | None:
-        """The MTU in bytes: as asked, else what the links above need, None for Ethernet's own."""
-        link = self.links.get(name)
-        needed = self.mtu_above(name)
-        return (link.mtu if link else None) or (needed if needed > ETHERNET_MTU else None)
+        """The MTU for the link's profile in bytes; None where the kernel gives it 1500 anyway.
+
+        Linux passes the MTU of a link on to the bridges and VLANs on it, and that of a bond to its
+        ports. The profile states the result, and stops jumbo frames where no key asks for them.
+        """
+        controller = self.controller(name)
+        if isinstance(controller, Bond):
+            return self.mtu(controller.name)
+        if required := self._required_mtu(name):
+            return required
+        if isinstance(self.links.get(name), Bond):
+            return None
+        inherited = {self.mtu(lower) or ETHERNET_MTU for lower in self.lower.get(name, ())}
+        return min(*inherited, ETHERNET_MTU) if inherited - {ETHERNET_MTU} else None
 
     def mtu_above(self, name: str) -> int:
         """The largest MTU that was asked for on this link, 0 for none."""
-        return max((self.mtu(upper.name) or 0 for upper in self.upper(name)), default=0)
+        return max((self._required_mtu(upper.name) for upper in self.upper(name)), default=0)
+
+    def _required_mtu(self, name: str) -> int:
+        """The MTU of the answer file, else the jumbo frames of the links above, else 0."""
+        link = self.links.get(name)
+        needed = self.mtu_above(name)
+        return (link.mtu if link else 0) or (needed if needed > ETHERNET_MTU else 0)
 
 
 def stack(links: Iterable[Link], nics: Sequence[Nic]) -> Topology:
@@ -96,7 +140,7 @@ def _chosen(
     choice: LinkChoice, link: Link, links: Mapping[str, Link], nics: Sequence[Nic]
 ) -> list[str]:
     if isinstance(choice, InterfaceMatch):
-        found = matching(nics, choice)
+        found = matching_ports(nics, choice)
         if not found:
             raise NetworkError(f"no NIC matches what {link.name} asks for", hint=listed(nics))
         return [nic.name for nic in found]

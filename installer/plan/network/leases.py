@@ -1,0 +1,53 @@
+"""Which of the live system's DHCP leases belong to a link of the node."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from installer.answers.links import Bond, Vlan
+from installer.inventory.model import Lease
+from installer.plan.network.addressing import NoLease, NoVlanLease
+from installer.plan.network.model import NetworkError
+from installer.plan.network.topology import Topology
+
+
+def leases_below(topology: Topology, name: str, offered: Sequence[Lease]) -> list[Lease]:
+    """The leases from the link's own VLAN, first those of the NIC whose MAC address it takes."""
+    return [
+        lease
+        for nic in topology.nics_below(name)
+        for lease in offered
+        if lease.interface == nic.hardware.name
+        and topology.tags(name, nic.name) == ((lease.vlan,) if lease.vlan else ())
+    ]
+
+
+def leases_to_keep(leases: Sequence[Lease]) -> list[Lease]:
+    """The leases of the first NIC. The DHCP server gives the other addresses away later."""
+    return [lease for lease in leases if lease.interface == leases[0].interface]
+
+
+def lacp_hint(topology: Topology, name: str) -> str | None:
+    """Why NICs with carrier may get no lease, if the link is on an LACP bond."""
+    for bond in topology.links_below(name):
+        if isinstance(bond, Bond) and bond.mode == "802.3ad":
+            nics = ",".join(nic.hardware.name for nic in topology.nics_below(bond.name))
+            return (
+                "a switch that requires LACP passes no traffic for single NICs: boot the installer "
+                f"with bond={bond.name}:{nics}:mode=802.3ad, or enable LACP fallback on the switch"
+            )
+    return None
+
+
+def missing_lease(topology: Topology, name: str) -> NetworkError:
+    """The error for `from-dhcp` on a link without a lease."""
+    lacp = lacp_hint(topology, name)
+    for vlan in topology.links_below(name):
+        if isinstance(vlan, Vlan):
+            (lower,) = topology.lower[vlan.name]
+            nics = topology.nics_below(lower)
+            single = len(nics) == 1 and not lacp
+            parent = nics[0].hardware.name if single else lower
+            return NoVlanLease(name, f"vlan=vlan{vlan.id}:{parent}", lacp)
+    names = ", ".join(nic.hardware.name for nic in topology.nics_below(name))
+    return NoLease(names or "any NIC", lacp)
