@@ -14,8 +14,9 @@ from xml.etree import ElementTree
 from agent.cluster.network.links import Addresses, Interface
 from agent.cluster.pacemaker import monitor
 from agent.cluster.pacemaker.cib import section, values
+from agent.cluster.pacemaker.guard import pcs_change
 from agent.cluster.status import ClusterState
-from agent.core.commands import Command, command
+from agent.core.commands import Command
 from agent.core.errors import SlipwayError
 
 RESOURCE = "slipway-address"
@@ -68,17 +69,17 @@ def plan_set(wanted: Interface, current: Address | None) -> tuple[Command, ...]:
     """What gives the cluster this address, or another instead of the one it has."""
     words = (f"ip={wanted.ip}", f"cidr_netmask={wanted.network.prefixlen}")
     if current is not None:
-        return (command("pcs", "resource", "update", RESOURCE, *words),)
+        return (pcs_change("resource", "update", RESOURCE, *words),)
     looks = ("op", "monitor", f"interval={MONITOR_SECONDS}s")
     kind = "ocf:heartbeat:IPaddr2"
-    return (command("pcs", "resource", "create", RESOURCE, kind, *words, *looks),)
+    return (pcs_change("resource", "create", RESOURCE, kind, *words, *looks),)
 
 
 def plan_remove(current: Address | None) -> tuple[Command, ...]:
     """What takes the address away. Raises SlipwayError when there is none."""
     if current is None:
         raise SlipwayError("the cluster has no address of its own")
-    return (command("pcs", "resource", "delete", RESOURCE),)
+    return (pcs_change("resource", "delete", RESOURCE),)
 
 
 def read() -> Address | None:

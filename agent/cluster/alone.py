@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from agent.core.files import write_atomically
+from agent.core.lock import locked
 
 
 @dataclass(frozen=True)
@@ -20,10 +21,15 @@ class OwnTexts:
 
     def create(self, name: str, text: str) -> bool:
         """Write a new text; False when the name exists."""
-        if (self.folder / name).exists():
-            return False
-        self.replace(name, text)
-        return True
+        return self.compare_and_swap(name, None, text)
+
+    def compare_and_swap(self, name: str, expected: str | None, text: str) -> bool:
+        """Write a record only if its text is `expected`; None means that it must not exist."""
+        with locked(self.folder / ".lock"):
+            if self.texts().get(name) != expected:
+                return False
+            self.replace(name, text)
+            return True
 
     def replace(self, name: str, text: str) -> None:
         """Write a text, new or not."""

@@ -10,7 +10,7 @@ from __future__ import annotations
 import secrets
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from agent.cluster.trust.records import Texts
@@ -45,7 +45,9 @@ def _held(shared: Texts, owner: str, clock: Callable[[], float]) -> Iterator[Non
     try:
         yield
     finally:
-        shared.delete(NAME, mine)
+        # Without quorum the lock cannot be released. It expires, or this member takes it over.
+        with suppress(Retry):
+            shared.delete(NAME, mine)
 
 
 def _remove_dead(shared: Texts, owner: str, now: float) -> None:

@@ -34,7 +34,7 @@ class Command:
     proof that it is of this run. writes: a file that it writes, which has its old text afterwards
     if it is taken back. reached: holds when all is as it should be after a failure: somebody else
     has done the same. final: it gives up what the commands before it have replaced, so these are
-    not taken back any more.
+    not taken back any more. guard: wraps the call, and may refuse it or reject its result.
     """
 
     argv: tuple[str, ...]
@@ -49,6 +49,7 @@ class Command:
     writes: str = ""
     reached: Proof | None = None
     final: bool = False
+    guard: Callable[[Callable[[], object]], object] | None = field(default=None, compare=False)
 
     def __str__(self) -> str:
         """The command as a person would type it into a shell."""
@@ -129,8 +130,14 @@ def perform(
 
 
 def _run(each: Command, runner: Callable[..., object]) -> None:
+    def call() -> object:
+        return runner(each.argv, input=each.input or None, env=each.env, check=not each.may_fail)
+
     try:
-        runner(each.argv, input=each.input or None, env=each.env, check=not each.may_fail)
+        if each.guard:
+            each.guard(call)
+        else:
+            call()
     except CommandFailed:
         if each.reached is None or each.reached.problem(runner):
             raise

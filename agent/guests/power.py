@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from agent.cluster import local
+from agent.cluster.pacemaker.guard import pcs_change
 from agent.core.commands import Command, command
 from agent.core.errors import SlipwayError
 from agent.guests.containers import lxc
@@ -30,7 +31,7 @@ def plan(
     Raises SlipwayError for a guest that is not here and that Pacemaker does not know.
     """
     if resource and not force:
-        return (command("pcs", "resource", "enable" if action == "start" else "disable", resource),)
+        return (pcs_change("resource", "enable" if action == "start" else "disable", resource),)
     if resource:
         raise SlipwayError(
             f"the {kind} {name} is under HA, which starts what is killed",

@@ -1,7 +1,7 @@
-"""Small texts in Pacemaker's cluster information base (CIB).
+"""Slipway's records in Pacemaker's cluster information base (CIB).
 
-The CIB is replicated to every member, and its controller does one change at a time. Each text is
-a property set of its own, because creating one is a test-and-set for the whole cluster.
+The CIB is replicated to every member and applies one change at a time. Each record is a property
+set of its own. A write's condition is part of its XPath, so test and change are one atomic step.
 """
 
 from __future__ import annotations
@@ -9,16 +9,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 from xml.etree import ElementTree
-from xml.sax.saxutils import quoteattr
 
+from agent.cluster.pacemaker import guard
 from agent.cluster.pacemaker.ask import SECONDS, ask, looking
 from agent.core import formats
 from agent.core.command import run
-from agent.core.errors import CommandFailed
 
 PREFIX = "slipway-"
-# Exit statuses of cibadmin, see crm_error(8).
-EXISTS, MISSING = 108, 105
+CRM_CONFIG = f"{guard.QUORATE_CIB}/configuration/crm_config"
 
 
 def values(element: ElementTree.Element, kind: str) -> dict[str, str]:
@@ -52,44 +50,68 @@ def texts_among(properties: Mapping[str, str]) -> dict[str, str]:
     """Slipway's texts by their names. properties: all that the cluster has. Raises SlipwayError."""
     found = properties.items()
     own = {name.removeprefix(PREFIX): value for name, value in found if name.startswith(PREFIX)}
+    own.pop(guard.RING_PROPERTY.removeprefix(PREFIX), None)
     return formats.opened(own, "the cluster's records")
 
 
 @dataclass(frozen=True)
 class Cib:
-    """The live CIB. Every method raises CommandFailed when it cannot be reached."""
+    """The live CIB.
+
+    Every method raises CommandFailed if the CIB is unreachable. Writes pass through the quorum
+    guard, and raise its NoQuorumError and OutcomeUnknownError.
+    """
 
     def texts(self) -> dict[str, str]:
-        """All of Slipway's texts by their names."""
+        """Return all of Slipway's records by name."""
         return texts_among(properties())
 
     def create(self, name: str, text: str) -> bool:
-        """Write a text of a new name. False, and nothing changed, when the name exists.
+        """Create a record. Returns False, and changes nothing, if the name exists.
 
-        Of several members that create the same name at once, exactly one is told True.
+        If several members create the same name at once, exactly one of them succeeds.
         """
-        return self._write("--create", name, text)
+        return self.compare_and_swap(name, None, text)
+
+    def compare_and_swap(self, name: str, expected: str | None, text: str) -> bool:
+        """Write a record only if its text is `expected`; None means that it must not exist.
+
+        The texts themselves are compared, because nodes of 0.2.0 maintain no revision numbers.
+        """
+        record = _record_xpath(name, expected)
+        condition = f"not({record})" if expected is None else record
+        return self._write(f"{CRM_CONFIG}[{condition}]", name, text)
 
     def replace(self, name: str, text: str) -> None:
-        """Write a text whether or not the name exists."""
-        self._write("--modify", name, text, "--allow-create")
+        """Write a record, whether or not it exists."""
+        self._write(CRM_CONFIG, name, text, check=True)
 
     def delete(self, name: str, text: str | None = None) -> None:
-        """Delete a text, if it is there; with `text` given only if it is still this one."""
-        path = f"//cluster_property_set[@id='{PREFIX}{name}']"
-        if text is not None:
-            path += f"[nvpair/@value={quoteattr(text)}]"
-        argv = ["cibadmin", "--delete", "--scope", "crm_config", "--xpath", path]
-        result = run(argv, check=False, timeout=SECONDS)
-        if result.status not in (0, MISSING):
-            raise CommandFailed(result.argv, result.status, result.stderr)
+        """Delete a record if it exists and, where `text` is given, still has that text."""
+        xpath = f"{CRM_CONFIG}/{_record_xpath(name, text)}"
 
-    def _write(self, action: str, name: str, text: str, *options: str) -> bool:
-        id = quoteattr(PREFIX + name)
-        pair = f"<nvpair id={id[:-1]}-text{id[-1]} name={id} value={quoteattr(text)}/>"
-        xml = f"<cluster_property_set id={id}>{pair}</cluster_property_set>"
-        argv = ["cibadmin", action, *options, "--scope", "crm_config", "--xml-pipe"]
-        result = run(argv, input=xml, check=False, timeout=SECONDS)
-        if result.status not in (0, EXISTS):
-            raise CommandFailed(result.argv, result.status, result.stderr)
-        return result.status == 0
+        def is_deleted() -> bool:
+            current = self.texts().get(name)
+            return current is None or text not in (None, current)
+
+        argv = ["cibadmin", "--delete", "--xpath", xpath]
+        guard.guarded_write(lambda: run(argv, env=guard.UTF8_ARGUMENTS, timeout=SECONDS), is_deleted)
+
+    def _write(self, xpath: str, name: str, text: str, *, check: bool = False) -> bool:
+        update = ElementTree.Element("crm_config")
+        guard.add_property(update, PREFIX + name, text)
+        return guard.guarded_write(
+            lambda: guard.modify(xpath, update, check=check), lambda: self.texts().get(name) == text
+        )
+
+
+def _record_xpath(name: str, text: str | None = None) -> str:
+    xpath = f"cluster_property_set[@id={_xpath_literal(PREFIX + name)}]"
+    return xpath if text is None else f"{xpath}[nvpair/@value={_xpath_literal(text)}]"
+
+
+def _xpath_literal(text: str) -> str:
+    """Quote a string for XPath 1.0, which has no escape sequences."""
+    if "'" not in text:
+        return f"'{text}'"
+    return "concat('" + text.replace("'", "',\"'\",'") + "')"

@@ -19,7 +19,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from agent.cluster.pacemaker import cib
 from agent.cluster.pacemaker.configuration import READER
+from agent.cluster.pacemaker.guard import guarded_write
 from agent.core import ports
 from agent.core.command import run
 from agent.core.errors import SlipwayError
@@ -226,12 +228,22 @@ def renew_corosync_key() -> None:
 
 def keep_guests_off(node: str) -> None:
     """Have Pacemaker move guests off a member, and none to it. Raises CommandFailed."""
-    run(["pcs", "node", "standby", node], timeout=SETUP_SECONDS)
+    _set_standby(node, standby=True)
 
 
 def let_guests_in(node: str) -> None:
     """A member may have guests again. Raises CommandFailed."""
-    run(["pcs", "node", "unstandby", node], timeout=SETUP_SECONDS)
+    _set_standby(node, standby=False)
+
+
+def _set_standby(node: str, *, standby: bool) -> None:
+    def is_applied() -> bool:
+        entries = (each for each in cib.section("nodes") if each.get("uname") == node)
+        states = (cib.values(each, "instance_attributes").get("standby") for each in entries)
+        return ("on" in states) == standby
+
+    argv = ["pcs", "node", "standby" if standby else "unstandby", node]
+    guarded_write(lambda: run(argv, timeout=SETUP_SECONDS), is_applied)
 
 
 def send_configuration() -> None:

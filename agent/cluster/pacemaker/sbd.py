@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from agent.cluster.pacemaker import cib
+from agent.cluster.pacemaker.guard import guarded_write
 from agent.core.command import run
 from agent.core.commands import Command, command
 from agent.core.errors import CommandFailed, CommandTimeout
@@ -76,7 +77,8 @@ def enable(watchdog_seconds: int) -> Command:
 
 def tell(seconds: int) -> None:
     """Have all members wait so long for a node that is fenced. Raises CommandFailed."""
-    run(["pcs", "property", "set", f"{PROPERTY}={seconds}"], timeout=SET_SECONDS)
+    argv = ["pcs", "property", "set", f"{PROPERTY}={seconds}"]
+    guarded_write(lambda: run(argv, timeout=SET_SECONDS), lambda: fencing_seconds() == seconds)
 
 
 def _seconds(text: str) -> int:

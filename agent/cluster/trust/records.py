@@ -30,6 +30,7 @@
 | `rule-KEY` | `stop` or `move` | `slipway maintenance rule` … |
 | `upgrade`, `upgrade-NODE` | see agent.upgrade.model | `slipway upgrade start` … |
 | `parting-NODE` | nothing | node asks to be removed … removed |
+| `membership` | see agent.cluster.pacemaker.guard | first write in a membership … |
 | `add-lock` | see agent.cluster.lock | |
 
 Serial numbers are hexadecimal, times are seconds since 1970.
@@ -67,6 +68,9 @@ class Texts(Protocol):
 
     def create(self, name: str, text: str) -> bool:
         """Write a new text; False when the name exists."""
+
+    def compare_and_swap(self, name: str, expected: str | None, text: str) -> bool:
+        """Write a record only if its text is `expected`; None means that it must not exist."""
 
     def replace(self, name: str, text: str) -> None:
         """Write a text, new or not."""

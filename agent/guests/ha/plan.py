@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from agent.cluster.pacemaker.guard import pcs_change
 from agent.core.commands import Command, command
 from agent.core.errors import SlipwayError
 from agent.core.proofs import absent
@@ -246,9 +247,9 @@ def remove(key: str, situation: HaSituation, *, node: str | None, copied: bool) 
     resource = situation.resources[key].id
     # Else Pacemaker would stop what it finds running and has not in its configuration.
     usual = ("pcs", "property", "set", f"{ORPHANS}=")
-    keep = command("pcs", "property", "set", f"{ORPHANS}=false", undo=usual)
+    keep = pcs_change("property", "set", f"{ORPHANS}=false", undo=usual)
     # From here on Pacemaker may have forgotten the guest: it would stop it after a step back.
-    give_up = replace(command("pcs", "resource", "delete", "--force", resource), final=True)
+    give_up = replace(pcs_change("resource", "delete", "--force", resource), final=True)
     return Removal(
         begin=(
             *(define_here(key) if kind == "vm" else _restore_container(key)),
@@ -258,7 +259,7 @@ def remove(key: str, situation: HaSituation, *, node: str | None, copied: bool) 
         # In this order: while Pacemaker remembers the guest it would stop it.
         finish=(
             command("crm_resource", "--refresh", "--resource", resource),
-            command(*usual),
+            pcs_change(*usual[1:]),
         ),
     )
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from pathlib import Path
 
+from agent.cluster.pacemaker.guard import pcs_change
 from agent.core.commands import Command, command
 
 # Root alone writes there; the last change stays to be read.
@@ -27,5 +28,5 @@ def transaction(changes: Iterable[Iterable[str]]) -> tuple[Command, ...]:
         command("pcs", "cluster", "cib", BEFORE),
         command("cp", BEFORE, AFTER),
         *(offline(words) for words in changes),
-        command("pcs", "cluster", "cib-push", AFTER, f"diff-against={BEFORE}"),
+        pcs_change("cluster", "cib-push", AFTER, f"diff-against={BEFORE}"),
     )

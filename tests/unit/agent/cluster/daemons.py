@@ -60,6 +60,8 @@ class Daemons:
                 return ""
             case ("crm_mon", *_) if self.running:
                 return self._seen()
+            case ("cibadmin", "--query", "--no-children", *_) if self.running:
+                return '<cib have-quorum="1"/>'
             case ("corosync-quorumtool", "-s") if self.running:
                 return VOTES if self.made["quorum_device"] and self.server_votes else ""
         return None

@@ -132,6 +132,8 @@ class Years(World):
             case "corosync-quorumtool", "-s":
                 if not self.quorate(self.here):
                     raise Failed("Quorate: No")
+            case "cibadmin", "--query", "--no-children", *_:
+                return "<cib have-quorum='1'/>"
             case "cibadmin", "--query", "--scope", "resources":
                 pairs = (f"<nvpair name='config' value='{copy_of(k)}'/>" for k in self.managed)
                 return f"<resources>{''.join(pairs)}</resources>"

@@ -54,3 +54,16 @@ def test_one_look_finds_the_same_sections(cib: Cib) -> None:
     with one_look():
         assert read().tag == "cib" and cib.texts() == {"a": "b"}
         assert (section("tags").tag, len(section("tags"))) == ("tags", 0)
+
+
+@pytest.mark.parametrize("text", ["", "a&b", "<a>", "one\ntwo\t", "'", """it's "so" """, "ü😀"])
+def test_conditional_writes_compare_any_text(cib: Cib, text: str) -> None:
+    assert not cib.compare_and_swap("a", text, "new")
+    assert cib.compare_and_swap("a", None, text)
+    assert not cib.compare_and_swap("a", None, "new")
+    assert not cib.compare_and_swap("a", text + "x", "new")
+    cib.delete("a", text + "x")
+    assert cib.texts() == {"a": text}
+    assert cib.compare_and_swap("a", text, text * 2)
+    cib.delete("a", text * 2)
+    assert cib.texts() == {}

@@ -1,0 +1,191 @@
+"""The quorum guard, through which every write to the CIB passes.
+
+Pacemaker accepts CIB writes without quorum. When a partition heals, the copy with the highest
+version replaces all others, even if it is the minority's. Three measures prevent lost writes:
+
+1. A write is refused unless both Corosync and Pacemaker report quorum.
+2. Corosync is polled again after the write, because it detects a partition only after several
+   seconds. If quorum was lost in the meantime, the outcome is reported as unknown.
+3. Before the first write in a new membership, the quorate side raises `admin_epoch`, the most
+   significant part of the version. Its copy then wins, however often the minority has written.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from typing import TypeVar
+from xml.etree import ElementTree
+from xml.etree.ElementTree import Element, SubElement
+
+from agent.cluster.pacemaker.ask import SECONDS
+from agent.core.command import Argument, run
+from agent.core.commands import Command, command
+from agent.core.errors import CommandFailed, CommandTimeout, Retry
+from agent.core.wait import look_until
+
+T = TypeVar("T")
+
+# Matches the CIB's root unless the controller has recorded a loss of quorum.
+QUORATE_CIB = "/cib[not(@have-quorum='0')]"
+# The exit status of cibadmin when its XPath matches nothing.
+NO_MATCH = 105
+# cibadmin ignores the locale, and GLib would reject arguments that are not ASCII.
+UTF8_ARGUMENTS = {"CHARSET": "UTF-8"}
+# The property that holds the membership for which admin_epoch was last raised.
+RING_PROPERTY = "slipway-membership"
+# Pacemaker adds to admin_epoch as it adds scores, so the value stops growing at one million.
+MAX_EPOCH_STEP = 256
+# In these states the local controller has joined, and its CIB has been synchronized.
+JOINED_STATES = ("S_IDLE", "S_NOT_DC", "S_POLICY_ENGINE", "S_TRANSITION_ENGINE")
+JOIN_SECONDS = 60
+POLL_SECONDS = 0.5
+
+
+class NoQuorumError(Retry):
+    """A change was refused, and nothing was written."""
+
+    def __init__(self, reason: str = "this node has no quorum") -> None:
+        super().__init__(
+            f"the change was refused because {reason}",
+            hint="Run the command on a member with quorum. See: slipway cluster status",
+        )
+
+
+class OutcomeUnknownError(Retry):
+    """A change was written locally, but the rest of the cluster may never receive it."""
+
+    def __init__(self) -> None:
+        super().__init__(
+            "outcome unknown: cluster members left, joined or stopped responding during the change",
+            hint="When `slipway cluster status` shows quorum, check the result and repeat the "
+            "command if necessary.",
+        )
+
+
+@dataclass(frozen=True)
+class Membership:
+    """Corosync's current membership. The ring's sequence number grows with every change."""
+
+    ring: int
+    quorate: bool
+
+
+def guarded_write(write: Callable[[], T], verify: Callable[[], bool] = lambda: False) -> T:
+    """Run a CIB write, and return its result only if no later merge can revert it.
+
+    verify: reports whether the CIB contains the change. It is called if the membership changed
+        during the write; without it, the outcome of such a write is unknown.
+    Raises NoQuorumError, OutcomeUnknownError, and whatever `write` raises.
+    """
+    before = _prepare()
+    try:
+        result = write()
+    except CommandTimeout as error:
+        raise OutcomeUnknownError from error
+    except CommandFailed as error:
+        if read_membership() != before:
+            raise OutcomeUnknownError from error
+        raise
+    if read_membership() != before and not _has_survived(verify):
+        raise OutcomeUnknownError
+    return result
+
+
+def pcs_change(*words: Argument, undo: tuple[str, ...] = ()) -> Command:
+    """Plan a pcs command that writes to the live CIB."""
+    return replace(command("pcs", *words, undo=undo), guard=guarded_write)
+
+
+def read_membership() -> Membership | None:
+    """Poll Corosync. Returns None if it is not running: Pacemaker then accepts no write either."""
+    result = run(["corosync-quorumtool", "-s"], check=False, timeout=SECONDS)
+    if "Cannot initialize CMAP" in result.stderr:
+        return None
+    ring = re.search(r"^Ring ID:\s+\w+\.(\w+)$", result.stdout, re.MULTILINE)
+    return Membership(int(ring[1], 16) if ring else 0, quorate=result.status == 0)
+
+
+def plan_epoch_step(ring: int, recorded_ring: int) -> int:
+    """Return how much admin_epoch grows in a new membership.
+
+    A node that has not detected its isolation yet may also raise admin_epoch, for the previous
+    ring. The majority's ring is later, so its step is larger.
+    """
+    return min(max(ring - recorded_ring, 1), MAX_EPOCH_STEP)
+
+
+def add_property(crm_config: Element, name: str, value: str) -> None:
+    """Add a property, in a set of its own, to a `crm_config` element."""
+    property_set = SubElement(crm_config, "cluster_property_set", id=name)
+    SubElement(property_set, "nvpair", id=f"{name}-text", name=name, value=value)
+
+
+def modify(xpath: str, update: Element, *, check: bool = False) -> bool:
+    """Merge an element into the one that the XPath matches.
+
+    Returns False if there is no match; with `check`, raises CommandFailed instead.
+    """
+    argv = ["cibadmin", "--modify", "--xml-pipe", "--xpath", xpath]
+    xml = ElementTree.tostring(update)
+    result = run(argv, input=xml, env=UTF8_ARGUMENTS, check=check, timeout=SECONDS)
+    if result.status not in (0, NO_MATCH):
+        raise CommandFailed(result.argv, result.status, result.stderr)
+    return result.status == 0
+
+
+def _prepare() -> Membership | None:
+    """Wait until this node may write, and return the membership in which it may."""
+    ready, membership = look_until(
+        lambda attempt: attempt[0], _try_prepare, JOIN_SECONDS, POLL_SECONDS
+    )
+    if not ready:
+        raise NoQuorumError("Pacemaker has not finished joining the cluster's current members")
+    return membership
+
+
+def _try_prepare() -> tuple[bool, Membership | None]:
+    membership = read_membership()
+    if membership is None:
+        return True, None
+    if not membership.quorate:
+        raise NoQuorumError
+    has_quorum_flag, recorded_ring = _read_cib_state()
+    if not has_quorum_flag or recorded_ring == membership.ring:
+        return has_quorum_flag, membership
+    # corosync-quorumtool reads quorum before the ring, so one poll may mix two memberships.
+    ready = _controller_has_joined() and read_membership() == membership
+    return ready and _raise_admin_epoch(membership.ring, recorded_ring), membership
+
+
+def _read_cib_state() -> tuple[bool, int]:
+    xpath = f"/cib|/cib/configuration/crm_config/*/nvpair[@name='{RING_PROPERTY}']"
+    output = run(["cibadmin", "--query", "--no-children", "--xpath", xpath], timeout=SECONDS).stdout
+    root = ElementTree.fromstring(output)
+    ring = root.find(f".//nvpair[@name='{RING_PROPERTY}']")
+    has_quorum_flag = all(cib.get("have-quorum") != "0" for cib in root.iter("cib"))
+    return has_quorum_flag, 0 if ring is None else int(ring.attrib["value"])
+
+
+def _controller_has_joined() -> bool:
+    """Return False while a node that has just rejoined may still have the minority's CIB."""
+    node = run(["crm_node", "--name"], check=False, timeout=SECONDS).stdout.strip()
+    argv = ["crmadmin", "--quiet", "--timeout=10s", f"--status={node}"]
+    return run(argv, check=False, timeout=SECONDS).stdout.strip() in JOINED_STATES
+
+
+def _raise_admin_epoch(ring: int, recorded_ring: int) -> bool:
+    # Each node applies this to its own copy. A relative step keeps diverged copies in order.
+    update = Element("cib", admin_epoch=f"admin_epoch+={plan_epoch_step(ring, recorded_ring)}")
+    crm_config = SubElement(SubElement(update, "configuration"), "crm_config")
+    add_property(crm_config, RING_PROPERTY, str(ring))
+    return modify(QUORATE_CIB, update)
+
+
+def _has_survived(verify: Callable[[], bool]) -> bool:
+    try:
+        membership = _prepare()
+        return verify() and read_membership() == membership
+    except (NoQuorumError, CommandFailed, CommandTimeout):
+        return False
