@@ -131,6 +131,13 @@ class ZfsOptions(Table):
     """The [disk-setup.zfs] table."""
 
     raid: Annotated[ZfsRaid, BeforeValidator(_lower)] = Field(description="Level of redundancy")
+    vdev_width: int | None = Field(
+        None,
+        ge=2,
+        le=255,
+        description="Disks in each vdev, for raidz and `raid10`; the pool's disks are grouped in "
+        "their order. Default: one raidz of all disks, or mirrors of two",
+    )
     ashift: int = Field(12, ge=9, le=16, description="Sector size of the pool as a power of two")
     arc_max: int | None = Field(
         None,
@@ -147,6 +154,18 @@ class ZfsOptions(Table):
     hdsize: Gibibytes | None = Field(
         None, description="Use only this much of each disk, GiB; default: the first disk's size"
     )
+
+    @model_validator(mode="after")
+    def _check_width(self) -> ZfsOptions:
+        if self.vdev_width is None or self.raid == "raid10":
+            return self
+        if not self.raid.startswith("raidz"):
+            raise conflict(
+                f"vdev-width has no meaning for {self.raid}; use raid10 or a raidz level"
+            )
+        if self.vdev_width < MINIMUM_DISKS[self.raid]:
+            raise conflict(f"{self.raid} needs a vdev-width of at least {MINIMUM_DISKS[self.raid]}")
+        return self
 
 
 class LvmOptions(Table):
@@ -229,6 +248,9 @@ class DiskLayout(Table):
             raise conflict(f"{self.option_table}.raid is needed")
         if self.disk_list is not None:
             _check_disk_list(self.disk_list, self.raid)
+            width = self.zfs.vdev_width if self.zfs else None
+            if width and len(self.disk_list) % width:
+                raise conflict(f"{len(self.disk_list)} disks do not divide into vdevs of {width}")
         return self
 
 

@@ -32,6 +32,7 @@ FIRMWARE_RAID = re.compile(
     r"_raid_member"
 )
 
+HOLDS_MEDIUM = "holds the installation medium"
 # Why the disk that the answer was read from is left alone.
 HOLDS_ANSWER = "holds the answer file"
 
@@ -130,7 +131,7 @@ def _hardware_links(udev: Device) -> tuple[str, ...]:
 def _mounts(nodes: Iterable[Node]) -> str:
     places = sorted({place for node in nodes for place in node["mountpoints"] if place})
     if LIVE_MEDIUM in places:
-        return "holds the installation medium"
+        return HOLDS_MEDIUM
     if "[SWAP]" in places:
         return "carries swap that is in use"
     return f"mounted on {', '.join(places)}" if places else ""

@@ -2,11 +2,18 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from agent.core.errors import SlipwayError
 from installer.answers.places import DEFAULT_LABEL
-from installer.inventory.disks import HOLDS_ANSWER, NOT_DISKS, firmware_raid, membership
+from installer.inventory.disks import (
+    HOLDS_ANSWER,
+    HOLDS_MEDIUM,
+    NOT_DISKS,
+    firmware_raid,
+    membership,
+)
 from installer.inventory.model import Disk, Inventory
 from installer.plan.disk_match import is_named, stable_names
 
@@ -16,6 +23,10 @@ MINIMUM_SYSTEM_DISK_GIB = 8
 MINIMUM_DATA_DISK_GIB = 1
 # What answer files are put on.
 ANSWER_FILE_SYSTEMS = ("vfat", "exfat", "ntfs", "iso9660", "udf", "ext2", "ext3", "ext4")
+# The volumes of the ISO image, a USB drive that its files were copied to (FAT cuts the label to 11
+# characters), and Ventoy's boot partition. After `toram` none is mounted, so only the label tells.
+MEDIUM_LABEL = re.compile(r"SLIPWAY_\d.*|SLIPWAY-EFI|VTOYEFI", re.IGNORECASE)
+MEDIUM_FILE_SYSTEMS = ("iso9660", "udf", "vfat", "exfat", "ntfs")
 MULTIPATH = "Slipway cannot start a node from a multipath disk: choose one that has a single path."
 
 
@@ -30,6 +41,8 @@ def why_unusable(disk: Disk, *, system: bool = True, machine: Collection[Disk] =
         return f"lies on {', '.join(below) or 'other disks or in memory'}"
     if disk.in_use and not _has_stale_label(disk, machine):
         return f"in use: {disk.in_use}"
+    if label := _find_medium_label(disk):
+        return f'in use: {HOLDS_MEDIUM} (a volume labelled "{label}")'
     if _holds_answer(disk):
         return f'in use: {HOLDS_ANSWER} (a volume labelled "{DEFAULT_LABEL}")'
     if disk.read_only:
@@ -50,6 +63,12 @@ def way_on(disk: Disk) -> str | None:
         return MULTIPATH
     if _holds_answer(disk) or disk.in_use == HOLDS_ANSWER:
         return "Kernel names move when a stick is plugged in: name the disk by its serial number."
+    if _find_medium_label(disk) and not disk.in_use:
+        return (
+            "Kernel names move when a USB drive is plugged in: name the intended disk by its "
+            "serial number. If this disk is the intended one, erase its labels in the installer's "
+            f"shell: wipefs --all {' '.join((*disk.partitions, disk.path))}"
+        )
     return None
 
 
@@ -57,6 +76,11 @@ def is_portable(disk: Disk) -> bool:
     """Whether the disk is one that people carry around, and leave in machines."""
     # Linux calls every disk in a hot-swap bay of a SATA controller removable.
     return disk.bus == "usb" or (disk.removable and disk.bus != "ata")
+
+
+def _find_medium_label(disk: Disk) -> str:
+    labels = (content.label for content in disk.contents if content.kind in MEDIUM_FILE_SYSTEMS)
+    return next(filter(MEDIUM_LABEL.fullmatch, labels), "")
 
 
 def _holds_answer(disk: Disk) -> bool:

@@ -14,6 +14,9 @@ from installer.plan.storage_actions import (
 
 # Room for LVM's metadata on each device; with it data starts at the first mebibyte.
 METADATA_SIZE = "250k"
+# The plan counts on this. By default LVM aligns to the disk's optimal I/O size, which is 16 or
+# 32 MiB behind some controllers and costs extents that the thin pool needs.
+DATA_ALIGNMENT = "1m"
 
 
 def retire_volume_group(action: RetireVolumeGroup, target: Path) -> None:
@@ -23,7 +26,8 @@ def retire_volume_group(action: RetireVolumeGroup, target: Path) -> None:
 
 def create_volume_group(action: CreateVolumeGroup, target: Path) -> None:
     """Make the devices physical volumes, then one group of them."""
-    run(["pvcreate", "--yes", "-ff", "--metadatasize", METADATA_SIZE, *action.devices])
+    layout = ["--metadatasize", METADATA_SIZE, "--dataalignment", DATA_ALIGNMENT]
+    run(["pvcreate", "--yes", "-ff", *layout, *action.devices])
     run(["vgcreate", action.name, *action.devices])
 
 

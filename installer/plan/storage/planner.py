@@ -13,6 +13,7 @@ from installer.inventory.model import Disk, Inventory
 from installer.plan.disks import Choice, choose_disks, name_order
 from installer.plan.model import Action, PlannedDisk, StoragePlan
 from installer.plan.storage import lvm, zfs
+from installer.plan.storage.advice import layout_warnings
 from installer.plan.storage.btrfs import plan_btrfs, plan_btrfs_data
 from installer.plan.storage.layout import Layout, fat_id
 from installer.plan.storage.old_contents import (
@@ -59,7 +60,17 @@ def plan_storage(
         data_pools={name: layout.guests for name, layout in pools.items()},
         zfs_arc_max_bytes=arc_max_bytes(inventory.memory_mib, _asked_arc_max(setup)),
         summary="\n".join(layout.summary for layout in layouts),
+        warnings=tuple(_collect_warnings(setup, choice, system, pools)),
     )
+
+
+def _collect_warnings(
+    setup: DiskSetup, choice: Choice, system: Layout, pools: dict[str, Layout]
+) -> Iterator[str]:
+    yield from layout_warnings(setup, choice.system, system, "disk-setup")
+    for pool in setup.data:
+        where = f"disk-setup.data.{pool.name}"
+        yield from layout_warnings(pool, choice.data[pool.name], pools[pool.name], where)
 
 
 def _plan_system(setup: DiskSetup, disks: tuple[Disk, ...], memory_mib: int) -> Layout:

@@ -50,3 +50,14 @@ def check_sizes(disks: Sequence[Disk], where: str) -> None:
 def pairs(disks: Sequence[Disk]) -> Iterator[tuple[Disk, Disk]]:
     """The mirrors of a raid10, in the order of the disks."""
     return zip(disks[::2], disks[1::2], strict=True)
+
+
+def split_evenly(disks: Sequence[Disk], width: int, where: str) -> list[Sequence[Disk]]:
+    """Split the disks into groups of this width. Raises SlipwayError if any are left over."""
+    if len(disks) % width:
+        raise SlipwayError(
+            f"{len(disks)} disks do not divide into vdevs of {width}",
+            where=where,
+            hint="Change zfs.vdev-width, or limit the number of disks with select.count.",
+        )
+    return [disks[start : start + width] for start in range(0, len(disks), width)]

@@ -9,7 +9,7 @@ from installer.answers.disks import ZfsOptions, ZfsRaid
 from installer.inventory.model import Disk
 from installer.plan.storage.layout import Layout, derived_uuid, stable_partition
 from installer.plan.storage.partitions import data_partitions, limit_kib, system_partitions
-from installer.plan.storage.raid import check_count, check_even, check_sizes, pairs
+from installer.plan.storage.raid import check_count, check_even, check_sizes, pairs, split_evenly
 from installer.plan.storage_actions import (
     CreateDataset,
     CreateZpool,
@@ -70,21 +70,27 @@ def host_id_parameter(disks: Sequence[Disk]) -> str:
     return f"spl.spl_hostid={host_id or 1:#010x}"
 
 
-def group_disks(level: ZfsRaid, disks: Sequence[Disk], where: str) -> list[tuple[str, list[Disk]]]:
+def group_disks(
+    level: ZfsRaid, disks: Sequence[Disk], where: str, width: int | None = None
+) -> list[tuple[str, list[Disk]]]:
     """The groups of a pool: zpool-create's word for each ("" for plain disks) and its disks.
 
-    Raises SlipwayError when there are too few disks, or those of a group differ in size.
+    width: the number of disks in each group, if the answer sets it.
+    Raises SlipwayError when the number of disks does not fit, or those of a group differ in size.
     """
     check_count(level, disks, where)
     if level == "raid0":
         return [("", list(disks))]
-    if level == "raid10":
+    groups: list[Sequence[Disk]] = [disks]
+    if width:
+        groups = split_evenly(disks, width, where)
+    elif level == "raid10":
         check_even(disks, where)
-        for pair in pairs(disks):
-            check_sizes(pair, where)
-        return [("mirror", list(pair)) for pair in pairs(disks)]
-    check_sizes(disks, where)
-    return [("mirror" if level == "raid1" else level.replace("-", ""), list(disks))]
+        groups = list(pairs(disks))
+    for group in groups:
+        check_sizes(group, where)
+    word = level.replace("-", "") if level.startswith("raidz") else "mirror"
+    return [(word, list(group)) for group in groups]
 
 
 def _zpool(
@@ -95,7 +101,7 @@ def _zpool(
     where: str,
 ) -> CreateZpool:
     vdevs: list[str] = []
-    for word, group in group_disks(options.raid, disks, where):
+    for word, group in group_disks(options.raid, disks, where, options.vdev_width):
         vdevs += [word] if word else []
         vdevs += [stable_partition(disk, partitions[disk.path][-1]) for disk in group]
     properties = {
@@ -122,4 +128,5 @@ def _zpool(
 
 
 def _describe(disks: Sequence[Disk], options: ZfsOptions) -> str:
-    return f"{options.raid} on {', '.join(disk.path for disk in disks)}"
+    width = f" with {options.vdev_width} disks per vdev" if options.vdev_width else ""
+    return f"{options.raid}{width} on {', '.join(disk.path for disk in disks)}"

@@ -254,6 +254,7 @@ def test_zfs_defaults_are_those_of_the_format() -> None:
     assert options is not None
     assert options.model_dump() == {
         "raid": "raid1",
+        "vdev_width": None,
         "ashift": 12,
         "arc_max": None,
         "checksum": "on",

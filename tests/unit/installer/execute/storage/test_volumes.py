@@ -15,9 +15,11 @@ import pytest
 
 from agent.core.command import run
 from agent.core.errors import CommandFailed, SlipwayError
+from installer.answers.disks import LvmOptions
 from installer.execute.storage import EXECUTORS
 from installer.execute.storage.zfs import create_zpool
 from installer.plan import storage_actions as actions
+from installer.plan.storage.lvm import plan_lvm_data
 from installer.plan.storage.partitions import system_partitions
 from tests.unit.agent.own_node import btrfs, mount, own_folders, stand_in
 from tests.unit.installer.plan.storage.machines import GIB, disk
@@ -105,6 +107,20 @@ def test_a_retired_group_keeps_its_volumes(device: str) -> None:
     ((uuid,),) = report("vgs", "vg_uuid")
     do(actions.RetireVolumeGroup(uuid=uuid, new_name="slipway-old"))
     assert report("lvs", "lv_full_name") == [["slipway-old/root"]]
+
+
+def test_a_thin_pool_fits_whatever_alignment_lvm_would_choose(image, device):
+    """A loop device has no optimal I/O size, so LVM's configuration stands in for it."""
+    configuration = Path("/etc/lvm/lvm.conf")
+    wide = configuration.read_text().replace("devices {", "devices { data_alignment = 32768")
+    configuration.write_text(wide)
+    layout = plan_lvm_data("fast", [disk("sdb", 10)], LvmOptions(), "")
+    (partition,), (group, pool) = layout.partitions["/dev/sdb"], layout.create
+    os.truncate(image, (partition.last_sector - partition.first_sector + 1) * 512)
+    run(["losetup", "--set-capacity", device])
+    do(group.model_copy(update={"devices": (device,)}))
+    ((free,),) = report("vgs", "vg_free")
+    assert float(free.removesuffix("k")) >= pool.size_kib + 2 * pool.metadata_kib
 
 
 def test_a_subvolume_gets_the_folders_above_it(tmp_path: Path) -> None:
