@@ -9,6 +9,7 @@ from pathlib import Path
 import jinja2
 
 from agent.core.errors import SlipwayError
+from agent.core.toml import format_toml
 
 # Beside the packages, in the checkout as on the node (/usr/lib/slipway).
 TEMPLATES = Path(__file__).resolve().parents[2] / "config-templates"
@@ -39,6 +40,7 @@ def _environment() -> jinja2.Environment:
         autoescape=False,
     )
     environment.filters["roff"] = roff
+    environment.filters["toml"] = format_toml
     return environment
 
 
