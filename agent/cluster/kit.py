@@ -8,6 +8,7 @@ the tokens; the others join it.
 from __future__ import annotations
 
 import datetime
+import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
@@ -19,6 +20,8 @@ from agent.core.ports import endpoint
 from agent.core.template import render
 
 LIFETIME = datetime.timedelta(days=7)
+# A token names all other nodes, and holds at most 32.
+MAXIMUM_NODES = 33
 
 
 @dataclass(frozen=True)
@@ -26,12 +29,13 @@ class Create:
     """The [cluster] table of the first node.
 
     authority: certificate and key of the cluster's authority, PEM, a secret; tokens: what the
-    members are told of the others' tokens, no secrets.
+    members are told of the others' tokens, no secrets; ha: the cluster starts with fencing enabled.
     """
 
     name: str
     authority: str
     tokens: tuple[token.Record, ...]
+    ha: bool = False
 
     def table(self) -> str:
         """The table as TOML, ready for an answer file: mode, name, authority, tokens."""
@@ -55,17 +59,21 @@ def make(
     addresses: Mapping[str, str],
     now: datetime.datetime,
     lifetime: datetime.timedelta = LIFETIME,
+    *,
+    ha: bool = False,
 ) -> dict[str, Create | Join]:
     """The tables of the cluster's nodes, by name; the first one creates it.
 
     addresses: of the nodes, where known; a node without one is looked for by its name.
-    lifetime: how long the tokens are good for.
+    lifetime: how long the tokens are good for. ha: the cluster starts with fencing enabled.
     Raises SlipwayError for names and addresses that are none, or given twice.
     """
     for node in nodes:
         check_node_name(node)
     if not nodes or len(set(nodes)) != len(nodes):
         raise SlipwayError("a kit needs the names of its nodes, each once")
+    if len(nodes) > MAXIMUM_NODES:
+        raise SlipwayError(f"a kit has at most {MAXIMUM_NODES} nodes, not {len(nodes)}")
     _check_each(addresses)
     authority = Authority.create(name, now)
     expires = int((now + lifetime).timestamp())
@@ -77,8 +85,24 @@ def make(
         for node, own in zip(nodes[1:], members[1:], strict=True)
     }
     records = tuple(made.record() for made in tokens.values())
-    first = Create(name, authority.text(), records)
+    first = Create(name, authority.text(), records, ha)
     return {nodes[0]: first, **{node: Join(made) for node, made in tokens.items()}}
+
+
+def parse_secret(text: str) -> tuple[str, tuple[token.Record, ...]]:
+    """Parse the file that the installer leaves on the first node: the CA and the token records.
+
+    Raises SlipwayError if either is damaged.
+    """
+    content = json.loads(text)
+    try:
+        Authority.load(content["authority"])
+    except SlipwayError as error:
+        raise SlipwayError(
+            f"the authority of the kit is damaged: {error.message}",
+            hint="Copy the first node's whole [cluster] table from the kit.",
+        ) from None
+    return content["authority"], tuple(map(token.Record.parse, content["tokens"]))
 
 
 def _check_each(addresses: Mapping[str, str]) -> None:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import argparse
 import datetime
 import re
+import sys
+from collections.abc import Mapping
 from pathlib import Path
 
 from agent.cluster import kit
@@ -12,8 +14,6 @@ from agent.core.duration import duration
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.values import CLUSTER_NAME
-
-# Corosync takes more; this fits every place where the name is shown.
 
 
 def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
@@ -24,19 +24,30 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
         description="Make a cluster's authority and one join token per node, and show each "
         "node's [cluster] table for its answer file. They are secrets. Works without root and "
         "without a network, on any computer.",
+        epilog="Example: slipway kit lab --nodes node1,node2,node3 "
+        "--addresses 192.0.2.11,192.0.2.12,192.0.2.13 --ha --output kit",
     )
     parser.add_argument("name", metavar="NAME", help="name of the cluster")
     parser.add_argument(
         "--nodes", required=True, type=_words, help="names of the nodes; the first one creates"
     )
     parser.add_argument(
-        "--addresses", type=_words, default=(), help="their addresses; default: their names"
+        "--addresses",
+        type=_words,
+        default=(),
+        help="their IP addresses, in the same order; without them, DNS must resolve the names",
+    )
+    parser.add_argument(
+        "--ha", action="store_true", help="enable fencing from the start, which failover needs"
     )
     parser.add_argument(
         "--ttl", type=duration, default=kit.LIFETIME, help="life of the tokens; default: 7d"
     )
     parser.add_argument(
-        "--output", type=Path, metavar="FOLDER", help="write NODE.toml files there instead"
+        "--output",
+        type=Path,
+        metavar="FOLDER",
+        help="write NODE.toml files there instead; existing files are never overwritten",
     )
     parser.set_defaults(function=run_kit)
 
@@ -50,15 +61,47 @@ def run_kit(options: argparse.Namespace) -> int:
         )
     now = datetime.datetime.now(datetime.UTC)
     addresses = _pairs(options.nodes, options.addresses)
-    tables = kit.make(options.name, options.nodes, addresses, now, options.ttl)
-    for node, part in tables.items():
-        if options.output:
-            path = options.output / f"{node}.toml"
-            write_atomically(path, part.table(), mode=0o600)
-            print(path)
-        else:
+    tables = kit.make(options.name, options.nodes, addresses, now, options.ttl, ha=options.ha)
+    if options.output:
+        files = {options.output / f"{node}.toml": part.table() for node, part in tables.items()}
+        _write_kit(options.output, files)
+        print(*files, sep="\n")
+    else:
+        for node, part in tables.items():
             print(f"# {node}\n{part.table()}")
+    if len(tables) > 1 and not addresses:
+        print(
+            f"warning: the other nodes join only if their DNS resolves {options.nodes[0]}; a kit "
+            "created with --addresses needs no DNS",
+            file=sys.stderr,
+        )
     return 0
+
+
+def _write_kit(folder: Path, files: Mapping[Path, str]) -> None:
+    """Write all files or none. Each name is claimed first, so that no other kit is overwritten."""
+    claimed: list[Path] = []
+    try:
+        folder.mkdir(parents=True, exist_ok=True)
+        for path in files:
+            path.touch(mode=0o600, exist_ok=False)
+            claimed.append(path)
+        for path, text in files.items():
+            write_atomically(path, text, mode=0o600)
+    except OSError as error:
+        for path in claimed:
+            path.unlink()
+        if isinstance(error, FileExistsError):
+            raise SlipwayError(
+                "this file exists and is not overwritten: a new kit has a new CA, and cannot join "
+                "nodes that were installed from the old kit",
+                where=error.filename,
+                hint="Choose another --output folder, or delete the old kit. To add a node to a "
+                "running cluster, run on a member: slipway token create",
+            ) from None
+        raise SlipwayError(
+            f"the kit cannot be written: {error.strerror}", where=str(folder)
+        ) from None
 
 
 def _pairs(nodes: tuple[str, ...], addresses: tuple[str, ...]) -> dict[str, str]:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import json
 import logging
 from pathlib import Path
 
 from agent.cluster import local, members, status, units
 from agent.cluster.create import NewCluster, create
 from agent.cluster.join import JoinRequest, join, joined, pending
+from agent.cluster.kit import parse_secret
 from agent.cluster.network.links import own_addresses, resolve
 from agent.cluster.pacemaker import fencing, sbd
 from agent.cluster.trust import serving
@@ -122,10 +122,9 @@ class ClusterStep(Step):
 
     def _kit(self) -> tuple[str | None, tuple[Record, ...]]:
         try:
-            content = json.loads(self.kit.read_text())
+            return parse_secret(self.kit.read_text())
         except FileNotFoundError:
             return None, ()
-        return content["authority"], tuple(map(Record.parse, content["tokens"]))
 
     def _check_not_removed(self) -> None:
         if joined(self.folder) is not None and not local.configured():

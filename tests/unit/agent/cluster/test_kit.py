@@ -76,6 +76,29 @@ def test_files_are_for_the_owner_only(tmp_path: Path) -> None:
     assert {stat.S_IMODE(path.stat().st_mode) for path in folder.iterdir()} == {0o600}
 
 
+@pytest.mark.parametrize("nodes", ["a,b", "c,b"])
+def test_an_existing_kit_is_not_overwritten(nodes, tmp_path, capsys):
+    assert main(["kit", "lab", "--nodes", "a,b", "--output", str(tmp_path)]) == 0
+    before = {path: path.read_text() for path in tmp_path.iterdir()}
+    assert main(["kit", "lab", "--nodes", nodes, "--output", str(tmp_path)]) == 1
+    assert "is not overwritten" in capsys.readouterr().err
+    assert {path: path.read_text() for path in tmp_path.iterdir()} == before
+
+
+@pytest.mark.parametrize("options", [[], ["--ha"]])
+def test_ha_is_set_in_the_first_table_only(options, tmp_path):
+    assert main(["kit", "lab", "--nodes", "a,b", "--output", str(tmp_path), *options]) == 0
+    first, second = (tomllib.loads((tmp_path / f"{x}.toml").read_text())["cluster"] for x in "ab")
+    assert first.get("ha", False) == bool(options) and "ha" not in second
+
+
+def test_a_kit_without_addresses_warns_that_it_needs_dns(capsys):
+    assert main(["kit", "lab", "--nodes", "a,b"]) == 0
+    assert "only if their DNS resolves a" in capsys.readouterr().err
+    assert main(["kit", "lab", "--nodes", "a,b", "--addresses", "192.0.2.1,192.0.2.2"]) == 0
+    assert capsys.readouterr().err == ""
+
+
 def test_it_needs_no_root() -> None:
     def become_nobody() -> None:
         os.setgroups([])
@@ -93,6 +116,8 @@ def test_it_needs_no_root() -> None:
     "arguments",
     [
         ["kit", "a name", "--nodes", "a"],
+        ["kit", "lab", "--nodes", "a", "--output", "/dev/null/kit"],
+        ["kit", "lab", "--nodes", ",".join(f"n{number}" for number in range(40))],
         ["kit", "lab", "--nodes", "a,b", "--addresses", "192.0.2.1"],
     ],
 )
