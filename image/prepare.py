@@ -16,18 +16,28 @@ from tempfile import TemporaryDirectory
 
 from pydantic import SecretStr
 
+from agent.core.bounded import TooLarge, read_bounded
 from agent.core.command import run
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.template import render
+from agent.core.urls import split_credentials
 from image.finished_iso import XORRISO, FinishedIso, indev, read_iso
 from image.new_mark import mark_arguments, mark_esp, new_mark
-from installer.answers.load import load_answer
+from installer.answers.load import load_answer, read_answer
 from installer.answers.places import FILE_NAME, Preparation, Request, SourceError, web_place
 from installer.answers.plain_text import plain_script
 from installer.answers.positions import KeyPath
-from installer.answers.prepared import FIRST_BOOT, FOLDER, SOURCE, check_program
+from installer.answers.prepared import (
+    FIRST_BOOT,
+    FOLDER,
+    MAXIMUM_PROGRAM_BYTES,
+    SOURCE,
+    check_program,
+    program_too_large,
+)
 from installer.answers.problems import key_text
 from installer.answers.schema import Answer
+from installer.validate import validate_now
 
 ON_ISO = f"/{FOLDER.name}"
 # No file system's label is longer than that of ISO 9660.
@@ -127,7 +137,7 @@ def prepare_files(wanted: Wanted) -> Prepared:
     if wanted.first_boot:
         files[FIRST_BOOT.name] = read_program(wanted.first_boot)
     if wanted.answer:
-        files[FILE_NAME] = _read(wanted.answer)
+        files[FILE_NAME] = read_answer(wanted.answer)
         loaded = load_answer(files[FILE_NAME], str(wanted.answer))
         warnings += [*loaded.warnings, *check_answer(loaded.answer, wanted.first_boot is not None)]
     settings = wanted.source.model_dump(exclude_defaults=True)
@@ -141,13 +151,17 @@ def prepare_files(wanted: Wanted) -> Prepared:
 
 def read_program(path: Path) -> bytes:
     """The program for the first boot. Raises SlipwayError when it cannot be one."""
-    content = plain_script(_read(path))
+    try:
+        content = plain_script(read_bounded(path, MAXIMUM_PROGRAM_BYTES))
+    except TooLarge:
+        raise program_too_large(str(path)) from None
     check_program(content, str(path))
     return content
 
 
 def check_answer(answer: Answer, with_program: bool) -> Iterator[str]:
     """What the maker of an ISO with this answer should know. Raises SlipwayError."""
+    yield from validate_now(answer)
     runs = answer.first_boot is not None and answer.first_boot.source == "from-iso"
     if runs and not with_program:
         raise SlipwayError(
@@ -163,7 +177,7 @@ def check_answer(answer: Answer, with_program: bool) -> Iterator[str]:
 
 def secret_keys(value: object, path: KeyPath = ()) -> Iterator[str]:
     """The keys of an answer's data whose values are secret."""
-    if isinstance(value, SecretStr):
+    if isinstance(value, SecretStr) or (isinstance(value, str) and split_credentials(value)[1]):
         yield key_text(path)
     elif isinstance(value, dict):
         for key, item in value.items():
@@ -216,10 +230,3 @@ def write_iso(iso: FinishedIso, files: dict[str, bytes], output: Path) -> None:
         raise SlipwayError("cannot be written", where=str(output), hint=error.output) from None
     except OSError as error:
         raise SlipwayError(f"cannot be written: {error.strerror}", where=str(output)) from None
-
-
-def _read(path: Path) -> bytes:
-    try:
-        return path.read_bytes()
-    except OSError as error:
-        raise SlipwayError(f"cannot be read: {error.strerror}", where=str(path)) from None

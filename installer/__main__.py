@@ -9,10 +9,11 @@ from __future__ import annotations
 import argparse
 import json
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from agent.core.bounded import read_bounded
 from agent.core.errors import SlipwayError
 from agent.core.program import run_program
 from installer.answers.problems import AnswerError
@@ -23,6 +24,8 @@ if TYPE_CHECKING:
 
 DONE, INVALID, COULD_NOT_RUN = 0, 1, 2
 PROG = "python3 -m installer"
+# That of a server with 1,000 disks has about 3 MiB.
+MAXIMUM_INVENTORY_BYTES = 16 << 20
 
 
 def main(argv: Sequence[str] | None = None, prog: str = PROG) -> int:
@@ -93,11 +96,11 @@ def _key_and_glob(text: str) -> tuple[str, str]:
 
 
 def _validate(options: argparse.Namespace) -> int:
-    from installer.plan.planner import check_answer
+    from installer.validate import validate_now
 
     loaded = _load(options.file)
     try:
-        check_answer(loaded.answer)
+        _warn(validate_now(loaded.answer))
     except SlipwayError as error:
         print(error, file=sys.stderr)
         return INVALID
@@ -121,14 +124,17 @@ def _inventory(options: argparse.Namespace) -> int:
 def _plan(options: argparse.Namespace) -> int:
     from installer.plan.planner import make_plan
     from installer.plan.show import plan_text
+    from installer.validate import validate_now
 
     loaded = _load(options.answer)
     inventory = _load_inventory(options.inventory)
     try:
+        warnings = validate_now(loaded.answer)
         plan = make_plan(loaded.answer, inventory)
     except SlipwayError as error:
         print(error, file=sys.stderr)
         return INVALID
+    _warn(warning for warning in warnings if warning not in plan.warnings)
     print(plan.model_dump_json(indent=2) if options.json else plan_text(plan))
     return DONE
 
@@ -157,12 +163,16 @@ def _console(options: argparse.Namespace) -> int:
 
 
 def _load(path: Path) -> Loaded:
-    from installer.answers.load import load_answer
+    from installer.answers.load import load_answer, read_answer
 
-    loaded = load_answer(_read(path), str(path), "json" if path.suffix == ".json" else "toml")
-    for warning in loaded.warnings:
-        print(f"warning: {warning}", file=sys.stderr)
+    loaded = load_answer(read_answer(path), str(path), "json" if path.suffix == ".json" else "toml")
+    _warn(loaded.warnings)
     return loaded
+
+
+def _warn(warnings: Iterable[str]) -> None:
+    for warning in warnings:
+        print(f"warning: {warning}", file=sys.stderr)
 
 
 def _load_inventory(path: Path | None) -> Inventory:
@@ -173,7 +183,7 @@ def _load_inventory(path: Path | None) -> Inventory:
     if path is None:
         return _probe()
     try:
-        return Inventory.model_validate_json(_read(path))
+        return Inventory.model_validate_json(read_bounded(path, MAXIMUM_INVENTORY_BYTES))
     except ValidationError as error:
         reason = error.errors()[0]
         place = ".".join(map(str, reason["loc"])) or "the file"
@@ -188,13 +198,6 @@ def _probe() -> Inventory:
     from installer.inventory.probe import probe
 
     return probe()
-
-
-def _read(path: Path) -> bytes:
-    try:
-        return path.read_bytes()
-    except OSError as error:
-        raise SlipwayError(f"cannot be read: {error.strerror}", where=str(path)) from error
 
 
 if __name__ == "__main__":

@@ -28,6 +28,7 @@ from installer.plan.show import plan_text
 from installer.report.document import node_document, read_system
 from installer.report.events import INSTALLATION, LOG, LOOK, MEDIUM, Progress, Report
 from installer.report.webhooks import webhooks
+from installer.validate import validate_now
 
 SECONDS_BETWEEN_LOOKS = 1.0
 
@@ -165,6 +166,10 @@ class Engine:
         with self.report.step(MEDIUM) as progress:
             check.wait(files_of(plan), progress)
             check.medium.obtain(files_of(plan))
+        # This comes last, so that the clock has had the most time to synchronize.
+        for warning in validate_now(answer):
+            if warning not in plan.warnings:
+                self.report.message(f"warning: {warning}")
         installation = Installation(
             plan,
             check.medium,

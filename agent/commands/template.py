@@ -13,6 +13,7 @@ from agent.guests.templates.fetch import Fetcher
 from agent.guests.templates.members import member_sources
 from agent.guests.templates.store import Entry, Store
 from agent.node import config
+from agent.node.template_logins import add_logins
 
 
 def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
@@ -95,7 +96,7 @@ def fetcher(settings: config.Templates, only: str | None = None) -> Fetcher:
 
     Raises TemplateError when there is no such source.
     """
-    known = (*member_sources(), *settings.sources)
+    known = (*member_sources(), *add_logins(settings.sources))
     sources = [source for source in known if only in (None, source.name)]
     if only and not sources:
         names = ", ".join(source.name for source in known)

@@ -6,6 +6,8 @@ do. The command line turns them into text; nothing below it prints or exits.
 
 from __future__ import annotations
 
+from agent.core.urls import mask_credentials
+
 
 class SlipwayError(Exception):
     """Something went wrong that the user can understand and act on.
@@ -13,13 +15,14 @@ class SlipwayError(Exception):
     message: what happened, one sentence.
     where: the file, device, address or step it happened at.
     hint: what to do about it.
+    Credentials in web addresses are masked in all three, because errors end up in logs.
     """
 
     def __init__(self, message: str, *, where: str | None = None, hint: str | None = None) -> None:
-        super().__init__(message)
-        self.message = message
-        self.where = where
-        self.hint = hint
+        self.message = mask_credentials(message)
+        self.where = where and mask_credentials(where)
+        self.hint = hint and mask_credentials(hint)
+        super().__init__(self.message)
 
     def __str__(self) -> str:
         text = f"{self.where}: {self.message}" if self.where else self.message

@@ -33,8 +33,16 @@ def load(folder: Path = FOLDER) -> dict[str, Storage]:
 
 def _read(path: Path) -> Storage:
     try:
-        return parse(formats.opened(tomllib.loads(path.read_text()), path))
-    except (tomllib.TOMLDecodeError, ValidationError, UnicodeDecodeError) as error:
+        return parse_file(path.read_text(), path)
+    except UnicodeDecodeError as error:
+        raise SlipwayError(f"the storage is not valid: {error}", where=str(path)) from error
+
+
+def parse_file(text: str, path: Path = FOLDER) -> Storage:
+    """Parse the text of a storage's file. Raises SlipwayError."""
+    try:
+        return parse(formats.opened(tomllib.loads(text), path))
+    except (tomllib.TOMLDecodeError, ValidationError) as error:
         raise SlipwayError(f"the storage is not valid: {error}", where=str(path)) from error
 
 

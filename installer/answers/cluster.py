@@ -125,5 +125,7 @@ class Stack(Table):
         (), description="More packages. Refused: the medium has no others"
     )
     apt_sources: tuple[AptSource, ...] = Field(
-        (), description="More sources of packages. Refused: add them on the node"
+        (),
+        description="More sources of packages. Refused: add them on the node. For a "
+        "mirror of Debian, see `system.debian-mirror`",
     )

@@ -6,13 +6,15 @@ import json
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cache
+from pathlib import Path
 
 from pydantic import ValidationError
 from pydantic_core import ErrorDetails
 
+from agent.core.bounded import TooLarge, read_bounded
 from installer.answers.allowed import Allowed
 from installer.answers.explain import explain, locate
-from installer.answers.parse import Document, parse
+from installer.answers.parse import MAXIMUM_BYTES, Document, parse, too_large
 from installer.answers.positions import Format, KeyPath
 from installer.answers.problems import AnswerError, Problem
 from installer.answers.schema import Answer, json_schema
@@ -29,6 +31,14 @@ class Loaded:
 
     answer: Answer
     warnings: tuple[str, ...]
+
+
+def read_answer(path: Path) -> bytes:
+    """Read an answer file. Raises AnswerError if it is too large, SlipwayError if unreadable."""
+    try:
+        return read_bounded(path, MAXIMUM_BYTES)
+    except TooLarge:
+        raise too_large(str(path)) from None
 
 
 def load_answer(text: bytes, name: str, format: Format = "toml") -> Loaded:

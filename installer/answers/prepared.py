@@ -40,14 +40,19 @@ def parse(content: bytes, name: str) -> Preparation:
         ) from None
 
 
+def program_too_large(where: str) -> SlipwayError:
+    """Return the error for a program of more than MAXIMUM_PROGRAM_BYTES."""
+    limit = f"{MAXIMUM_PROGRAM_BYTES >> 20} MiB"
+    return SlipwayError(f"a program for the first boot has at most {limit}", where=where)
+
+
 def check_program(content: bytes, where: str) -> None:
     """Raises SlipwayError when this cannot be a program for the first boot.
 
     Scripts have to be plain already (installer.answers.plain_text).
     """
     if len(content) > MAXIMUM_PROGRAM_BYTES:
-        limit = f"{MAXIMUM_PROGRAM_BYTES >> 20} MiB"
-        raise SlipwayError(f"a program for the first boot has at most {limit}", where=where)
+        raise program_too_large(where)
     if not content.startswith(PROGRAM_STARTS):
         raise SlipwayError(
             "this is not a program",

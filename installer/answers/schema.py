@@ -65,6 +65,21 @@ class Answer(Table):
                 raise conflict(f"two {what} tables have the same name")
         return self
 
+    @model_validator(mode="after")
+    def _check_remote_login(self) -> Answer:
+        directory = self.sign_in.directory
+        if not (
+            self.system.root_password_login
+            or self.global_.root_ssh_keys
+            or any("sudo" in user.groups for user in self.users)
+            or (directory and directory.administrators)
+        ):
+            raise conflict(
+                "with root-password-login = false no administrator could log in remotely: add "
+                "root-ssh-keys, or a user in the group sudo"
+            )
+        return self
+
 
 def json_schema() -> dict[str, Any]:
     """The JSON Schema of the answer file, for editors and other programs."""

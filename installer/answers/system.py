@@ -19,6 +19,7 @@ from pydantic import (
 )
 
 from agent.core.errors import SlipwayError
+from agent.core.urls import split_credentials
 from agent.core.values import Host, refuse
 from installer.answers.addresses import FullName
 from installer.answers.network import FqdnFromDhcp
@@ -191,6 +192,13 @@ def _proxy(value: str) -> str:
     return value
 
 
+def _mirror(value: str) -> str:
+    # It is written to a file that every user of the node can read.
+    if split_credentials(value)[1]:
+        raise refuse("the address of a mirror without a user name or password")
+    return value
+
+
 def _full_name(value: str) -> str:
     # The field separator of passwd(5).
     if ":" in value:
@@ -208,6 +216,7 @@ PasswordHash = Annotated[SecretStr, AfterValidator(_hash)]
 SshKey = Annotated[str, AfterValidator(_ssh_key)]
 SshKeys = Annotated[tuple[SshKey, ...], BeforeValidator(_without_empty)]
 Command = Annotated[tuple[str, ...], Field(min_length=1)]
+Mirror = Annotated[WebAddress, AfterValidator(_mirror)]
 KernelParameter = Annotated[str, AfterValidator(_parameter)]
 Fqdn = Annotated[
     Annotated[FullName, Tag("name")] | Annotated[FqdnFromDhcp, Tag("from-dhcp")],
@@ -269,14 +278,37 @@ class System(Table):
     proxy: Annotated[WebAddress, AfterValidator(_proxy)] | None = Field(
         None, description="HTTP proxy of the node for packages, templates and alerts"
     )
+    debian_mirror: Mirror | None = Field(
+        None,
+        description='Mirror of the Debian archive, like "http://mirror.example.org/debian"; '
+        "default: Debian's public archive",
+    )
+    debian_security_mirror: Mirror | None = Field(
+        None,
+        description="Mirror of Debian's security archive, from which the node takes its automatic "
+        "updates; required with `debian-mirror`",
+    )
+    root_password_login: bool = Field(
+        True,
+        description="Whether root can log in with the password over SSH and in the web UI. With "
+        "`false` the password works only on the console, and root needs an SSH key",
+    )
     kernel_parameters: tuple[KernelParameter, ...] = Field(
-        (), description="Added to the node's kernel command line"
+        (),
+        description="Added to the node's kernel command line. Quotes and backslashes are "
+        "removed, with a warning",
     )
     commands: tuple[Command, ...] = Field(
         (),
         description="Commands run in the target before the reboot, each a list of words: "
         '["systemctl", "enable", "my.service"]. One that fails is an error',
     )
+
+    @model_validator(mode="after")
+    def _check_mirrors(self) -> System:
+        if (self.debian_mirror is None) != (self.debian_security_mirror is None):
+            raise conflict("debian-mirror and debian-security-mirror must be set together")
+        return self
 
 
 class User(Table):

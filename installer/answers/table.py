@@ -16,10 +16,12 @@ from pydantic import (
     Field,
     GetCoreSchemaHandler,
     GetJsonSchemaHandler,
+    PlainSerializer,
 )
 from pydantic.json_schema import JsonSchemaValue
 from pydantic_core import CoreSchema, PydanticCustomError, core_schema
 
+from agent.core.urls import mask_credentials
 from agent.core.values import refuse
 
 # Linux addresses block devices with 63 bits of bytes: 2^63 bytes are 2^33 GiB.
@@ -106,4 +108,6 @@ Lines = Annotated[tuple[Line, ...], Field(min_length=1), OneOrMany()]
 Gibibytes = Annotated[float, Field(gt=0, le=MAX_GIB)]
 GibibytesOrNone = Annotated[float, Field(ge=0, le=MAX_GIB)]
 Fingerprint = Annotated[str, AfterValidator(_fingerprint)]
-WebAddress = Annotated[str, AfterValidator(_url)]
+# Like SecretStr, credentials in an address are masked wherever an answer is shown as JSON.
+MASKED = PlainSerializer(mask_credentials, when_used="json")
+WebAddress = Annotated[str, AfterValidator(_url), MASKED]

@@ -9,7 +9,7 @@ from pydantic import AfterValidator, Field, TypeAdapter, model_validator
 
 from agent.core.values import Name, TemplateName
 from agent.node.config import LINUX_CONTAINERS
-from installer.answers.table import Line, Table, WebAddress, conflict
+from installer.answers.table import MASKED, Line, Table, WebAddress, conflict
 
 Kind = Literal["simplestreams", "aplinfo", "directory"]
 
@@ -29,9 +29,10 @@ class TemplateSource(Table):
         description="What it is: an image server, an index of appliances, or a folder with "
         "SHA256SUMS"
     )
-    url: Annotated[Line, AfterValidator(_place)] = Field(
+    url: Annotated[Line, AfterValidator(_place), MASKED] = Field(
         description="Address of the server (`simplestreams`), of the index (`aplinfo`), or of "
-        "the folder (`directory`), which may also be an absolute path on the node"
+        "the folder (`directory`), which may also be an absolute path on the node. "
+        "Credentials (`https://USER:PASSWORD@…`) are stored where only root can read them"
     )
     keyring: str | None = Field(
         None,

@@ -15,6 +15,8 @@ from agent.core.errors import SlipwayError
 from agent.core.values import NODE_NAME
 from agent.node import config
 from installer.answers.cluster import Cluster
+from installer.answers.schema import Answer
+from installer.plan.join import check_name_server, check_owner, read_records, read_token
 from installer.plan.model import WriteSecret
 from installer.plan.network.model import NetworkPlan
 
@@ -31,17 +33,13 @@ class ClusterError(SlipwayError):
 def plan_cluster(cluster: Cluster, network: NetworkPlan) -> config.ClusterConfig:
     """The node's [cluster] table, without its secrets.
 
-    Raises ClusterError for a name that no member can have, and for a link that this node's network
-    does not have.
+    Raises SlipwayError for a name that no member can have, a token that this node cannot use, and
+    a link that its network does not have.
     """
     if cluster.mode == "none":
         return config.ClusterConfig()
-    name = network.fqdn.partition(".")[0]
-    if not re.fullmatch(NODE_NAME, name):
-        raise ClusterError(
-            f"{name} cannot be the name of a member",
-            hint="use lower-case letters, digits and hyphens in global.fqdn",
-        )
+    _check_member(cluster, network.fqdn)
+    check_name_server(cluster, has_name_server=_has_name_server(network))
     _check_links(cluster.links, network)
     places = cluster.links or (network.management_interface,)
     return config.ClusterConfig(
@@ -51,6 +49,33 @@ def plan_cluster(cluster: Cluster, network: NetworkPlan) -> config.ClusterConfig
         ipv4_links=tuple(place for place in places if place in network.dhcp4_links),
         ha=cluster.ha,
     )
+
+
+def check_cluster(answer: Answer) -> None:
+    """Reject a [cluster] table that works on no server. Raises SlipwayError."""
+    cluster, network = answer.cluster, answer.network
+    read_token(cluster)
+    read_records(cluster)
+    if cluster.mode != "none" and isinstance(answer.global_.fqdn, str):
+        _check_member(cluster, answer.global_.fqdn)
+    if network.source == "from-answer" and not any(link.dhcp for link in network.links):
+        check_name_server(cluster, has_name_server=bool(network.dns))
+
+
+def _check_member(cluster: Cluster, fqdn: str) -> None:
+    name = fqdn.partition(".")[0]
+    if not re.fullmatch(NODE_NAME, name):
+        raise ClusterError(
+            f"{name} cannot be the name of a member",
+            hint="use lower-case letters, digits and hyphens in global.fqdn",
+        )
+    check_owner(cluster, name)
+
+
+def _has_name_server(network: NetworkPlan) -> bool:
+    """Whether the node has a name server, or may get one from DHCP."""
+    versions = (version for x in network.profiles for version in (x.ipv4, x.ipv6) if version)
+    return any(version.dns or version.method == "auto" for version in versions)
 
 
 def cluster_warnings(cluster: Cluster, network: NetworkPlan) -> Iterator[str]:

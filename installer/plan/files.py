@@ -13,16 +13,16 @@ from agent.node.config import (
     ClusterConfig,
     FirstBootOrdering,
     NodeConfig,
-    Templates,
 )
 from installer.answers.schema import Answer
-from installer.answers.system import User
+from installer.answers.system import System, User
 from installer.plan.keyboard import xkb_keyboard
 from installer.plan.model import PlannedFile, StoragePlan
 from installer.plan.network.files import network_files
 from installer.plan.network.model import NetworkPlan
 from installer.plan.sign_in import sign_in_files
 from installer.plan.storages import storage_files
+from installer.plan.templates import plan_templates
 
 # What mail systems take for a program or a file instead of an address, see aliases(5).
 ALIAS_COMMANDS = ("|", "/")
@@ -50,23 +50,26 @@ def plan_files(
             kernel_parameters=kernel_parameters,
         ),
         first_boot=answer.first_boot.ordering if answer.first_boot else None,
-        templates=_templates(answer),
+        templates=plan_templates(answer.templates, answer.system.proxy or ""),
         cluster=cluster,
     )
     files = (
         *network_files(network),
-        *_system_files(answer, storage),
-        *storage_files(answer.storage),
-        *sign_in_files(answer.sign_in),
-        *(_first_boot_files(answer.first_boot.ordering) if answer.first_boot else ()),
+        *_disk_files(storage),
+        *answer_files(answer),
         _file("/etc/slipway/node.toml", config=config.model_dump(mode="json")),
     )
     return tuple(sorted(files, key=lambda file: file.path))
 
 
-def _templates(answer: Answer) -> Templates:
-    asked = answer.templates.model_dump(exclude_none=True)
-    return Templates.model_validate(asked | {"proxy": answer.system.proxy or ""})
+def answer_files(answer: Answer) -> Iterator[PlannedFile]:
+    """The files that depend on the answer alone. Raises SlipwayError, as `plan_files` does."""
+    yield from _system_files(answer)
+    yield from _apt_files(answer.system)
+    yield from storage_files(answer.storage)
+    yield from sign_in_files(answer.sign_in)
+    if answer.first_boot:
+        yield from _first_boot_files(answer.first_boot.ordering)
 
 
 def _file(path: str, **values: object) -> PlannedFile:
@@ -94,9 +97,14 @@ def _has_only_keys_for_sudo(user: User) -> bool:
     return "sudo" in user.groups and not (user.password or user.password_hashed)
 
 
-def _system_files(answer: Answer, storage: StoragePlan) -> Iterator[PlannedFile]:
-    who = answer.global_
+def _disk_files(storage: StoragePlan) -> Iterator[PlannedFile]:
     yield _file("/etc/fstab", fstab=storage.fstab)
+    if storage.zfs_arc_max_bytes:
+        yield _file("/etc/modprobe.d/zfs.conf", arc_max_bytes=storage.zfs_arc_max_bytes)
+
+
+def _system_files(answer: Answer) -> Iterator[PlannedFile]:
+    who = answer.global_
     yield PlannedFile(path="/etc/localtime", link_target=f"/usr/share/zoneinfo/{who.timezone}")
     yield _file("/etc/default/keyboard", keyboard=xkb_keyboard(who.keyboard))
     # /etc/default/locale is a link to this file.
@@ -108,7 +116,10 @@ def _system_files(answer: Answer, storage: StoragePlan) -> Iterator[PlannedFile]
             hint="choose an address that starts with a letter or a digit",
         )
     yield _file("/etc/aliases", mailto=who.mailto)
-    yield _file("/etc/ssh/sshd_config.d/slipway.conf")
+    password_login = answer.system.root_password_login
+    yield _file("/etc/ssh/sshd_config.d/slipway.conf", root_password_login=password_login)
+    if not password_login:
+        yield _file("/etc/cockpit/disallowed-users")
     if who.root_ssh_keys:
         yield _authorized_keys("/root", "root", who.root_ssh_keys)
     for user in answer.users:
@@ -119,7 +130,17 @@ def _system_files(answer: Answer, storage: StoragePlan) -> Iterator[PlannedFile]
         yield PlannedFile(path="/etc/sudoers.d/slipway", content=content, mode="0440")
     if answer.system.ntp_servers:
         yield _file("/etc/chrony/chrony.conf", servers=answer.system.ntp_servers)
-    if answer.system.proxy:
-        yield _file("/etc/apt/apt.conf.d/90slipway-proxy", proxy=answer.system.proxy)
-    if storage.zfs_arc_max_bytes:
-        yield _file("/etc/modprobe.d/zfs.conf", arc_max_bytes=storage.zfs_arc_max_bytes)
+
+
+def _apt_files(system: System) -> Iterator[PlannedFile]:
+    if system.proxy:
+        yield _file("/etc/apt/apt.conf.d/90slipway-proxy", proxy=system.proxy)
+    # The package's debian.sources takes the archives' addresses from these lists.
+    mirrors = {
+        "debian": system.debian_mirror,
+        "debian-security": system.debian_security_mirror,
+    }
+    for name, url in mirrors.items():
+        if url:
+            content = render("node/etc/apt/mirrors/mirror.list", url=url)
+            yield PlannedFile(path=f"/etc/apt/mirrors/{name}.list", content=content)

@@ -8,19 +8,21 @@ from urllib.parse import urlsplit
 from pydantic import SecretStr
 
 from agent.core.errors import SlipwayError
-from agent.node.config import FIRST_BOOT
+from agent.node.config import FIRST_BOOT, ZFS_POOL
 from installer.answers.cluster import Stack
 from installer.answers.schema import Answer
 from installer.core.medium import NODE_IMAGE, TEMPLATE_IMAGE, ZFS_IMAGE
 from installer.inventory.model import Inventory
+from installer.plan.advice import answer_warnings
 from installer.plan.alerts import alerts_file, alerts_secret
 from installer.plan.cluster import (
+    check_cluster,
     cluster_secrets,
     cluster_warnings,
     plan_cluster,
     secret_files,
 )
-from installer.plan.files import plan_files
+from installer.plan.files import answer_files, plan_files
 from installer.plan.model import (
     Action,
     AddUser,
@@ -36,12 +38,16 @@ from installer.plan.model import (
     WriteFiles,
     WriteFirstBoot,
     WriteIdentity,
+    WriteSecret,
 )
 from installer.plan.network import check_network, plan_network
+from installer.plan.readback import verify_file
 from installer.plan.sign_in import sign_in_commands, sign_in_secret_files, sign_in_secrets
 from installer.plan.storage import check_pool_name, plan_storage, plan_trial
+from installer.plan.storage.pool_names import LIBVIRT_POOL
 from installer.plan.storage_actions import CreateZpool
-from installer.plan.storages import storage_secret_files, storage_secrets
+from installer.plan.storages import check_storages, storage_secret_files, storage_secrets
+from installer.plan.templates import template_secret_files, template_secrets
 from installer.plan.unfinished import installation_id, name_partitions
 from installer.plan.webhook import webhook_file, webhook_secret
 
@@ -65,6 +71,9 @@ def make_plan(answer: Answer, inventory: Inventory) -> Plan:
     cluster = plan_cluster(answer.cluster, network)
     parameters = (*storage.kernel_root, "ro", *_module_options(storage), *inventory.consoles)
     parameters += answer.system.kernel_parameters
+    files = plan_files(answer, network, storage, cluster, parameters)
+    for file in files:
+        verify_file(file.path, file.content)
     return Plan(
         fqdn=network.fqdn,
         summary=f"{storage.summary}\n{network.summary}",
@@ -72,6 +81,7 @@ def make_plan(answer: Answer, inventory: Inventory) -> Plan:
             *storage.warnings,
             *network.warnings,
             *cluster_warnings(answer.cluster, network),
+            *answer_warnings(answer),
             *_machine_warnings(inventory),
         ),
         disks=storage.disks,
@@ -85,11 +95,7 @@ def make_plan(answer: Answer, inventory: Inventory) -> Plan:
             *_accounts(answer),
             WriteFiles(),
             *_first_boot(answer),
-            *secret_files(answer.cluster),
-            *storage_secret_files(answer.storage),
-            *webhook_file(answer.webhook),
-            *alerts_file(answer.alerts),
-            *sign_in_secret_files(answer.sign_in),
+            *_secret_files(answer),
             *sign_in_commands(answer.sign_in),
             WriteIdentity(),
             *(RunInTarget(argv=argv) for argv in answer.system.commands),
@@ -100,7 +106,7 @@ def make_plan(answer: Answer, inventory: Inventory) -> Plan:
             *storage.finish,
             *name_partitions(storage.disks),
         ),
-        files=plan_files(answer, network, storage, cluster, parameters),
+        files=files,
         reboot=answer.global_.reboot_mode,
     )
 
@@ -133,13 +139,22 @@ def _first_boot(answer: Answer) -> Iterator[Action]:
         yield WriteFirstBoot(path=str(FIRST_BOOT), source=source or "")
 
 
+def _secret_files(answer: Answer) -> Iterator[WriteSecret]:
+    yield from secret_files(answer.cluster)
+    yield from storage_secret_files(answer.storage)
+    yield from webhook_file(answer.webhook)
+    yield from alerts_file(answer.alerts)
+    yield from sign_in_secret_files(answer.sign_in)
+    yield from template_secret_files(answer.templates)
+
+
 def secrets_of(answer: Answer) -> Mapping[str, SecretStr]:
     """The secrets of the answer by the names that SetPassword and WriteSecret actions use."""
     root = answer.global_.root_password or answer.global_.root_password_hashed
     secrets = {f"user {u.name}": u.password or u.password_hashed for u in answer.users}
     secrets |= {"root": root, **cluster_secrets(answer.cluster), **storage_secrets(answer.storage)}
     secrets |= {**webhook_secret(answer.webhook), **sign_in_secrets(answer.sign_in)}
-    secrets |= alerts_secret(answer.alerts)
+    secrets |= {**alerts_secret(answer.alerts), **template_secrets(answer.templates)}
     return {name: value for name, value in secrets.items() if value}
 
 
@@ -170,6 +185,14 @@ def check_answer(answer: Answer) -> None:
     check_network(answer.network)
     for pool in answer.disk_setup.data:
         check_pool_name(pool.name, pool.layout, f"disk-setup.data.{pool.name}")
+    pools = {LIBVIRT_POOL, *(pool.name for pool in answer.disk_setup.data)}
+    check_storages(answer.storage, pools | {ZFS_POOL} if answer.disk_setup.zfs else pools)
+    check_cluster(answer)
+    for file in answer_files(answer):
+        verify_file(file.path, file.content)
+    secrets = secrets_of(answer)
+    for action in _secret_files(answer):
+        verify_file(action.path, secrets[action.secret].get_secret_value())
 
 
 def _check_supported(answer: Answer) -> None:
@@ -187,5 +210,6 @@ def _check_supported(answer: Answer) -> None:
         raise SlipwayError(
             f"this version cannot do what these tables ask for: {', '.join(refused)}",
             where="answer file",
-            hint="remove the tables; nothing was changed",
+            hint="remove the tables; nothing was changed. For a mirror of Debian, set "
+            "system.debian-mirror",
         )

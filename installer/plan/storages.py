@@ -2,13 +2,43 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+import base64
+from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from pydantic import SecretStr
 
+from agent.core.errors import SlipwayError
 from agent.storages import model, registry
 from installer.answers.storages import AnyStorage
 from installer.plan.model import PlannedFile, WriteSecret
+
+
+def check_storages(storages: Sequence[AnyStorage], pools: Collection[str]) -> None:
+    """Reject what `slipway storage add` or libvirt would. pools: the names of the node's own."""
+    for storage in storages:
+        where = f"answer file, storage {storage.name}"
+        if storage.name in pools:
+            raise SlipwayError(
+                "the node has a pool of this name", where=where, hint="Choose another name."
+            )
+        about = model.KINDS[storage.type].SECRET
+        if about is None or storage.secret is None:
+            continue
+        secret = storage.secret.get_secret_value().strip("\r\n")
+        if not secret or not secret.isprintable():
+            raise SlipwayError(f"{about.key} must be one line of text", where=where)
+        if not about.plain and not _is_base64(secret):
+            raise SlipwayError(
+                f"{about.key} is not valid Base64", where=where, hint="Copy the whole key."
+            )
+
+
+def _is_base64(text: str) -> bool:
+    try:
+        base64.b64decode(text.strip(), validate=True)
+    except ValueError:
+        return False
+    return True
 
 
 def storage_files(storages: Sequence[AnyStorage]) -> Iterator[PlannedFile]:

@@ -17,6 +17,7 @@ from typing import Literal
 from pydantic import BaseModel, SecretStr
 
 from agent.core.errors import SlipwayError
+from agent.core.urls import split_credentials
 from installer.answers.schema import Answer
 from installer.core.web_server import Server
 from installer.report.delivery import Delivery
@@ -133,6 +134,9 @@ def secrets_in(value: object) -> Iterator[str]:
     """Every secret of an answer."""
     if isinstance(value, SecretStr):
         yield value.get_secret_value()
+    elif isinstance(value, str) and (credentials := split_credentials(value)[1]):
+        # A token may stand alone, in place of the user name.
+        yield credentials.partition(":")[2] or credentials
     elif isinstance(value, BaseModel):
         for _, part in value:
             yield from secrets_in(part)

@@ -13,6 +13,7 @@ from typing import Any
 
 from pydantic import SecretStr, TypeAdapter, ValidationError
 
+from agent.core.urls import mask_credentials
 from installer.answers.disks import DiskSetup
 from installer.answers.explain import explain
 from installer.answers.load import allowed_in_answers as allowed
@@ -80,7 +81,9 @@ def _masked(value: Any, path: tuple[str | int, ...]) -> Any:
         return {key: _masked(inner, (*path, key)) for key, inner in value.items()}
     if isinstance(value, list):
         return [_masked(inner, (*path, number)) for number, inner in enumerate(value)]
-    return HIDDEN if value and allowed().is_secret(path) else value
+    if value and allowed().is_secret(path):
+        return HIDDEN
+    return mask_credentials(value) if isinstance(value, str) else value
 
 
 def document_of(answer: Answer) -> Document:

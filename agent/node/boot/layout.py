@@ -51,12 +51,14 @@ class Remove:
     path: str
 
 
-def grub_word(parameter: str) -> str:
-    """A kernel parameter in GRUB's language.
+def strip_quotes(parameter: str) -> str:
+    """Remove quotes and backslashes: GRUB consumes them, or gives the kernel more of them."""
+    return re.sub(r"""['"\\]""", "", parameter)
 
-    Without quotes and backslashes: GRUB keeps them for itself, or gives the kernel more of them.
-    """
-    bare = re.sub(r"""['"\\]""", "", parameter)
+
+def grub_word(parameter: str) -> str:
+    """A kernel parameter in GRUB's language."""
+    bare = strip_quotes(parameter)
     return bare if PLAIN.fullmatch(bare) else f"'{bare}'"
 
 

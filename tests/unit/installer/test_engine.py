@@ -10,10 +10,11 @@ from typing import Any
 
 import pytest
 
+from agent.cluster.trust import token
 from agent.core.errors import SlipwayError
 from installer import engine, reporting, start
 from installer.answers.load import Loaded
-from installer.core import medium
+from installer.core import clock, medium
 from installer.execute import target
 from installer.execute.executor import Installation
 from installer.report.document import NodeIdentity
@@ -184,3 +185,15 @@ def test_a_choice_among_nics_waits_until_links_are_known(
     table: dict[str, Any], waits: bool
 ) -> None:
     assert engine.needs_links(load(MINIMAL | {"network": STATIC | table}).answer) == waits
+
+
+@pytest.mark.parametrize("synchronized", [True, False])
+def test_an_expired_token_stops_the_installation_if_the_clock_is_synchronized(
+    synchronized, run, monkeypatch
+):
+    monkeypatch.setattr(clock, "is_synchronized", lambda: synchronized)
+    expired = token.issue(["192.0.2.1:2226"], "0" * 64, 1).encode()
+    run.tables = {"cluster": {"mode": "join", "token": expired}}
+    start.run(unattended=True)
+    assert any("the join token expired at 1970" in event.text for event in run.events)
+    assert ("installed" in run.texts()) != synchronized

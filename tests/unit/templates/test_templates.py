@@ -195,6 +195,8 @@ UNREAD = {
     "metapackage/*": "apt reads it in another test",
     "netboot/*.ipxe": "iPXE reads scripts only when it starts a machine",
     "node/etc/aliases": "dma is on nodes",
+    "node/etc/apt/mirrors/*": "one address, which apt reads only when it downloads",
+    "node/etc/cockpit/*": "one name",
     "node/etc/host*": "names and addresses: what is none is skipped in silence",
     "node/etc/locale.conf": "one value",
     "package/DEBIAN/con*": "dpkg-deb makes the package of them in another test",

@@ -83,6 +83,9 @@ NODES: tuple[Mapping[str, Any], ...] = (
         "system": {
             "ntp-servers": ["192.0.2.5", "2001:db8::1", f"{LONG}.example.com"],
             "proxy": 'http://proxy.example.com:3128/";{a}//\\',
+            "debian-mirror": "http://mirror.example.com/debian",
+            "debian-security-mirror": "http://[2001:db8::1]:3142/security",
+            "root-password-login": False,
             "kernel-parameters": ["memmap=64M$0x18400000", "a;b|c&d<e>f{g}#h'i", 'j="k"', "\\l"],
         },
         "sign-in": {

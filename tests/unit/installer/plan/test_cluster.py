@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import json
 import tomllib
+from datetime import UTC, datetime
 from typing import Any
 
 import pytest
 
+from agent.cluster.trust import token
+from agent.cluster.trust.authority import Authority
 from agent.core.errors import SlipwayError
 from agent.node import config
 from installer.answers.cluster import Cluster
@@ -20,8 +23,9 @@ from tests.unit.installer.plan.network.machines import STATIC, machine, network,
 from tests.unit.installer.plan.storage.machines import disk
 from tests.unit.installer.plan.storage.machines import machine as storage_machine
 
-TOKEN = "Zq7token"
-KIT = {"authority": "Zq7 certificate and key", "tokens": ["Zq7record"]}
+TOKEN = token.issue(["192.0.2.1:2226"], "0" * 64, 0).encode()
+RECORD = str(token.issue(["192.0.2.1:2226"], "0" * 64, 0, "node2").record())
+KIT = {"authority": Authority.create("lab", datetime.now(UTC)).text(), "tokens": [RECORD]}
 TWO_LINKS = {
     **STATIC,
     "bridges": [{"name": "vmbr1", "ports": ["eno2"], "cidr": "10.9.0.1/24"}],
@@ -54,7 +58,7 @@ def test_create_reaches_the_node_and_its_secrets_do_not_reach_the_plan() -> None
     assert action.path == str(config.CLUSTER_KIT)
     content = json.loads(secrets_of(answer)[action.secret].get_secret_value())
     assert content == KIT
-    assert "Zq7" not in made.model_dump_json()
+    assert "PRIVATE KEY" not in made.model_dump_json() and RECORD not in made.model_dump_json()
 
 
 def test_join_leaves_its_token_for_the_agent() -> None:

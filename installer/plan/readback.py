@@ -1,0 +1,52 @@
+"""Parsing planned files with the agent's own readers, before any disk is erased.
+
+A new file that the agent reads gets a line in READERS. Files that other programs read are checked
+by those programs in tests/unit/templates.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from fnmatch import fnmatchcase
+
+from pydantic import ValidationError
+
+from agent.alerts import settings
+from agent.cluster import kit
+from agent.cluster.trust.token import Token
+from agent.core.errors import SlipwayError
+from agent.first_boot.webhook import Target
+from agent.node import config, template_logins
+from agent.storages import registry
+
+# By the pattern of a file's path: the part of the answer that it is made from, and its reader.
+READERS: Mapping[str, tuple[str, Callable[[str], object]]] = {
+    str(config.PATH): ("node settings", config.parse),
+    str(config.JOIN_TOKEN): ("cluster.token", Token.decode),
+    str(config.CLUSTER_KIT): ("cluster", kit.parse_secret),
+    str(config.WEBHOOK): ("webhook", Target.model_validate_json),
+    str(config.ALERTS): ("alerts", settings.parse),
+    str(registry.path_of("*")): ("storage", registry.parse_file),
+    str(template_logins.PATH): ("templates.sources", template_logins.parse),
+}
+
+
+def verify_file(path: str, text: str) -> None:
+    """Raise SlipwayError if the agent could not read this text from this path."""
+    for pattern, (key, read) in READERS.items():
+        if not fnmatchcase(path, pattern):
+            continue
+        try:
+            read(text)
+        except SlipwayError as error:
+            raise _unreadable(path, key, error.message, error.hint) from None
+        except ValidationError as error:
+            # Only the field is named, because its value may be a secret.
+            field = ".".join(map(str, error.errors()[0]["loc"])) or "the content"
+            raise _unreadable(path, key, f"{field} is not valid", None) from None
+
+
+def _unreadable(path: str, key: str, reason: str, hint: str | None) -> SlipwayError:
+    return SlipwayError(
+        f"the node could not read {path}: {reason}", where=f"answer file, {key}", hint=hint
+    )

@@ -1,0 +1,56 @@
+"""The one validation of an answer, for `validate`, `plan`, `prepare`, `serve` and the engine."""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+
+from agent.core.errors import SlipwayError
+from installer.answers.cluster import Cluster
+from installer.answers.schema import Answer
+from installer.plan.advice import answer_warnings
+from installer.plan.join import list_expiries
+from installer.plan.planner import check_answer
+
+# A token with less time left may expire before the node has been installed and booted.
+SHORT_LIFETIME = timedelta(hours=1)
+RENEW = {
+    "join": "Create a new token on a member (slipway token create), or a new kit (slipway kit).",
+    "create": "Create a new kit (slipway kit), or remove cluster.tokens and create tokens later.",
+}
+
+
+class TokenExpired(SlipwayError):
+    """A join token of the answer has expired."""
+
+
+def validate_answer(
+    answer: Answer, now: datetime | None = None, *, synchronized: bool = True
+) -> tuple[str, ...]:
+    """Check everything that is known without the server's inventory, and return the warnings.
+
+    now: the time to compare join tokens with; without it, their expiry is not checked.
+    synchronized: whether `now` comes from a synchronized clock. If not, the clock may be what is
+    wrong, so an expired token is only a warning.
+    Raises TokenExpired, or another SlipwayError for any other fault.
+    """
+    check_answer(answer)
+    expiry = _check_expiry(answer.cluster, now, synchronized) if now else ()
+    return (*answer_warnings(answer), *expiry)
+
+
+def _check_expiry(cluster: Cluster, now: datetime, synchronized: bool) -> tuple[str, ...]:
+    first = min(list_expiries(cluster), key=lambda entry: entry[1], default=None)
+    if first is None or first[1] - now >= SHORT_LIFETIME:
+        return ()
+    token, expiry = first
+    when = f"{expiry:%Y-%m-%d %H:%M} UTC"
+    if now < expiry:
+        return (f"{token} expires at {when}, possibly before the installation has finished",)
+    if synchronized:
+        raise TokenExpired(
+            f"{token} expired at {when}", where="answer file, cluster", hint=RENEW[cluster.mode]
+        )
+    return (
+        f"{token} expired at {when}, unless this host's clock is wrong (it is not synchronized). "
+        f"{RENEW[cluster.mode]}",
+    )
