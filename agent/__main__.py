@@ -60,13 +60,7 @@ def make_parser(command: str = "") -> argparse.ArgumentParser:
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run one command and return its exit status; 1 after an error, 130 after Ctrl-C."""
     try:
-        status = dispatch(arguments)
-        if status == 0:
-            # Completion and errors need not wait for it to be read.
-            from agent.core.history import note_command
-
-            note_command(list(sys.argv[1:] if arguments is None else arguments))
-        return status
+        return _dispatch_audited(sys.argv[1:] if arguments is None else arguments)
     except SlipwayError as error:
         print(f"slipway: {error}", file=sys.stderr)
     except OSError as error:
@@ -75,6 +69,33 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except KeyboardInterrupt:
         return 130
     return 1
+
+
+def _dispatch_audited(words: Sequence[str]) -> int:
+    """Run one command and record its outcome. Help and usage errors exit without a record."""
+    try:
+        status = dispatch(words)
+    except (Exception, KeyboardInterrupt) as error:
+        _audit(words, _describe_failure(error))
+        raise
+    _audit(words, f"exit status {status}" if status else "")
+    return status
+
+
+def _describe_failure(error: BaseException) -> str:
+    if isinstance(error, SlipwayError):
+        return error.message
+    if isinstance(error, KeyboardInterrupt):
+        return "interrupted"
+    # The text of an unexpected exception may quote a secret.
+    return (isinstance(error, OSError) and error.strerror) or type(error).__name__
+
+
+def _audit(words: Sequence[str], error: str) -> None:
+    # Imported late, so that shell completion does not wait for pydantic.
+    from agent.core.audit import record_command
+
+    record_command(words, error=error)
 
 
 def dispatch(arguments: Sequence[str] | None = None) -> int:

@@ -117,6 +117,12 @@ NAMES = {
         "View": ("agent.cluster.view", "MemberView"),
         "look": ("agent.cluster.view", "read_members"),
     },
+    "agent.core.history": {
+        "LOGIN": ("agent.core.audit", "LOGIN_UID"),
+        "NOBODY": ("agent.core.audit", "NO_LOGIN_UID"),
+        "note_command": ("agent.core.audit", "record_command"),
+        "person": ("agent.core.audit", "read_login_user"),
+    },
     "agent.first_boot.step": {
         "Fatal": ("agent.core.errors", "Fatal"),
         "Retry": ("agent.core.errors", "Retry"),

@@ -66,5 +66,6 @@ def line(event: Mapping[str, Any]) -> str:
     """An event for a person."""
     at = datetime.fromtimestamp(event["time"])
     who = f"{event['who']}: " if event["who"] else f"{event['kind']}: "
+    who += "failed: " if event["kind"] == "failed" else ""
     on = f"  {event['node']}" if "node" in event else ""
     return f"{at:%Y-%m-%d %H:%M}{on}  {who}{event['what']}"

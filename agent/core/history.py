@@ -1,13 +1,11 @@
-"""What happened, as this node knows it, for 90 days: what was wrong, and what people did.
+"""This node's event log, which holds 90 days of alerts and audit entries.
 
-A file holds a month, and an event is a line of it.
+Each file holds one month, with one event per line.
 """
 
 from __future__ import annotations
 
-import pwd
 import time
-from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -16,19 +14,13 @@ from pydantic import ValidationError
 from agent.core.model import Tolerant
 
 FOLDER = Path("/var/lib/slipway/history")
-# The kernel remembers who has signed in, through sudo too; services have no such number.
-LOGIN = Path("/proc/self/loginuid")
-NOBODY = 2**32 - 1
 DAYS = 90
-# Commands that change nothing, and options that have others change nothing.
-LOOKING = frozenset(
-    ("events", "kit", "list", "overview", "problems", "processor", "show", "status", "test")
-)
-EXPLAINING = frozenset(("--dry-run", "--explain"))
 
 
 class Event(Tolerant):
-    """time: seconds since 1970; kind: how bad it is, "over", or "done" by a person, who."""
+    """time: seconds since 1970; kind: an alert's level, "over", or a command's "done" or "failed";
+    who: the user or service that ran the command.
+    """
 
     time: float
     kind: str
@@ -54,28 +46,6 @@ def events(now: float, folder: Path = FOLDER) -> tuple[Event, ...]:
             with suppress(ValidationError):
                 found.append(Event.model_validate_json(line))
     return tuple(event for event in found if event.time > now - DAYS * 86400)
-
-
-def note_command(words: Sequence[str], folder: Path = FOLDER, login: Path = LOGIN) -> None:
-    """Remember what a person did with a command that has ended well. A token is a secret."""
-    shown = words[:1] if words[:1] == ["join"] else words
-    who = person(login)
-    if who and not LOOKING & set(words[:3]) and not EXPLAINING & set(words):
-        # Not everybody may write there, and then there was nothing to do either.
-        with suppress(OSError):
-            what = " ".join(("slipway", *shown))
-            note(Event(time=time.time(), kind="done", what=what, who=who), folder)
-
-
-def person(login: Path = LOGIN) -> str:
-    """Who has signed in and runs this; empty for a service."""
-    try:
-        number = int(login.read_text())
-    except (OSError, ValueError):
-        return ""
-    with suppress(KeyError):
-        return "" if number == NOBODY else pwd.getpwuid(number).pw_name
-    return str(number)
 
 
 def _month(at: float) -> str:
