@@ -8,8 +8,10 @@ run has made it (`make`).
 from __future__ import annotations
 
 import argparse
+import re
 import secrets
 import shlex
+import sys
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -21,6 +23,9 @@ from agent.core.proofs import NotProven, Proof
 
 # Stands in plans for a word that no other run has: a tag or a property of what is made.
 THIS_RUN = "THIS-RUN"
+# For `Command.warnings`: the tool is silent unless something is wrong.
+EVERY_LINE = r"(.+)"
+MAX_WARNINGS = 20
 
 
 @dataclass(frozen=True)
@@ -35,6 +40,8 @@ class Command:
     if it is taken back. reached: holds when all is as it should be after a failure: somebody else
     has done the same. final: it gives up what the commands before it have replaced, so these are
     not taken back any more. guard: wraps the call, and may refuse it or reject its result.
+    warnings: a regular expression; where it matches the start of a line of standard error, its
+    first group is printed although the command succeeded.
     """
 
     argv: tuple[str, ...]
@@ -50,6 +57,7 @@ class Command:
     reached: Proof | None = None
     final: bool = False
     guard: Callable[[Callable[[], object]], object] | None = field(default=None, compare=False)
+    warnings: str = ""
 
     def __str__(self) -> str:
         """The command as a person would type it into a shell."""
@@ -134,13 +142,27 @@ def _run(each: Command, runner: Callable[..., object]) -> None:
         return runner(each.argv, input=each.input or None, env=each.env, check=not each.may_fail)
 
     try:
-        if each.guard:
-            each.guard(call)
-        else:
-            call()
+        result = each.guard(call) if each.guard else call()
     except CommandFailed:
         if each.reached is None or each.reached.problem(runner):
             raise
+    else:
+        if each.warnings:
+            _print_warnings(each.warnings, getattr(result, "stderr", ""))
+
+
+def _print_warnings(pattern: str, output: str) -> None:
+    found = [match[1] for line in output.splitlines() if (match := re.match(pattern, line))]
+    for line in found[:MAX_WARNINGS]:
+        warn(line)
+    if len(found) > MAX_WARNINGS:
+        warn(f"{len(found) - MAX_WARNINGS} more warnings are not shown")
+
+
+def warn(text: str) -> None:
+    """Report something that does not stop the command, on standard error."""
+    printable = "".join(each if each.isprintable() else "?" for each in text)
+    print(f"warning: {printable}", file=sys.stderr, flush=True)
 
 
 def _prove(each: Command, runner: Callable[..., object]) -> None:
