@@ -174,16 +174,18 @@ def run_restore(options: argparse.Namespace) -> int:
 def run_schedule(options: argparse.Namespace) -> int:
     """Begin, change or end a schedule."""
     if options.remove:
-        commands = schedule.remove(options.name)
+        # An invalid record has no units.
+        only_record = not schedule.has_units(options.name) and schedule.is_shared(options.name)
+        commands = () if only_record else schedule.remove(options.name)
     else:
         if not options.on or not options.place:
             raise SlipwayError("a schedule needs --on and --to")
         schedule.check_calendar(options.on)
         work.place_of(options.place)
         made = Schedule(options.keep, options.place, tuple(options.guests), options.on)
+        commands = schedule.units(options.name, made, shared=local.configured())
         if local.configured():
             schedule.tell(options.name, made, show=options.explain)
-        commands = schedule.units(options.name, made, shared=local.configured())
     execute(commands, explain=options.explain, undo=True)
     if options.remove:
         schedule.forget(options.name, show=options.explain)

@@ -6,6 +6,7 @@ guests that belong to it then, so a schedule follows its guests.
 
 from __future__ import annotations
 
+import logging
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -16,9 +17,11 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.trust.records import Texts
 from agent.core.command import run
 from agent.core.commands import Command, command, perform, write_file
-from agent.core.errors import CommandFailed, SlipwayError
+from agent.core.errors import SlipwayError
 from agent.core.template import render
 from agent.guests.definitions.model import check_name
+
+log = logging.getLogger(__name__)
 
 UNITS = Path("/etc/systemd/system")
 NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,40}")
@@ -27,6 +30,7 @@ PLAIN = re.compile(r"[A-Za-z0-9_./:+-]+")
 
 
 _WORDS = re.compile(r"backup run (.*) --to (\S+) --keep (\d+)")
+_RECORD = re.compile(r"([0-9]{1,9})\|([^|]*)\|([^|]*)\|(.*)")
 _CALENDAR = re.compile(r"^OnCalendar=(.*)$", re.MULTILINE)
 # The name of a text in the CIB, and the option that only schedules of a cluster have.
 TEXT, SHARED = "schedule-", "--here"
@@ -46,24 +50,26 @@ class Schedule:
 
 
 def schedules(texts: Mapping[str, str]) -> dict[str, Schedule]:
-    """Those of a cluster, by name. texts: Slipway's texts in the CIB."""
+    """Those of a cluster, by name, without malformed records. texts: Slipway's in the CIB."""
     found = {}
     for name, text in texts.items():
-        if name.startswith(TEXT):
-            keep, place, guests, calendar = text.split("|", 3)
+        if name.startswith(TEXT) and (record := _RECORD.fullmatch(text)):
+            keep, place, guests, calendar = record.groups()
             words = tuple(filter(None, guests.split(",")))
             found[name.removeprefix(TEXT)] = Schedule(int(keep), place, words, calendar)
     return found
 
 
 def check_calendar(calendar: str) -> None:
-    """Raises SlipwayError unless systemd understands it."""
-    try:
-        run(["systemd-analyze", "calendar", calendar])
-    except CommandFailed as error:
-        raise SlipwayError(
-            f"this is no time: {calendar!r}", hint='write "daily" or "Mon..Fri 22:30"'
-        ) from error
+    """Raises SlipwayError unless systemd understands it, and it occurs in the future."""
+    hint = 'write "daily" or "Mon..Fri 22:30"'
+    if not calendar.isprintable():
+        raise SlipwayError(f"this is no time: {calendar!r}", hint=hint)
+    result = run(["systemd-analyze", "calendar", "--", calendar], check=False)
+    if result.status != 0:
+        raise SlipwayError(f"this is no time: {calendar!r}", hint=hint)
+    if "Next elapse: never" in result.stdout:
+        raise SlipwayError(f"the schedule would never run: {calendar!r} is in the past", hint=hint)
 
 
 def add(
@@ -111,8 +117,8 @@ def texts(name: str, made: Schedule, *, shared: bool) -> dict[str, str]:
 
 
 def tell(name: str, made: Schedule, *, show: bool, shared: Texts = Cib()) -> None:
-    """Tell all members of a schedule. Raises CommandFailed."""
-    unit_of(name)
+    """Tell all members of a schedule. Raises SlipwayError for an invalid one, before any write."""
+    texts(name, made, shared=True)
     if not show:
         shared.replace(TEXT + name, str(made))
 
@@ -123,16 +129,39 @@ def forget(name: str, *, show: bool, shared: Texts = Cib()) -> None:
         shared.delete(TEXT + name)
 
 
+def is_shared(name: str, shared: Texts = Cib()) -> bool:
+    """Whether the cluster has a record of this schedule, valid or not. Raises CommandFailed."""
+    return local.configured() and TEXT + name in shared.texts()
+
+
 def refresh(told: Mapping[str, str]) -> None:
-    """Bring the units of this node to the schedules that the cluster has now. told: its texts."""
-    wanted = schedules(told)
-    for name, made in wanted.items():
-        said = texts(name, made, shared=True)
-        if any(_read(path) != text for path, text in said.items()):
-            perform(units(name, made, shared=True), undo=False)
+    """Bring the units of this node to the schedules that the cluster has now. told: its texts.
+
+    An invalid record is logged and skipped; units from its last valid version stay.
+    """
+    wanted = [name.removeprefix(TEXT) for name in told if name.startswith(TEXT)]
+    parsed = schedules(told)
+    for name in wanted:
+        try:
+            commands = _plan_update(name, parsed.get(name))
+        except SlipwayError as error:
+            fix = f"define it again, or run: slipway backup schedule {name} --remove"
+            log.warning("the backup schedule %s is invalid (%s); %s", name, error.message, fix)
+        else:
+            perform(commands, undo=False)
     for name, path in _services().items():
         if name not in wanted and f" {SHARED} " in path.read_text():
             perform(remove(name), undo=False)
+
+
+def _plan_update(name: str, made: Schedule | None) -> tuple[Command, ...]:
+    """No commands when the units are current. Raises SlipwayError for an invalid schedule."""
+    if made is None:
+        raise SlipwayError("its record is malformed")
+    if all(_read(path) == text for path, text in texts(name, made, shared=True).items()):
+        return ()
+    check_calendar(made.calendar)
+    return units(name, made, shared=True)
 
 
 def of_node() -> dict[str, Schedule]:
@@ -157,13 +186,18 @@ def _read(path: str) -> str:
     return (UNITS / path).read_text() if (UNITS / path).exists() else ""
 
 
+def has_units(name: str) -> bool:
+    """Whether this node has the schedule's timer. Raises SlipwayError for an invalid name."""
+    return (UNITS / f"{unit_of(name)}.timer").exists()
+
+
 def remove(name: str) -> tuple[Command, ...]:
     """The commands that end a schedule, and a backup of it that runs.
 
     Raises SlipwayError when there is none.
     """
     unit = unit_of(name)
-    if not (UNITS / f"{unit}.timer").exists():
+    if not has_units(name):
         raise SlipwayError(f"there is no schedule {name}", hint="see: systemctl list-timers")
     return (
         command("systemctl", "disable", "--now", f"{unit}.timer"),

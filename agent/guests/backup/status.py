@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import UTC, datetime
 from pathlib import Path
@@ -73,10 +74,14 @@ def compose(
     seconds.
     """
     rows = []
+    by_guest: defaultdict[tuple[str, str], list[Backup]] = defaultdict(list)
+    for place, backups in found.items():
+        for backup in backups:
+            by_guest[place, backup.guest].append(backup)
     for guest, kind in sorted(own.items()):
         mine = {name: each for name, each in known.items() if guest in (each.guests or (guest,))}
         places = {each.place for each in mine.values()}
-        made = [each for place in places for each in found.get(place, ()) if each.guest == guest]
+        made = [each for place in places for each in by_guest[place, guest]]
         age = min((_age(each, now) for each in made), default=None)
         pause = min((pauses[name] for name in mine), default=0)
         reasons = (failed.get(place, {}).get(guest) for place in sorted(places))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections.abc import Iterator
 from contextlib import suppress
@@ -11,6 +12,7 @@ import pytest
 
 from agent.__main__ import main, make_parser
 from agent.cluster.pacemaker import configuration
+from agent.cluster.pacemaker.cib import Cib
 from agent.core.command import run
 from agent.core.commands import perform
 from agent.core.errors import SlipwayError
@@ -19,6 +21,7 @@ from agent.guests.backup.schedule import Schedule
 from agent.overview.model import Answer, Part
 from agent.overview.problems.node import of_node
 from tests.accidents.actions import CUTS, Incident
+from tests.places import TOP
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.own_node import ACTIVE, install, own_folders, stand_in
 
@@ -187,3 +190,46 @@ def test_units_of_the_clusters_schedule_stay_when_its_timer_does_not_start() -> 
     with pytest.raises(SlipwayError, match="systemctl"):
         schedule.refresh({"schedule-all": "3|nas||daily"})
     assert schedule.of_node() == {"all": Schedule(3, "nas", (), "daily")}
+
+
+@pytest.mark.parametrize("calendar", ["--help", "1970-01-01", "*-02-30", "daily\n"])
+def test_a_schedule_that_would_never_run_is_rejected(calendar: str) -> None:
+    with pytest.raises(SlipwayError, match="no time|never run"):
+        schedule.check_calendar(calendar)
+
+
+@pytest.fixture
+def records(monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
+    """The records of the cluster that this node is a member of."""
+    shared = Memory()
+    configuration.PATH.touch()
+    for method in ("texts", "replace", "delete"):
+        monkeypatch.setattr(Cib, method, staticmethod(getattr(shared, method)))
+    return shared.kept
+
+
+@pytest.mark.parametrize(("folder", "guest"), [("my backups", "web"), ("backups", "Büro")])
+def test_a_rejected_schedule_is_not_stored(records, tmp_path: Path, folder, guest) -> None:
+    (tmp_path / folder).mkdir()
+    words = ["nightly", guest, "--on", "daily", "--to", str(tmp_path / folder)]
+    assert main(["backup", "schedule", *words]) == 1
+    assert records == {}
+
+
+@pytest.mark.parametrize("record", ["7|/my backups||daily", "7|/a|b||daily", "7|nas||--help", "x"])
+def test_an_invalid_record_is_skipped_and_can_be_removed(records, caplog, record: str) -> None:
+    """Earlier releases stored such records."""
+    records.update({"schedule-bad": record, "schedule-good": "3|nas||daily"})
+    schedule.refresh(records)
+    assert set(schedule.of_node()) == {"good"}
+    assert "slipway backup schedule bad --remove" in caplog.text
+    assert main(["backup", "schedule", "bad", "--remove"]) == 0
+    assert set(records) == {"schedule-good"}
+
+
+def test_viewers_may_run_backup_status() -> None:
+    rules = (TOP / "config-templates/package/etc/sudoers.d/slipway-roles").read_text()
+    patterns = re.findall(r"\^.*\$", rules.partition("SLIPWAY_OPERATE")[0])
+    commands = ("backup status", "backup status --json", "backup list --from /", "backup run --all")
+    allowed = [each for each in commands if any(re.match(one, each) for one in patterns)]
+    assert allowed == ["backup status", "backup status --json"]
