@@ -13,6 +13,7 @@ from agent.guests.containers.model import Container, Network, Record
 from agent.guests.definitions.owner import check_own
 from agent.guests.templates.store import Store
 from agent.node import config
+from agent.node.guest_lock import lock_guest, lock_guests
 
 Actions: TypeAlias = "argparse._SubParsersAction[argparse.ArgumentParser]"
 
@@ -121,61 +122,68 @@ def create(options: argparse.Namespace) -> int:
         disk_bytes=model.bytes_of(options.disk, model.SMALLEST_DISK),
         template=options.template,
     )
-    look.check_new(container.name)
-    template = Store().get(options.template)
-    volumes = look.volumes(record.storage)
-    return _do(options, plan.create(container, record, volumes, template.path))
+    with lock_guest(container.name, "container create", skip=options.explain):
+        look.check_new(container.name)
+        template = Store().get(options.template)
+        volumes = look.volumes(record.storage)
+        return _do(options, plan.create(container, record, volumes, template.path))
 
 
 def clone(options: argparse.Namespace) -> int:
     """Make a container from another one. Returns the exit status."""
-    source = look.see(options.name)
-    container = Container(
-        name=model.check_name(options.new), network=_network(options), memory_bytes=0, cores=0
-    )
-    look.check_new(container.name)
-    volumes = look.volumes(source.record.storage)
-    return _do(options, plan.clone(source, container, volumes, linked=options.linked))
+    new = model.check_name(options.new)
+    with lock_guests((options.name, new), "container clone", skip=options.explain):
+        source = look.see(options.name)
+        container = Container(name=new, network=_network(options), memory_bytes=0, cores=0)
+        look.check_new(container.name)
+        volumes = look.volumes(source.record.storage)
+        return _do(options, plan.clone(source, container, volumes, linked=options.linked))
 
 
 def start(options: argparse.Namespace) -> int:
     """Start a container. Returns the exit status."""
-    seen = look.see(options.name)
-    return _do(options, plan.start(seen, look.volumes(seen.record.storage)))
+    with lock_guest(options.name, "container start", skip=options.explain):
+        seen = look.see(options.name)
+        return _do(options, plan.start(seen, look.volumes(seen.record.storage)))
 
 
 def stop(options: argparse.Namespace) -> int:
     """Shut a container down. Returns the exit status."""
-    look.see(options.name)
-    return _do(options, (lxc.stop(options.name, force=options.force),))
+    # A forced stop is for emergencies, so it does not wait for a backup.
+    with lock_guest(options.name, "container stop", skip=options.explain or options.force):
+        look.see(options.name)
+        return _do(options, (lxc.stop(options.name, force=options.force),))
 
 
 def remove(options: argparse.Namespace) -> int:
     """Remove a container. Returns the exit status."""
-    seen = look.see(options.name)
-    check_own("container", options.name)
-    return _do(options, plan.remove(seen, look.volumes(seen.record.storage)))
+    with lock_guest(options.name, "container remove", skip=options.explain):
+        seen = look.see(options.name)
+        check_own("container", options.name)
+        return _do(options, plan.remove(seen, look.volumes(seen.record.storage)))
 
 
 def snapshot(options: argparse.Namespace) -> int:
     """Take, remove or list snapshots. Returns the exit status."""
-    seen = look.see(options.name)
     if options.snapshot is None:
-        print("\n".join(seen.snapshots) or "no snapshots")
+        print("\n".join(look.see(options.name).snapshots) or "no snapshots")
         return 0
-    volumes = look.volumes(seen.record.storage)
-    if options.remove:
-        return _do(options, plan.remove_snapshot(seen, options.snapshot, volumes))
-    label = model.check_snapshot(options.snapshot)
-    return _do(options, plan.snapshot(seen, label, volumes))
+    with lock_guest(options.name, "container snapshot", skip=options.explain):
+        seen = look.see(options.name)
+        volumes = look.volumes(seen.record.storage)
+        if options.remove:
+            return _do(options, plan.remove_snapshot(seen, options.snapshot, volumes))
+        label = model.check_snapshot(options.snapshot)
+        return _do(options, plan.snapshot(seen, label, volumes))
 
 
 def rollback(options: argparse.Namespace) -> int:
     """Make a disk what it was. Returns the exit status."""
-    seen = look.see(options.name)
-    check_own("container", options.name)
-    volumes = look.volumes(seen.record.storage)
-    return _do(options, plan.rollback(seen, options.snapshot, volumes))
+    with lock_guest(options.name, "container rollback", skip=options.explain):
+        seen = look.see(options.name)
+        check_own("container", options.name)
+        volumes = look.volumes(seen.record.storage)
+        return _do(options, plan.rollback(seen, options.snapshot, volumes))
 
 
 def show(options: argparse.Namespace) -> int:

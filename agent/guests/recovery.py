@@ -24,12 +24,15 @@ from agent.core.command import run
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.guests.backup import work
-from agent.guests.backup.model import COMPLETE, name_of
+from agent.guests.backup.model import is_time, name_of
 from agent.guests.backup.schedule import schedules
 from agent.guests.definitions.model import claims, copy_of, guest
 from agent.guests.definitions.replicas import jobs
 from agent.guests.ha.model import groups, properties, resources
+from agent.node import config
+from agent.node.storage import GuestStorage
 from agent.storages import registry
+from agent.storages.disks import ZVOLS, disks_of
 from agent.storages.users import is_used_by
 
 CERTIFICATE = Path("/etc/slipway/backup.crt")
@@ -66,9 +69,7 @@ def save(place: Path, keep: int) -> Path:
         )
     folder = place / "cluster" / own_name()
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-    before = sorted(
-        path.stem for path in folder.glob(f"*{ENDING}") if COMPLETE.fullmatch(path.stem)
-    )
+    before = sorted(path.stem for path in folder.glob(f"*{ENDING}") if is_time(path.stem))
     made = folder / f"{name_of(datetime.now(UTC), before)}{ENDING}"
     partial = made.with_suffix(".partial")
     how: list[str | Path] = [
@@ -136,15 +137,29 @@ def _storages(folder: Path) -> Iterator[Sequence[str]]:
 
 
 def _storage(key: str, folder: Path) -> Sequence[str]:
-    """The option for a machine whose disks were not among the node's own: under HA other members
-    must reach them.
+    """The option for a VM whose disks were not in the pool `local`: HA needs disks that other
+    members reach, and replication needs ZFS volumes.
     """
     definition, pools = copy_of(key, folder / DEFINITIONS.name), (*work.FILES, *work.DEVICES)
-    if guest(key)[0] == "vm" and definition.exists():
-        for name, storage in registry.load(folder / STORAGES.name).items():
-            if storage.POOL in pools and is_used_by(name, storage, definition.read_text()):
-                return "--storage", name
-    return ()
+    if guest(key)[0] != "vm" or not definition.exists():
+        return ()
+    xml = definition.read_text()
+    storages = {**registry.load(folder / STORAGES.name), **_read_data_pools(folder)}
+    for name, storage in storages.items():
+        if storage.POOL in pools and is_used_by(name, storage, xml):
+            return "--storage", name
+    # The saved settings are those of one node, and the VM's node may have another layout.
+    places = (disk.place for disk in disks_of(xml, storages))
+    on_zfs = any(place.startswith((f"{ZVOLS}/", f"{config.ZFS_POOL}/")) for place in places)
+    return ("--storage", config.ZFS_POOL) if on_zfs else ()
+
+
+def _read_data_pools(folder: Path) -> dict[str, GuestStorage]:
+    """The extra pools in the saved settings. Recovery must also work without those."""
+    try:
+        return config.load(folder / SETTINGS.parent.name / SETTINGS.name).data_pools
+    except SlipwayError:
+        return {}
 
 
 def _cluster(cib: ElementTree.Element, folder: Path, place: str) -> Iterator[str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
+from datetime import MAXYEAR, UTC, datetime, timedelta
 from pathlib import Path
 from typing import Literal
 
@@ -15,7 +15,7 @@ Kind = Literal["vm", "container"]
 KINDS: tuple[Kind, ...] = ("vm", "container")
 # UTC; sorts by age, and can be a file's name anywhere.
 TIME = "%Y%m%dT%H%M%SZ"
-COMPLETE = re.compile(r"\d{8}T\d{6}Z")
+COMPLETE = re.compile(r"\d{8}T\d{6}Z", re.ASCII)
 PARTIAL = ".partial"
 # The definition that a backup has, and what in it no other guest of the same name has.
 DEFINITIONS: dict[Kind, str] = {"vm": "vmconfig.copy.xml", "container": "config"}
@@ -57,11 +57,29 @@ def folder_of(place: Path, kind: Kind, guest: str) -> Path:
 def backups_in(place: Path) -> tuple[Backup, ...]:
     """Every complete backup, by guest, oldest first."""
     return tuple(
-        Backup(kind, path.parent.name, path.name, path, _owner(kind, path))
+        backup
         for kind in KINDS
-        for path in sorted((place / kind).glob("*/*"))
-        if COMPLETE.fullmatch(path.name)
+        for folder in sorted((place / kind).glob("*"))
+        for backup in list_backups(place, kind, folder.name)
     )
+
+
+def list_backups(place: Path, kind: Kind, guest: str) -> tuple[Backup, ...]:
+    """The complete backups of one guest, oldest first. Other guests' folders are not read."""
+    return tuple(
+        Backup(kind, guest, path.name, path, _owner(kind, path))
+        for path in sorted(folder_of(place, kind, guest).glob("*"))
+        if is_time(path.name)
+    )
+
+
+def is_time(name: str) -> bool:
+    """Whether this is the name of a complete backup: a real time that a later one can follow."""
+    try:
+        instant = datetime.strptime(name, TIME).replace(tzinfo=UTC)
+    except ValueError:
+        return False
+    return COMPLETE.fullmatch(name) is not None and instant.year < MAXYEAR
 
 
 def _owner(kind: Kind, folder: Path) -> str:

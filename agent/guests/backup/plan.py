@@ -8,6 +8,7 @@ from pathlib import Path
 
 from agent.cluster.names import own_name
 from agent.core.commands import (
+    EVERY_LINE,
     Command,
     command,
     destroy,
@@ -37,7 +38,9 @@ ARCHIVE = "root.tar.zst"
 # The cluster knows a restored guest before the next command, which may put it under HA.
 TELL = Command(("systemctl", "start", "slipway-guests.service"), may_fail=True)
 # Owners as the node knows them, not their names; capabilities and access lists too.
-TAR = ("--numeric-owner", "--xattrs", "--xattrs-include=*", "--acls", "--zstd")
+TAR = ("--numeric-owner", "--xattrs", "--xattrs-include=*", "--acls", "--zstd", "--sparse")
+# Programs create their sockets again.
+QUIET = "--warning=no-file-ignored"
 
 
 def backup_vm(place: Path, guest: str, time: str, raw: Sequence[str] = ()) -> tuple[Command, ...]:
@@ -116,6 +119,7 @@ def backup_container(
     live = volumes.copies_live
     source = copy if live else seen.name
     own = container_folder(copy)
+    files = ("--file", Path(partial, ARCHIVE), "--directory", volumes.path(source), ".")
     cloning = volumes.linked_clone(seen.name, copy, seen.record.disk_bytes) if live else ()
     return (
         *begin,
@@ -127,16 +131,7 @@ def backup_container(
         destroy(*remove_tree(own), proofs=()),
         *map(_surely_own, (make_folder(own), *cloning)),
         *volumes.open(source),
-        command(
-            "tar",
-            "--create",
-            *TAR,
-            "--file",
-            Path(partial, ARCHIVE),
-            "--directory",
-            volumes.path(source),
-            ".",
-        ),
+        replace(command("tar", "--create", *TAR, QUIET, *files), warnings=EVERY_LINE),
         *volumes.close(source),
         *(volumes.remove(copy, (), ()) if live else ()),
         destroy(*remove_tree(own), proofs=()),

@@ -21,20 +21,21 @@ from agent.guests.backup import definition, own, pieces, plan
 from agent.guests.backup.definition import RAW
 from agent.guests.backup.model import (
     DEFINITIONS,
+    KINDS,
     Backup,
     Kind,
-    backups_in,
     choose,
+    list_backups,
     name_of,
     outdated,
 )
 from agent.guests.containers import look, lxc
 from agent.guests.containers.model import CONFIGURATION
 from agent.guests.containers.model import folder_of as container_folder
-from agent.guests.definitions.lock import alone
 from agent.guests.definitions.model import check_name
 from agent.guests.definitions.needs import path_of
 from agent.node import config
+from agent.node.guest_lock import lock_guest
 from agent.node.storage import Directory
 from agent.storages import registry
 from agent.storages.disks import disks_of
@@ -95,7 +96,8 @@ def _run_backups(names: Sequence[str], place: Path, keep: int, *, show: bool) ->
             kind = known.get(check_name(name))
             if kind is None:
                 raise SlipwayError(f"there is no guest {name}")
-            _run(_plan(name, kind, place), show=show)
+            with lock_guest(name, "backup", skip=show):
+                _run(_plan(name, kind, place), show=show)
             _run(plan.forget(_outdated(name, kind, place, keep)), show=show)
         except SlipwayError as error:
             failed.append(f"{name}: {error}")
@@ -104,12 +106,12 @@ def _run_backups(names: Sequence[str], place: Path, keep: int, *, show: bool) ->
 
 def _outdated(name: str, kind: Kind, place: Path, keep: int) -> tuple[Backup, ...]:
     """Earlier backups of the guest whose backup is the newest one."""
-    own = [each for each in backups_in(place) if (each.kind, each.guest) == (kind, name)]
+    own = list_backups(place, kind, name)
     return outdated(own, kind, name, keep, own[-1].owner) if own else ()
 
 
 def _plan(name: str, kind: Kind, place: Path) -> tuple[Command, ...]:
-    before = [each.time for each in backups_in(place) if (each.kind, each.guest) == (kind, name)]
+    before = [each.time for each in list_backups(place, kind, name)]
     time = name_of(datetime.now(UTC), before)
     if kind == "vm":
         xml, here = own.definition(name)
@@ -141,10 +143,11 @@ def restore(
 
     storage: for its disks, by the name of its pool; by default where this node has its guests.
     """
-    backup = choose(backups_in(place), guest, time)
+    found = [each for kind in KINDS for each in list_backups(place, kind, check_name(guest))]
+    backup = choose(found, guest, time)
     if (version := backup.path / formats.KEY).exists():
         formats.check(_read(version), backup.path)
-    with nullcontext() if show else alone(f"restore-{check_name(name)}"):
+    with lock_guest(check_name(name), "restore", skip=show):
         _restore(backup, name, storage, show=show)
 
 
@@ -231,7 +234,8 @@ def _images() -> Path:
 def _restore_container(backup: Backup, name: str, storage: str | None) -> tuple[Command, ...]:
     if name != backup.guest:
         raise SlipwayError(
-            "a container comes back under its own name", hint="then: slipway container clone"
+            "--as is not supported for containers: a container comes back under its own name",
+            hint=f"omit --as, then run: slipway container clone {backup.guest} {name}",
         )
     if look.is_taken(name):
         raise SlipwayError("the container's folder exists", where=str(container_folder(name)))

@@ -9,9 +9,10 @@ from __future__ import annotations
 import io
 import tarfile
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 
-from agent.core.commands import Command, command
+from agent.core.commands import EVERY_LINE, Command, command
 from agent.core.template import render
 from agent.guests.containers.model import Container
 
@@ -24,23 +25,35 @@ INSIDE = (
     f"--map-groups=0:{FIRST_ID}:{IDS}",
     *("--setuid=0", "--setgid=0", "--"),
 )
-# The same range with the numbers that the node gives it, as in backups. Root has the last of them,
-# which is nobody's: in sixteen bits it is no user.
+# The same range with the numbers that the node gives it, as in backups. Root is mapped to the id
+# after the range, which no account has.
+SPARE_ID = FIRST_ID + IDS
 AS_SEEN = (
     "unshare",
     *(
         f"--map-{kind}={first}:{outside}:{count}"
         for kind in ("users", "groups")
-        for first, outside, count in (
-            (FIRST_ID, FIRST_ID, IDS - 1),
-            (0, FIRST_ID + IDS - 1, 1),
-        )
+        for first, outside, count in ((FIRST_ID, FIRST_ID, IDS), (0, SPARE_ID, 1))
     ),
     *("--setuid=0", "--setgid=0", "--"),
 )
-UNPACK = ("tar", "--extract", "--numeric-owner", "--xattrs", "--xattrs-include=security.capability")
-# A container gets its devices from LXC, and may make none.
-NO_DEVICES = ("--exclude=./dev/*", "--exclude=dev/*")
+# An unprivileged container cannot have device nodes, and tar cannot exclude members by type. So
+# this script reports tar's errors about them, and fails after any other error.
+SKIP_DEVICES = """said=$("$@" 2>&1); status=$?
+printf '%s\\n' "$said" | grep -v '^tar: Exiting with failure status' >&2
+[ $status = 2 ] || exit $status
+! printf '%s\\n' "$said" | grep -qv -e ': Cannot mknod: Operation not permitted$' \\
+-e '^tar: Exiting with failure status'"""
+UNPACK = (
+    *("sh", "-c", SKIP_DEVICES, "sh"),
+    *("tar", "--extract", "--numeric-owner", "--acls", "--xattrs"),
+    *("--xattrs-include=security.capability", "--xattrs-include=user.*"),
+    # Files must not inherit the default ACL of a directory that the archive returns to.
+    "--delay-directory-restore",
+    "--warning=no-timestamp",
+)
+# LXC provides /dev. Without --anchored, tar would exclude every directory of that name.
+NO_DEVICES = ("--anchored", "--exclude=./dev/*", "--exclude=dev/*")
 
 
 def unpack(template: Path, root: Path) -> tuple[Command, ...]:
@@ -48,20 +61,23 @@ def unpack(template: Path, root: Path) -> tuple[Command, ...]:
     inside = (*UNPACK, *NO_DEVICES, "--directory", root, "--file", template)
     return (
         command("chown", f"{FIRST_ID}:{FIRST_ID}", root),
-        command(*INSIDE, *inside),
+        replace(command(*INSIDE, *inside), warnings=EVERY_LINE),
     )
 
 
 def restore(archive: Path, root: Path) -> tuple[Command, ...]:
     """Fill the root from a backup's archive, which only root can read. Whatever it says, the files
-    belong to users of the container.
+    belong to users of the container: those of the node's root go to its last user and group.
     """
-    inside = (*UNPACK, "--xattrs-include=user.*", "--acls", "--zstd", *NO_DEVICES)
-    whole = (*AS_SEEN, *inside, "--file", "-")
+    whole = (*AS_SEEN, *UNPACK, "--zstd", "--file", "-")
     enter = 'archive=$1 && cd "$2" && shift 2 && exec "$@" <"$archive"'
+    adopt = ("chown", "--recursive", "--no-dereference")
     return (
-        command("chown", f"{FIRST_ID}:{FIRST_ID}", root),
-        command("sh", "-c", enter, "sh", archive, root, *whole),
+        # A new ext4 has lost+found, and so has the archive.
+        command(*adopt, f"{FIRST_ID}:{FIRST_ID}", root),
+        replace(command("sh", "-c", enter, "sh", archive, root, *whole), warnings=EVERY_LINE),
+        command(*adopt, f"--from={SPARE_ID}", str(SPARE_ID - 1), root),
+        command(*adopt, f"--from=:{SPARE_ID}", f":{SPARE_ID - 1}", root),
     )
 
 

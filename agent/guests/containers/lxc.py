@@ -19,7 +19,7 @@ TAKEN = re.compile(
     r"|net\.\d+\.(type|name|flags|link|hwaddr|mtu|veth\.vlan\.[a-z.]+|ipv[46]\.(address|gateway)))"
 )
 PLAIN = re.compile(r"[A-Za-z0-9_.:/ -]*")
-LINE = re.compile(r"\s*(?P<key>lxc\.[A-Za-z0-9_.]+)\s*=\s*(?P<value>.*?)\s*")
+LINE = re.compile(r"\s*(?P<key>lxc\.[^\s=]+)\s*=\s*(?P<value>.*?)\s*")
 # Seconds that a container has to shut down before it is killed.
 STOP_SECONDS = 60
 # The kernel's, in microseconds, where a limit of processor time names none.

@@ -152,7 +152,7 @@ class Disks:
                 Path(archive).write_text(self.at(place).text)
             case ("sh", "-c", _, "sh", archive, place, *_):
                 self.at(place).text = Path(archive).read_text()
-            case ("chown", _, place):
+            case ("chown", *_, place):
                 self.at(place)
             case ("unshare" | "systemctl" | "sync" | "slipway", *_):
                 pass

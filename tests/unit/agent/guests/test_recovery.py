@@ -122,3 +122,29 @@ def test_all_members_encrypt_for_the_same_key(key: Path) -> None:
     assert recovery.CERTIFICATE.read_text() == text
     with pytest.raises(SlipwayError):
         recovery.trust("no certificate")
+
+
+@pytest.mark.parametrize(
+    ("source", "pool"),
+    [
+        ("type='volume'><source pool='local-zfs' volume='web'/>", "local-zfs"),
+        ("type='block'><source dev='/dev/zvol/rpool/data/web'/>", "local-zfs"),
+        ("type='block'><source dev='/dev/zvol/tank/web'/>", "fast"),
+        ("type='volume'><source pool='fast' volume='web'/>", "fast"),
+    ],
+)
+def test_a_replicated_vm_is_restored_to_zfs(tmp_path: Path, source: str, pool: str) -> None:
+    text = "".join(PAIR.format(name, value) for name, value in TEXTS.items())
+    files = {
+        "cib.xml": CIB.format(text),
+        "definitions/vm-web.xml": f"<domain><devices><disk {source}</disk></devices></domain>",
+        "slipway/node.toml": """fqdn = "node1.example.org"
+storage = { kind = "zfs", dataset = "rpool/data" }
+data_pools.fast = { kind = "zfs", dataset = "tank" }
+boot = { esps = [], kernel_parameters = [] }""",
+    }
+    for name, content in files.items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(content)
+    restore = f"slipway backup restore web --from nas --storage {pool}"
+    assert restore in recovery.commands(tmp_path, "nas")

@@ -12,7 +12,7 @@ import pytest
 
 from agent.core.command import run
 from agent.core.errors import SlipwayError
-from agent.guests.backup import work
+from agent.guests.backup import model, work
 from agent.guests.containers import look, lxc
 from agent.guests.containers.guest import FIRST_ID
 from agent.guests.containers.model import FOLDER, Container, Network, Record
@@ -272,3 +272,16 @@ def test_what_would_be_done_is_only_told(
         work.restore("mail", tmp_path, None, "mail", show=True)
     assert capsys.readouterr().out.endswith("\nsystemctl start slipway-guests.service || true\n")
     assert not mail.exists()
+
+
+def test_a_backup_reads_only_the_backups_of_its_guest(mail, tmp_path, monkeypatch) -> None:
+    (tmp_path / "container/web" / TIMES[0]).mkdir(parents=True)
+    read = []
+    monkeypatch.setattr(model, "_owner", lambda _, folder: read.append(folder.parent.name) or "")
+    assert work.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    assert set(read) == {"mail"}
+
+
+def test_every_line_that_a_restore_leaves_out_is_listed() -> None:
+    lines = ("lxc.hook.pre-start = /bin/true", "lxc.environment = A=b", "lxc.sysctl.a/b-c=1")
+    assert lxc.restored("\n".join(lines), "mail", "dir:/srv")[1] == lines

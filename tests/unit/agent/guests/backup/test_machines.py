@@ -13,6 +13,7 @@ import pytest
 from agent.core.command import run
 from agent.core.errors import SlipwayError
 from agent.guests.backup import definition, own, plan, work
+from agent.guests.backup.model import backups_in
 from agent.guests.definitions.model import Claim
 from agent.node import config
 from tests.unit.agent.own_node import define, libvirt, own_folders
@@ -163,7 +164,7 @@ def test_a_machine_under_ha_that_is_off_is_backed_up_from_its_copy(
     for target in ("vda", "vdb"):
         new = IMAGES / f"db-{target}.qcow2"
         run(["qemu-img", "compare", "-f", "qcow2", "-F", "raw", new, tmp_path / "db"])
-    (backup,) = work.backups_in(tmp_path)
+    (backup,) = backups_in(tmp_path)
     assert work._size(backup, "vda", plan.IMAGE) == (tmp_path / "db").stat().st_size
 
 

@@ -47,3 +47,9 @@ def test_a_new_backup_is_the_newest_whatever_the_clock_says(tmp_path, days):
     found = backups_in(tmp_path)
     assert found[-1].time == new
     assert new not in names(outdated(found, "vm", "web", 1, "one"))
+
+
+@pytest.mark.parametrize("name", ["20261399T000000Z", "00000101T000000Z", "99991231T235959Z"])
+def test_a_folder_whose_name_is_no_usable_time_is_ignored(tmp_path, name):
+    make(tmp_path, "one", "20260101T000000Z", name)
+    assert names(backups_in(tmp_path)) == ["20260101T000000Z"]

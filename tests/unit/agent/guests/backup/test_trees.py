@@ -1,0 +1,137 @@
+"""A container's files are identical after backup and restore, after clone, and after import."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import stat
+from contextlib import contextmanager
+
+import pytest
+
+from agent.__main__ import main
+from agent.core.command import run
+from agent.core.commands import perform
+from agent.core.errors import CommandFailed
+from agent.guests.backup import plan, work
+from agent.guests.containers import guest, look, lxc
+from agent.guests.containers.guest import FIRST_ID
+from agent.guests.containers.model import FOLDER, Record
+from agent.node import config, hypervisor
+from agent.node.storage import Directory
+from tests.unit.agent.guests.backup.test_containers import CONTAINER, SETTINGS
+from tests.unit.agent.guests.backup.trees import describe_tree, draw_tree
+from tests.unit.agent.own_node import btrfs, own_folders
+
+SEEDS = range(int(os.environ.get("SLIPWAY_TREES", "3")))
+
+
+@pytest.fixture(scope="module")
+def disks(tmp_path_factory):
+    """A btrfs that a container's root can reach, as on a node."""
+    with own_folders(tmp_path_factory.mktemp("node")):
+        place = FOLDER.with_name("disks")
+        place.mkdir()
+        with btrfs(place):
+            config.PATH.parent.mkdir(exist_ok=True)
+            config.PATH.write_text(SETTINGS.format(place))
+            yield place
+
+
+@pytest.fixture
+def root(disks, monkeypatch):
+    """The empty root file system of the container `mail`."""
+    monkeypatch.setattr(hypervisor, "guests", lambda: ())
+    monkeypatch.setattr(look, "check_bridge", lambda _: None)
+    record = Record(storage=Directory(path=disks), disk_bytes=1 << 30, template="debian")
+    volumes = look.volumes(record.storage)
+    run(["btrfs", "subvolume", "create", volumes.path("mail")])
+    (FOLDER / "mail").mkdir()
+    (FOLDER / "mail/slipway.json").write_text(record.model_dump_json())
+    (FOLDER / "mail/config").write_text(lxc.configuration(CONTAINER, volumes.rootfs("mail")))
+    yield volumes.path("mail")
+    remove_containers(disks)
+
+
+def remove_containers(disks):
+    for disk in disks.glob("container-*"):
+        run(["btrfs", "subvolume", "delete", disk])
+        shutil.rmtree(FOLDER / disk.name.removeprefix("container-"))
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_backup_and_restore_preserve_a_tree(root, tmp_path, capsys, seed):
+    draw_tree(root, seed)
+    before = describe_tree(root)
+    assert work.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    remove_containers(root.parent)
+    work.restore("mail", tmp_path, None, "mail", show=False)
+    assert describe_tree(root) == before
+    assert capsys.readouterr().err == ""
+
+
+@pytest.mark.parametrize("options", [[], ["--linked"]])
+@pytest.mark.parametrize("seed", SEEDS)
+def test_a_clone_preserves_a_tree(root, seed, options):
+    """The clone gets its own host name and network settings in /etc."""
+    draw_tree(root, seed)
+    (root / "etc").mkdir()
+    os.chown(root / "etc", FIRST_ID, FIRST_ID)
+    assert main(["container", "clone", "mail", "post", *options]) == 0
+    source, clone = (
+        {name: each for name, each in describe_tree(path).items() if not name.startswith("etc")}
+        for path in (root, root.with_name("container-post"))
+    )
+    assert clone == source
+
+
+@contextmanager
+def ext4(folder):
+    """A new file system of 64 MiB, as a container on LVM has."""
+    folder.mkdir()
+    run(["mkfs.ext4", "-q", folder.with_suffix(".img"), "64M"])
+    run(["mount", folder.with_suffix(".img"), folder])
+    try:
+        yield folder
+    finally:
+        run(["umount", folder])
+
+
+@pytest.mark.usefixtures("disks")
+def test_holes_larger_than_the_disk_are_restored_to_ext4(tmp_path):
+    archive = tmp_path / "root.tar.zst"
+    with ext4(tmp_path / "old") as old, ext4(tmp_path / "new") as new:
+        (old / "lastlog").touch()
+        os.truncate(old / "lastlog", 200 << 20)
+        draw_tree(old, "ext4")
+        run(["tar", "--create", *plan.TAR, "--file", archive, "--directory", old, "."])
+        perform(guest.restore(archive, new))
+        before, after = describe_tree(old), describe_tree(new)
+    for name in ("lost+found", "lastlog"):
+        before[name]["owner"] = (FIRST_ID + 65535, FIRST_ID + 65535)
+    assert after == before
+
+
+def test_an_imported_root_file_system_keeps_its_files_and_acls(root, capsys):
+    """Its archive has the ids that the container sees, and device nodes of a chroot."""
+    source, archive = root.with_name("source"), root.with_name("template.tar")
+    for folder in ("dev", "home/dev", "srv/chroot/dev"):
+        (source / folder).mkdir(parents=True)
+    for device in ("dev/null", "srv/chroot/dev/null"):
+        os.mknod(source / device, stat.S_IFCHR, os.makedev(1, 3))
+    (source / "home/dev/notes").touch(0o600)
+    os.setxattr(source / "home/dev/notes", "user.mark", b"read")
+    run(["setfacl", "--modify", "user:4242:rw", source / "home/dev/notes"])
+    run(["tar", "--create", "--acls", "--xattrs", "--file", archive, "--directory", source, "."])
+    perform(guest.unpack(archive, root))
+    acl = run(["getfacl", "--numeric", root / "home/dev/notes"]).stdout
+    assert f"user:{FIRST_ID + 4242}:rw-" in acl and "group::---" in acl
+    assert os.getxattr(root / "home/dev/notes", "user.mark") == b"read"
+    (warning,) = capsys.readouterr().err.splitlines()
+    assert "srv/chroot/dev/null: Cannot mknod" in warning
+    # Skipped devices do not hide other errors.
+    (source / "foreign").touch()
+    os.chown(source / "foreign", 70_000, 0)
+    run(["tar", "--create", "--file", archive, "--directory", source, "srv", "foreign"])
+    with pytest.raises(CommandFailed, match="Cannot change ownership"):
+        perform(guest.unpack(archive, root))
