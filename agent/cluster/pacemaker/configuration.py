@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import hashlib
-import os
 from contextlib import suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -13,6 +12,7 @@ from pydantic import BaseModel, ConfigDict, TypeAdapter, ValidationError
 from agent.cluster.pacemaker.quorum import Device
 from agent.core.command import run
 from agent.core.errors import SlipwayError
+from agent.core.files import write_atomically
 
 PATH = Path("/etc/corosync/corosync.conf")
 KEPT = Path("/run/slipway/configuration")
@@ -109,8 +109,8 @@ def read(path: Path = PATH, kept: Path = KEPT) -> Configuration | None:
         return _parse(said.read_text(), path)
     text = _ask_pcs(content)
     made = _parse(text, path)
-    # Who only looks may not write there.
-    with suppress(PermissionError):
+    # Other users than root and sandboxed services cannot write there.
+    with suppress(OSError):
         _keep(said, text)
     return made
 
@@ -138,6 +138,4 @@ def _keep(said: Path, text: str) -> None:
     said.parent.mkdir(parents=True, exist_ok=True)
     for old in said.parent.glob("*.json"):
         old.unlink(missing_ok=True)
-    new = said.with_suffix(f".{os.getpid()}")
-    new.write_text(text)
-    new.replace(said)
+    write_atomically(said, text)

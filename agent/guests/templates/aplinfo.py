@@ -9,17 +9,20 @@ from __future__ import annotations
 import io
 import re
 import zlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from email.message import Message
 from email.parser import HeaderParser
 from gzip import BadGzipFile, GzipFile
-from urllib.parse import urljoin
+from urllib.parse import urljoin, urlsplit
 
-from agent.guests.templates.catalogue import Template, TemplateError, suffix_of
+from agent.guests.templates.catalogue import Template, TemplateError, keep_valid, suffix_of
 
 TYPE = "lxc"
 # The plain distributions; other sections hold appliances.
 SYSTEM = "system"
+# The start of a system's package name: alpine-3.22-default, centos-9-stream-default.
+RELEASE = re.compile(r"(?P<distribution>.+?)-(?P<release>[0-9][0-9.]*|current)(?:-|$)")
 
 
 def signature_address(index: str) -> str:
@@ -48,28 +51,59 @@ def templates(document: bytes, index: str) -> tuple[Template, ...]:
     except UnicodeDecodeError as error:
         raise TemplateError("the index is not text", where=index) from error
     stanzas = (HeaderParser().parsestr(part) for part in re.split(r"\n\s*\n", text.strip()))
-    found = [template for stanza in stanzas for template in _templates(stanza, index)]
+    found = list(keep_valid(each for stanza in stanzas for each in _templates(stanza, index)))
     if not found:
         raise TemplateError("this is no index of container templates", where=index)
-    return tuple(found)
+    return _give_names_to_newest(found)
 
 
 def _templates(stanza: Message, index: str) -> Iterator[Template]:
     def field(name: str) -> str:
         return str(stanza.get(name, "")).strip()
 
-    location = urljoin(index, field("Location"))
-    usable = field("Type") == TYPE and field("sha512sum") and suffix_of(location)
-    if not usable or not field("Package"):
+    location = _resolve(index, field("Location"))
+    if field("Type") != TYPE or not suffix_of(location) or not field("Package"):
         return
     package, version, architecture = (field(n) for n in ("Package", "Version", "Architecture"))
-    names = [f"{package}/{architecture}", f"{package}/{version}/{architecture}"]
+    names = [package, f"{package}/{version}"]
     if field("Section") == SYSTEM:
-        # "debian-13" is debian/13 elsewhere.
-        names.append(f"{field('OS').replace('-', '/')}/{architecture}")
+        # Only some have their release in the field OS: "debian-13" is debian/13 elsewhere.
+        names.append(field("OS").replace("-", "/"))
+        if match := RELEASE.match(package):
+            names.append(f"{match['distribution']}/{match['release']}")
     yield Template(
-        names=tuple(names),
+        names=tuple(f"{name}/{architecture}" for name in names),
         location=location,
         digests=(("sha512", field("sha512sum")),),
         version=version,
     )
+
+
+def _resolve(index: str, location: str) -> str:
+    """Return the template's web address, or "": an index must not name a file of the node."""
+    try:
+        address = urljoin(index, location)
+        parts = urlsplit(address)
+    except ValueError:
+        return ""
+    return address if parts.scheme in ("http", "https") and parts.netloc else ""
+
+
+def _give_names_to_newest(found: Sequence[Template]) -> tuple[Template, ...]:
+    """Leave a name that several templates share, such as alpine/amd64, to the newest of them."""
+    owners = {name: each for each in sorted(found, key=_age) for name in each.names}
+    named = (
+        replace(each, names=tuple(name for name in each.names if owners[name] is each))
+        for each in found
+    )
+    return tuple(each for each in named if each.names)
+
+
+def _age(template: Template) -> tuple[list[int], list[int]]:
+    """Sort by release, then by version. The numbers count as numbers: 10 is newer than 9."""
+    match = RELEASE.match(template.names[0].partition("/")[0])
+    return _numbers(match["release"] if match else ""), _numbers(template.version)
+
+
+def _numbers(text: str) -> list[int]:
+    return [int(number) for number in re.findall("[0-9]+", text)]

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, replace
 
 from agent.core.errors import SlipwayError
 from agent.core.values import TEMPLATE_NAME
@@ -12,6 +12,10 @@ from agent.core.values import TEMPLATE_NAME
 # What tar unpacks on a node.
 SUFFIXES = (".tar.xz", ".tar.zst", ".tar.gz", ".tar")
 ARCHITECTURE = "amd64"
+NAME_CHARACTERS = 200
+VERSION_CHARACTERS = 100
+LOCATION_CHARACTERS = 4096
+DIGEST_DIGITS = {"sha256": 64, "sha512": 128}
 
 
 class TemplateError(SlipwayError):
@@ -44,9 +48,39 @@ def suffix_of(path: str) -> str:
     return next((suffix for suffix in SUFFIXES if path.endswith(suffix)), "")
 
 
+def is_name(text: str) -> bool:
+    """Whether the text can be a template's name, and so a path inside the store."""
+    return len(text) <= NAME_CHARACTERS and bool(re.fullmatch(TEMPLATE_NAME, text))
+
+
+def is_digest(algorithm: str, text: str) -> bool:
+    """Whether the text is a digest of this algorithm in hexadecimal."""
+    return len(text) == DIGEST_DIGITS.get(algorithm) and bool(re.fullmatch("[0-9a-fA-F]+", text))
+
+
+def printable(text: str) -> str:
+    """Escape the control characters in a server's text, which a terminal would obey."""
+    return "".join(each if each.isprintable() else ascii(each)[1:-1] for each in text)
+
+
+def keep_valid(templates: Iterable[Template]) -> Iterator[Template]:
+    """Drop the entries and names of a catalogue that are unsafe to use in a path or to print."""
+    for template in templates:
+        names = tuple(dict.fromkeys(filter(is_name, template.names)))
+        location = template.location
+        if (
+            names
+            and all(is_digest(*digest) for digest in template.digests)
+            and location.isprintable()
+            and len(location) <= LOCATION_CHARACTERS
+        ):
+            version = printable(template.version[:VERSION_CHARACTERS])
+            yield replace(template, names=names, version=version)
+
+
 def check_name(name: str) -> None:
     """Raises TemplateError for a text that cannot be a template's name."""
-    if not re.fullmatch(TEMPLATE_NAME, name) or len(name) > 200:
+    if not is_name(name):
         raise TemplateError(
             f"this cannot be the name of a template: {name!r}",
             hint="names look like debian/13/amd64; see: slipway template list --available",

@@ -11,7 +11,13 @@ from urllib.parse import quote
 
 from pydantic import BaseModel, ConfigDict, Field, ValidationError
 
-from agent.guests.templates.catalogue import Template, TemplateError, suffix_of
+from agent.guests.templates.catalogue import (
+    Template,
+    TemplateError,
+    is_digest,
+    keep_valid,
+    suffix_of,
+)
 
 INDEX = "streams/v1/index.json"
 DATA_TYPE = "image-downloads"
@@ -43,7 +49,7 @@ class Item(Model):
 
     ftype: str = ""
     path: str = ""
-    size: int | None = Field(None, ge=0)
+    size: int | None = Field(None, ge=0, lt=1 << 63)
     sha256: str = ""
 
 
@@ -88,16 +94,16 @@ def templates(document: bytes, base: str, where: str) -> tuple[Template, ...]:
         products = Products.model_validate_json(document).products
     except ValidationError as error:
         raise _not_valid(error, where) from error
-    return tuple(
-        template for product in products.values() for template in _newest(product, base.rstrip("/"))
-    )
+    found = (each for product in products.values() for each in _newest(product, base.rstrip("/")))
+    return tuple(keep_valid(found))
 
 
 def _newest(product: Product, base: str) -> Iterator[Template]:
     for version in sorted(product.versions, reverse=True):
         items = product.versions[version].items.values()
         for item in sorted(items, key=lambda item: item.ftype):
-            if item.ftype.startswith(ROOT) and item.sha256 and suffix_of(item.path):
+            archive = item.ftype.startswith(ROOT) and suffix_of(item.path)
+            if archive and is_digest("sha256", item.sha256):
                 yield Template(
                     names=_names(product),
                     location=f"{base}/{quote(item.path.lstrip('/'), safe='/:')}",

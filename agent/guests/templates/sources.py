@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from urllib.parse import quote
 
 from agent.guests.templates import aplinfo, openpgp, simplestreams, sums
 from agent.guests.templates.catalogue import Template, TemplateError
@@ -11,6 +12,7 @@ from agent.node.config import TemplateSource
 
 INDEX_LIMIT_BYTES = 64 << 20
 SIGNATURE_LIMIT_BYTES = 1 << 20
+PRODUCT_LISTS = 16
 
 
 def catalogue(source: TemplateSource, web: Web) -> tuple[Template, ...]:
@@ -48,8 +50,11 @@ def _simplestreams(source: TemplateSource, web: Web) -> tuple[Template, ...]:
     base = source.url.rstrip("/")
     index = f"{base}/{simplestreams.INDEX}"
     found: list[Template] = []
-    for path in simplestreams.product_lists(web.read(index, INDEX_LIMIT_BYTES), index):
-        address = f"{base}/{path.lstrip('/')}"
+    paths = simplestreams.product_lists(web.read(index, INDEX_LIMIT_BYTES), index)
+    if len(paths) > PRODUCT_LISTS:
+        raise TemplateError(f"the index names more than {PRODUCT_LISTS} image lists", where=index)
+    for path in paths:
+        address = f"{base}/{quote(path.lstrip('/'), safe='/:')}"
         document = web.read(address, INDEX_LIMIT_BYTES)
         found += simplestreams.templates(document, base, address)
     return tuple(found)

@@ -8,16 +8,17 @@ from __future__ import annotations
 
 import hashlib
 import os
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
-from agent.core.files import write_atomically
+from agent.core.files import temporary_path, write_atomically
 from agent.core.lock import locked
 from agent.guests.templates import sums
-from agent.guests.templates.catalogue import TemplateError, spellings, suffix_of
+from agent.guests.templates.catalogue import TemplateError, check_name, spellings, suffix_of
 
 FOLDER = Path("/var/lib/slipway/templates")
 PARTIAL = ".partial"
@@ -70,14 +71,23 @@ class Store:
 
     @contextmanager
     def partial(self, key: str) -> Iterator[Path]:
-        """Where the content of this digest is put together; one process at a time has it."""
+        """Where the content of this digest is put together; one process at a time has it.
+
+        Raises TemplateError for a key that is not a plain file name.
+        """
+        if not re.fullmatch("[0-9A-Za-z]{1,128}", key):
+            raise TemplateError(f"this cannot be the digest of a template: {key[:200]!r}")
         folder = self.folder / PARTIAL
         folder.mkdir(parents=True, exist_ok=True)
         with locked(folder / f"{key}.lock"):
             yield folder / key
 
     def keep(self, name: str, suffix: str, file: Path) -> Entry:
-        """Take the verified file, of the same file system, into the store under this name."""
+        """Take the verified file, of the same file system, into the store under this name.
+
+        Raises TemplateError for a name that would lead out of the store.
+        """
+        check_name(name)
         with file.open("rb") as stream:
             digest = hashlib.file_digest(stream, "sha256").hexdigest()
             os.fsync(stream.fileno())
@@ -104,10 +114,12 @@ class Store:
 
     def also_call(self, entry: Entry, name: str) -> Entry:
         """Give a template one more name, without another copy."""
-        link = self.folder / PARTIAL / f"{entry.sha256}.link"
-        link.unlink(missing_ok=True)
+        link = temporary_path(self.folder / PARTIAL / entry.sha256)
         os.link(entry.path, link)
-        return self.keep(name, suffix_of(entry.path.name), link)
+        try:
+            return self.keep(name, suffix_of(entry.path.name), link)
+        finally:
+            link.unlink(missing_ok=True)
 
     def _digests(self) -> dict[str, str]:
         file = self.folder / sums.FILE

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from urllib.parse import quote
 
 from agent.core.values import TEMPLATE_NAME
-from agent.guests.templates.catalogue import Template, TemplateError, suffix_of
+from agent.guests.templates.catalogue import Template, TemplateError, keep_valid, suffix_of
 
 FILE = "SHA256SUMS"
 LINE = re.compile(r"(?P<digest>[0-9a-f]{64}) [ *](?:\./)?(?P<path>.+)")
@@ -36,7 +36,7 @@ def text_of(digests: Mapping[str, str]) -> str:
 def templates(text: str, folder: str) -> tuple[Template, ...]:
     """The templates of a folder, which is an address or an absolute path. Raises TemplateError."""
     escape = quote if "://" in folder else str
-    return tuple(
+    found = (
         Template(
             names=(name_of(path),),
             location=f"{folder.rstrip('/')}/{escape(path)}",
@@ -44,6 +44,7 @@ def templates(text: str, folder: str) -> tuple[Template, ...]:
         )
         for path, digest in parse(text, f"{folder}/{FILE}").items()
     )
+    return tuple(keep_valid(found))
 
 
 def name_of(path: str) -> str:

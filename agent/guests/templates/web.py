@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -13,7 +14,7 @@ from typing import TypeVar
 import requests
 from urllib3.exceptions import HTTPError
 
-from agent.guests.templates.catalogue import TemplateError
+from agent.guests.templates.catalogue import TemplateError, printable
 from agent.guests.templates.room import make_room
 
 CHUNK_BYTES = 1 << 16
@@ -59,12 +60,12 @@ class Web:
                 passed = [place.url for place in (*response.history, response)]
                 if url.startswith("https:") and any(not x.startswith("https:") for x in passed):
                     raise TemplateError("the server leads to an address without TLS", where=url)
-                content = b""
+                content = bytearray()
                 for chunk in _chunks(response):
                     content += chunk
                     if len(content) > limit_bytes:
                         raise TemplateError(f"is larger than {limit_bytes} bytes", where=url)
-                return content
+                return bytes(content)
 
         return self._persist(attempt, url, lambda: 0)
 
@@ -122,12 +123,11 @@ class Web:
                 verify=verify,
                 proxies={"http": self.proxy, "https": self.proxy} if self.proxy else {},
             )
+            status = printable(f"the server says {response.status_code} {response.reason}")
             if response.status_code in PASSING:
-                raise CutOff(f"the server says {response.status_code} {response.reason}")
+                raise CutOff(status)
             if response.status_code not in (OK, PARTIAL, RANGE_REFUSED):
-                raise TemplateError(
-                    f"the server says {response.status_code} {response.reason}", where=url
-                )
+                raise TemplateError(status, where=url)
             yield response
 
     @contextmanager
@@ -146,7 +146,7 @@ def _receive(
 ) -> None:
     """Append what comes. Raises TemplateError, and CutOff when it ends early."""
     length = response.headers.get("Content-Length", "")
-    total = have + int(length) if length.isdigit() else None
+    total = have + int(length) if re.fullmatch("[0-9]{1,19}", length) else None
     if None not in (size, total) and size != total:
         raise TemplateError(
             f"the file has {total} bytes, the catalogue says {size}", where=response.url
@@ -188,4 +188,4 @@ def _reason(error: Exception) -> str:
     """The innermost reason, without the objects that requests and urllib3 print around it."""
     inner = error.args[0] if error.args else error
     inner = getattr(inner, "reason", inner)
-    return str(inner).rpartition(">: ")[2] or type(error).__name__
+    return printable(str(inner).rpartition(">: ")[2]) or type(error).__name__
