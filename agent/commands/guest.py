@@ -5,13 +5,14 @@ from __future__ import annotations
 import argparse
 import json
 import logging
+import os
 import sys
 from collections.abc import Sequence
 from pathlib import Path
 
 from agent.cluster.names import own_name
 from agent.cluster.pacemaker.cib import Cib
-from agent.core.commands import add_explain, execute
+from agent.core.commands import Command, add_explain, execute
 from agent.core.errors import Retry
 from agent.guests import look, power, recovery, shutdown
 from agent.guests.backup import schedule
@@ -22,6 +23,7 @@ from agent.guests.maintenance import work as maintenance
 from agent.guests.model import Guest, Owned
 from agent.guests.replication import refresh as replication
 from agent.node import hypervisor
+from agent.node.guest_lock import lock_guest
 from agent.upgrade import wake as upgrade
 
 log = logging.getLogger(__name__)
@@ -115,6 +117,14 @@ def show(options: argparse.Namespace) -> int:
 
 def run_power(options: argparse.Namespace) -> int:
     """Start or stop a guest. Raises SlipwayError."""
+    # Members of the group libvirt may start and stop VMs, but only root can take a lock.
+    skip = options.explain or os.geteuid() != 0
+    with lock_guest(options.name, f"guest {options.action}", skip=skip):
+        execute(_plan_power(options), explain=options.explain)
+    return 0
+
+
+def _plan_power(options: argparse.Namespace) -> Sequence[Command]:
     resource = power.resource_of(options.kind, options.name)
     # Who is under HA may be anywhere.
     here: Sequence[str] = ()
@@ -122,11 +132,9 @@ def run_power(options: argparse.Namespace) -> int:
         here = [each.name for each in hypervisor.machines()]
     elif not resource:
         here = containers.names()
-    commands = power.plan(
+    return power.plan(
         options.action, options.kind, options.name, resource, here, force=options.force
     )
-    execute(commands, explain=options.explain)
-    return 0
 
 
 def run_sync(_options: argparse.Namespace) -> int:
@@ -168,5 +176,6 @@ def run_may_start(options: argparse.Namespace) -> int:
 
 def run_give(options: argparse.Namespace) -> int:
     """Give a guest away."""
-    give(options.kind, options.name, options.node)
+    with lock_guest(options.name, "guest give"):
+        give(options.kind, options.name, options.node)
     return 0

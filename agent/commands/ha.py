@@ -3,19 +3,24 @@
 from __future__ import annotations
 
 import argparse
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, nullcontext
+from pathlib import Path
 from typing import TypeAlias
 
 from agent.cluster import ha, status
 from agent.cluster.names import own_name
 from agent.core.commands import Command, add_explain, execute, perform
 from agent.core.errors import SlipwayError
+from agent.core.lock import locked
 from agent.guests.definitions import look as definitions
 from agent.guests.definitions.sync import sync
 from agent.guests.ha import look, plan
 from agent.guests.ha.model import Group, Guest, Listed
+from agent.node.guest_lock import lock_guests
 
 Actions: TypeAlias = "argparse._SubParsersAction[argparse.ArgumentParser]"
+LOCK = Path("/run/slipway/ha.lock")
 
 
 def add_parser(commands: Actions) -> None:
@@ -91,29 +96,39 @@ def enable(_options: argparse.Namespace) -> int:
     return 0
 
 
+@contextmanager
+def _lock(options: argparse.Namespace, operation: str, *guests: str) -> Iterator[None]:
+    """Lock the guests, then the HA configuration: changes share groups and cluster properties."""
+    with lock_guests(guests, operation, skip=options.explain):
+        with nullcontext() if options.explain else locked(LOCK):
+            yield
+
+
 def add(options: argparse.Namespace) -> int:
     """Put a guest under HA. Its definition is with all members first."""
-    seen = look.ha_situation(own_name())
-    if not options.explain and not seen.why_off:
-        sync()
-    candidate = look.candidate(options.guest)
-    commands = plan.add(candidate, options.group, seen, failback=options.failback)
-    return _do(options, commands)
+    with _lock(options, "ha add", options.guest):
+        seen = look.ha_situation(own_name())
+        if not options.explain and not seen.why_off:
+            sync()
+        candidate = look.candidate(options.guest)
+        commands = plan.add(candidate, options.group, seen, failback=options.failback)
+        return _do(options, commands)
 
 
 def remove(options: argparse.Namespace) -> int:
     """Take a guest out of HA."""
-    seen = look.ha_situation(own_name())
-    key, _ = look.known(options.guest)
-    found = look.listed(seen.own)
-    node = next((one.node for one in found.guests if one.name == options.guest), None)
-    copied = key in definitions.copies()
-    removal = plan.remove(key, seen, node=node, copied=copied)
-    _do(options, removal.begin)
-    if options.explain:
-        return _do(options, removal.finish)
-    perform(removal.finish, undo=False)
-    return 0
+    with _lock(options, "ha remove", options.guest):
+        seen = look.ha_situation(own_name())
+        key, _ = look.known(options.guest)
+        found = look.listed(seen.own)
+        node = next((one.node for one in found.guests if one.name == options.guest), None)
+        copied = key in definitions.copies()
+        removal = plan.remove(key, seen, node=node, copied=copied)
+        _do(options, removal.begin)
+        if options.explain:
+            return _do(options, removal.finish)
+        perform(removal.finish, undo=False)
+        return 0
 
 
 def add_group(options: argparse.Namespace) -> int:
@@ -121,12 +136,14 @@ def add_group(options: argparse.Namespace) -> int:
     group = Group(
         name=options.name, nodes=_priorities(options.nodes), restricted=options.restricted
     )
-    return _do(options, plan.set_group(group, look.ha_situation(own_name())))
+    with _lock(options, "ha group add"):
+        return _do(options, plan.set_group(group, look.ha_situation(own_name())))
 
 
 def remove_group(options: argparse.Namespace) -> int:
     """Give a group up."""
-    return _do(options, plan.remove_group(options.name, look.ha_situation(own_name())))
+    with _lock(options, "ha group remove"):
+        return _do(options, plan.remove_group(options.name, look.ha_situation(own_name())))
 
 
 def show(options: argparse.Namespace) -> int:

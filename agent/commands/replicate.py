@@ -9,6 +9,7 @@ from agent.core.commands import add_explain
 from agent.core.duration import duration
 from agent.guests.replication import aside, work
 from agent.guests.replication.work import Newer, Row
+from agent.node.guest_lock import lock_guest
 
 EVERY = datetime.timedelta(minutes=15)
 
@@ -63,13 +64,15 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
 def add(options: argparse.Namespace) -> int:
     """Begin or change a job."""
     every = int(options.every.total_seconds())
-    work.add(options.guest, options.nodes, every, show=options.explain)
+    with lock_guest(options.guest, "replicate add", skip=options.explain):
+        work.add(options.guest, options.nodes, every, show=options.explain)
     return 0
 
 
 def remove(options: argparse.Namespace) -> int:
     """End a job."""
-    work.remove(options.guest, show=options.explain)
+    with lock_guest(options.guest, "replicate remove", skip=options.explain):
+        work.remove(options.guest, show=options.explain)
     return 0
 
 

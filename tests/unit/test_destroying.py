@@ -29,6 +29,7 @@ PROVEN = {
     "agent/guests/containers/lvm.py": "a volume that was just made; a snapshot that a person names",
     "agent/guests/containers/zfs.py": "a snapshot that a person names; `rollback` adds the proofs",
     "agent/guests/ha/plan.py": "every member has the definition",
+    "agent/guests/ha/transaction.py": "temporary files with the name of this run",
     "agent/guests/migration/plan.py": "the guest has arrived, and no other needs the disks",
     "agent/guests/replication/plan.py": "units with Slipway's name",
     "agent/guests/replication/snapshots.py": "a snapshot of syncoid that no target needs",

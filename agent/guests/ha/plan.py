@@ -16,7 +16,7 @@ from agent.core.proofs import absent
 from agent.guests.definitions.look import LIBVIRT
 from agent.guests.definitions.model import Claim, copy_of, guest, title
 from agent.guests.ha.model import COPY_STORAGE, RETURNS, STAYS, Group, Resource
-from agent.guests.ha.transaction import transaction
+from agent.guests.ha.transaction import resource_exists, transaction
 
 NAME = re.compile(r"[a-z][a-z0-9-]{0,40}")
 LARGEST = 999
@@ -106,10 +106,8 @@ def add(
     forget = command("virsh", "undefine", name, "--keep-nvram", "--keep-tpm")
     # Pacemaker does it too, when it starts the machine here.
     gone = absent("test", "-e", LIBVIRT / f"{name}.xml", otherwise="libvirt has its definition")
-    return (
-        *transaction(changes),
-        *((replace(forget, reached=gone),) if kind == "vm" and candidate.defined else ()),
-    )
+    forget = replace(forget, proofs=(resource_exists(candidate.key),), reached=gone)
+    return (*transaction(changes), *((forget,) if kind == "vm" and candidate.defined else ()))
 
 
 def migrate_options(copied: Sequence[str]) -> tuple[str, ...]:

@@ -6,11 +6,12 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from agent.cluster.pacemaker.guard import pcs_change
-from agent.core.commands import Command, command
+from agent.core.commands import THIS_RUN, Command, command
+from agent.core.proofs import Proof, proof
 
-# Root alone writes there; the last change stays to be read.
+# Only root can read it. Each run has its own files, so runs cannot overwrite each other's changes.
 FOLDER = Path("/run/slipway/cib")
-BEFORE, AFTER = FOLDER / "before.xml", FOLDER / "after.xml"
+BEFORE, AFTER = FOLDER / f"before-{THIS_RUN}.xml", FOLDER / f"after-{THIS_RUN}.xml"
 
 
 def offline(words: Iterable[str], file: Path = AFTER) -> Command:
@@ -23,10 +24,19 @@ def transaction(changes: Iterable[Iterable[str]]) -> tuple[Command, ...]:
 
     changes: arguments of pcs.
     """
+    clean_up = ("rm", "--force", BEFORE, AFTER)
     return (
-        command("install", "--directory", "--mode=0700", FOLDER),
+        command("install", "--directory", "--mode=0700", FOLDER, undo=clean_up),
         command("pcs", "cluster", "cib", BEFORE),
         command("cp", BEFORE, AFTER),
         *(offline(words) for words in changes),
         pcs_change("cluster", "cib-push", AFTER, f"diff-against={BEFORE}"),
+        command(*clean_up),
     )
+
+
+def resource_exists(resource: str) -> Proof:
+    """Verify that the live CIB has the resource. pcs also succeeds when it has pushed nothing."""
+    query = ("cibadmin", "--query", "--xpath", f"//resources//primitive[@id='{resource}']")
+    missing = f"Pacemaker has no resource {resource}, so the guest is not HA-managed"
+    return proof(*query, says=f'id="{resource}"', otherwise=missing)

@@ -34,6 +34,7 @@ from agent.guests.maintenance.plan import check
 from agent.guests.migration.plan import by_pacemaker
 from agent.guests.migration.work import cluster, migrate, moving
 from agent.node import config
+from agent.node.guest_lock import lock_guest, lock_guests
 
 UNIT = "slipway-maintenance.service"
 # A file for each guest that was shut down, and starts again when the maintenance ends.
@@ -159,15 +160,16 @@ def _move(one: str, node: str, own: str, shared: Texts, stopped: Path) -> None:
     if guest(one)[0] == "vm":
         migrate(guest(one)[1], node, own, show=False)
         return
-    members = cluster(own)
-    if node not in look.takers(own, members.nodes, away(shared.texts())):
-        raise Retry(f"{node} takes no guests now")
-    containers.catch_up(one, node, shared)
-    what = moving(guest(one)[1])
-    if what.resource is None:
-        containers.send(one, node, shared, stopped)
-    else:
-        run(by_pacemaker(what, what.resource, node, members).argv)
+    with lock_guest(guest(one)[1], "maintenance"):
+        members = cluster(own)
+        if node not in look.takers(own, members.nodes, away(shared.texts())):
+            raise Retry(f"{node} takes no guests now")
+        containers.catch_up(one, node, shared)
+        what = moving(guest(one)[1])
+        if what.resource is None:
+            containers.send(one, node, shared, stopped)
+        else:
+            run(by_pacemaker(what, what.resource, node, members).argv)
 
 
 def _empty(own: str, state: Maintenance, shared: Texts) -> None:
@@ -177,7 +179,8 @@ def _empty(own: str, state: Maintenance, shared: Texts) -> None:
     shutdown.hand_over(shutdown.RAN, STOPPED)
     stops = {_key(row) for row in made.rows if row.fate == "is shut down"}
     seconds = config.load().shutdown_seconds
-    shutdown.shut_down(seconds, STOPPED, only=stops)
+    with lock_guests((guest(one)[1] for one in stops), "maintenance"):
+        shutdown.shut_down(seconds, STOPPED, only=stops)
     for row in made.rows:
         if own not in maintained(shared.texts()):
             log.info("the maintenance has ended before the node was empty")

@@ -165,10 +165,14 @@ def _forget(key: str, before: Job | None, after: Job | None, shared: Texts) -> N
 
 def run_job(name: str, *, show: bool) -> None:
     """Replicate now, to every target. Raises SlipwayError that names those that failed."""
+    with lock_guest(name, "replication", skip=show):
+        _run_job(name, show=show)
+
+
+def _run_job(name: str, *, show: bool) -> None:
     own = own_name()
     key, _ = ha.known(name)
-    # A schedule that comes due while somebody runs it by hand waits. The guest may move meanwhile.
-    with lock_guest(name, "replication", skip=show), nullcontext() if show else alone(key):
+    with nullcontext() if show else alone(key):
         here, what = cluster(own), disks(name)
         job = plan.check_run(what, here, ha.placement(what.key))
         if show:

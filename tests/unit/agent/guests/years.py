@@ -137,6 +137,10 @@ class Years(World):
             case "cibadmin", "--query", "--scope", "resources":
                 pairs = (f"<nvpair name='config' value='{copy_of(k)}'/>" for k in self.managed)
                 return f"<resources>{''.join(pairs)}</resources>"
+            case "cibadmin", "--query", "--xpath", query:
+                return "".join(f'<primitive id="{k}"/>' for k in self.managed if f"'{k}'" in query)
+            case "rm", "--force", *_:
+                pass
             case "pcs", "-f", _, "resource", "create", name, *_:
                 self.managed.add(name)
             case "pcs", "resource", "delete", "--force", name:

@@ -39,8 +39,10 @@ class Node:
 
     def run(self, argv, *, check=True, **_options):
         match [str(word) for word in argv]:
-            case ["install" | "cp", *_]:
+            case ["install" | "cp" | "rm", *_]:
                 pass
+            case ["cibadmin", "--query", *_]:
+                return Result(tuple(argv), int(not self.under_ha), '<primitive id="vm-web"/>', "")
             case ["pcs", "cluster", "cib", _]:
                 self.wanted = self.under_ha
             case ["pcs", "-f", _, "resource", "create", "vm-web", *_]:

@@ -45,7 +45,7 @@ def test_a_machine_gets_a_resource_and_its_definition_is_the_copy() -> None:
         "'migrate_options=--p2p --unsafe --tunnelled'",
     ):
         assert word in create
-    assert said.endswith("\nvirsh undefine web --keep-nvram --keep-tpm")
+    assert said.endswith("&& virsh undefine web --keep-nvram --keep-tpm")
     assert "constraint" not in said
 
 
@@ -151,7 +151,7 @@ def test_a_group_is_an_attribute_of_its_nodes() -> None:
     said = explain(set_group(PROD, replace(HERE, groups={})))
     assert "node attribute node1 slipway-group-prod=300" in said
     changed = PROD.model_copy(update={"nodes": {"node2": 100}})
-    lines = explain(set_group(changed, HERE)).splitlines()[3:-1]
+    lines = explain(set_group(changed, HERE)).splitlines()[3:-2]
     assert [line.partition("attribute ")[2] for line in lines] == [
         "node1 slipway-group-prod=",
         "node3 slipway-group-prod=",

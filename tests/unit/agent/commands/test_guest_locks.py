@@ -1,0 +1,66 @@
+"""Every command that changes a guest takes the guest's lock before it does anything else."""
+
+import argparse
+
+import pytest
+
+from agent.__main__ import dispatch, make_parser
+from agent.core import command
+from agent.node import guest_lock
+
+GROUPS = ("guest", "ha", "migrate", "replicate")
+# The arguments that make each command change the guest "web".
+CHANGING = {
+    "guest give": "vm web node2",
+    "guest start": "machine web",
+    "guest stop": "container web --force",
+    "ha add": "web",
+    "ha remove": "web",
+    "migrate": "web node2",
+    "replicate add": "web node2",
+    "replicate remove": "web",
+    "replicate run": "web",
+}
+UNLOCKED = {
+    "it only reads": ("guest list", "ha group list", "ha list", "replicate list"),
+    "it changes no single guest": ("guest sync", "ha enable", "ha group add", "ha group remove"),
+    "the node's shutdown and boot cannot wait": ("guest resume", "guest shut-down"),
+    "a hook or resource agent calls it, possibly for the holder of the lock": (
+        "guest may-start",
+        "replicate finish",
+    ),
+    "the guest's node calls it, and holds the lock there": ("replicate set-aside",),
+}
+
+
+class Locked(BaseException):
+    """Ends a command when it asks for the lock of "web"."""
+
+
+def list_commands(parser, words=()):
+    groups = [each for each in parser._actions if isinstance(each, argparse._SubParsersAction)]
+    if not groups:
+        yield " ".join(words)
+    for group in groups:
+        for name, child in group.choices.items():
+            yield from list_commands(child, (*words, name))
+
+
+def test_every_command_is_classified():
+    found = [name for group in GROUPS for name in list_commands(make_parser(group))]
+    assert sorted(found) == sorted([*CHANGING, *sum(UNLOCKED.values(), ())])
+
+
+@pytest.mark.parametrize("name", CHANGING)
+def test_the_lock_comes_first(name, monkeypatch):
+    open_lock = guest_lock._open_lock
+
+    def stop_at_web(guest, folder):
+        if guest == "web":
+            raise Locked
+        return open_lock(guest, folder)
+
+    monkeypatch.setattr(guest_lock, "_open_lock", stop_at_web)
+    monkeypatch.setattr(command.sh, "Command", lambda program: pytest.fail(f"{program} ran"))
+    with pytest.raises(Locked):
+        dispatch(f"{name} {CHANGING[name]}".split())

@@ -1,0 +1,63 @@
+"""Two changes of the CIB at the same time both take effect, or the VM keeps its definition."""
+
+import pytest
+
+from agent.core.command import Result
+from agent.core.commands import perform
+from agent.core.proofs import NotProven
+from agent.guests.definitions.model import Claim
+from agent.guests.ha.model import Group
+from agent.guests.ha.plan import Candidate, HaSituation, add, set_group
+
+SITUATION = HaSituation("node1", frozenset({"node1"}))
+
+
+class Pcs:
+    """A CIB is a set of changes. meanwhile: runs once, just before the first push."""
+
+    def __init__(self, meanwhile):
+        self.meanwhile, self.cib, self.files, self.undefined = [meanwhile], set(), {}, set()
+
+    def run(self, argv, **_options):
+        match argv:
+            case "pcs", "cluster", "cib", file:
+                self.files[file] = set(self.cib)
+            case "cp", source, target:
+                self.files[target] = set(self.files[source])
+            case "pcs", "-f", file, "resource" | "node", _, name, *_:
+                self.files[file].add(name)
+            case "pcs", "cluster", "cib-push", file, against:
+                while self.meanwhile:
+                    self.meanwhile.pop()(self)
+                self.cib |= self.files[file] - self.files[against.partition("=")[2]]
+            case "rm", _, *files:
+                self.files = {name: cib for name, cib in self.files.items() if name not in files}
+            case "cibadmin", *_:
+                return Result(argv, 0, " ".join(f'id="{name}"' for name in self.cib), "")
+            case "virsh", "undefine", name, *_:
+                self.undefined.add(name)
+        return Result(argv, 0, "", "")
+
+
+def add_vm(name, pcs):
+    candidate = Candidate(f"vm-{name}", Claim("node1", ("1" * 64,)))
+    perform(add(candidate, None, SITUATION, failback=False), pcs.run)
+
+
+def test_two_guests_are_added_at_once():
+    pcs = Pcs(lambda pcs: add_vm("db", pcs))
+    add_vm("web", pcs)
+    assert (pcs.cib, pcs.undefined, pcs.files) == ({"vm-web", "vm-db"}, {"web", "db"}, {})
+
+
+def test_a_group_and_a_guest_are_added_at_once():
+    pcs = Pcs(lambda pcs: add_vm("db", pcs))
+    perform(set_group(Group(name="prod", nodes={"node1": 1}, restricted=False), SITUATION), pcs.run)
+    assert pcs.cib == {"node1", "vm-db"}
+
+
+def test_a_vm_keeps_its_definition_when_the_push_changed_nothing():
+    pcs = Pcs(lambda pcs: [cib.clear() for cib in pcs.files.values()])
+    with pytest.raises(NotProven, match="Pacemaker has no resource vm-web"):
+        add_vm("web", pcs)
+    assert not pcs.undefined
