@@ -29,7 +29,7 @@ from agent.guests.backup.schedule import schedules
 from agent.guests.definitions.model import claims, copy_of, guest
 from agent.guests.definitions.replicas import jobs
 from agent.guests.ha.model import groups, properties, resources
-from agent.node import config
+from agent.node import config, template_logins
 from agent.node.storage import GuestStorage
 from agent.storages import registry
 from agent.storages.disks import ZVOLS, disks_of
@@ -90,7 +90,7 @@ def save(place: Path, keep: int) -> Path:
 
 def _files() -> dict[str, bytes]:
     """The text of each file by its name in the archive."""
-    paths = [SETTINGS, *STORAGES.glob("*"), *DEFINITIONS.glob("*.*")]
+    paths = [SETTINGS, template_logins.PATH, *STORAGES.glob("*"), *DEFINITIONS.glob("*.*")]
     found = {
         f"{path.parent.name}/{path.name}": path.read_bytes() for path in paths if path.is_file()
     }

@@ -15,6 +15,7 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.core.command import run
 from agent.core.errors import SlipwayError
 from agent.guests import recovery
+from agent.node import template_logins
 from agent.node.storage import MOUNTS
 from agent.storages import registry
 from agent.storages.model import Nfs, Smb
@@ -59,6 +60,7 @@ def key(tmp_path: Path) -> Iterator[Path]:
         stand_in("cibadmin", f"cat <<'END'\n{CIB.format(text)}\nEND")
         recovery.SETTINGS.parent.mkdir(exist_ok=True)
         recovery.SETTINGS.write_text('fqdn = "node1.example.org"\n')
+        template_logins.PATH.write_text("{}")
         registry.save("nas", Nfs(server="192.0.2.9", export="/export"), "")
         registry.save("files", Smb(server="nas", share="x", username="anna"), "top secret")
         recovery.DEFINITIONS.mkdir(parents=True)
@@ -83,6 +85,7 @@ def test_a_key_and_the_backups_say_what_brings_the_cluster_back(key: Path, tmp_p
     assert (folder / "storages/files.secret").read_text() == "top secret"
     assert (folder / "definitions/vm-web.xml").read_text() == WEB
     assert (folder / "slipway/node.toml").exists()
+    assert (folder / "slipway/template-logins.json").exists()
     lines = recovery.commands(folder, "nas")
     assert lines == (
         "# on every node",
