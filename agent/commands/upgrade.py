@@ -14,8 +14,9 @@ from pathlib import Path
 from agent.cluster import local
 from agent.cluster.names import own_name
 from agent.cluster.pacemaker import configuration
+from agent.cluster.trust.records import Texts
 from agent.core.errors import SlipwayError
-from agent.upgrade import checks, look, order, releases, wake, work
+from agent.upgrade import checks, look, old_system, order, releases, wake, work
 from agent.upgrade.checks import NAMES, Check
 from agent.upgrade.model import NODE, UPGRADE, Progress, Upgrade, goes_on, progress, upgrade
 from agent.upgrade.releases import Release
@@ -62,8 +63,9 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
     returning = actions.add_parser(
         "rollback",
         help="have a node start its old system",
-        description="Have a node start the system that it had before the upgrade, which it keeps "
-        "for a week. What the cluster, guests and people have changed since is taken along.",
+        description="Restore the packages that a node had before the upgrade; this is possible for "
+        "a week. Guests, data and the administrator's configuration stay as they are. The node is "
+        "drained and reboots twice.",
     )
     returning.add_argument("node", metavar="NODE")
     returning.set_defaults(function=rollback)
@@ -71,15 +73,21 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
         function=check_node
     )
     actions.add_parser(
+        "installed", description="Print this node's package version and site key digest as JSON."
+    ).set_defaults(function=show_installation)
+    actions.add_parser(
+        "prepare-rollback", description="Give the old system this release's rollback program."
+    ).set_defaults(function=prepare_rollback)
+    actions.add_parser(
         "tonight",
         description="Whether this member installs security updates tonight: exit status 0 or 1.",
     ).set_defaults(function=is_tonight)
     actions.add_parser(
         "work", description="Do what this node has to do for an upgrade."
     ).set_defaults(function=run_work)
-    actions.add_parser("forget", description="Remove an old system after a week.").set_defaults(
-        function=run_forget
-    )
+    actions.add_parser(
+        "forget", description="Remove old systems and kernels after a week."
+    ).set_defaults(function=run_forget)
 
 
 def check(options: argparse.Namespace) -> int:
@@ -98,9 +106,27 @@ def check(options: argparse.Namespace) -> int:
 
 def _in_the_way(release: Release, source: str | Path) -> list[Check]:
     own = own_name()
-    address = f"file:{source.resolve() / release.name}" if isinstance(source, Path) else source
-    of_release = look.of_release(own, release.name, address)
-    return [*look.of_cluster(own), *look.of_nodes(own), *of_release]
+    nodes = look.read_installations(own)
+    mixed = len({each.version for each in nodes.values()}) > 1
+    of_release = look.of_release(own, release.name, _locate(release, source), repeat=mixed)
+    return [*look.of_cluster(own), *look.of_nodes(own), *of_release, *checks.of_keys(own, nodes)]
+
+
+def _locate(release: Release, source: str | Path) -> str:
+    """Return the address of a release for this node's apt."""
+    return f"file:{source.resolve() / release.name}" if isinstance(source, Path) else source
+
+
+def show_installation(_options: argparse.Namespace) -> int:
+    """Print what this node has installed, for the member that checks."""
+    print(releases.read_installation().model_dump_json())
+    return 0
+
+
+def prepare_rollback(_options: argparse.Namespace) -> int:
+    """As the package's postinst runs it."""
+    old_system.prove_kept()
+    return 0
 
 
 def check_node(_options: argparse.Namespace) -> int:
@@ -124,9 +150,9 @@ def start(options: argparse.Namespace) -> int:
         if isinstance(source, Path):
             print(f"copying {release.name} …", flush=True)
             source = releases.share(source / release.name, _own_address(own))
-    nodes = order.of_nodes(own)
+    nodes = _leave_out_upgraded(order.of_nodes(own), release, own, texts)
     for node in nodes:
-        place.replace(NODE + node, Progress(time=int(time.time())).model_dump_json())
+        _swap(place, texts, NODE + node, Progress(time=int(time.time())).model_dump_json())
     what = Upgrade(
         release=release.name,
         source=source,
@@ -135,10 +161,31 @@ def start(options: argparse.Namespace) -> int:
         pause=options.pause,
         begun=int(time.time()),
     )
-    place.replace(UPGRADE, what.model_dump_json())
+    _swap(place, texts, UPGRADE, what.model_dump_json())
     wake.wake(own, place.texts())
     print(f"{' → '.join(nodes)}: see `slipway upgrade status`; it goes on by itself")
     return 0
+
+
+def _swap(place: Texts, texts: dict[str, str], name: str, text: str) -> None:
+    """Write a record, unless it has changed since `texts` were read. Raises SlipwayError."""
+    if not place.compare_and_swap(name, texts.get(name), text):
+        raise SlipwayError(
+            "another command has changed the upgrade meanwhile", hint="see: slipway upgrade status"
+        )
+
+
+def _leave_out_upgraded(
+    nodes: tuple[str, ...], release: Release, own: str, texts: dict[str, str]
+) -> tuple[str, ...]:
+    """Return the nodes that lack the release; all of them if a repetition was accepted."""
+    version = f"{release.version}+{release.build}"
+    upgraded = {
+        node
+        for node, installation in look.read_installations(own).items()
+        if installation.version == version and progress(texts, node).step != "failed"
+    }
+    return tuple(node for node in nodes if node not in upgraded) or nodes
 
 
 def _find(options: argparse.Namespace, stack: ExitStack) -> tuple[Release, str | Path]:
@@ -193,7 +240,7 @@ def resume(options: argparse.Namespace) -> int:
     for node in what.order:
         if node != options.skip and progress(texts, node).step == "failed":
             work.say(node, "waiting", place)
-    place.replace(UPGRADE, what.model_copy(update={"pause": False}).model_dump_json())
+    _swap(place, texts, UPGRADE, what.model_copy(update={"pause": False}).model_dump_json())
     wake.wake(own_name(), place.texts())
     return 0
 

@@ -47,6 +47,7 @@ READ_ONLY = (
     "template list",
     "token list",
     "upgrade check",
+    "upgrade installed",
     "upgrade status",
     "upgrade tonight",
     "watch show",

@@ -9,25 +9,40 @@ from pathlib import Path
 
 from agent.core.command import run
 from agent.health.model import Health, Updates
-from agent.node.boot.kernels import installed_kernels
+from agent.node.boot.kernels import installed_kernels, select_with_zfs
 
+ROOT = Path("/")
 SECONDS = 120
 # A simulation needs no lock, so an administrator's apt is not disturbed.
-ARGV = ("apt-get", "--simulate", "--quiet", "-o", "Debug::NoLocking=true", "dist-upgrade")
+# Packages that are held or pinned until the next release are waiting too.
+ARGV = (
+    *("apt-get", "--simulate", "--quiet", "--ignore-hold", "-o", "Debug::NoLocking=true"),
+    *("-o", "Dir::Etc::PreferencesParts=/nonexistent/", "dist-upgrade"),
+)
 SECURITY = re.compile(r"^Inst (\S+) .*Debian-Security", re.MULTILINE)
 
 
 def read(before: Health, now: float) -> Updates:
     """From the lists that apt has: it fetches none."""
     said = run(ARGV, timeout=SECONDS).stdout
-    return compose(said, installed_kernels(Path("/")), os.uname().release, before.updates, now)
+    kernels = installed_kernels(ROOT)
+    bootable = select_with_zfs(ROOT, kernels) or kernels
+    unusable = kernels[: kernels.index(bootable[0])] if kernels else []
+    return compose(said, bootable, os.uname().release, before.updates, now, unusable)
 
 
 def compose(
-    said: str, kernels: Sequence[str], running: str, before: Updates, now: float
+    said: str,
+    kernels: Sequence[str],
+    running: str,
+    before: Updates,
+    now: float,
+    unusable: Sequence[str] = (),
 ) -> Updates:
-    """said: what apt would do; kernels: the newest first."""
-    waiting = tuple(SECURITY.findall(said))
+    """said: what apt would do; kernels: those that can boot, the newest first; unusable: newer
+    ones that lack the ZFS module, and so wait for a release.
+    """
+    waiting = (*SECURITY.findall(said), *(f"linux-image-{version}" for version in unusable))
     return Updates(
         security=waiting,
         since=(before.since or now) if waiting else None,

@@ -45,7 +45,7 @@ COMMANDS: dict[Subject, dict[str, tuple[str, ...]]] = {
     },
     "maintenance": {"table": ("maintenance", "table")},
     "events": {"events": ("events", "--here", "--json")},
-    "upgrade": {"checks": ("upgrade", "node")},
+    "upgrade": {"checks": ("upgrade", "node"), "installation": ("upgrade", "installed")},
 }
 # Those of a subject that share a process: they read files, or wait for Pacemaker.
 TOGETHER: dict[Subject, tuple[str, ...]] = {

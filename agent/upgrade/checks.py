@@ -11,6 +11,7 @@ from agent.guests.maintenance.model import Maintenance, Table
 from agent.health.model import Health
 from agent.overview.model import Overview
 from agent.overview.problems import value
+from agent.upgrade.releases import KEY_HINT, Installation, Simulation
 
 Name = Literal["members", "guests", "processor", "memory", "disks", "space", "zfs", "release"]
 NAMES: tuple[Name, ...] = get_args(Name)
@@ -89,6 +90,25 @@ def of_disks(found: Overview) -> Iterator[Check]:
     for each in found.problems:
         if each.level != "info" and any(word in each.name for word in HARMFUL):
             yield Check(name="disks", what=each.what, todo=each.todo, node=each.node)
+
+
+def of_release(own: str, release: Simulation, *, repeat: bool) -> Iterator[Check]:
+    """The release changes something, and removes nothing. repeat: it may be the installed one."""
+    if not release.changed and not repeat:
+        what = f"the release ({release.offered}) is already installed"
+        yield Check(name="release", what=what, todo="build a newer one: ./build.sh --refresh")
+    if release.removed:
+        what = f"{own}: the release would remove {', '.join(release.removed)}"
+        todo = "packages from elsewhere may be in the way: apt list --installed '?obsolete'"
+        yield Check(name="release", what=what, todo=todo, node=own)
+
+
+def of_keys(own: str, nodes: Mapping[str, Installation]) -> Iterator[Check]:
+    """All members trust the key with which this node has verified the release."""
+    for node, installation in sorted(nodes.items()):
+        if installation.key not in ("", nodes[own].key):
+            what = f"{node} trusts another site key than {own}"
+            yield Check(name="release", what=what, todo=KEY_HINT, node=node)
 
 
 def unaccepted(failed: Collection[Check], accepted: Collection[str]) -> list[Check]:

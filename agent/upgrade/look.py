@@ -28,6 +28,7 @@ from agent.overview.problems import value
 from agent.upgrade import checks, releases
 from agent.upgrade.checks import Check
 from agent.upgrade.old_system import root_of_node
+from agent.upgrade.releases import Installation
 from agent.upgrade.roots import OLD, LvmRoot, Root
 
 GIB = 1 << 30
@@ -144,12 +145,29 @@ def _of_esps(own: str) -> Iterator[Check]:
             yield Check(name="space", what=what, todo="apt autoremove --purge", node=own)
 
 
-def of_release(own: str, name: str, source: str) -> Iterator[Check]:
-    """That the release fits this node. source: an address for apt. Raises SlipwayError."""
-    if removed := releases.would_remove(name, source, zfs=releases.has_zfs()):
-        what = f"{own}: the release would remove {', '.join(removed)}"
-        todo = "packages from elsewhere may be in the way: apt list --installed '?obsolete'"
-        yield Check(name="release", what=what, todo=todo, node=own)
+def of_release(own: str, name: str, source: str, *, repeat: bool = False) -> Iterator[Check]:
+    """That the release fits this node. Raises SlipwayError.
+
+    source: an address for apt; repeat: it is no obstacle that this node has the release already.
+    """
+    release = releases.simulate(name, source, zfs=releases.has_zfs())
+    releases.refuse_unsupported(release, own)
+    yield from checks.of_release(own, release, repeat=repeat)
+    if held := sorted(releases.list_held().intersection(release.changed)):
+        what = f"{own}: apt holds {', '.join(held)}, which the release would upgrade"
+        yield Check(name="release", what=what, todo=f"apt-mark unhold {' '.join(held)}", node=own)
+
+
+def read_installations(own: str) -> dict[str, Installation]:
+    """Ask each member what it has installed. One of 0.2.0, or one that is off, reports nothing."""
+    cluster = configuration.read()
+    said = {
+        node.name: value(fetch(node.addresses[0], "upgrade"), "installation")
+        for node in (cluster.nodes if cluster else ())
+        if node.name != own
+    }
+    others = {name: Installation.model_validate(each or {}) for name, each in said.items()}
+    return {own: releases.read_installation(), **others}
 
 
 def _of_modules(own: str) -> Iterator[Check]:

@@ -6,8 +6,9 @@ from __future__ import annotations
 
 import json
 import platform
+import shutil
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -21,31 +22,23 @@ from agent.node import config
 from agent.node.boot import trial
 from agent.node.boot.esp import find_esp, mounted, update_esp
 from agent.node.boot.kernels import startable_kernels
-from agent.node.storage import MOUNTS
+from agent.upgrade import restore
 from agent.upgrade.model import CAME_BACK, FOLDER
 from agent.upgrade.roots import OLD, BtrfsRoot, LvmRoot, Root, ZfsRoot
 
 # When the upgrade began that it was copied for, seconds since 1970; there for as long as the copy.
 KEPT = FOLDER / "old-system"
 COPY = Path("/run/slipway/old-system")
-# In nothing that is taken along.
 PROGRAM = Path("/var/lib/slipway-take-over")
+RESTORE = Path("/var/lib/slipway-restore.py")
 UNITS = Path("/etc/systemd/system")
 UNIT = "slipway-take-over.service"
 WANTED = UNITS / "sysinit.target.wants" / UNIT
 WEEK = 7 * 86400
-# What the cluster, guests and people have changed meanwhile is not turned back.
-TAKEN_ALONG = (
-    *("etc/corosync", "etc/hosts", "etc/libvirt/lxc", "etc/libvirt/qemu", "etc/libvirt/secrets"),
-    *("etc/libvirt/storage", "etc/NetworkManager/system-connections", "etc/pacemaker", "etc/ssh"),
-    *("etc/passwd", "etc/shadow", "etc/group", "etc/gshadow", "etc/subuid", "etc/subgid"),
-    *("etc/slipway", "home", "root", "srv"),
-    *("etc/systemd/system/slipway-backup-*", "etc/systemd/system/*.wants/slipway-backup-*"),
-    *("var/lib/corosync", "var/lib/libvirt", "var/lib/lxc", "var/lib/pacemaker", "var/lib/pcsd"),
-    *("var/lib/slipway", "var/log", "var/mail", "var/spool"),
-)
-# Disks of guests have file systems of their own, and are the same for both systems.
-GUESTS = (Path("/var/lib/libvirt/images"), Path("/var/lib/slipway/guests"), MOUNTS)
+# The files of the newer system that rollbacks have replaced, in one directory each.
+REPLACED = FOLDER / "newer-system"
+# What starts guests.
+GUEST_UNITS = ("libvirtd.service", "lxc.service", "slipway-resume.service")
 
 
 def root_of_node() -> Root | None:
@@ -56,11 +49,7 @@ def root_of_node() -> Root | None:
     if kind == "zfs":
         return ZfsRoot(source)
     if kind == "btrfs" and found["fsroot"] != "/":
-        subvolume = found["fsroot"].strip("/")
-        listed = run(["btrfs", "subvolume", "list", "-o", "/"]).stdout.splitlines()
-        paths = (line.partition(" path ")[2] for line in listed)
-        inside = tuple(path.removeprefix(f"{subvolume}/") for path in paths)
-        return BtrfsRoot(f"UUID={found['uuid']}", subvolume, inside)
+        return BtrfsRoot(f"UUID={found['uuid']}", found["fsroot"].strip("/"))
     volumes = run(["lvs", "--noheadings", "--options", "vg_name,lv_name", source], check=False)
     if volumes.status == 0 and len(names := volumes.stdout.split()) == 2:
         # LVM hides a copy that is to be merged, and writes its name in brackets.
@@ -81,8 +70,7 @@ def keep(root: Root, begun: int) -> None:
     write_atomically(KEPT, "0")
     perform(root.keep())
     try:
-        with _mounted(root):
-            _teach(root)
+        _teach(root)
         own = settings.boot.kernel_parameters
         for esp in _esps(settings):
             trial.offer_old(esp, platform.release(), root.parameters(own), own)
@@ -98,12 +86,14 @@ def kept() -> int:
 
 
 def prove_kept() -> None:
-    """Raises SlipwayError without a copy that can be read: LVM gives up one that is full."""
+    """Verify that the copy can be read, and give it this release's rollback program.
+
+    Raises SlipwayError without such a copy: LVM invalidates a snapshot that is full.
+    """
     root = root_of_node()
     if root is None or not kept():
         raise SlipwayError("its old system is not there any more")
-    with _mounted(root):
-        pass
+    _teach(root)
 
 
 def is_old() -> bool:
@@ -134,6 +124,14 @@ def forget(root: Root) -> None:
     KEPT.unlink(missing_ok=True)
 
 
+def expire_replaced() -> bool:
+    """Erase the files that rollbacks replaced over a week ago. Return whether others remain."""
+    for folder in REPLACED.glob("*"):
+        if folder.stat().st_mtime < time.time() - WEEK:
+            shutil.rmtree(folder)
+    return any(REPLACED.glob("*"))
+
+
 def forget_return() -> None:
     """The others know that the old system is back."""
     CAME_BACK.unlink(missing_ok=True)
@@ -145,53 +143,70 @@ def came_back() -> bool:
 
 
 def is_stuck() -> bool:
-    """Whether this is the copy, which has not managed to become the root."""
-    return WANTED.is_symlink()
+    """Whether this is the copy, which has failed to roll the root back."""
+    return (WANTED.is_symlink() and not came_back()) or runs_from_copy()
 
 
 def settle() -> None:
     """The old system is the node's own again, with its kernels in the menu. Raises SlipwayError."""
-    boot = config.load().boot
-    kernels = startable_kernels(Path("/"), boot.kernel_parameters)
-    for uuid in boot.esps:
-        if esp := find_esp(uuid):
-            update_esp(esp, kernels, boot.kernel_parameters, Path("/"))
+    sync_boot()
     for folder in _esps(config.load()):
         trial.forget_old(folder)
     KEPT.unlink(missing_ok=True)
-    root = root_of_node()
-    if isinstance(root, LvmRoot) and root.volume != OLD:
-        # The initrd begins the merge, and nobody waits for its end: the copy would keep its name.
-        run(["vgchange", "--poll", "y", root.group])
+
+
+def sync_boot() -> None:
+    """Put the installed kernels and boot loaders on each ESP. Raises SlipwayError."""
+    boot = config.load().boot
+    if found := [esp for uuid in boot.esps if (esp := find_esp(uuid))]:
+        kernels = startable_kernels(Path("/"), boot.kernel_parameters)
+        for esp in found:
+            update_esp(esp, kernels, boot.kernel_parameters, Path("/"))
 
 
 def runs_from_copy() -> bool:
-    """LVM takes a copy back at the next start. Raises SlipwayError."""
+    """Whether the root is the snapshot on LVM. Raises SlipwayError."""
     root = root_of_node()
     return isinstance(root, LvmRoot) and root.volume == OLD
 
 
-def take_over(root: Root) -> dict[Path, str]:
-    """The program by which the copy takes over when it starts, and its unit. Pure."""
+def take_over(root: Root, esps: Sequence[str] = ()) -> dict[Path, str]:
+    """Return the files by which the copy rolls the root back when it boots.
+
+    esps: the UUIDs of the node's EFI system partitions.
+    """
     script = render(
         "agent/upgrade/take-over",
         mount=root.mount_new(),
-        paths=TAKEN_ALONG,
-        guests=" ".join(f"--exclude={path}" for path in GUESTS),
+        reserve=root.reserve(),
         settle=root.settle(),
+        esps=esps,
+        choice=trial.CHOICE,
         marker=CAME_BACK,
+        replaced=REPLACED,
+        program=PROGRAM,
+        restore=RESTORE,
+        units=UNITS,
+        unit=UNITS / UNIT,
+        wanted=WANTED,
     )
-    unit = render("agent/upgrade/take-over.service", program=PROGRAM)
-    return {PROGRAM: script, UNITS / UNIT: unit}
+    no_guests = render("agent/upgrade/no-guests.conf", program=PROGRAM)
+    return {
+        RESTORE: Path(restore.__file__).read_text(),
+        PROGRAM: script,
+        UNITS / UNIT: render("agent/upgrade/take-over.service", program=PROGRAM),
+        **{UNITS / f"{unit}.d/slipway-take-over.conf": no_guests for unit in GUEST_UNITS},
+    }
 
 
 def _teach(root: Root) -> None:
-    for path, text in take_over(root).items():
-        write_atomically(_below(path), text)
-    wanted = _below(WANTED)
-    wanted.parent.mkdir(parents=True, exist_ok=True)
-    wanted.unlink(missing_ok=True)
-    wanted.symlink_to(UNITS / UNIT)
+    with _mounted(root):
+        for path, text in take_over(root, config.load().boot.esps).items():
+            write_atomically(_below(path), text)
+        wanted = _below(WANTED)
+        if not wanted.is_symlink():
+            wanted.parent.mkdir(parents=True, exist_ok=True)
+            wanted.symlink_to(UNITS / UNIT)
 
 
 def _below(path: Path) -> Path:

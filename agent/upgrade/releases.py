@@ -5,22 +5,27 @@ They come from a web server, or from a medium that one member has and shares wit
 
 from __future__ import annotations
 
+import hashlib
+import platform
 import re
 import shutil
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import requests
 from pydantic import TypeAdapter, ValidationError
 
+from agent.cluster.packages import PACKAGES as CLUSTER_PACKAGES
 from agent.core import ports
 from agent.core.command import run
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.files import write_atomically
 from agent.core.model import Tolerant
 from agent.core.template import render
+from agent.upgrade.installed import is_older, read_versions, run_unlocked
 
 INDEX, REPOSITORY = "releases.json", "repository"
 SITE_KEY = Path("/usr/share/keyrings/slipway-site.asc")
@@ -28,6 +33,8 @@ SOURCES = Path("/etc/apt/sources.list.d/slipway.sources")
 # Below what each member offers the others, see agent.guests.templates.members.
 SHARED = Path("/var/lib/slipway/templates/.releases")
 TIMEOUT = 30.0
+# The field of a release's InRelease file that names the Debian release of its packages.
+DEBIAN_SUITE = "Debian-Suite"
 # What an upgrade brings: all that a node has, and on nodes with ZFS its modules.
 NODE, ZFS = "slipway-node", "slipway-zfs"
 APT = (
@@ -36,13 +43,19 @@ APT = (
     "--option=Dir::Etc::SourceParts=-",
     "--option=APT::Get::List-Cleanup=0",
     "--option=Acquire::Retries=3",
-    # For the security updates of the night.
-    "--option=DPkg::Lock::Timeout=900",
+    # system.proxy is for the Internet. Releases and their index come from the site's own servers.
+    "--option=Acquire::http::Proxy=DIRECT",
+    "--option=Acquire::https::Proxy=DIRECT",
 )
 # The cluster's packages are held until the node is empty.
 AHEAD = ("--yes", "--ignore-hold", "--allow-change-held-packages", "dist-upgrade")
 ADDRESS = re.compile(r"^URIs: (\S+)$", re.MULTILINE)
 REMOVED = re.compile(r"^Remv (\S+)", re.MULTILINE)
+INSTALLED = re.compile(r"^Inst (\S+)", re.MULTILINE)
+SUITE = re.compile(rf"^{DEBIAN_SUITE}: (\S+)$", re.MULTILINE)
+DISABLED = "Enabled: no\n"
+UNKNOWN_KEY = re.compile("Missing key|NO_PUBKEY")
+KEY_HINT = 'See "Replacing the site\'s keys" in docs/upgrade.md.'
 # What apt says of a release's date, and sqv of its signature's.
 FUTURE = re.compile("is not valid yet|Not live until")
 # A release replaces the compiler and what it needs by finished modules.
@@ -50,11 +63,39 @@ REPLACED = re.compile(r"(zfs-dkms|dkms|linux-headers-\S+|linux-kbuild-\S+)$")
 
 
 class Release(Tolerant):
-    """name: such as 0.2.0-3f9a1c; version: of Slipway; date: of its newest package, ISO 8601."""
+    """name: such as 0.2.0-3f9a1c; version: of Slipway; date: of its newest package, ISO 8601;
+    build: the build number in the version of its packages, 0 in releases of 0.2.0.
+    """
 
     name: str
     version: str
     date: str
+    build: int = 0
+
+
+@dataclass(frozen=True)
+class Simulation:
+    """What installing a release would do on this node.
+
+    offered, present: the versions of slipway-node in the release and on the node, or empty;
+    debian: the Debian release of its packages, or empty; changed, removed: package names.
+    """
+
+    offered: str
+    present: str
+    debian: str
+    changed: Sequence[str]
+    removed: Sequence[str]
+
+
+class Installation(Tolerant):
+    """What a node reports to the member that starts an upgrade.
+
+    version: of slipway-node, or empty; key: the SHA-256 digest of the site key that it trusts.
+    """
+
+    version: str = ""
+    key: str = ""
 
 
 _RELEASES = TypeAdapter(dict[str, tuple[Release, ...]])
@@ -64,7 +105,9 @@ def listed(repository: str) -> tuple[Release, ...]:
     """The releases of a web server, the oldest first. Raises SlipwayError."""
     address = f"{repository.rstrip('/')}/{INDEX}"
     try:
-        answer = requests.get(address, timeout=TIMEOUT)
+        answer = requests.get(
+            address, timeout=TIMEOUT, proxies={"http": "", "https": "", "all": ""}
+        )
         answer.raise_for_status()
         return _parse(answer.content)
     except (requests.RequestException, ValidationError) as error:
@@ -135,8 +178,14 @@ def share(release: Path, address: str) -> str:
     return f"{host}/{SHARED.name}/{release.name}"
 
 
-def would_remove(name: str, source: str, *, zfs: bool) -> list[str]:
-    """Packages that the node would lose with a release. Changes nothing. Raises SlipwayError."""
+def read_installation() -> Installation:
+    """Describe this node."""
+    key = hashlib.sha256(SITE_KEY.read_bytes()).hexdigest() if SITE_KEY.exists() else ""
+    return Installation(version=read_versions(NODE).get(NODE, ""), key=key)
+
+
+def simulate(name: str, source: str, *, zfs: bool) -> Simulation:
+    """Find out what a release would do, and change nothing. Raises SlipwayError."""
     with TemporaryDirectory() as folder:
         sources, lists = Path(folder, SOURCES.name), Path(folder, "lists")
         sources.write_text(_sources(name, source))
@@ -144,25 +193,70 @@ def would_remove(name: str, source: str, *, zfs: bool) -> list[str]:
         # apt fetches as another user.
         Path(folder).chmod(0o755)
         own = (f"Dir::Etc::SourceList={sources}", f"Dir::State::Lists={lists}")
-        apt = [*APT, *(f"--option={each}" for each in (*own, f"Dir::Cache={folder}"))]
-        _update(apt)
-        gone = removed(run([*apt, *AHEAD, "--simulate", *_wanted(zfs)]).stdout)
+        options = [f"--option={each}" for each in (*own, f"Dir::Cache={folder}")]
+        _update([*APT, *options])
+        offered = _read_offered(options)
+        said = run([*APT, *options, *AHEAD, "--simulate", *_wanted(zfs)]).stdout
+        debian = [x for path in lists.glob("*InRelease") for x in SUITE.findall(path.read_text())]
     # What came only for other packages takes those with it that still need it, and they are named.
+    gone = removed(said)
     automatic = run(["apt-mark", "showauto", *gone]).stdout.split() if gone else []
-    return [name for name in gone if name not in automatic]
+    return Simulation(
+        offered=offered,
+        present=read_installation().version,
+        debian="".join(debian),
+        changed=INSTALLED.findall(said),
+        removed=[name for name in gone if name not in automatic],
+    )
+
+
+def would_remove(name: str, source: str, *, zfs: bool) -> list[str]:
+    """Packages that the node would lose with a release. Changes nothing. Raises SlipwayError."""
+    return list(simulate(name, source, zfs=zfs).removed)
+
+
+def refuse_unsupported(release: Simulation, own: str) -> None:
+    """Raise SlipwayError for a release that this node cannot install, whatever is accepted."""
+    debian = platform.freedesktop_os_release().get("VERSION_CODENAME", "")
+    if release.debian not in ("", debian):
+        raise SlipwayError(
+            f"the release is built on Debian {release.debian}, and {own} runs {debian}",
+            hint="This version of Slipway cannot upgrade a node to another Debian release.",
+        )
+    if is_older(release.offered, release.present):
+        raise SlipwayError(
+            f"the release ({release.offered}) is older than what {own} has ({release.present})",
+            hint=f"To undo the last upgrade, run: slipway upgrade rollback {own}",
+        )
+
+
+def list_held() -> set[str]:
+    """Return the packages that the administrator holds. Slipway's own holds end with the drain."""
+    return set(run(["apt-mark", "showhold"]).stdout.split()) - set(CLUSTER_PACKAGES)
 
 
 def prepare(name: str, source: str, *, zfs: bool) -> None:
     """Have all packages here, and none installed. Raises SlipwayError."""
     write_atomically(SOURCES, _sources(name, source))
     _update(APT)
-    run([*APT, *AHEAD, "--download-only", *_wanted(zfs)])
+    run_unlocked([*APT, *AHEAD, "--download-only", *_wanted(zfs)])
+
+
+def disable_source() -> None:
+    """Keep `apt update` from failing once the release has left its server. Raises OSError."""
+    if SOURCES.exists() and DISABLED not in (text := SOURCES.read_text()):
+        write_atomically(SOURCES, text + DISABLED)
 
 
 def _update(apt: Sequence[str]) -> None:
     try:
-        run([*apt, "update", "--error-on=any"])
+        run_unlocked([*apt, "update", "--error-on=any"])
     except CommandFailed as error:
+        if UNKNOWN_KEY.search(error.output):
+            raise SlipwayError(
+                "the release is signed with a key that this node does not trust",
+                hint=f"It was built by another site, or with new keys. {KEY_HINT}",
+            ) from error
         if not FUTURE.search(error.output):
             raise
         raise SlipwayError(
@@ -171,16 +265,39 @@ def _update(apt: Sequence[str]) -> None:
         ) from error
 
 
+def _read_offered(options: Sequence[str] = ()) -> str:
+    """Return the version of slipway-node in the release that apt has read."""
+    rows = run(["apt-cache", *APT[1:], *options, "madison", NODE]).stdout.split("|")
+    return rows[1].strip() if len(rows) > 1 else ""
+
+
 def _sources(name: str, source: str) -> str:
     own = SHARED / name
-    address = f"file:{own}" if own.exists() else source
+    is_own = source.endswith(f"/{SHARED.name}/{name}") and own.exists()
+    address = f"file:{own}" if is_own else source
     return render("agent/upgrade/slipway.sources", release=name, address=address, key=SITE_KEY)
 
 
 def install(*, zfs: bool) -> None:
-    """Install what `prepare` has fetched; safe to repeat after a crash. Raises CommandFailed."""
-    run(["dpkg", "--configure", "--pending"])
-    run([*APT, "--yes", "dist-upgrade", *_wanted(zfs)])
+    """Install what `prepare` has fetched, and verify it; safe to repeat. Raises SlipwayError."""
+    run_unlocked(["dpkg", "--configure", "--pending"])
+    run_unlocked([*APT, "--yes", "dist-upgrade", *_wanted(zfs)])
+    verify(zfs=zfs)
+
+
+def verify(*, zfs: bool) -> None:
+    """Raise SlipwayError unless the node has the release that `prepare` has fetched.
+
+    A package of Debian may be newer than the release's, after a security update.
+    """
+    offered, present = _read_offered(), read_installation().version
+    if offered != present:
+        raise SlipwayError(f"{NODE} is {present or 'missing'} after the upgrade to {offered}")
+    said = run([*APT, *AHEAD, "--simulate", *_wanted(zfs)]).stdout
+    # What a held package depends on stays behind with it.
+    held = list_held()
+    if (left := set(INSTALLED.findall(said))) and not left & held:
+        raise SlipwayError(f"apt has not installed these packages: {', '.join(sorted(left))}")
 
 
 def removed(simulated: str) -> list[str]:
@@ -189,12 +306,8 @@ def removed(simulated: str) -> list[str]:
 
 
 def has_zfs() -> bool:
-    """Whether the node has OpenZFS. Raises CommandFailed."""
-    query = ["dpkg-query", "--show", "--showformat=${db:Status-Status}", "zfsutils-linux"]
-    try:
-        return run(query).stdout == "installed"
-    except CommandFailed:
-        return False
+    """Whether the node has OpenZFS."""
+    return bool(read_versions("zfsutils-linux"))
 
 
 def _wanted(zfs: bool) -> tuple[str, ...]:

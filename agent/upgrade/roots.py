@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Protocol
@@ -20,8 +19,8 @@ class Root(Protocol):
     """A root, and the copy that is or can be made of it.
 
     mount, mount_new: what `mount` is told of the copy, and of the root as the copy sees it; settle:
-    lines of shell by which the copy, while it runs, becomes the root for good. They may be cut off
-    anywhere and begun again, and a system can be started in between: the copy, or else the root.
+    lines of shell that remove the copy once the root has been rolled back. They can be interrupted
+    and run again.
     """
 
     def keep(self) -> tuple[Command, ...]:
@@ -38,6 +37,9 @@ class Root(Protocol):
         """The copy's kernel parameters. own: the root's."""
 
     def settle(self) -> tuple[str, ...]: ...
+
+    def reserve(self) -> tuple[str, ...]:
+        """Return lines of shell that give the copy room for the changes of a rollback."""
 
 
 @dataclass(frozen=True)
@@ -75,9 +77,11 @@ class LvmRoot:
         return (f"root=/dev/{self._copy}", *flags, *kept)
 
     def settle(self) -> tuple[str, ...]:
-        # LVM does it at the next start: from then on the root is what the copy was.
-        runs = f'[ "$(mountpoint -d /)" = "$(mountpoint -x /dev/{self._copy})" ]'
-        return (_if(runs, f"lvconvert --merge {self._copy}"),)
+        return _render_removal(self)
+
+    def reserve(self) -> tuple[str, ...]:
+        # The snapshot stores each block that is overwritten on the root, and fails when it is full.
+        return (f"lvextend --extents +50%FREE {self._copy} || true",)
 
     def _options(self) -> tuple[str, ...]:
         # XFS does not mount two file systems of one UUID.
@@ -126,24 +130,17 @@ class ZfsRoot:
         return tuple(f"root=ZFS={self._copy}" if each.startswith("root=") else each for each in own)
 
     def settle(self) -> tuple[str, ...]:
-        failed = f"{self.dataset}-failed"
-        copy = _has(self._copy)
-        return (
-            _if(f"{copy} && {_has(self._snapshot)}", f"zfs promote {self._copy}"),
-            _if(f"{copy} && {_has(self.dataset)}", f"zfs rename -u {self.dataset} {failed}"),
-            _if(copy, f"zfs rename -u {self._copy} {self.dataset}"),
-            f"zpool set bootfs={self.dataset} {self.dataset.partition('/')[0]}",
-            # Snapshots that people have made of it keep it.
-            _give_up(failed, "zfs destroy", "zfs rename -u"),
-            _give_up(self._snapshot, "zfs destroy", "zfs rename"),
-        )
+        return _render_removal(self)
+
+    def reserve(self) -> tuple[str, ...]:
+        return ()
 
 
 @dataclass(frozen=True)
 class BtrfsRoot:
     """A subvolume. Its copy is one beside it; subvolumes in it are in no copy.
 
-    inside: those, as paths below the root; device: one of the file system's.
+    device: one of the file system's; inside: accepted for programs written against 0.2.0.
     """
 
     device: str
@@ -187,21 +184,10 @@ class BtrfsRoot:
         return tuple(each.replace(old, new) if "rootflags=" in each else each for each in own)
 
     def settle(self) -> tuple[str, ...]:
-        here, there = f"{self.TOP}/{self._copy}", f"{self.TOP}/{self.subvolume}"
-        copy, moves = f"[ -e {here} ]", []
-        for path in map(shlex.quote, self.inside):
-            left = f"{copy} && [ -e {there}/{path} ]"
-            moves.append(_if(f"{left} && [ -e {here}/{path} ]", f"rmdir {here}/{path}"))
-            moves.append(_if(left, f"mv {there}/{path} {here}/{path}"))
-        return (
-            f"mkdir -p {self.TOP}",
-            f"mount -o subvolid=5 {self.device} {self.TOP}",
-            *moves,
-            _if(f"{copy} && [ -e {there} ]", f"mv -T {there} {there}-failed"),
-            _if(copy, f"mv -T {here} {there}"),
-            _give_up(f"{there}-failed", "btrfs subvolume delete", "mv -T"),
-            f"umount {self.TOP}",
-        )
+        return _render_removal(self)
+
+    def reserve(self) -> tuple[str, ...]:
+        return ()
 
     def _mount_top(self) -> tuple[Command, ...]:
         return (
@@ -213,14 +199,6 @@ class BtrfsRoot:
         )
 
 
-def _if(condition: str, line: str) -> str:
-    return f"if {condition}; then {line}; fi"
-
-
-def _give_up(name: str, remove: str, rename: str) -> str:
-    """What cannot be removed leaves its name to the next upgrade."""
-    return f'{remove} {name} || {rename} {name} "{name}-$(date +%Y%m%dT%H%M%S.%N)" || true'
-
-
-def _has(dataset: str) -> str:
-    return f"zfs list {dataset} >/dev/null 2>&1"
+def _render_removal(root: Root) -> tuple[str, ...]:
+    """A copy that is gone already, or cannot be removed, does not keep the node from running."""
+    return tuple(f"{each} || true" for each in root.forget())

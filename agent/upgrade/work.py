@@ -14,6 +14,7 @@ from contextlib import suppress
 from agent.cluster import local
 from agent.cluster.alone import OwnTexts
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.pacemaker.guard import NoQuorumError, OutcomeUnknownError
 from agent.cluster.trust.records import Texts
 from agent.core.command import run
 from agent.core.errors import SlipwayError
@@ -22,7 +23,7 @@ from agent.core.wait import look_until
 from agent.first_boot import status
 from agent.guests.maintenance import work as maintenance
 from agent.guests.maintenance.model import Maintenance, maintained
-from agent.upgrade import checks, look, old_system, releases
+from agent.upgrade import checks, installed, look, old_system, releases
 from agent.upgrade.model import FOLDER, NODE, Progress, Step, Upgrade, progress, turn, upgrade
 from agent.upgrade.wake import UNIT
 
@@ -37,13 +38,15 @@ LOOK_SECONDS = 5.0
 NOTHING = Upgrade(release="", source="", order=())
 NOT_READY = "the new system was not ready in time"
 INTERRUPTED = "the installation was interrupted"
-STUCK = "the old system runs, and could not take over; see: journalctl -b -u slipway-take-over"
+STUCK = "the rollback failed, so no guests run; see: journalctl -b -u slipway-take-over"
 WHY_BACK: Mapping[Step, str] = {
     "starting": NOT_READY,
     "returning": "a person wanted it",
 }
 # An attribute in the CIB, and a line for a person.
 WHY_CHARACTERS = 600
+# These are no failure of the upgrade: systemd restarts the unit, which repeats the step.
+WITHOUT_QUORUM = (NoQuorumError, OutcomeUnknownError)
 log = logging.getLogger(__name__)
 
 
@@ -58,8 +61,7 @@ def work(own: str, place: Texts) -> None:
         say(own, "failed", place, STUCK)
         return
     if old_system.came_back():
-        if not _come_back(own, place):
-            return
+        _come_back(own, place)
     elif progress(place.texts(), own).step == "returning":
         if _try(own, _go_back, place) is None:
             return
@@ -70,6 +72,8 @@ def work(own: str, place: Texts) -> None:
             return
         if after != "failed":
             say(own, after, place)
+    with suppress(OSError):
+        releases.disable_source()
     run(["systemctl", "disable", UNIT])
 
 
@@ -77,6 +81,8 @@ def _try(own: str, step: Callable[[str, Upgrade, Texts], Step | None], place: Te
     """Do a step; gives the next one, None when the node restarts."""
     try:
         return step(own, upgrade(place.texts()) or NOTHING, place)
+    except WITHOUT_QUORUM:
+        raise
     except (SlipwayError, OSError) as error:
         log.error("%s", error)
         _fail(own, obstacle_of(error).what, place)
@@ -113,7 +119,7 @@ def _check(own: str, what: Upgrade, place: Texts) -> Step:
 
 
 def _fetch(own: str, what: Upgrade, _place: Texts) -> Step:
-    checks.refuse([*look.of_release(own, what.release, what.source)], what.accepted)
+    checks.refuse([*look.of_release(own, what.release, what.source, repeat=True)], what.accepted)
     releases.prepare(what.release, what.source, zfs=releases.has_zfs())
     return "emptying"
 
@@ -141,6 +147,13 @@ def _is_settled(seen: Maintenance | None) -> bool:
 
 
 def _install(own: str, what: Upgrade, place: Texts) -> None:
+    # The copy must not contain half of a security update.
+    with installed.pause_daily_jobs():
+        _install_beside_copy(own, what, place)
+    _restart()
+
+
+def _install_beside_copy(own: str, what: Upgrade, place: Texts) -> None:
     root = old_system.root_of_node()
     if root and look.lacks_room(root):
         # A person has accepted that.
@@ -150,17 +163,19 @@ def _install(own: str, what: Upgrade, place: Texts) -> None:
         old_system.keep(root, what.begun)
     try:
         releases.install(zfs=releases.has_zfs())
+        old_system.sync_boot()
         say(own, "starting", place)
         if root:
             run(["systemctl", "enable", WATCHDOG])
             old_system.start_next("new")
+    except WITHOUT_QUORUM:
+        raise
     except (SlipwayError, OSError) as error:
         if root is None:
             raise
         # Half of it may be new: the old system is whole, and next. A full disk takes no reason.
         with suppress(SlipwayError, OSError):
             say(own, "installing", place, obstacle_of(error).what)
-    _restart()
 
 
 def _restart() -> None:
@@ -176,7 +191,7 @@ def _start(own: str, _what: Upgrade, place: Texts) -> Step | None:
         if old_system.kept():
             old_system.trust_new()
             run(["systemctl", "disable", "--now", WATCHDOG])
-            run(["systemctl", "enable", "--now", FORGET])
+        run(["systemctl", "enable", "--now", FORGET])
         return "filling"
     why = f"{NOT_READY}: {'; '.join(seen.unmet)}"
     if not old_system.kept():
@@ -204,19 +219,16 @@ def _go_back(own: str, what: Upgrade, place: Texts) -> None:
     _restart()
 
 
-def _come_back(own: str, place: Texts) -> bool:
-    """This is the old system. False when the node has to restart once more."""
+def _come_back(own: str, place: Texts) -> None:
+    """The root has been rolled back."""
     old_system.settle()
-    if old_system.runs_from_copy():
-        _restart()
-        return False
+    run(["systemctl", "enable", "--now", FORGET])
     before = progress(place.texts(), own)
     if before.step != "failed":
         why = before.why or WHY_BACK.get(before.step, INTERRUPTED)
         _fail(own, f"the old system is back: {why}", place)
     _take_guests(own, place)
     old_system.forget_return()
-    return True
 
 
 STEPS: Mapping[Step, Callable[[str, Upgrade, Texts], Step | None]] = {
@@ -231,8 +243,10 @@ STEPS: Mapping[Step, Callable[[str, Upgrade, Texts], Step | None]] = {
 
 
 def forget() -> None:
-    """Remove an old system that nobody needs any more. Raises SlipwayError."""
+    """Remove what upgrades and rollbacks have kept for a week. Raises SlipwayError."""
     root = old_system.root_of_node()
     if old_system.is_old() and root:
         old_system.forget(root)
+    installed.remove_old_kernels()
+    if not old_system.expire_replaced() and not old_system.kept():
         run(["systemctl", "disable", FORGET])

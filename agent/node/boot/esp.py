@@ -16,8 +16,19 @@ from pathlib import Path
 from agent.core.command import run
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.node.boot.firmware import BootEntries, boot_entries, current_first, outdated
-from agent.node.boot.layout import FIRMWARE_LOADER, Copy, EspFile, Remove, esp_files, sync_actions
+from agent.node.boot.layout import (
+    FIRMWARE_LOADER,
+    GRUB,
+    KEY_MANAGER,
+    SHIM,
+    Copy,
+    EspFile,
+    Remove,
+    esp_files,
+    sync_actions,
+)
 from agent.node.boot.partition import BIOS_BOOT_TYPE
+from agent.node.boot.sbat import is_downgrade
 
 log = logging.getLogger(__name__)
 
@@ -80,6 +91,10 @@ def differences(wanted: Sequence[EspFile], folder: Path, root: Path) -> list[Cop
 
 
 def _is_same(file: EspFile, path: Path, root: Path) -> bool:
+    if file.source in (SHIM, GRUB, KEY_MANAGER):
+        # A newer loader counts as up to date.
+        present, wanted = path.read_bytes(), (root / file.source).read_bytes()
+        return present == wanted or is_downgrade(present, wanted)
     if file.source:
         return filecmp.cmp(root / file.source, path, shallow=False)
     return path.read_bytes() == file.text.encode()

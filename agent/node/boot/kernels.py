@@ -44,8 +44,7 @@ def startable_kernels(root: Path, parameters: Sequence[str]) -> list[str]:
     if not any(parameter.startswith("root=ZFS=") for parameter in parameters):
         # Nodes with any pool of ZFS have its host id among the parameters.
         pools = any(parameter.startswith("spl.spl_hostid=") for parameter in parameters)
-        modules = root / "usr/lib/modules"
-        able = [each for each in kernels if next((modules / each).glob("**/zfs.ko*"), None)]
+        able = select_with_zfs(root, kernels)
         return able if pools and able else kernels
     startable = [version for version in kernels if _has_zfs(_initrd(root, version))]
     if not startable:
@@ -55,6 +54,12 @@ def startable_kernels(root: Path, parameters: Sequence[str]) -> list[str]:
             hint="apt install --reinstall slipway-zfs, then run: update-initramfs -u -k all",
         )
     return startable
+
+
+def select_with_zfs(root: Path, kernels: Sequence[str]) -> list[str]:
+    """Return the kernels for which the ZFS module is installed."""
+    modules = root / "usr/lib/modules"
+    return [each for each in kernels if next((modules / each).glob("**/zfs.ko*"), None)]
 
 
 def _has_content(path: Path) -> bool:

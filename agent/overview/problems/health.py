@@ -30,6 +30,7 @@ SLOW, DAMAGED = 100, 0.01
 RESTARTS = 2
 ENDS, ENDS_SOON = 30 * DAY, 7 * DAY
 SECURITY = 14 * DAY
+NAMED_UPDATES = 12
 
 
 def of_health(node: str, seen: Health) -> Iterator[Problem]:
@@ -180,8 +181,13 @@ def _of_updates(seen: Health) -> Found:
     updates = seen.updates
     if updates.security:
         old = updates.since is not None and seen.time - updates.since >= SECURITY
-        what = f"{len(updates.security)} security updates wait"
-        yield "updates", "warning" if old else "info", what, "apt upgrade"
+        kernel = any(name.startswith("linux-image-") for name in updates.security)
+        # The kernel comes first, so that a long list never hides it.
+        names = sorted(updates.security, key=lambda name: not name.startswith("linux-image-"))
+        more = f" and {len(names) - NAMED_UPDATES} more" if len(names) > NAMED_UPDATES else ""
+        what = f"security updates are pending: {', '.join(names[:NAMED_UPDATES])}{more}"
+        todo = "build a release with ./build.sh --refresh, then run: slipway upgrade start"
+        yield "updates", "warning" if old or kernel else "info", what, todo
     if updates.kernel:
         what = f"the kernel {updates.kernel} waits for a restart"
         yield "restart", "info", what, "systemctl reboot"

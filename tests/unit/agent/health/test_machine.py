@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import datetime
 from pathlib import Path
+from types import SimpleNamespace
 
 from agent.cluster.trust.authority import AUTHORITY_LIFETIME, Authority
 from agent.health import cards, certificates, clock, memory, space, updates
 from agent.health.model import DAY, Health, Updates
+from agent.overview.problems.health import _of_updates
 
 # chronyc 4.6.1, of a chronyd without a server, and of one with a clock that it takes for right.
 LOST = "00000000,,0,0.000000000,0.000000000,0.000000000,0.000000000,0.000,0.000,0.000,1.0,1.0,0.0,"
@@ -109,3 +111,18 @@ def test_updates_wait_since_the_first_was_seen() -> None:
         security=("libssl3t64",), since=100
     )
     assert updates.compose("", [], kernels[0], first, 900) == Updates()
+
+
+def test_a_kernel_without_zfs_waits_for_a_release_and_not_for_a_reboot(tmp_path, monkeypatch):
+    running, newer = "6.12.117+deb13-amd64", "6.12.122+deb13-amd64"
+    names = [f"boot/{file}-{x}" for file in ("vmlinuz", "initrd.img") for x in (running, newer)]
+    for name in (*names, f"usr/lib/modules/{running}/updates/slipway/zfs.ko.xz"):
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text("content")
+    monkeypatch.setattr(updates, "ROOT", tmp_path)
+    monkeypatch.setattr(updates, "ARGV", ("true",))
+    monkeypatch.setattr(updates.os, "uname", lambda: SimpleNamespace(release=running))
+    found = updates.read(Health(), 100)
+    assert found == Updates(security=(f"linux-image-{newer}",), since=100)
+    ((_, level, what, todo),) = _of_updates(Health(time=100, updates=found))
+    assert level == "warning" and newer in what and "slipway upgrade start" in todo

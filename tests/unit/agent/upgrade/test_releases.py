@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import fcntl
 import json
 import os
+import shutil
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -12,7 +14,9 @@ import pytest
 
 from agent.core.command import run
 from agent.core.errors import CommandFailed, SlipwayError
-from agent.upgrade import releases
+from agent.upgrade import checks
+from agent.upgrade import installed as packages
+from agent.upgrade import look, releases
 from image.metapackage import Metapackage, make_metapackage
 from image.release import make_release, publish_release
 from image.site_keys import SiteKeys
@@ -47,14 +51,19 @@ def node(tmp_path: Path, keys: SiteKeys, monkeypatch: pytest.MonkeyPatch) -> Ite
 
 
 def publish(
-    repository: Path, keys: SiteKeys, name: str, *depends: str, date: int = 1_700_000_000
+    repository: Path,
+    keys: SiteKeys,
+    name: str,
+    *depends: str,
+    date: int = 1_700_000_000,
+    debian: str = "",
 ) -> Path:
     """A release whose slipway-node needs these packages."""
     made = repository.parent / f"made-{name}-{len(depends)}"
     about = Metapackage(releases.NODE, name, "all of it")
     deb = make_metapackage(about, depends or ("libc6",), TOP, made)
     os.utime(deb, (date + len(depends),) * 2)
-    make_release(name, [deb], keys, made)
+    make_release(name, [deb], keys, made, debian)
     publish_release(made, repository)
     return repository / name
 
@@ -98,7 +107,8 @@ def test_a_release_that_somebody_has_changed_is_refused(node: Path, keys: SiteKe
 def test_a_published_release_never_changes(node: Path, keys: SiteKeys) -> None:
     release = publish(node, keys, "1.0")
     before = (release / "dists/1.0/InRelease").read_text()
-    publish(node, keys, "1.0", "libc6", "dpkg")
+    with pytest.raises(SlipwayError, match="published with other packages"):
+        publish(node, keys, "1.0", "libc6", "dpkg")
     assert (release / "dists/1.0/InRelease").read_text() == before
     publish(node, keys, "1.1", "libc6", "dpkg")
     found = releases.on_medium(node)
@@ -138,3 +148,74 @@ def test_what_is_held_is_fetched_and_what_would_go_is_named(node: Path, keys: Si
     # As libc6-dev came for DKMS, on nodes of 0.1.0.
     run(["apt-mark", "auto", "from-elsewhere"])
     assert releases.would_remove("1.1", newer, zfs=False) == []
+
+
+def upgrade(release: Path) -> None:
+    releases.prepare(release.name, f"file:{release}", zfs=False)
+    releases.install(zfs=False)
+
+
+def check(release: Path, **options: bool) -> list[str]:
+    found = look.of_release("node1", release.name, f"file:{release}", **options)
+    return [each.what for each in found]
+
+
+@pytest.mark.lab
+def test_only_a_newer_release_is_installed(node: Path, keys: SiteKeys) -> None:
+    newer = publish(node, keys, "1.0+20")
+    older = publish(node, keys, "1.0+9", date=1_700_000_100)
+    assert releases.chosen(releases.on_medium(node), None).name == newer.name
+    assert check(newer) == []
+    upgrade(newer)
+    assert check(newer) == ["the release (1.0+20) is already installed"]
+    assert check(newer, repeat=True) == []
+    with pytest.raises(SlipwayError, match=r"\(1.0\+9\) is older than what node1 has"):
+        check(older, repeat=True)
+    with pytest.raises(SlipwayError, match=r"is 1.0\+20 after the upgrade to 1.0\+9"):
+        upgrade(older)
+    run(["apt-mark", "hold", releases.NODE])
+    assert "apt holds slipway-node" in check(publish(node, keys, "1.1"))[0]
+
+
+def test_another_debian_release_is_refused(node: Path, keys: SiteKeys) -> None:
+    with pytest.raises(SlipwayError, match="built on Debian forky, and node1 runs trixie"):
+        check(publish(node, keys, "1.0", debian="forky"))
+
+
+def test_the_site_key_is_replaced_as_the_manual_says(node: Path, tmp_path: Path) -> None:
+    new = SiteKeys(tmp_path / "new")
+    new.folder.mkdir()
+    assert new.make() == [new.certificate, new.packages] and new.make() == []
+    release, other = publish(node, new, "1.0"), releases.read_installation()
+    with pytest.raises(SlipwayError, match="(?s)does not trust.*Replacing the site's keys"):
+        check(release)
+    shutil.copy(new.packages, releases.SITE_KEY)
+    assert check(release) == []
+    nodes = {"node1": releases.read_installation(), "node2": other, "off": releases.Installation()}
+    assert [each.node for each in checks.of_keys("node1", nodes)] == ["node2"]
+
+
+def test_a_release_bypasses_the_proxy_and_a_stale_copy_and_may_leave_its_server(
+    node: Path, keys: SiteKeys, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    publish(node, keys, "1.0")
+    (releases.SHARED / "1.0").mkdir(parents=True)
+    (node.parent / "proxy").mkdir()
+    with served(node, "127.0.0.1") as address, served(node.parent / "proxy", "127.0.0.1") as proxy:
+        Path("/etc/apt/apt.conf.d/90slipway-proxy").write_text(f'Acquire::http::Proxy "{proxy}";')
+        monkeypatch.setenv("http_proxy", proxy)
+        assert releases.listed(address)
+        releases.prepare("1.0", f"{address}/1.0", zfs=False)
+    releases.disable_source()
+    run([*releases.APT, "update", "--error-on=any"])
+    assert releases.last_repository() == address
+
+
+def test_a_locked_package_database_is_waited_for(node: Path, monkeypatch) -> None:
+    with open("/var/lib/dpkg/lock-frontend", "w") as lock:
+        fcntl.lockf(lock, fcntl.LOCK_EX)
+        monkeypatch.setattr(
+            packages, "LOCK_TRIES", packages.Tries(0, 0, 60, sleep=lambda _: lock.close())
+        )
+        packages.run_unlocked(["dpkg", "--configure", "--pending"])
+        assert lock.closed

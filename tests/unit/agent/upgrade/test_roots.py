@@ -56,7 +56,7 @@ def seen(root: BtrfsRoot) -> dict[str, str]:
     return found
 
 
-def test_the_old_system_returns_and_guests_are_as_they_are(root: BtrfsRoot) -> None:
+def test_after_a_rollback_only_the_copy_is_removed(root: BtrfsRoot) -> None:
     perform(root.keep())
     run(["mount", root.device, TOP])
     (TOP / "@/version").write_text("new")
@@ -67,22 +67,7 @@ def test_the_old_system_returns_and_guests_are_as_they_are(root: BtrfsRoot) -> N
     for count in range(1, len(lines) + 1):
         run(["sh", "-ec", "\n".join(lines[:count])])
         run(["umount", TOP], check=False)
-        found = seen(root)
-        assert found.get("@old-system/version", found.get("@/version")) == "old"
-    assert seen(root) == {"@/version": "old", f"@/{GUESTS}/disk": "second"}
-
-
-def test_a_failed_system_that_has_to_stay_is_in_no_later_way_back(root: BtrfsRoot) -> None:
-    """A person has made a subvolume in it."""
-    for text in ("one", "two"):
-        perform(root.keep())
-        run(["mount", root.device, TOP])
-        run(["btrfs", "subvolume", "create", TOP / "@/own"])
-        (TOP / "@/own/file").write_text(text)
-        run(["umount", TOP])
-        run(["sh", "-ec", "\n".join(root.settle())])
-    found = seen(root)
-    assert "@/own/file" not in found and {"one", "two"} <= set(found.values())
+    assert seen(root) == {"@/version": "new", f"@/{GUESTS}/disk": "second"}
 
 
 def test_an_old_system_that_is_not_needed_goes_alone(root: BtrfsRoot) -> None:

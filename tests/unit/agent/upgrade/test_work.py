@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import errno
 from collections.abc import Callable, Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
 
+from agent.cluster.pacemaker.guard import NoQuorumError
 from agent.core.errors import SlipwayError
 from agent.first_boot import status
 from agent.guests.maintenance.model import Maintenance
@@ -33,20 +35,19 @@ class World:
     """A node with a root, and maybe a copy of it; versions are "old", "new", and "half".
 
     cut: the number of the action before or after which the power fails; broken: the new system does
-    not get ready; lvm: a copy takes its place at a restart alone; room: for a copy; full: the
+    not get ready; room: for a copy; full: the
     number of the action for which the disk has none; stuck: why the node does not become empty.
     """
 
     cut: float = 1000
     broken: bool = False
-    lvm: bool = False
     copies: bool = True
     room: bool = True
     full: int = 0
     stuck: str = ""
     root: str = "old"
     copy: str = ""
-    running: str = "root"
+    loaders: str = "old"
     next: str = ""
     begun: int = 0
     back: bool = False
@@ -69,16 +70,10 @@ class World:
 
     def boot(self) -> None:
         """As GRUB does it, and the program in the copy."""
-        if self.running == "copy":
-            # LVM has merged it.
-            self.running, self.root, self.copy = "root", self.copy, ""
         if self.next == "new":
             self.next = "old"
         elif self.next == "old" and self.copy:
-            self.back = True
-            self.running = "copy" if self.lvm else "root"
-            if not self.lvm:
-                self.root, self.copy = self.copy, ""
+            self.back, self.root, self.copy = True, self.copy, ""
 
     # What agent.upgrade.work asks of agent.upgrade.old_system.
 
@@ -112,8 +107,8 @@ class World:
     def settle(self) -> None:
         self.set(next="", begun=0)
 
-    def runs_from_copy(self) -> bool:
-        return self.running == "copy"
+    def sync_boot(self) -> None:
+        self.loaders = self.root
 
     def forget_return(self) -> None:
         self.set(back=False)
@@ -151,11 +146,12 @@ def upgrade(world: World, monkeypatch: pytest.MonkeyPatch, *failed: Check) -> Pr
         monkeypatch.setattr(work, name, fake)
     monkeypatch.setattr(work.look, "of_cluster", lambda _own: failed)
     for name in ("of_node", "of_release"):
-        monkeypatch.setattr(work.look, name, lambda *_words: ())
+        monkeypatch.setattr(work.look, name, lambda *_words, **_options: ())
     monkeypatch.setattr(work.look, "lacks_room", lambda _root: "" if world.room else "none")
     monkeypatch.setattr(work.releases, "prepare", lambda *_words, **_options: None)
     monkeypatch.setattr(work.releases, "install", world.install)
     monkeypatch.setattr(work.releases, "has_zfs", lambda: False)
+    monkeypatch.setattr(work.installed, "pause_daily_jobs", nullcontext)
     monkeypatch.setattr(work.status, "load", world.seen)
     empty = str(Maintenance("emptying" if world.stuck else "empty", 1, why=world.stuck))
     monkeypatch.setattr(
@@ -174,16 +170,15 @@ def upgrade(world: World, monkeypatch: pytest.MonkeyPatch, *failed: Check) -> Pr
         except Off:
             world.boot()
     assert "maintenance-node1" not in texts.kept
-    assert not world.enabled and not world.back and world.running == "root"
+    assert not world.enabled and not world.back
     return progress(texts.texts(), OWN)
 
 
-@pytest.mark.parametrize("lvm", [False, True])
 @pytest.mark.parametrize("broken", [False, True])
-def test_it_ends_whole(broken: bool, lvm: bool) -> None:
+def test_it_ends_whole(broken: bool) -> None:
     for cut in (x / 2 for x in range(2, 2 * ACTIONS)):
         print(f"{cut=}")
-        world = World(cut=cut, broken=broken, lvm=lvm)
+        world = World(cut=cut, broken=broken)
         with pytest.MonkeyPatch.context() as patched:
             end = upgrade(world, patched)
         if end.step == "done":
@@ -196,6 +191,7 @@ def test_without_a_cut_it_is_upgraded(monkeypatch: pytest.MonkeyPatch) -> None:
     world = World()
     assert upgrade(world, monkeypatch).step == "done"
     assert world.root == "new" and world.copy == "old" and world.done < ACTIONS
+    assert world.loaders == "new"
 
 
 @pytest.mark.parametrize("cut", [x / 2 for x in range(2, 20)])
@@ -207,7 +203,7 @@ def test_without_a_copy_the_installation_goes_on(
 
 
 def test_without_room_for_a_copy_none_is_made(monkeypatch: pytest.MonkeyPatch) -> None:
-    world = World(room=False, lvm=True)
+    world = World(room=False)
     assert upgrade(world, monkeypatch).step == "done" and (world.root, world.copy) == ("new", "")
 
 
@@ -270,9 +266,24 @@ def test_a_release_that_cannot_be_fetched_changes_nothing(monkeypatch: pytest.Mo
     texts.replace(UPGRADE, what.model_dump_json())
     texts.replace(NODE + OWN, Progress(step="fetching").model_dump_json())
     monkeypatch.setattr(work.releases, "prepare", away)
-    monkeypatch.setattr(work.look, "of_release", lambda *_words: ())
+    monkeypatch.setattr(work.look, "of_release", lambda *_words, **_options: ())
     monkeypatch.setattr(work, "old_system", world)
     monkeypatch.setattr(work, "run", world.run)
     work.work(OWN, texts)
     end = progress(texts.texts(), OWN)
     assert (end.step, end.why) == ("failed", "the server does not answer") and world.root == "old"
+
+
+def test_a_lost_quorum_is_no_reason_to_roll_back(monkeypatch: pytest.MonkeyPatch) -> None:
+    world = World()
+    write, refusals = world.texts.replace, [NoQuorumError()]
+
+    def replace(name: str, text: str) -> None:
+        if "starting" in text and refusals:
+            raise refusals.pop()
+        write(name, text)
+
+    monkeypatch.setattr(world.texts, "replace", replace)
+    with pytest.raises(NoQuorumError):
+        upgrade(world, monkeypatch)
+    assert upgrade(world, monkeypatch).step == "done" and world.root == "new"

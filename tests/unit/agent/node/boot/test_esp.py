@@ -156,3 +156,17 @@ def test_a_file_that_is_no_text_any_more_is_put_right(tmp_path: Path) -> None:
     sync(esp, root, ["1"])
     (esp / "grub/grub.cfg").write_bytes(b"\xff\x00\xfe")
     assert sync(esp, root, ["1"]) == 1
+
+
+def test_a_boot_loader_is_upgraded_and_never_downgraded(tmp_path: Path) -> None:
+    """Debian's own GRUB, and the same file with the next SBAT generation."""
+    esp, root = tmp_path / "esp", tmp_path / "root"
+    esp.mkdir()
+    make_root(root, ["1"])
+    old = Path("/", GRUB).read_bytes()
+    new = re.sub(rb"\ngrub,(\d+),", lambda found: b"\ngrub,%d," % (int(found[1]) + 1), old)
+    assert new != old
+    for installed, expected in ((old, old), (new, new), (old, new)):
+        (root / GRUB).write_bytes(installed)
+        sync(esp, root, ["1"])
+        assert (esp / "EFI/BOOT/grubx64.efi").read_bytes() == expected

@@ -1,0 +1,103 @@
+"""A node of this release is upgraded, used and rolled back: its packages return, its data stays."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from agent.upgrade.old_system import REPLACED
+from agent.upgrade.releases import REPOSITORY
+from image.deb import MAINTAINER, make_deb
+from image.release import make_release
+from image.site_keys import SiteKeys
+from tests.lab.accelerator import own_time
+from tests.lab.answers import answer
+from tests.lab.arguments import Accelerator
+from tests.lab.conftest import RunningNode, empty_folder
+from tests.lab.install import LOGIN_LIMIT, install, node_spec, wait_until_ready
+from tests.lab.layouts import LAYOUTS
+from tests.lab.ssh import Key
+from tests.lab.test_upgrade import COMMAND_LIMIT, system, upgrade
+from tests.lab.web_server import served
+from tests.places import TOP
+
+pytestmark = [pytest.mark.lab, pytest.mark.matrix]
+
+VERSION = "9.1"
+CONTROL = f"""Package: slipway-node
+Version: {VERSION}
+Architecture: all
+Maintainer: {MAINTAINER}
+Provides: slipway-zfs
+Description: a small second release
+"""
+ADDED = "usr/share/second-release"
+IN_FSTAB = "echo '{} 0 0' >>/etc/fstab && mount /srv"
+# How each layout gets a file system at /srv, and lists the copies of its root.
+SRV = {
+    "lvm-ext4": "lvcreate -y -L 64M -n srv $(vgs --noheadings -o vg_name) && "
+    f"mkfs.ext4 -qL srv /dev/mapper/*-srv && {IN_FSTAB.format('LABEL=srv /srv ext4 defaults')}",
+    "zfs-raid0": "zfs create -o mountpoint=/srv $(zpool list -Ho name)/srv",
+    "btrfs-raid0": "truncate -s 64M /srv.img && mkfs.ext4 -q /srv.img && "
+    + IN_FSTAB.format("/srv.img /srv ext4 loop"),
+}
+COPIES = {"lvm-ext4": "lvs", "zfs-raid0": "zfs list -t all", "btrfs-raid0": "btrfs sub list /"}
+FILES = ("/data/before.raw", "/data/after.raw", "/srv/before", "/srv/after")
+
+
+@pytest.fixture(scope="module")
+def second(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A repository with a release that adds one file."""
+    folder, keys = tmp_path_factory.mktemp("second"), SiteKeys(Path(os.environ["SLIPWAY_KEYS"]))
+    tree, deb = folder / "tree", folder / f"slipway-node_{VERSION}_all.deb"
+    for name, text in {"DEBIAN/control": CONTROL, ADDED: "new"}.items():
+        (tree / name).parent.mkdir(parents=True)
+        (tree / name).write_text(text)
+    make_deb(tree, TOP, deb)
+    make_release(VERSION, [deb], keys, folder, "trixie")
+    return folder / REPOSITORY
+
+
+@pytest.fixture(scope="module", params=SRV)
+def layout(request: pytest.FixtureRequest) -> str:
+    return str(request.param)
+
+
+@pytest.fixture(scope="module")
+def node(layout: str, built_iso: Path, accelerator: Accelerator, key: Key) -> Iterator[RunningNode]:
+    logs, disks = empty_folder(f"rollback-{layout}"), LAYOUTS[layout]
+    spec = own_time(node_spec(logs.name, "uefi", disks), accelerator)
+    made, _ = install(spec, answer(disks, key.public), built_iso, key, accelerator, logs)
+    with made.boot(logs / "boot") as machine:
+        wait_until_ready(machine)
+        made.ssh.wait_until_up(LOGIN_LIMIT)
+        yield RunningNode(made, machine, logs)
+    shutil.rmtree(made.home)
+
+
+def test_data_survives_a_rollback(node: RunningNode, layout: str, second: Path) -> None:
+    def shell(line: str) -> str:
+        return node.ssh.run(["sh", "-ec", line], limit=COMMAND_LIMIT).stdout.strip()
+
+    shell(f"{SRV[layout]} && mkdir /data && slipway storage add directory data --path /data")
+    shell("echo old | tee /data/before.raw /srv/before")
+    before = system(node)
+    # apt takes no release from its future, and the machine's clock is behind.
+    node.ssh.run(["date", "--set", f"@{time.time()}"])
+    with served(second) as address:
+        assert upgrade(node, "start", "--from", address) == ("done", "")
+    assert shell(f"cat /{ADDED}") == "new"
+    shell(f"echo written | tee {' '.join(FILES)}; truncate -s 1T /data/sparse.raw")
+    end = upgrade(node, "rollback", node.ssh.output("hostname", "--short"))
+    assert end == ("failed", "the old system is back: a person wanted it")
+    assert system(node) == before
+    assert shell(f"mountpoint -q /srv; cat {' '.join(FILES)}").split() == ["written"] * len(FILES)
+    assert shell("stat -c %s /data/sparse.raw") == str(1 << 40)
+    assert shell(f"test ! -e /{ADDED}; cat {REPLACED}/*/{ADDED}") == "new"
+    assert "old-system" not in shell(COPIES[layout])
+    shell("systemctl is-system-running --wait; slipway status --wait; slipway boot status")
