@@ -15,7 +15,9 @@ usage() {
     cat <<USAGE
 usage: ./build.sh [COMMAND] [--mirror URL] [OPTIONS]
 
-  build [--verbose]       build the ISO into out/ (also without COMMAND)
+  build [--verbose] [--refresh]
+                          build the ISO into out/ (also without COMMAND); --refresh uses Debian's
+                          newest packages, for a new release
   test [-- PYTEST ARGS]   formatting, lint, types, unit tests, QEMU tests; builds the ISO for these
   try [--layout L] [--firmware bios|uefi] [--nodes N [--netboot]] [--keep]
                           install the ISO in QEMU and wait until the node is ready

@@ -10,6 +10,7 @@ import argparse
 import os
 import sys
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from agent.core.errors import SlipwayError
@@ -17,11 +18,15 @@ from agent.core.program import run_program
 
 TOP = Path(__file__).resolve().parents[1]
 PROG = "python3 -m image"
+NEW_KEY = """Created a new site key, {path}. Back up its directory.
+  Nodes that were installed with another key do not trust it; see "Replacing the site's keys" in
+  docs/upgrade.md."""
 
 
 def build(options: argparse.Namespace) -> int:
     """Build the ISO into out/."""
     from agent.node import stack
+    from image import refresh
     from image.build import Build, release_epoch
     from image.cache import Cache
     from image.progress import Progress
@@ -33,10 +38,19 @@ def build(options: argparse.Namespace) -> int:
     stack_file = TOP / "image/stacks/kvm-ha.toml"
     epoch = release_epoch(TOP / "CHANGELOG.md")
     keys = SiteKeys(Path(os.environ["SLIPWAY_KEYS"]))
-    keys.make()
+    for path in keys.make():
+        print(NEW_KEY.format(path=path))
     steps = Steps(TOP, cache / "apt", keys, stack_file, stack.load(stack_file), epoch)
+    results = Cache(cache / "steps")
+    built = results.find(replace(steps, refreshed=refresh.read_digest(results)).packages())
+    # A tree that is not in the cache is built from the newest packages anyway.
+    if options.refresh and built:
+        names = refresh.list_packages(steps.stack)
+        changed = refresh.refresh_packages(results, built / "root", steps.apt, names)
+        print(f"Packages that Debian has updated: {', '.join(changed) or 'none'}")
+    steps = replace(steps, refreshed=refresh.read_digest(results))
     progress = Progress(OUT / "logs", options.verbose)
-    Build(steps, Cache(cache / "steps"), progress, OUT).run()
+    Build(steps, results, progress, OUT).run()
     return 0
 
 
@@ -49,6 +63,9 @@ def make_parser(prog: str = PROG) -> argparse.ArgumentParser:
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
     command = commands.add_parser("build", help="build the ISO into out/")
     command.add_argument("--verbose", action="store_true", help="show the tools' own output")
+    command.add_argument(
+        "--refresh", action="store_true", help="use Debian's newest packages, for a new release"
+    )
     command.set_defaults(function=build)
     prepare.add_parser(commands)
     inspect_iso.add_parser(commands)

@@ -67,7 +67,7 @@ class Build:
         modules = self._obtain(self.steps.zfs_modules(tree))
         zfs_packages = self._obtain(self.steps.zfs_packages(tree, modules))
         live_system = self._obtain(self.steps.live(tree, zfs_packages))
-        deb = self._obtain(self.steps.package())
+        deb = self._obtain(self.steps.package(tree))
         node_image = self._obtain(self.steps.node(tree, deb))
         zfs = self._obtain(self.steps.zfs(tree, zfs_packages, node_image))
         upgrades = self._obtain(self.steps.release(tree, zfs_packages, zfs, deb))

@@ -26,5 +26,7 @@ def make_deb(tree: Path, top: Path, file: Path) -> None:
     render_tree("deb", documents, name=name, release=release, date=date, maintainer=MAINTAINER)
     pages = sorted((tree / FOLDER).glob("*"))
     run(["gzip", "--best", "--no-name", documents / "changelog", *pages])
-    run(["dpkg-deb", "--build", "--root-owner-group", "-Zxz", tree, file])
+    # The same files make the same package, and so a release of the same name.
+    epoch = {"SOURCE_DATE_EPOCH": str(int(release.date.timestamp()))}
+    run(["dpkg-deb", "--build", "--root-owner-group", "-Zxz", tree, file], env=epoch)
     shutil.rmtree(tree)

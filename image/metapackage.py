@@ -1,4 +1,4 @@
-"""Packages without files, by which apt brings what a release of the node needs."""
+"""Packages by which apt brings what a release of the node needs."""
 
 from __future__ import annotations
 
@@ -23,8 +23,13 @@ class Metapackage:
         return f"{self.name}_{self.version}_all.deb"
 
 
-def make_metapackage(about: Metapackage, depends: Iterable[str], top: Path, folder: Path) -> Path:
-    """Write the package into a folder; gives its file. top: the checkout."""
+def make_metapackage(
+    about: Metapackage, depends: Iterable[str], top: Path, folder: Path, templates: str = ""
+) -> Path:
+    """Write the package into a folder; gives its file.
+
+    top: the checkout; templates: a folder of config-templates with settings that belong to it.
+    """
     tree = folder / f"{about.name}-tree"
     render_tree(
         "metapackage",
@@ -35,5 +40,7 @@ def make_metapackage(about: Metapackage, depends: Iterable[str], top: Path, fold
         depends=sorted(depends),
         maintainer=MAINTAINER,
     )
+    if templates:
+        render_tree(templates, tree)
     make_deb(tree, top, folder / about.file)
     return folder / about.file

@@ -23,6 +23,8 @@ from installer.core.medium import NODE_IMAGE
 
 # What mmdebstrap makes of the build's sources.list.
 BUILD_SOURCES = "etc/apt/sources.list.d/0000sources.list"
+# Slipway's package has its own files for these.
+REPLACED = (BUILD_SOURCES, "etc/cockpit/disallowed-users")
 # Left by building, of no use on a node.
 REMOVED = (
     *PACKAGING,
@@ -49,11 +51,10 @@ def make_node(stack: Stack, packages: Path, deb: Path, folder: Path, hear: Liste
     """
     with overlay([packages], folder / "overlay") as (root, upper):
         render_tree("image", root, version=__version__)
-        render_tree("initramfs", root)
+        remove(root, REPLACED)
         install(deb, root, hear)
         for needing_it in sorted(deb.parent.glob("slipway-node_*.deb")):
             install(needing_it, root, hear)
-        use_public_archive(root)
         disable(stack, root, hear)
         remove(root, [*REMOVED, *(path for role in stack.roles for path in role.removed)])
         remove_idle_profiles(root)

@@ -11,18 +11,21 @@ from agent.core.command import run
 from agent.core.template import TEMPLATES, render_tree
 from agent.node.secure_boot import CERTIFICATE
 from agent.node.stack import load
-from agent.upgrade.releases import SITE_KEY
+from agent.upgrade.releases import ADDRESS, SITE_KEY
 from image.deb import MAINTAINER, make_deb
 from image.manual import write_pages
 from image.metapackage import Metapackage, make_metapackage
 from image.packages import package_names
 from image.site_keys import SiteKeys
+from image.tree import PUBLIC_ARCHIVE
 
 LIBRARY = Path("usr/lib/slipway")
 # The page, where Cockpit looks for pages, and where it is in the checkout.
 PAGE, PAGE_SOURCES = Path("usr/share/cockpit/slipway"), Path("agent/page")
 # What of config-templates the node itself renders.
 NODE_TEMPLATES = ("agent", "boot")
+# The folders of config-templates that are the package's own files.
+PACKAGE_TEMPLATES = ("package", "initramfs")
 
 
 def copy_sources(names: tuple[str, ...], top: Path, target: Path) -> None:
@@ -39,9 +42,10 @@ def copy_agent(top: Path, tree: Path) -> None:
     shutil.copytree(top / PAGE_SOURCES, tree / PAGE, dirs_exist_ok=True)
 
 
-def render_package(tree: Path) -> None:
+def render_package(tree: Path, version: str = __version__) -> None:
     """Write the package's own files into a tree."""
-    render_tree("package", tree, version=__version__, ports=ports, maintainer=MAINTAINER)
+    for name in PACKAGE_TEMPLATES:
+        render_tree(name, tree, version=version, ports=ports, maintainer=MAINTAINER)
     # sudo wants its files so, and git does not keep it.
     (tree / "etc/sudoers.d/slipway-roles").chmod(0o440)
 
@@ -51,18 +55,33 @@ def package_file(folder: Path) -> Path:
     return folder / f"slipway_{__version__}_all.deb"
 
 
-def make_packages(top: Path, stack: Path, keys: SiteKeys, folder: Path) -> None:
+def make_packages(
+    top: Path,
+    stack: Path,
+    keys: SiteKeys,
+    folder: Path,
+    version: str = __version__,
+    debian: Path | None = None,
+) -> None:
     """Write `slipway`, and `slipway-node`, which needs it and all other packages of a node.
 
-    stack: the stack file that the agent reads.
+    stack: the stack file that the agent reads; version: of both packages, see image.version;
+    debian: a tree of Debian's packages, whose apt knows the address of the public archive.
     """
-    make_package(top, stack, folder, keys)
-    about = Metapackage("slipway-node", __version__, "all that a Slipway node has")
-    needed = (f"slipway (= {__version__})", *package_names(load(stack)))
+    make_package(top, stack, folder, keys, version, debian)
+    about = Metapackage("slipway-node", version, "all that a Slipway node has")
+    needed = (f"slipway (= {version})", *package_names(load(stack)))
     make_metapackage(about, needed, top, folder)
 
 
-def make_package(top: Path, stack: Path, folder: Path, keys: SiteKeys | None = None) -> None:
+def make_package(
+    top: Path,
+    stack: Path,
+    folder: Path,
+    keys: SiteKeys | None = None,
+    version: str = __version__,
+    debian: Path | None = None,
+) -> None:
     """Write folder/slipway_VERSION_all.deb. keys: of the site whose releases nodes take."""
     tree = folder / "tree"
     copy_agent(top, tree)
@@ -71,9 +90,19 @@ def make_package(top: Path, stack: Path, folder: Path, keys: SiteKeys | None = N
         _add_keys(keys, tree)
     for name in NODE_TEMPLATES:
         shutil.copytree(TEMPLATES / name, tree / LIBRARY / "config-templates" / name)
-    render_package(tree)
+    render_package(tree, version)
+    if debian:
+        archive, security = ADDRESS.findall((debian / PUBLIC_ARCHIVE).read_text())
+        render_tree("sources", tree, suite=load(stack).suite, archive=archive, security=security)
+    _list_conffiles(tree)
     write_pages(tree, __version__)
     make_deb(tree, top, package_file(folder))
+
+
+def _list_conffiles(tree: Path) -> None:
+    """Have dpkg keep the administrator's changes to any of the package's files in /etc."""
+    files = (x for x in sorted((tree / "etc").rglob("*")) if x.is_file() and not x.is_symlink())
+    (tree / "DEBIAN/conffiles").write_text("".join(f"/{x.relative_to(tree)}\n" for x in files))
 
 
 def _add_keys(keys: SiteKeys, tree: Path) -> None:

@@ -1,6 +1,7 @@
 """The site's keys: every node that it installs trusts its packages and its kernel modules.
 
-They are made at the first build, and kept: nodes take upgrades only from who has them.
+The first build creates them. Nodes accept only releases that are signed with them; docs/upgrade.md
+has the procedure for replacing them.
 """
 
 from __future__ import annotations
@@ -8,6 +9,7 @@ from __future__ import annotations
 import secrets
 import shutil
 from dataclasses import dataclass
+from datetime import datetime
 from pathlib import Path
 
 from agent.core.command import run
@@ -37,14 +39,28 @@ class SiteKeys:
     def key(self) -> Path:
         return self.folder / "modules.key"
 
-    def make(self) -> None:
-        """Make what is missing. Safe to repeat."""
+    def make(self) -> list[Path]:
+        """Create the keys that are missing, and return their public files. Safe to repeat."""
+        missing = [path for path in (self.certificate, self.packages) if not path.exists()]
         # So that two sites' can be told apart where machines list them.
         name = f"Slipway site {secrets.token_hex(4)}"
         if not self.certificate.exists():
             self._make_certificate(name)
         if not self.packages.exists():
             self._make_packages_key(name)
+        return missing
+
+    def read_certificate_date(self) -> int:
+        """Return when the certificate for modules was created, in seconds since 1970."""
+        shown = ["-noout", "-startdate", "-dateopt", "iso_8601"]
+        line = run(["openssl", "x509", "-in", self.certificate, *shown]).stdout
+        return int(datetime.fromisoformat(line.strip().partition("=")[2]).timestamp())
+
+    def read_date(self) -> int:
+        """Return when the newer of the two keys was created, in seconds since 1970."""
+        lines = self._gpg("--show-keys", "--with-colons", str(self.packages)).splitlines()
+        created = (int(line.split(":")[5]) for line in lines if line.startswith("pub:"))
+        return max(self.read_certificate_date(), *created)
 
     def sign(self, file: Path) -> str:
         """A text with its signature around it."""

@@ -29,11 +29,14 @@ from image import (
     wheel,
     zfs,
 )
+from image.archive import read_archive_date
 from image.cache import SECONDS, Step, content_id, digest_of, file_sha256
 from image.changelog import newest_release
 from image.code import digest_of_code
+from image.progress import Listener
 from image.site_keys import SiteKeys
 from image.tree import ARCHIVES, kernel_version
+from image.version import compose_version, read_source_date
 from installer.core import medium
 
 ISO_NAME = f"slipway-{__version__}-amd64.iso"
@@ -55,7 +58,9 @@ class Made:
 
 @dataclass(frozen=True)
 class Steps:
-    """Makes the steps. top: the checkout; apt: the folder with apt's settings; epoch: seconds."""
+    """Makes the steps. top: the checkout; apt: the folder with apt's settings; epoch: seconds;
+    refreshed: the digest of the last refresh, see image.refresh.
+    """
 
     top: Path
     apt: Path
@@ -63,6 +68,7 @@ class Steps:
     stack_file: Path
     stack: Stack
     epoch: int
+    refreshed: str = ""
 
     def packages(self) -> Step:
         """The stack's packages as a tree."""
@@ -72,6 +78,7 @@ class Steps:
             "sources": (self.apt / "sources.list").read_text(),
             "code": self._code(packages.make_packages),
             "locale": _templates("locale"),
+            **self._describe_refresh(),
         }
         return Step(
             "packages",
@@ -100,7 +107,7 @@ class Steps:
         inputs = {
             "zfs-modules": modules.id,
             "certificate": self.keys.certificate.read_text(),
-            "templates": _templates("deb", "metapackage", "zfs-modules"),
+            "templates": _templates("deb", "metapackage", "zfs", "zfs-modules"),
             "code": self._code(zfs.make_zfs_packages),
         }
         version = (tree.folder / packages.ZFS_VERSION).read_text()
@@ -132,22 +139,36 @@ class Steps:
             ),
         )
 
-    def package(self) -> Step:
-        """Slipway's own Debian package, and the one that needs all others of a node."""
+    def package(self, tree: Made | None = None) -> Step:
+        """Slipway's own Debian package, and the one that needs all others of a node.
+
+        tree: Debian's packages of the same release, whose date is part of the version.
+        """
+        debian = tree.folder / "root" if tree else None
+        archive_date = read_archive_date(debian) if debian else 0
+        version = compose_version(read_source_date(self.top), archive_date, self.keys.read_date())
         inputs = {
+            "version": version,
             "agent": digest_of([self.top / "agent"], self.top),
             "stack": file_sha256(self.stack_file),
             "keys": self.keys.packages.read_text() + self.keys.certificate.read_text(),
             "templates": _templates(
-                "deb", "manual", "metapackage", "package", *package.NODE_TEMPLATES
+                "deb",
+                "manual",
+                "metapackage",
+                "sources",
+                *package.PACKAGE_TEMPLATES,
+                *package.NODE_TEMPLATES,
             ),
             "release": repr(newest_release(self.top / "CHANGELOG.md")),
-            "code": self._code(package.make_package),
+            "code": self._code(package.make_packages),
         }
         return Step(
             "package",
             inputs,
-            lambda folder, _: package.make_packages(self.top, self.stack_file, self.keys, folder),
+            lambda folder, _: package.make_packages(
+                self.top, self.stack_file, self.keys, folder, version, debian
+            ),
         )
 
     def wheel(self) -> Step:
@@ -171,7 +192,7 @@ class Steps:
             "packages": tree.id,
             "package": deb.id,
             "stack": file_sha256(self.stack_file),
-            "templates": _templates("image", "initramfs"),
+            "templates": _templates("image"),
             "code": self._code(node.make_node),
         }
         file = package.package_file(deb.folder)
@@ -186,13 +207,12 @@ class Steps:
     def zfs(self, tree: Made, zfs_packages: Made, node_image: Made) -> Step:
         """The layer for nodes with ZFS.
 
-        Of the node's own package it holds the entry in dpkg's database, so a change of the
-        agent's code alone does not concern it.
+        It holds dpkg's whole database, and in that the version of Slipway's own package.
         """
         inputs = {
             "packages": tree.id,
             "zfs-packages": zfs_packages.id,
-            "package": _templates("package") + __version__,
+            "node": node_image.id,
             "code": self._code(zfs.make_zfs_layer),
         }
         lower = [node_image.folder / "layer", tree.folder / "root"]
@@ -209,28 +229,24 @@ class Steps:
         inputs = {
             "packages": tree.id,
             "zfs-packages": zfs_packages.id,
+            "zfs": zfs_layer.id,
             "package": deb.id,
             "key": self.keys.packages.read_text(),
             "code": self._code(release.make_release),
         }
-        # Whoever has a release of this name has these packages.
-        name = f"{__version__}-{content_id(inputs)[:6]}"
         places = (
             tree.folder / "root" / ARCHIVES,
             zfs_layer.folder / zfs.ARCHIVED,
             zfs_packages.folder,
             deb.folder,
         )
-        return Step(
-            "release",
-            inputs,
-            lambda folder, _: release.make_release(
-                name,
-                sorted(deb for place in places for deb in place.glob("*.deb")),
-                self.keys,
-                folder,
-            ),
-        )
+
+        def make(folder: Path, _hear: Listener) -> None:
+            debs = sorted(deb for place in places for deb in place.glob("*.deb"))
+            name = release.derive_name(debs)
+            release.make_release(name, debs, self.keys, folder, self.stack.suite)
+
+        return Step("release", inputs, make)
 
     def debian_template(self) -> Step:
         """The layer with the template for the first container."""
@@ -239,6 +255,7 @@ class Steps:
             "sources": (self.apt / "sources.list").read_text(),
             "templates": _templates("debian-template"),
             "epoch": str(self.epoch),
+            **self._describe_refresh(),
             "code": self._code(debian_template.make_debian_template),
         }
         return Step(
@@ -298,6 +315,9 @@ class Steps:
             "code": self._code(netboot.make_netboot),
         }
         return Step("netboot", inputs, lambda folder, _: netboot.make_netboot(files, folder))
+
+    def _describe_refresh(self) -> dict[str, str]:
+        return {"refreshed": self.refreshed} if self.refreshed else {}
 
     def _code(self, make: Callable[..., None]) -> str:
         return digest_of_code(make, self.top)

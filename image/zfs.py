@@ -79,7 +79,8 @@ def make_zfs_packages(
     compiled: Compiled, keys: SiteKeys, apt: Path, top: Path, folder: Path
 ) -> None:
     """Write the package with the modules, signed, and one that needs it and the tools."""
-    version = compiled.version
+    # Modules that are signed with a newer certificate replace those of the same OpenZFS.
+    version = f"{compiled.version}+{keys.read_certificate_date()}"
     with overlay([compiled.packages], folder / "overlay") as (root, _):
         kernel = kernel_version(root)
         tree = folder / "tree"
@@ -97,7 +98,7 @@ def make_zfs_packages(
     newest = Metapackage(
         "slipway-zfs", f"{kernel}+{version}".replace("-", "+"), "OpenZFS of a Slipway node"
     )
-    make_metapackage(newest, (f"{name} (= {version})", *TOOLS), top, folder)
+    make_metapackage(newest, (f"{name} (= {version})", *TOOLS), top, folder, "zfs")
 
 
 def modules_package(kernel: str) -> str:

@@ -1,4 +1,4 @@
-"""Packages and media of Slipway as they were released, built anew from their commits."""
+"""Nodes and media of Slipway as they were released, built anew from their commits."""
 
 from __future__ import annotations
 
@@ -12,23 +12,43 @@ from pathlib import Path
 import pytest
 
 from agent.core.command import run
-from tests.cluster.tree import TOP
+from image.cache import Cache, Step
+from image.site_keys import SiteKeys
+from tests.cluster.tree import CACHE, TOP, layers
 
 # The releases from which nodes can be upgraded, as docs/upgrade.md promises.
-COMMITS = {"0.1.0": "2f0d4ee"}
+COMMITS = {"0.1.0": "2f0d4ee", "0.2.0": "c12190a"}
+# Runs in the source of any release. Only the layer of the node is needed, not its image.
 MAKE = """
+import sys
 from pathlib import Path
-from image.package import make_package
-make_package(Path("."), Path("image/stacks/kvm-ha.toml"), Path({out!r}))
+from image import node, package
+packages, keys, folder = map(Path, sys.argv[1:])
+top, stack = Path.cwd(), Path("image/stacks/kvm-ha.toml")
+if hasattr(package, "make_packages"):
+    from agent.node.stack import load
+    from image.site_keys import SiteKeys
+    package.make_packages(top, stack, SiteKeys(keys), folder)
+else:
+    from agent.stack import load
+    package.make_package(top, stack, folder)
+node.write_image = lambda *_: None
+node.squashfs_arguments = lambda *_: ["true"]
+node.make_node(load(stack), packages, package.package_file(folder), folder, print)
 """
 
 
-def released_package(version: str, folder: Path) -> Path:
-    """The file of the package `slipway` of a release, in a folder."""
-    with _source(version, folder) as source:
-        run(["python3", "-c", MAKE.format(out=str(folder))], cwd=source)
-    (made,) = folder.glob("slipway_*.deb")
-    return made
+def released_layer(version: str) -> Path:
+    """Return the node of a release as a layer over today's Debian packages; it is cached."""
+    packages, keys = layers()[1], SiteKeys(Path(os.environ["SLIPWAY_KEYS"]))
+
+    def make(folder: Path, _hear: object) -> None:
+        with _source(version, folder) as source:
+            run(["python3", "-c", MAKE, packages, keys.folder, folder], cwd=source)
+
+    inputs = {"packages": str(packages), "key": keys.packages.read_text(), "code": MAKE}
+    step, cache = Step(f"node-{version}", inputs, make), Cache(CACHE)
+    return (cache.find(step) or cache.make(step, print)) / "layer"
 
 
 def released_iso(version: str) -> Path:

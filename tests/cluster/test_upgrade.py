@@ -1,4 +1,4 @@
-"""A cluster of the first release goes to this one, and its guests run on."""
+"""A cluster of an older release goes to this one, then to a rebuild of it. The tests are steps."""
 
 from __future__ import annotations
 
@@ -9,18 +9,20 @@ from pathlib import Path
 
 import pytest
 
-from agent import __version__
 from agent.core.command import run
-from agent.upgrade.releases import REPOSITORY
+from agent.upgrade.releases import REPOSITORY, on_medium
 from image import package, release
+from image.metapackage import Metapackage, make_metapackage
 from image.site_keys import SiteKeys
+from image.version import compose_version, read_source_date
 from tests.cluster import replicas
 from tests.cluster.busy import UNITS, all_are_home, busy_members
 from tests.cluster.guests import Shell
 from tests.cluster.laboratory import Laboratory, laboratory
 from tests.cluster.members import Members, said, wait_for_ha, wait_for_owner
-from tests.cluster.released import released_package
-from tests.cluster.tree import TOP
+from tests.cluster.node import Node
+from tests.cluster.released import released_layer
+from tests.cluster.tree import TOP, layers
 from tests.lab import writers
 from tests.lab.wait import until
 
@@ -34,21 +36,39 @@ ExecStart=/usr/bin/python3 -I /root/start_agent.py
 UPGRADE_SECONDS = 1500.0
 
 
-@pytest.fixture(scope="module")
-def new_release(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A release of this checkout's packages alone: the nodes have all of Debian's."""
-    folder, keys = tmp_path_factory.mktemp("release"), SiteKeys(Path(os.environ["SLIPWAY_KEYS"]))
-    keys.make()
-    stack = TOP / "image/stacks/kvm-ha.toml"
-    package.make_packages(TOP, stack, keys, folder)
-    release.make_release(__version__, sorted(folder.glob("*.deb")), keys, folder)
-    return folder
+# Stands for a package of Debian that gets a security update.
+FIXED = "example-daemon"
+
+
+def publish_build(folder: Path, number: int) -> str:
+    """Add a release of this checkout to a repository, and return its packages' version.
+
+    Two builds differ as after a refresh: in Debian's date and in one package. The nodes have all of
+    Debian's others.
+    """
+    keys, made = SiteKeys(Path(os.environ["SLIPWAY_KEYS"])), folder / f"build{number}"
+    version = compose_version(read_source_date(TOP), number, keys.read_date())
+    package.make_packages(TOP, TOP / "image/stacks/kvm-ha.toml", keys, made, version, layers()[1])
+    make_metapackage(Metapackage(FIXED, str(number), "has security updates"), ["libc6"], TOP, made)
+    debs = sorted(made.glob("*.deb"))
+    release.make_release(release.derive_name(debs), debs, keys, made, "trixie")
+    release.publish_release(made, folder / REPOSITORY)
+    return version
+
+
+@pytest.fixture(scope="module", params=["0.2.0", pytest.param("0.1.0", marks=pytest.mark.matrix)])
+def old(request: pytest.FixtureRequest) -> str:
+    return str(request.param)
 
 
 @pytest.fixture(scope="module")
-def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Laboratory]:
-    old = released_package("0.1.0", tmp_path_factory.mktemp("released"))
-    with laboratory("upgrad", package=old) as made:
+def builds(old: str, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return tmp_path_factory.mktemp(f"builds-{old}")
+
+
+@pytest.fixture(scope="module")
+def lab(old: str) -> Iterator[Laboratory]:
+    with laboratory("upgrad", released=released_layer(old)) as made:
         yield made
 
 
@@ -76,8 +96,16 @@ def wait_for_steps(members: Members, wanted: list[str]) -> None:
     until(reached, UPGRADE_SECONDS, f"the steps {wanted}", where=members[1].name, interval=8)
 
 
-def test_the_cluster_is_upgraded_and_its_guests_run_on(members: Members, new_release: Path) -> None:
+def read_versions(node: Node) -> list[str]:
+    shown = ["dpkg-query", "--show", "--showformat=${Version} ", FIXED, "slipway", "slipway-node"]
+    return node.run(shown).stdout.split()
+
+
+def test_the_cluster_is_upgraded_and_its_guests_run_on(
+    members: Members, old: str, builds: Path
+) -> None:
     first, second, _ = members
+    version = publish_build(builds, 1)
     first.run(["slipway", "storage", "add", "directory", "disks", "--path", "/srv"])
     (first.root / BACKUPS.lstrip("/")).mkdir()
     replicas.replicated_machine("spare", first, second)
@@ -88,17 +116,20 @@ def test_the_cluster_is_upgraded_and_its_guests_run_on(members: Members, new_rel
     token = first.run(["slipway", "token", "create", "--node", "node4"]).stdout.strip()
     replicas.disk("spare", first).write_text("before")
     replicas.replicate("spare", first)
-    assert first.run(["slipway", "--version"]).stdout == "slipway 0.1.0\n"
-    deb = package.package_file(new_release)
+    assert first.run(["slipway", "--version"]).stdout == f"slipway {old}\n"
+    debs = [builds / f"build1/{FIXED}_1_all.deb"]
+    # 0.1.0 has no upgrade command.
+    debs += [package.package_file(builds / "build1")] if old == "0.1.0" else []
     for node in members:
         place = node.root / "etc/systemd/system/slipway-agent.service.d/laboratory.conf"
         place.parent.mkdir()
         place.write_text(AGENT)
         shutil.copy(Path(__file__).with_name("start_agent.py"), node.root / "root")
-        shutil.copy(deb, node.root / "root")
-        node.run(["dpkg", "--install", f"/root/{deb.name}"])
+        for deb in debs:
+            shutil.copy(deb, node.root / "root")
+            node.run(["dpkg", "--install", f"/root/{deb.name}"])
         node.run(["systemctl", "enable", "--now", "slipway-agent.service", *UNITS])
-    run(["cp", "--recursive", new_release / REPOSITORY, second.root / "srv"])
+    run(["cp", "--recursive", builds / REPOSITORY, second.root / "srv"])
     # A namespace has neither kernel nor boot loader, so there is no way back.
     place = ("--from", f"/srv/{REPOSITORY}")
     checked = second.run(["slipway", "upgrade", "check", *place], check=False)
@@ -114,9 +145,7 @@ def test_the_cluster_is_upgraded_and_its_guests_run_on(members: Members, new_rel
     wait_for_ha(second, "web", "node1")
     wait_for_owner(second, "db", "node1")
     all_are_home(members, stops=1)
-    for node in members:
-        shown = ["dpkg-query", "--show", "--showformat=${Version}", "slipway-node"]
-        assert node.run(shown).stdout == __version__
+    assert [read_versions(node) for node in members] == [["1", version, version]] * 3
     assert "disks" in {each["name"] for each in said(first, "storage", "list")["storages"]}
     restore = ["slipway", "backup", "restore", "db", "--from", BACKUPS, "--as", "back"]
     first.run(restore, timeout=600)
@@ -136,3 +165,25 @@ def test_the_cluster_is_upgraded_and_its_guests_run_on(members: Members, new_rel
     first.run(["slipway", "replicate", "run", "spare"])
     assert replicas.disk("spare", second).read_text() == "after"
     assert token and "node4" in second.run(["slipway", "token", "list"]).stdout
+
+
+def test_a_second_build_of_the_same_commit_is_installed(members: Members, builds: Path) -> None:
+    first, second, _ = members
+    place = ("--from", f"/srv/{REPOSITORY}")
+    start = ["slipway", "upgrade", "start", *place, "--accept", "space"]
+    refused = second.run(start, check=False)
+    assert refused.status == 1 and "is already installed" in refused.stderr, refused
+    (installed,) = on_medium(builds / REPOSITORY)
+    version = publish_build(builds, 2)
+    run(["cp", "--recursive", builds / REPOSITORY, second.root / "srv"])
+    # Guests have moved in the step before; without them this one takes half as long.
+    first.run(["slipway", "ha", "remove", "web"])
+    for name in ("web", "db", "card"):
+        first.run(["virsh", "destroy", name])
+    lives = [node.life for node in members]
+    second.run(start)
+    wait_for_steps(members, ["done", "done", "done"])
+    assert [read_versions(node) for node in members] == [["2", version, version]] * 3
+    assert not {*lives} & {node.life for node in members}
+    refused = second.run([*start, installed.name], check=False)
+    assert refused.status == 1 and "is older than" in refused.stderr, refused

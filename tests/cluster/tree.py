@@ -12,7 +12,6 @@ from pathlib import Path
 from agent.core.command import run
 from agent.core.template import TEMPLATES
 from image.package import LIBRARY, NODE_TEMPLATES, copy_agent, render_package
-from image.tree import run_inside
 
 TOP = Path(__file__).resolve().parents[2]
 CACHE = Path(os.environ.get("SLIPWAY_CACHE", "/var/cache/slipway")) / "steps"
@@ -72,16 +71,17 @@ def template() -> Path:
 
 
 @contextmanager
-def shared_tree(folder: Path, package: Path | None = None) -> Iterator[list[Path]]:
+def shared_tree(folder: Path, released: Path | None = None) -> Iterator[list[Path]]:
     """The lower folders of every node's overlay, the first on top.
 
     folder: on the file system of the cache, whose trees are linked and not used in place, as a
-    build may remove them meanwhile; package: another version of Slipway that the nodes begin with.
+    build may remove them meanwhile; released: the layer of an older release's node, to begin with.
     """
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     lower = []
-    for name, source in zip(("node", "packages"), layers(), strict=True):
+    node, packages = layers()
+    for name, source in (("node", released or node), ("packages", packages)):
         lower.append(folder / name)
         run(["cp", "--archive", "--link", source, folder / name])
     upper, merged, work = (folder / name for name in ("checkout", "merged", "work"))
@@ -90,12 +90,7 @@ def shared_tree(folder: Path, package: Path | None = None) -> Iterator[list[Path
     options = f"lowerdir={':'.join(map(str, lower))},upperdir={upper},workdir={work}"
     run(["mount", "-t", "overlay", "-o", options, "overlay", merged])
     try:
-        if package:
-            shutil.copy(package, merged / "root")
-            run_inside(merged, ["dpkg", "--purge", "slipway-node"])
-            force = ["--force-downgrade", "--force-confnew"]
-            run_inside(merged, ["dpkg", *force, "--install", f"/root/{package.name}"])
-        else:
+        if not released:
             lay_checkout(merged)
         prepare(merged)
     finally:

@@ -113,7 +113,7 @@ def test_it_is_upgraded(node: RunningNode) -> None:
     before = kernel(node)
     with served(OUT / REPOSITORY) as address:
         assert upgrade(node, "start", "--from", address) == ("done", "")
-    assert f"slipway-node\t{__version__}" in system(node).splitlines()
+    assert f"\nslipway-node\t{__version__}+" in system(node)
     built = json.loads((OUT / "manifest.json").read_text())["packages"]
     assert f"linux-image-{kernel(node)}" in built
     assert node.ssh.run(["test", "-e", "/var/lib/dkms/zfs"], check=False).status == 1

@@ -22,8 +22,6 @@ def network_files(network: NetworkPlan) -> Iterator[PlannedFile]:
     )
     # NetworkManager writes the file behind this link, and leaves the link alone.
     yield PlannedFile(path="/etc/resolv.conf", link_target="/run/NetworkManager/resolv.conf")
-    configuration = f"{NETWORK_MANAGER}/conf.d/slipway.conf"
-    yield PlannedFile(path=configuration, content=render(f"node{configuration}"))
     if network.dynamic:
         dispatcher = f"{NETWORK_MANAGER}/dispatcher.d/50-slipway-hosts"
         yield PlannedFile(

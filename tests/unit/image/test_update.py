@@ -14,7 +14,8 @@ SCRIPT = TOP / "config-templates/package/DEBIAN/postinst"
 
 
 @pytest.mark.parametrize("is_node", [True, False], ids=["node", "image"])
-def test_it_brings_the_boot_loader_up_to_date(is_node, tmp_path):
+@pytest.mark.parametrize("reason", ["configure", "triggered"])
+def test_it_brings_the_boot_loader_up_to_date(reason, is_node, tmp_path):
     """A node has ESPs; the tree that an image is made from has none."""
     programs, asked = tmp_path / "programs", tmp_path / "asked"
     programs.mkdir()
@@ -28,5 +29,5 @@ def test_it_brings_the_boot_loader_up_to_date(is_node, tmp_path):
         if is_node:
             Path("/etc/slipway").mkdir()
             Path("/etc/slipway/node.toml").touch()
-        run(["sh", SCRIPT, "configure"], env={"PATH": f"{programs}:/usr/bin:/bin"})
+        run(["sh", SCRIPT, reason], env={"PATH": f"{programs}:/usr/bin:/bin"})
     assert ("slipway boot sync" in asked.read_text().splitlines()) == is_node

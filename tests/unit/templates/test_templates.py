@@ -80,6 +80,7 @@ PYTHON = 'python3 -m py_compile "$@"'
 SHELL = 'shellcheck --severity=warning --exclude=SC1091 "$@"'
 SETTINGS = 'shellcheck --shell=sh --exclude=SC2034 "$@"'
 SOURCES = "apt-get update --print-uris | grep 0.2.0-3f9a1c"
+DEBIAN_SOURCES = "apt-get update --print-uris | grep debian-security.list/dists/trixie-security"
 SSHD = "mkdir -p /run/sshd; ssh-keygen -t ed25519 -N '' -f /key; sshd -t -h /key"
 SSSD = "sssctl config-check"
 # It says so when it has read all, if it may, and goes on.
@@ -115,12 +116,12 @@ READ = {
     "agent/etc/systemd/system/images.mount": Read(trees.storages, SYSTEMD, f"{UNITS}/*"),
     "agent/etc/systemd/system/[br]*": Read(trees.schedules, SYSTEMD, f"{UNITS}/*"),
     "agent/kit/*": Read(trees.kits, TOML),
+    "agent/upgrade/no-guests.conf": Read(trees.old_systems, SYSTEMD_ADDED, f"{UNITS}/lxc*.d/*"),
     "agent/upgrade/slipway.sources": Read(trees.old_systems, SOURCES, "etc/apt/*/slipway.sources"),
     "agent/upgrade/take-over": Read(trees.old_systems, SHELL, "var/lib/slipway-take-over"),
     "agent/upgrade/take-over.service": Read(trees.old_systems, SYSTEMD, f"{UNITS}/*"),
     "boot/*": Read(trees.boot_menus, GRUB),
     "debian-template/etc/systemd/network/*": Read(trees.image, NETWORKD),
-    "image/etc/default/*": Read(trees.image, SETTINGS),
     "initramfs/etc/initramfs-tools/conf.d/*": Read(trees.image, SETTINGS),
     "initramfs*/etc/initramfs-tools/scripts/*/*": Read(trees.image, SHELL),
     "initramfs-live/etc/initramfs-tools/*s/slipway-links": Read(trees.image, SHELL),
@@ -133,7 +134,6 @@ READ = {
     "manual/*": Read(trees.manual, MANUAL, "usr/share/man/man8/*"),
     "netboot/server/*.cfg": Read(trees.boot_menus, GRUB),
     "netboot/tree/grub/*": Read(trees.boot_menus, GRUB),
-    "node/etc/NetworkManager/conf.d/*": Read(trees.nodes, NETWORK_MANAGER),
     "node/etc/NetworkManager/dispatcher.d/*": Read(trees.nodes, SHELL),
     f"node/{PROFILES}/*": Read(trees.nodes, PROFILE, f"{PROFILES}/*"),
     "node/etc/apt/apt.conf.d/*": Read(trees.nodes, APT),
@@ -149,6 +149,7 @@ READ = {
     "node/etc/systemd/system/*": Read(trees.nodes, SYSTEMD),
     "node/root/.ssh/*": Read(trees.nodes, KEYS, "*/**/.ssh/*"),
     "package/DEBIAN/p*": Read(trees.package, SHELL),
+    "package/etc/NetworkManager/conf.d/*": Read(trees.package, NETWORK_MANAGER),
     "package/etc/apt/apt.conf.d/*": Read(trees.package, APT),
     "package/etc/apparmor.d/*": Read(trees.package, APPARMOR, "etc/apparmor.d/local/*/*"),
     "package/etc/initramfs/*": Read(trees.package, SHELL, "etc/initramfs/*/*"),
@@ -169,6 +170,7 @@ READ = {
     "package/usr/share/bash-completion/completions/*": Read(trees.package, COMPLETION),
     "package/usr/share/lxc/config/common.conf.d/*": Read(trees.package, LXC),
     "package/usr/share/pam-configs/*": Read(trees.package, PAM),
+    "sources/etc/apt/sources.list.d/*": Read(trees.packages, DEBIAN_SOURCES),
     "zfs-modules/DEBIAN/p*": Read(trees.packages, SHELL),
     "serve/dnsmasq.conf": Read(trees.servers, DNSMASQ),
     "serve/nginx.conf": Read(trees.servers, NGINX),
@@ -182,9 +184,9 @@ UNREAD = {
     "agent/run/slipway/banner": "people read it",
     "deb/*": "people read it, and dpkg-parsechangelog in another test",
     "debian-template/etc/machine-id": "it is empty",
-    "image/etc/[chrs][!y]*": "names and numbers alone",
+    "image/etc/[hrs]*": "names and numbers alone",
     "image/etc/iscsi/*": "one value",
-    "image/etc/systemd/journald.conf.d/*": "journald reads it when it takes over the machine's log",
+    "package/etc/systemd/journald.conf.d/*": "journald reads it when it takes over the log",
     "live/etc/hostname": "one name",
     "live/etc/issue": "people read it",
     "live/etc/mdadm/*": "one word; mdadm is on nodes",
@@ -200,11 +202,15 @@ UNREAD = {
     "node/etc/host*": "names and addresses: what is none is skipped in silence",
     "node/etc/locale.conf": "one value",
     "package/DEBIAN/con*": "dpkg-deb makes the package of them in another test",
+    "package/DEBIAN/triggers": "dpkg reads it in another test",
+    "package/etc/cockpit/*": "names alone",
     "package/etc/issue.d/*": "a link",
     "package/etc/lvm/profile/*": "LVM is on nodes",
     "package/etc/motd.d/*": "a link",
     "prepared/*": "the installer reads it in another test",
     "zfs-modules/DEBIAN/con*": "dpkg-deb makes the package of it",
+    "sources/etc/apt/mirrors/*": "one address",
+    "zfs/*": "apt reads it in another test",
     "serve/first.ipxe": "iPXE reads scripts only when it starts a machine",
 }
 # Together no program takes this for anything.

@@ -317,6 +317,8 @@ def packages(folder: Path) -> Iterator[Path]:
     """Programs of packages that a build makes beside Slipway's own."""
     values = {"name": "slipway-zfs-6.12.1", "version": "2", "kernel": "6.12.1+deb13-amd64"}
     render_tree("zfs-modules", folder, **values, maintainer=MAINTAINER)
+    mirror = "http://mirror.example.org/debian"
+    render_tree("sources", folder, suite="trixie", archive=mirror, security=f"{mirror}-security")
     yield folder
 
 

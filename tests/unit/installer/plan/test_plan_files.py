@@ -70,7 +70,6 @@ def test_the_files_of_a_plain_node() -> None:
     made = files(answer())
     assert list(made) == sorted(
         [
-            "/etc/NetworkManager/conf.d/slipway.conf",
             "/etc/NetworkManager/system-connections/eno1.nmconnection",
             "/etc/NetworkManager/system-connections/vmbr0.nmconnection",
             "/etc/aliases",

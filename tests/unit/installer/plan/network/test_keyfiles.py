@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 from gi.repository import GLib
 
+from agent.core.template import TEMPLATES
 from installer.plan.model import PlannedFile
 from installer.plan.network.files import network_files
 from tests.unit.installer.plan.network.machines import lease, machine, network, nic, plan, static
@@ -124,8 +125,8 @@ def test_values_reach_the_keys_that_networkmanager_knows() -> None:
 
 
 def test_other_nics_are_left_alone() -> None:
-    made = files("dual-stack")
-    assert "[main]\nno-auto-default=*\n" in made["/etc/NetworkManager/conf.d/slipway.conf"].content
+    settings = TEMPLATES / "package/etc/NetworkManager/conf.d/slipway.conf"
+    assert "[main]\nno-auto-default=*\n" in settings.read_text()
     assert set(keyfiles("dual-stack")) == {"vmbr0.nmconnection", "eno1.nmconnection"}
 
 

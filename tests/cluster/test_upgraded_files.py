@@ -1,0 +1,84 @@
+"""An upgraded node has the files of a freshly installed one. No node boots for this."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from agent.core.command import run
+from agent.core.template import TEMPLATES
+from agent.node.stack import load
+from agent.upgrade.restore import list_owned
+from image import node, package
+from image.site_keys import SiteKeys
+from image.tree import overlay, run_inside, system_mounts
+from tests.cluster.released import released_layer
+from tests.cluster.tree import CACHE, TOP, layers
+
+pytestmark = pytest.mark.lab
+
+STACK = TOP / "image/stacks/kvm-ha.toml"
+# Initial values of state that each node has of its own: no package may replace them.
+STATE = {
+    *("etc/hostname", "etc/iscsi/initiatorname.iscsi", "etc/resolv.conf"),
+    *("etc/subgid", "etc/subuid"),
+}
+# Older releases wrote into these files of Debian's what drop-ins say now. They stay for a rollback.
+EDITED = {"etc/default/pacemaker", "etc/default/pcsd"}
+
+
+@pytest.fixture(scope="module")
+def built() -> Iterator[Path]:
+    """This checkout's packages and the layer of its node, where overlayfs can use them."""
+    folder, packages = CACHE.parent / "lab-files", layers()[1]
+    shutil.rmtree(folder, ignore_errors=True)
+    keys = SiteKeys(Path(os.environ["SLIPWAY_KEYS"]))
+    package.make_packages(TOP, STACK, keys, folder, debian=packages)
+    with pytest.MonkeyPatch.context() as patched:
+        patched.setattr(node, "write_image", lambda *_: None)
+        node.make_node(load(STACK), packages, package.package_file(folder), folder, print)
+    yield folder
+    shutil.rmtree(folder)
+
+
+def list_files(*trees: Path) -> set[str]:
+    found = ((tree, x) for tree in trees for top in ("etc", "usr") for x in (tree / top).rglob("*"))
+    return {str(x.relative_to(tree)) for tree, x in found if "__pycache__" not in x.parts}
+
+
+def describe(path: Path) -> object:
+    if path.is_symlink():
+        return path.readlink()
+    return (path.stat().st_mode, path.read_bytes()) if path.is_file() else None
+
+
+def test_slipways_files_belong_to_its_package(built: Path) -> None:
+    """The others that the image adds come from Debian's tools, such as links that enable units."""
+    debian = layers()[1]
+    added = {x for x in list_files(built / "layer") if not os.path.lexists(debian / x)}
+    files = {x for x in added if (built / "layer" / x).is_file() and "/.updated" not in x}
+    unowned = files - set(list_owned(built / "layer")) - STATE
+    assert {x for x in unowned if not (built / "layer" / x).is_symlink()} == set()
+    assert {x.removesuffix(".link") for x in list_files(TEMPLATES / "image")} - {
+        "etc/iscsi"
+    } == STATE
+
+
+@pytest.mark.parametrize("old", ["0.2.0", pytest.param("0.1.0", marks=pytest.mark.matrix)])
+def test_an_upgraded_node_equals_a_fresh_one(old: str, built: Path) -> None:
+    before, packages = released_layer(old), layers()[1]
+    with (
+        overlay([before, packages], built / f"upgraded-{old}") as (upgraded, changed),
+        overlay([built / "layer", packages], built / f"fresh-{old}") as (fresh, _),
+    ):
+        debs = [Path(shutil.copy(deb, upgraded / "tmp")).name for deb in built.glob("*.deb")]
+        with system_mounts(upgraded):
+            # Without --force-confold: a question about a configuration file would fail.
+            run_inside(upgraded, ["dpkg", "--install", *(f"/tmp/{name}" for name in debs)])
+        names = list_files(before, changed, built / "layer") - STATE - EDITED
+        different = {x for x in names if describe(upgraded / x) != describe(fresh / x)}
+        assert different == set(), run(["diff", "-r", fresh / "etc", upgraded / "etc"], check=False)
