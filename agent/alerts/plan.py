@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable, Mapping
 
 from agent.alerts.model import Known, Memory, Message
 from agent.overview.model import Level, Overview, Problem
+from agent.overview.problems import UNEVALUATED
 
 DAY = 86400.0
 # Notes are for those who look.
@@ -78,6 +79,7 @@ def unheard(found: Overview) -> frozenset[str]:
         for name, answer in found.nodes.items()
         if answer.error or any(part.error for part in answer.parts.values())
     }
+    silent |= {each.node for each in found.problems if each.name.endswith(UNEVALUATED)}
     parts = found.cluster.parts.values()
     if found.cluster.error or not found.alone and any(part.error for part in parts):
         silent.add("")

@@ -8,6 +8,7 @@ from pathlib import Path
 from cryptography import x509
 
 from agent.cluster.trust.folder import Folder
+from agent.health.isolation import isolated
 from agent.health.model import Certificate, Health
 
 COCKPIT = Path("/etc/cockpit/ws-certs.d")
@@ -24,8 +25,9 @@ def read(_before: Health, _now: float) -> tuple[Certificate, ...]:
 
 def ends(paths: Iterable[Path]) -> tuple[Certificate, ...]:
     """The first certificate of each file that is there."""
-    found = {x: x509.load_pem_x509_certificate(x.read_bytes()) for x in paths if x.exists()}
-    return tuple(
-        Certificate(path=str(path), ends=first.not_valid_after_utc.timestamp())
-        for path, first in found.items()
-    )
+    found = []
+    for path in filter(Path.exists, paths):
+        with isolated(f"the certificate {path}"):
+            first = x509.load_pem_x509_certificate(path.read_bytes())
+            found.append(Certificate(path=str(path), ends=first.not_valid_after_utc.timestamp()))
+    return tuple(found)

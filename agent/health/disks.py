@@ -3,20 +3,23 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from agent.core.command import run
-from agent.health.model import Count, Disk, Health
+from agent.health import attributes
+from agent.health.isolation import collecting_failures, isolated, report_failures
+from agent.health.model import HOT_HDD, HOT_NVME, HOT_SSD, Count, Disk, Health
 
 SECONDS = 60
 AT_ONCE, SCAN_SECONDS = 4, 600
-LOOK = ("--info", "--health", "--attributes", "--log=ssd", "--nocheck=standby")
-# Attributes of ATA disks. Their makers agree on these three.
-REALLOCATED, PENDING = 5, 197
-REPORTED = 187
+LOOK = ("--info", "--health", "--attributes", "--log=ssd", "--log=error", "--nocheck=standby")
 WORN = "Percentage Used Endurance Indicator"
+NVME_LOG = "nvme_smart_health_information_log"
+# smartctl fails a disk's health for these as well: a bit of NVMe's critical warning, and SCSI's
+# sense code for "specified temperature exceeded".
+NVME_TEMPERATURE, SCSI_TEMPERATURE = 0x02, (0x0B, 0x01)
 
 
 @dataclass
@@ -26,20 +29,26 @@ class Smart:
     _scanned: float = float("-inf")
     _all: tuple[str, ...] = ()
     _waiting: list[str] = field(default_factory=list)
+    # A disk's failure is reported until its next turn.
+    _failures: dict[str, list[str]] = field(default_factory=dict)
 
     def read(self, before: Health, now: float) -> tuple[Disk, ...]:
         """All disks that tell something. One that sleeps is not woken: it is as it was."""
         if abs(now - self._scanned) >= SCAN_SECONDS:
-            found = devices(_ask("--scan"))
-            self._all = tuple(f"{path} {kind}" if "," in kind else path for path, kind in found)
-            self._scanned = now
+            with isolated("the list of disks"):
+                found = devices(_ask("--scan"))
+                self._all = tuple(f"{path} {kind}" if "," in kind else path for path, kind in found)
+                self._scanned = now
         self._waiting = self._waiting or list(self._all)
         known: dict[str, Disk | None] = {disk.path: disk for disk in before.disks}
         turn, self._waiting = self._waiting[:AT_ONCE], self._waiting[AT_ONCE:]
         for name in turn:
             path, _, kind = name.partition(" ")
             device = ("--device", kind) if kind else ()
-            known[name] = parse(_ask(*LOOK, *device, path), name, known.get(name), now)
+            with collecting_failures() as self._failures[name], isolated(f"the disk {name}"):
+                known[name] = parse(_ask(*LOOK, *device, path), name, known.get(name), now)
+        for name in self._all:
+            report_failures(self._failures.get(name, ()))
         return tuple(filter(None, map(known.get, self._all)))
 
 
@@ -54,39 +63,77 @@ def parse(told: dict[str, Any], path: str, before: Disk | None, now: float) -> D
     if "smart_status" not in told:
         return before
     serial = told.get("serial_number", "")
-    log = told.get("nvme_smart_health_information_log", {})
-    table = told.get("ata_smart_attributes", {}).get("table", ())
-    raw = {row["id"]: row["raw"]["value"] for row in table}
-    # The upper bytes are for the maker.
-    damaged = (
-        log.get("media_errors", 0)
-        + (raw.get(REALLOCATED, 0) & 0xFFFFFFFF)
-        + (raw.get(REPORTED, 0) & 0xFFFF)
-        + told.get("scsi_grown_defect_list", 0)
-    )
-    # What has happened to a disk before it was first seen is no news.
-    known = before.damaged if before and before.serial == serial else Count(total=damaged)
+    same = before if before and before.serial == serial else None
+    failing, overheated = _read_status(told)
     return Disk(
         path=path,
         model=told.get("model_name") or told.get("scsi_model_name", ""),
         serial=serial,
-        failing=not told["smart_status"].get("passed", True),
+        failing=failing,
         wear=_wear(told),
         celsius=told.get("temperature", {}).get("current"),
-        pending=raw.get(PENDING, 0) & 0xFFFFFFFF,
-        damaged=known.at(damaged, now),
+        pending=attributes.count_pending(_table(told))
+        + told.get("scsi_pending_defects", {}).get("count", 0),
+        damaged=_count(same.damaged if same else None, _damaged(told), now) or Count(),
+        uncorrected=_count(same.uncorrected if same else None, _uncorrected(told), now),
+        overheated=overheated,
+        hot_at=HOT_NVME if NVME_LOG in told else HOT_SSD if _is_ssd(told) else HOT_HDD,
     )
 
 
+def _read_status(told: dict[str, Any]) -> tuple[bool, bool]:
+    """Whether the disk reports that it is failing, and whether that it is too hot."""
+    status = told["smart_status"]
+    bits = status.get("nvme", {}).get("value") or told.get(NVME_LOG, {}).get("critical_warning")
+    if bits:
+        return bool(bits & ~NVME_TEMPERATURE), bool(bits & NVME_TEMPERATURE)
+    sense = status.get("scsi", {})
+    if (sense.get("asc"), sense.get("ascq")) == SCSI_TEMPERATURE:
+        return False, True
+    return not status.get("passed", True), False
+
+
+def _count(before: Count | None, total: int | None, now: float) -> Count | None:
+    """Only growth is news. A counter that cannot be read this time keeps its value."""
+    if total is None:
+        return before and before.at(before.total, now)
+    return (before or Count(total=total)).at(total, now)
+
+
+def _damaged(told: dict[str, Any]) -> int | None:
+    counts = [
+        told.get(NVME_LOG, {}).get("media_errors"),
+        told.get("scsi_grown_defect_list"),
+        attributes.count_damaged(_table(told)) if _table(told) else None,
+    ]
+    return next((int(count) for count in counts if count is not None), None)
+
+
+def _uncorrected(told: dict[str, Any]) -> int | None:
+    kinds = told.get("scsi_error_counter_log", {}).values()
+    return sum(kind.get("total_uncorrected_errors", 0) for kind in kinds) if kinds else None
+
+
 def _wear(told: dict[str, Any]) -> int | None:
-    """Where nobody says it, None."""
+    """The percentage of its endurance that is used; None when the disk does not report it."""
     pages = told.get("ata_device_statistics", {}).get("pages", ())
+    rows = (row for page in pages for row in page.get("table", ()))
     said = [
-        told.get("nvme_smart_health_information_log", {}).get("percentage_used"),
+        told.get(NVME_LOG, {}).get("percentage_used"),
         told.get("scsi_percentage_used_endurance_indicator"),
-        *(row.get("value") for page in pages for row in page["table"] if row["name"] == WORN),
+        *(row.get("value") for row in rows if row.get("name") == WORN),
+        None if told.get("rotation_rate") else attributes.estimate_wear(_table(told)),
     ]
     return next((int(value) for value in said if value is not None), None)
+
+
+def _table(told: dict[str, Any]) -> Sequence[attributes.Attribute]:
+    table: Sequence[attributes.Attribute] = told.get("ata_smart_attributes", {}).get("table", ())
+    return table
+
+
+def _is_ssd(told: dict[str, Any]) -> bool:
+    return told.get("rotation_rate") == 0
 
 
 def _ask(*words: str) -> dict[str, Any]:

@@ -12,9 +12,7 @@ from pathlib import Path
 
 from pydantic import ValidationError
 
-from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
-from agent.core.obstacle import obstacle_of
 from agent.health import (
     cards,
     certificates,
@@ -28,11 +26,12 @@ from agent.health import (
     traffic,
     updates,
 )
+from agent.health.isolation import collecting_failures
 from agent.health.model import Health
 
 PATH = Path("/run/slipway/health.json")
 TEN_MINUTES, HALF_DAY = 600.0, 43200.0
-# Given what was known and the time, what is so now. Raises SlipwayError, OSError.
+# Given what was known and the time, what is so now. Any exception is reported as a failure.
 Read = Callable[[Health, float], object]
 
 
@@ -81,10 +80,10 @@ class Watcher:
                 continue
             self._due[name] = now + look.seconds
             failed.pop(name, None)
-            try:
+            with collecting_failures() as failures:
                 found[name] = look.read(self.seen, now)
-            except (SlipwayError, OSError, ValueError, LookupError) as error:
-                failed[name] = obstacle_of(error).what
+            if failures:
+                failed[name] = "; ".join(failures)
         self.seen = self.seen.model_copy(update={**found, "failed": failed})
         return self.seen
 

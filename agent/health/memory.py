@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from pathlib import Path
 
-from agent.health.model import Ecc, Health, Memory
+from agent.health.model import Count, Ecc, Health, Memory, MemoryLimit
 
 ROOT = Path("/")
+# The cgroups of containers, and of VMs and services.
+LIMITED = ("lxc.payload.*", "*.slice/*")
 
 
 def read(before: Health, now: float, root: Path = ROOT) -> Memory:
@@ -15,10 +18,54 @@ def read(before: Health, now: float, root: Path = ROOT) -> Memory:
     bytes = {row[0].rstrip(":"): int(row[1]) * 1024 for row in rows}
     counted = (line.split() for line in (root / "proc/vmstat").read_text().splitlines())
     killed = next((int(value) for name, value in counted if name == "oom_kill"), 0)
-    known = before.memory.killed
+    known = before.memory
+    limits, limited = _read_limits(known.limits, now, root / "sys/fs/cgroup")
+    limited += known.killed_by_limits
     return Memory(
-        available=bytes["MemAvailable"], size=bytes["MemTotal"], killed=known.at(killed, now)
+        available=bytes["MemAvailable"],
+        size=bytes["MemTotal"],
+        # The kernel's counter includes kills for a limit, and may lag behind those just read.
+        killed=known.killed.at(max(killed - limited, known.killed.total), now),
+        killed_by_limits=limited,
+        limits=limits,
     )
+
+
+def _read_limits(
+    before: Mapping[str, MemoryLimit], now: float, cgroups: Path
+) -> tuple[dict[str, MemoryLimit], int]:
+    """The cgroups that have reached their own limits, and how many new kills that explains.
+
+    In memory.events, "oom" counts how often the cgroup's own limit was the cause, and "oom_kill"
+    its processes that were killed for any cause.
+    """
+    # A container that has stopped is still reported for a day.
+    found = {name: MemoryLimit(killed=_add(x.killed, 0, now)) for name, x in before.items()}
+    found = {name: limit for name, limit in found.items() if limit.killed.lately}
+    explained = 0
+    for path in (path for pattern in LIMITED for path in cgroups.glob(f"{pattern}/memory.events")):
+        name, (ooms, kills) = path.parent.name, _read_events(path)
+        if ooms or kills:
+            known = before.get(name, MemoryLimit())
+            # Lower counters are those of a cgroup that was created again.
+            last = known if ooms >= known.ooms and kills >= known.kills else MemoryLimit()
+            new = kills - last.kills if ooms > last.ooms else 0
+            found[name] = MemoryLimit(ooms=ooms, kills=kills, killed=_add(known.killed, new, now))
+            explained += new
+    return found, explained
+
+
+def _read_events(path: Path) -> tuple[int, int]:
+    try:
+        events = dict(line.split() for line in path.read_text().splitlines())
+    except OSError:
+        # The cgroup was removed a moment ago.
+        return 0, 0
+    return int(events.get("oom", 0)), int(events.get("oom_kill", 0))
+
+
+def _add(count: Count, more: int, now: float) -> Count:
+    return count.at(count.total + more, now)
 
 
 def read_ecc(before: Health, now: float, root: Path = ROOT) -> Ecc:

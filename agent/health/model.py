@@ -10,6 +10,8 @@ DAY = 86400.0
 FIVE_MINUTES = 300.0
 # A disk that wakes up for one request says nothing about requests.
 ENOUGH = 100
+# In °C. An NVMe disk usually reports its own, lower limit first.
+HOT_HDD, HOT_SSD, HOT_NVME = 60, 70, 85
 
 
 class Count(Tolerant):
@@ -63,7 +65,9 @@ class Ratio(Tolerant):
 
 class Disk(Tolerant):
     """A disk, as it sees itself. failing: it says so; wear: percent of what its maker promises;
-    pending: sectors that it cannot read now; damaged: those that it has given up, or lost data of.
+    pending: sectors that it cannot read now; damaged: those that it has given up, or lost data of;
+    uncorrected: a SAS disk's failed reads and writes; overheated: it reports that it is too hot;
+    hot_at: the temperature from which a disk of its kind is too hot, in °C.
     """
 
     path: str
@@ -74,12 +78,15 @@ class Disk(Tolerant):
     celsius: int | None = None
     pending: int = 0
     damaged: Count = Count()
+    uncorrected: Count | None = None
+    overheated: bool = False
+    hot_at: int = HOT_HDD
 
 
 class Pool(Tolerant):
     """Disks that stand in for each other. path: what its tool calls it; state: what is wrong, empty
     when nothing is; errors: of reading, writing and checksums; read_through: when all of it was
-    last read, None when nobody knows.
+    last read, None when nobody knows; faulted: failed disks on which no data depends.
     """
 
     kind: Literal["zfs", "md", "btrfs"]
@@ -88,6 +95,7 @@ class Pool(Tolerant):
     state: str = ""
     errors: int = 0
     read_through: float | None = None
+    faulted: tuple[str, ...] = ()
 
 
 class Space(Tolerant):
@@ -98,12 +106,26 @@ class Space(Tolerant):
     size: int
 
 
+class MemoryLimit(Tolerant):
+    """A cgroup that has reached its own memory limit. ooms, kills: the kernel's counters for it;
+    killed: those of the kills that this limit caused.
+    """
+
+    ooms: int = 0
+    kills: int = 0
+    killed: Count = Count()
+
+
 class Memory(Tolerant):
-    """In bytes, and how many processes were killed for it."""
+    """In bytes. killed: processes killed because the node was out of memory; killed_by_limits:
+    those killed because of a cgroup's limit; limits: by the cgroup's name.
+    """
 
     available: int = 0
     size: int = 0
     killed: Count = Count()
+    killed_by_limits: int = 0
+    limits: dict[str, MemoryLimit] = {}
 
 
 class Ecc(Tolerant):
@@ -114,17 +136,22 @@ class Ecc(Tolerant):
 
 
 class Uplink(Tolerant):
-    """A bridge or bond, and the network cards below it with a link and without."""
+    """A bridge or bond, and the network cards below it with a link and without.
+
+    unaggregated: those with a link that are not in the LACP group of their bond.
+    """
 
     name: str
     up: tuple[str, ...] = ()
     down: tuple[str, ...] = ()
+    unaggregated: tuple[str, ...] = ()
 
 
 class Clock(Tolerant):
     """offset: seconds to the time servers; lost: since when it is not synchronized; measured:
     when chrony last compared it; start: of the machine, by the clock as it was then; moved: seconds
-    by which something else has set it since.
+    by which something else has set it since; internal: it follows a member and no time server;
+    had_server: it has followed a time server since the boot.
     """
 
     offset: float = 0.0
@@ -132,6 +159,8 @@ class Clock(Tolerant):
     measured: float = 0.0
     start: float | None = None
     moved: float = 0.0
+    internal: bool = False
+    had_server: bool = False
 
 
 class Certificate(Tolerant):
@@ -149,6 +178,29 @@ class Updates(Tolerant):
     security: tuple[str, ...] = ()
     since: float | None = None
     kernel: str = ""
+
+
+class Backlog(Tolerant):
+    """A channel with undelivered alerts. since: the time of the oldest; error: why it waits;
+    rejected: when an alert was last set aside; reason: why it was.
+    """
+
+    channel: str
+    since: float | None = None
+    error: str = ""
+    rejected: float | None = None
+    reason: str = ""
+
+
+class Delivery(Tolerant):
+    """The state of alert delivery. spooled: the time of the oldest mail in dma's queue;
+    alerts_in_spool: alerts go through that queue, and not only the system's own mail.
+    """
+
+    backlogs: tuple[Backlog, ...] = ()
+    spooled: float | None = None
+    alerts_in_spool: bool = False
+    invalid_settings: tuple[str, ...] = ()
 
 
 class Health(Tolerant):
@@ -172,4 +224,5 @@ class Health(Tolerant):
     hot: dict[str, str] = {}
     beyond: dict[str, str] = {}
     restarts: dict[str, Count] = {}
+    delivery: Delivery = Delivery()
     failed: dict[str, str] = {}

@@ -12,8 +12,10 @@ from pathlib import Path
 from typing import Any
 
 from agent.core.command import run
+from agent.health.isolation import collecting_failures, isolated, report_failures
 from agent.health.model import Health, Pool
-from agent.node.disk.sets import leaves, md_sets
+from agent.node.disk.model import EXPENDABLE, DiskSet
+from agent.node.disk.sets import ZFS_GOOD, md_attribute, md_disks, md_set, zfs_disks
 
 ZPOOL = ("zpool", "status", "-j", "--json-int")
 SECONDS = 30
@@ -21,27 +23,50 @@ ROOT = Path("/")
 
 
 def read(_before: Health, _now: float, root: Path = ROOT) -> tuple[Pool, ...]:
-    """All that are in use."""
-    found = [*of_md(root), *of_btrfs(root)]
-    if (root / "proc/spl/kstat/zfs").is_dir():
-        found += of_zfs(json.loads(run(ZPOOL, timeout=SECONDS).stdout))
+    """All that are in use. A pool that cannot be read keeps its last state."""
+    found: list[Pool] = []
+    for kind, reader in (("md", of_md), ("btrfs", of_btrfs), ("zfs", _read_zfs)):
+        pools: dict[str, Pool] = {}
+        with collecting_failures() as failures, isolated(f"the {kind} pools"):
+            pools = {pool.path: pool for pool in reader(root)}
+        if failures:
+            report_failures(failures)
+            pools = {pool.path: pool for pool in _before.pools if pool.kind == kind} | pools
+        found += pools.values()
     return tuple(found)
+
+
+def _read_zfs(root: Path) -> Iterator[Pool]:
+    if (root / "proc/spl/kstat/zfs").is_dir():
+        yield from of_zfs(json.loads(run(ZPOOL, timeout=SECONDS).stdout or "{}"))
 
 
 def of_zfs(told: dict[str, Any]) -> Iterator[Pool]:
     """From `zpool status`."""
-    for name, pool in told["pools"].items():
-        scan = pool.get("scan_stats", {})
-        done = scan.get("state") == "FINISHED"
-        yield Pool(
-            kind="zfs",
-            name=name,
-            path=name,
-            state="" if pool["state"] == "ONLINE" else pool["state"].lower(),
-            # What is above the disks counts the same errors again.
-            errors=int(pool.get("error_count", 0)) + sum(map(_errors, leaves(pool["vdevs"]))),
-            read_through=float(scan["end_time"]) if done else None,
-        )
+    for name, pool in told.get("pools", {}).items():
+        with isolated(f"the zfs pool {name}"):
+            yield _zfs_pool(name, pool)
+
+
+def _zfs_pool(name: str, pool: Mapping[str, Any]) -> Pool:
+    scan, disks = pool.get("scan_stats", {}), list(zfs_disks(pool))
+    bad = [(role, disk) for role, disk in disks if disk["state"] not in ZFS_GOOD]
+    state = "" if pool["state"] == "ONLINE" else pool["state"].lower()
+    return Pool(
+        kind="zfs",
+        name=name,
+        path=name,
+        # A pool may stay ONLINE when a disk of its log has failed.
+        state=state or ("degraded" if any(role not in EXPENDABLE for role, _ in bad) else ""),
+        # What is above the disks counts the same errors again.
+        errors=int(pool.get("error_count", 0)) + sum(_errors(disk) for _, disk in disks),
+        read_through=float(scan["end_time"]) if scan.get("state") == "FINISHED" else None,
+        faulted=tuple(
+            f"{disk.get('was', disk['name'])} ({EXPENDABLE[role]})"
+            for role, disk in bad
+            if role in EXPENDABLE
+        ),
+    )
 
 
 def _errors(disk: Mapping[str, Any]) -> int:
@@ -50,32 +75,46 @@ def _errors(disk: Mapping[str, Any]) -> int:
 
 def of_md(root: Path = ROOT) -> Iterator[Pool]:
     """From the kernel's files."""
-    block = root / "sys/block"
-    for group in md_sets({}, block):
-        name, state = Path(group.name).name, ""
-        if group.lost:
-            doing = (block / name / "md/sync_action").read_text().strip()
-            state = "degraded, and copying to a new disk" if doing == "recover" else "degraded"
-        yield Pool(kind="md", name=name, path=group.name, state=state)
+    for folder in sorted((root / "sys/block").glob("md*/md")):
+        with isolated(f"the md array {folder.parent.name}"):
+            if group := md_set(folder, {}):
+                yield _md_pool(folder, group)
+
+
+def _md_pool(folder: Path, group: DiskSet) -> Pool:
+    state = ""
+    # RAID 0 and linear arrays do not mark the disk that they have lost.
+    if md_attribute(folder, "array_state") == "broken":
+        state = "broken"
+    elif group.lost:
+        copying = md_attribute(folder, "sync_action") == "recover"
+        state = "degraded, and copying to a new disk" if copying else "degraded"
+    faulted = () if state else (path for path, _, flags in md_disks(folder) if "faulty" in flags)
+    name = folder.parent.name
+    return Pool(kind="md", name=name, path=group.name, state=state, faulted=tuple(faulted))
 
 
 def of_btrfs(root: Path = ROOT) -> Iterator[Pool]:
     """From the kernel's files: what is mounted. btrfs-progs notes when all was read."""
     for folder in sorted((root / "sys/fs/btrfs").glob("*-*")):
-        devices = sorted((folder / "devinfo").iterdir())
-        gone = [device for device in devices if int((device / "missing").read_text())]
-        # Of one that is pulled while in use btrfs knows nothing, and keeps a link to nowhere.
-        gone += [link for link in (folder / "devices").glob("*") if not link.exists()]
-        rows = [line.split() for each in devices for line in _lines(each / "error_stats")]
-        scrub = root / f"var/lib/btrfs/scrub.status.{folder.name}"
-        yield Pool(
-            kind="btrfs",
-            name=(folder / "label").read_text().strip() or folder.name,
-            path=folder.name,
-            state="degraded" if gone else "",
-            errors=sum(int(row[1]) for row in rows if len(row) == 2),
-            read_through=scrub.stat().st_mtime if scrub.exists() else None,
-        )
+        with isolated(f"the btrfs pool {folder.name}"):
+            yield _btrfs_pool(folder, root / f"var/lib/btrfs/scrub.status.{folder.name}")
+
+
+def _btrfs_pool(folder: Path, scrub: Path) -> Pool:
+    devices = sorted((folder / "devinfo").iterdir())
+    gone = [device for device in devices if int((device / "missing").read_text())]
+    # Of one that is pulled while in use btrfs knows nothing, and keeps a link to nowhere.
+    gone += [link for link in (folder / "devices").glob("*") if not link.exists()]
+    rows = [line.split() for each in devices for line in _lines(each / "error_stats")]
+    return Pool(
+        kind="btrfs",
+        name=(folder / "label").read_text(errors="replace").strip() or folder.name,
+        path=folder.name,
+        state="degraded" if gone else "",
+        errors=sum(int(row[1]) for row in rows if len(row) == 2),
+        read_through=scrub.stat().st_mtime if scrub.exists() else None,
+    )
 
 
 def _lines(path: Path) -> list[str]:

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import re
 import shutil
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
 from agent.core.command import run
+from agent.core.errors import CommandFailed
 from agent.health.model import Health
 
 ROOT = Path("/")
@@ -19,9 +21,16 @@ CONTROLLER = Path("/dev/ipmi0")
 LIST = ("ipmitool", "sdr", "elist")
 # ipmitool's words for readings beyond a critical limit.
 BEYOND = re.compile("[lu]?(cr|nr)")
-# The kind of a part, and what is wrong with one that only has states.
-SUPPLY = "10."
-BROKEN = re.compile("failure|lost|out-of-range|error", re.IGNORECASE)
+# A discrete sensor's status is "ok" whenever it can be read, and boards file such sensors under any
+# entity. Only the names of the asserted states, from the IPMI specification, say what is wrong.
+FAULT = re.compile(
+    r"Redundancy (Lost|Degraded).*|Non-Redundant.*|Failure detected|Failed|.*AC lost.*"
+    r"|AC out-of-range.*|Predictive failure( Asserted)?|Config(uration)? Error.*|.*control failure"
+    r"|Transition to (Critical|Non-recoverable|Degraded).*|Limit Exceeded|Fault Status|FRU failure"
+    r"|Drive Fault|In (Critical|Failed) Array|Rebuild Aborted|IERR|Thermal Trip|FRB\d.*"
+    r"|.*Uncorrectable.*|Critical Overtemperature|Memory Device Disabled|Bus Fatal Error",
+    re.IGNORECASE,
+)
 
 
 def read_heat(_before: Health, _now: float, root: Path = ROOT) -> dict[str, str]:
@@ -32,10 +41,10 @@ def read_heat(_before: Health, _now: float, root: Path = ROOT) -> dict[str, str]
 def _hot(folder: Path) -> Iterator[tuple[str, str]]:
     for limit in sorted(folder.glob("hwmon*/temp*_crit")):
         chip, sensor = limit.parent, limit.name.removesuffix("_crit")
-        kind = (chip / "name").read_text().strip()
-        if kind in DISKS:
-            continue
         try:
+            kind = (chip / "name").read_text().strip()
+            if kind in DISKS:
+                continue
             now, most = (int((chip / f"{sensor}_{x}").read_text()) for x in ("input", "crit"))
         except (OSError, ValueError):
             # One that sleeps, or is not connected.
@@ -50,14 +59,19 @@ def read_controller(_before: Health, _now: float) -> dict[str, str]:
     """The same from the management controller: temperatures, fans, voltages and power supplies."""
     if not CONTROLLER.exists() or not shutil.which(LIST[0]):
         return {}
-    return dict(parse(run(LIST, timeout=SECONDS).stdout))
+    # ipmitool ends with status 1 when one sensor cannot be read, and still lists the others.
+    result = run(LIST, check=False, timeout=SECONDS)
+    if result.status and "|" not in result.stdout:
+        raise CommandFailed(result.argv, result.status, result.stderr.strip())
+    return dict(parse(result.stdout))
 
 
 def parse(listed: str) -> Iterator[tuple[str, str]]:
-    """From ipmitool's list."""
-    for line in listed.splitlines():
-        columns = [column.strip() for column in line.split("|")]
-        if len(columns) == 5:
-            name, _, status, part, reading = columns
-            if BEYOND.fullmatch(status) or part.startswith(SUPPLY) and BROKEN.search(reading):
-                yield name, reading
+    """The name and the reading of each sensor in ipmitool's list that reports a fault."""
+    lines = ([column.strip() for column in line.split("|")] for line in listed.splitlines())
+    rows = [columns for columns in lines if len(columns) == 5]
+    uses = Counter(name for name, *_ in rows)
+    for name, number, status, _, reading in rows:
+        if BEYOND.fullmatch(status) or any(map(FAULT.fullmatch, reading.split(", "))):
+            # Some boards call the sensors of all power supplies "Status".
+            yield name if uses[name] == 1 else f"{name} {number}", reading

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from agent.health.isolation import isolated
 from agent.health.model import Health, Ratio
 
 ROOT = Path("/")
@@ -28,9 +29,10 @@ def read_errors(before: Health, now: float, root: Path = ROOT) -> dict[str, Rati
     found = {}
     for card in sorted((root / "sys/class/net").iterdir()):
         if (card / "device").exists():
-            damaged = _counted(card, "errors")
-            known = before.errors.get(card.name, Ratio())
-            found[card.name] = known.at(damaged, damaged + _counted(card, "packets"), now)
+            with isolated(f"the network card {card.name}"):
+                damaged = _counted(card, "errors")
+                known = before.errors.get(card.name, Ratio())
+                found[card.name] = known.at(damaged, damaged + _counted(card, "packets"), now)
     return found
 
 

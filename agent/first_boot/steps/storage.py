@@ -9,6 +9,7 @@ from typing import assert_never
 from agent.core.command import run
 from agent.core.errors import WaitForOperator
 from agent.core.files import write_atomically
+from agent.core.obstacle import obstacle_of
 from agent.core.template import render
 from agent.first_boot.step import Step
 from agent.node import hypervisor
@@ -125,7 +126,11 @@ class StorageStep(Step):
                     f"the storage of the node's configuration is missing: {storage!r}",
                     hint="check the disks, then run: systemctl restart slipway-agent",
                 )
-        return "; ".join(degraded(find_sets()))
+        try:
+            return "; ".join(degraded(find_sets()))
+        except Exception as error:
+            # This is only a note, and must not keep the node from becoming ready.
+            return f"the redundancy of the disks cannot be checked: {obstacle_of(error).what}"
 
     def _lxc_is_configured(self) -> bool:
         try:

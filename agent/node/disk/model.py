@@ -9,6 +9,8 @@ from dataclasses import dataclass
 from typing import Literal
 
 Kind = Literal["zfs", "md", "btrfs"]
+# The roles of ZFS disks on which no data depends, with their names in `zpool add`.
+EXPENDABLE = {"l2cache": "cache", "spares": "spare"}
 
 
 @dataclass(frozen=True)
@@ -17,13 +19,15 @@ class Member:
 
     key: what the set's own tool calls it (ZFS: GUID, btrfs: device id, md: the device);
     path: its partition, or where it was last seen; disk: the whole disk, empty when it is gone;
-    good: it holds all that it should.
+    good: it holds all that it should; role: empty for a data disk, otherwise ZFS's class of the
+    disk ("logs", "special", "dedup", "l2cache", "spares") or md's "journal".
     """
 
     key: str
     path: str
     disk: str
     good: bool
+    role: str = ""
 
 
 @dataclass(frozen=True)

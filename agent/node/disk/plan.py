@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from agent.core.errors import SlipwayError
 from agent.node.boot.partition import ESP_TYPE, partition_device
 from agent.node.disk.model import (
+    EXPENDABLE,
     Action,
     Disk,
     DiskSet,
@@ -30,13 +31,25 @@ def find_place(old: str, new: str, sets: Sequence[DiskSet]) -> tuple[DiskSet, Me
     old: a whole disk, the word "missing", or a part of the name that a missing disk had.
     Raises SlipwayError when that is no place, or more than one, or not the one that failed.
     """
+    group, member = _match_place(old, new, sets)
+    if kind := EXPENDABLE.get(member.role):
+        raise SlipwayError(
+            f"the disk is a {kind} disk of {group.name}, which ZFS does not replace in place",
+            where=member.path,
+            hint=f"zpool remove {group.name} {member.key}; zpool add {group.name} {kind} {new}",
+        )
+    return group, member
+
+
+def _match_place(old: str, new: str, sets: Sequence[DiskSet]) -> tuple[DiskSet, Member]:
     gone = [(group, member) for group in sets for member in group.members if not member.disk]
+    needed = [(group, member) for group, member in gone if member.role not in EXPENDABLE]
     there = [(group, m) for group in sets for m in group.members if m.disk and m.disk == old]
     if there:
-        _check_nothing_is_worse(there[0], gone)
+        _check_nothing_is_worse(there[0], needed)
         return there[0]
     if old in (MISSING, new):
-        matches = gone
+        matches = needed or gone
     else:
         matches = [place for place in gone if old in place[1].path]
     if not matches:
@@ -84,10 +97,13 @@ def _describe(sets: Sequence[DiskSet]) -> str:
 
 def peer_of(group: DiskSet, member: Member) -> str:
     """The disk whose partitions the new one gets. Raises SlipwayError when none is left."""
-    others = [other.disk for other in group.members if other.disk and other is not member]
+    alike = (other for other in group.members if other.role == member.role)
+    others = [other.disk for other in alike if other.disk and other is not member]
     peers = [*others, *([member.disk] if member.disk else [])]
     if not peers:
-        raise SlipwayError("no disk is left to copy the partitions of", where=group.name)
+        by_hand = group.kind == "zfs" and member.role
+        hint = f"zpool replace {group.name} {member.key} NEW" if by_hand else None
+        raise SlipwayError("no disk is left to copy the partitions of", where=group.name, hint=hint)
     return peers[0]
 
 

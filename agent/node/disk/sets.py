@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +19,10 @@ BTRFS_DEVICE = re.compile(r"^\s*devid\s+(\d+) size \d+ used \d+ path (.*)$", re.
 BTRFS_PROFILES = ("raid1c4", "raid1c3", "raid10", "raid1", "raid0", "dup", "single")
 # ZFS has one word for a person and another for a program.
 ZFS_GONE = ("UNAVAIL", "CANT_OPEN", "REMOVED")
+# The last two are the states of a hot spare.
+ZFS_GOOD = ("ONLINE", "AVAIL", "INUSE")
+# The keys of a pool in `zpool status` that list disks beside "vdevs".
+ZFS_ROLES = ("special", "dedup", "logs", "l2cache", "spares")
 
 Parents = Mapping[str, str]
 
@@ -56,8 +61,20 @@ def zfs_sets(parents: Parents) -> Iterator[DiskSet]:
         return
     pools = json.loads(answer.stdout or "{}").get("pools", {})
     for name, pool in pools.items():
-        members = tuple(_zfs_member(leaf, parents) for leaf in leaves(pool["vdevs"]))
+        members = tuple(_zfs_member(vdev, role, parents) for role, vdev in zfs_disks(pool))
         yield DiskSet("zfs", name, members)
+
+
+def zfs_disks(pool: Mapping[str, Any]) -> Iterator[tuple[str, Mapping[str, Any]]]:
+    """Each disk of a pool from `zpool status`, once, with its role as in Member."""
+    seen = set()
+    for role in ("", *ZFS_ROLES):
+        for vdev in leaves(pool.get(role or "vdevs", {})):
+            # A spare in use is listed twice. A distributed spare of dRAID is not a disk.
+            key = vdev.get("guid", vdev["name"])
+            if key not in seen and vdev.get("vdev_type") not in ("dspare", "root"):
+                seen.add(key)
+                yield role, vdev
 
 
 def leaves(vdevs: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:
@@ -69,35 +86,58 @@ def leaves(vdevs: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:
             yield vdev
 
 
-def _zfs_member(vdev: Mapping[str, Any], parents: Parents) -> Member:
+def _zfs_member(vdev: Mapping[str, Any], role: str, parents: Parents) -> Member:
     path = vdev.get("path", vdev["name"])
-    good = vdev["state"] == "ONLINE"
+    good = vdev["state"] in ZFS_GOOD
     # The name of a disk that is gone may meanwhile be another's.
     gone = "not_present" in vdev or vdev["state"] in ZFS_GONE
     disk = "" if gone else parents.get(str(Path(path).resolve()), "")
-    return Member(str(vdev["guid"]), path, disk, good)
+    return Member(str(vdev["guid"]), path, disk, good, role)
 
 
 def md_sets(parents: Parents, block: Path = Path("/sys/block")) -> Iterator[DiskSet]:
-    """The running md arrays. A spare disk that waits has no place in one."""
-    for folder in sorted(block.glob("md*/md")):
-        count = int((folder / "raid_disks").read_text().split()[0])
-        states = {
-            f"/dev/{member.name.removeprefix('dev-')}": (member / "state").read_text().strip()
-            for member in sorted(folder.glob("dev-*"))
-            if not _waits(member)
-        }
-        members = [
-            Member(path, path, parents.get(path, ""), "in_sync" in state.split(","))
-            for path, state in states.items()
-        ]
-        members += [Member("", "", "", False)] * (count - len(members))
-        yield DiskSet("md", f"/dev/{folder.parent.name}", tuple(members))
+    """The running md arrays."""
+    return filter(None, (md_set(folder, parents) for folder in sorted(block.glob("md*/md"))))
 
 
-def _waits(member: Path) -> bool:
-    state, slot = ((member / name).read_text().strip() for name in ("state", "slot"))
-    return (state, slot) == ("spare", "none")
+def md_set(folder: Path, parents: Parents) -> DiskSet | None:
+    """The array with this folder in sysfs; None for one that is inactive, such as a container.
+
+    Spares have no place in it, and neither has a failed disk once a spare has taken its place.
+    """
+    # During a reshape the file says "NEW (OLD)".
+    count = int(md_attribute(folder, "raid_disks").partition(" ")[0] or 0)
+    if not count or md_attribute(folder, "array_state") in ("inactive", "clear"):
+        return None
+    places: dict[str, Member] = {}
+    failed, journals = [], []
+    for path, slot, flags in md_disks(folder):
+        member = Member(path, path, parents.get(path, ""), "in_sync" in flags)
+        if "journal" in flags:
+            journals.append(replace(member, good="faulty" not in flags, role="journal"))
+        elif slot.isdecimal():
+            # A disk shares its slot with its replacement until that is complete.
+            places[slot] = places[slot] if slot in places and places[slot].good else member
+        elif "faulty" in flags:
+            failed.append(member)
+    members = [*places.values(), *(failed if len(places) < count else ())]
+    members += [Member("", "", "", False)] * (count - len(members))
+    return DiskSet("md", f"/dev/{folder.parent.name}", (*members, *journals))
+
+
+def md_disks(folder: Path) -> Iterator[tuple[str, str, frozenset[str]]]:
+    """The device, the slot and the state flags of each disk of an array."""
+    for disk in sorted(folder.glob("dev-*")):
+        flags = frozenset(md_attribute(disk, "state").split(","))
+        yield f"/dev/{disk.name.removeprefix('dev-')}", md_attribute(disk, "slot"), flags
+
+
+def md_attribute(folder: Path, name: str) -> str:
+    """A value from sysfs; empty when the RAID level lacks it, or its array or disk is gone."""
+    try:
+        return (folder / name).read_text().strip()
+    except FileNotFoundError:
+        return ""
 
 
 def btrfs_sets(parents: Parents, sys: Path = Path("/sys/fs/btrfs")) -> Iterator[DiskSet]:

@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from datetime import UTC, datetime
 
+from agent.core.obstacle import obstacle_of
 from agent.health.model import DAY, Disk, Health, Pool, Uplink
 from agent.overview.model import Level, Problem
-from agent.overview.problems.said import fullness
+from agent.overview.problems.delivery import of_delivery
+from agent.overview.problems.said import UNEVALUATED, Found, fullness
 
 HOUR = 3600.0
-# Percent of what a disk's maker promises, and degrees.
+# Percent of what a disk's maker promises.
 WORN, WORN_OUT = 80, 100
-HOT = 60
 # The timers read all of a pool once a month.
 READ_THROUGH = 35 * DAY
 # The part of memory that should be left.
@@ -35,15 +36,21 @@ NAMED_UPDATES = 12
 
 def of_health(node: str, seen: Health) -> Iterator[Problem]:
     """All of it."""
-
     for part in PARTS:
-        for name, level, what, todo in part(seen):
+        for name, level, what, todo in _evaluate(part, seen):
             what, name = f"{node}: {what}", f"{node}/{name}"
             yield Problem(name=name, level=level, what=what, todo=todo, node=node)
 
 
-# Name, level, what, and what to do.
-Found = Iterator[tuple[str, Level, str, str]]
+def _evaluate(part: Callable[[Health], Found], seen: Health) -> Found:
+    """An exception in one part must not hide the problems of the others."""
+    try:
+        yield from part(seen)
+    except Exception as error:
+        name = part.__name__.rpartition("of_")[2]
+        yield f"health/{name}{UNEVALUATED}", "warning", obstacle_of(
+            error
+        ).what, "slipway watch show"
 
 
 def _of_disks(seen: Health) -> Found:
@@ -51,10 +58,12 @@ def _of_disks(seen: Health) -> Found:
         name = f"disk/{disk.serial or disk.path.rpartition('/')[2]}"
         what = f"the disk {disk.path} ({' '.join(filter(None, (disk.model, disk.serial)))})"
         if said := list(_defects(disk)):
-            level: Level = "danger" if disk.failing or disk.damaged.lately else "warning"
+            lost = disk.damaged.lately or disk.uncorrected and disk.uncorrected.lately
+            level: Level = "danger" if disk.failing or lost else "warning"
             yield name, level, f"{what} {', '.join(said)}", "slipway disk replace"
-        if disk.celsius is not None and disk.celsius >= HOT:
-            yield f"{name}/heat", "warning", f"{what} has {disk.celsius} °C", "look at the fans"
+        if disk.overheated or disk.celsius is not None and disk.celsius >= disk.hot_at:
+            heat = "is too hot" if disk.celsius is None else f"has {disk.celsius} °C"
+            yield f"{name}/heat", "warning", f"{what} {heat}", "look at the fans"
 
 
 def _defects(disk: Disk) -> Iterator[str]:
@@ -62,6 +71,8 @@ def _defects(disk: Disk) -> Iterator[str]:
         yield "says that it is failing"
     if disk.damaged.lately:
         yield "has lost sectors since yesterday"
+    if disk.uncorrected and disk.uncorrected.lately:
+        yield "has had uncorrected errors since yesterday"
     if disk.pending:
         yield "has sectors that it cannot read"
     if disk.wear is not None and disk.wear >= WORN:
@@ -74,6 +85,9 @@ def _of_pools(seen: Health) -> Found:
         name, what = f"pool/{pool.path.rpartition('/')[2]}", f"the {pool.kind} pool {pool.name}"
         if pool.state:
             yield name, "danger", f"{what} is {pool.state}", _look_at(pool)
+        if pool.faulted:
+            failed = f"{what} has failed disks that hold no needed data: {', '.join(pool.faulted)}"
+            yield f"{name}/faulted", "warning", failed, _look_at(pool).partition(";")[0]
         if pool.errors:
             yield f"{name}/errors", "warning", f"disks of {what} had errors", _look_at(pool)
         if pool.read_through is not None and seen.time - pool.read_through > READ_THROUGH:
@@ -96,6 +110,12 @@ def _of_memory(seen: Health) -> Found:
     if memory.killed.lately:
         todo = "journalctl -k --grep 'Killed process'; give guests less memory, or move some"
         yield "memory/killed", "danger", "processes were killed for want of memory", todo
+    for cgroup, limit in memory.limits.items():
+        if limit.killed.lately:
+            guest = cgroup.removeprefix("lxc.payload.")
+            owner = cgroup if guest == cgroup else f"the container {guest}"
+            what = f"processes of {owner} were killed because it reached its memory limit"
+            yield f"memory/limit/{guest}", "warning", what, "raise its limit, or reduce its load"
     if memory.available < LEFT * memory.size:
         what = f"less than {LEFT:.0%} of the memory is left"
         yield "memory", "warning", what, "give guests less memory, or move some"
@@ -120,6 +140,10 @@ def _of_uplinks(seen: Health) -> Found:
         if uplink.down:
             level: Level = "warning" if uplink.up else "danger"
             yield f"uplink/{uplink.name}", level, _without_link(uplink), "check cables and switch"
+        if uplink.unaggregated:
+            what = f"{uplink.name} has no LACP aggregation on {', '.join(uplink.unaggregated)}"
+            todo = f"check the switch's LACP group; cat /proc/net/bonding/{uplink.name}"
+            yield f"uplink/{uplink.name}/lacp", "warning", what, todo
 
 
 def _without_link(uplink: Uplink) -> str:
@@ -141,7 +165,7 @@ def _of_traffic(seen: Health) -> Found:
 
 def _of_sensors(seen: Health) -> Found:
     for name, said in {**seen.hot, **seen.beyond}.items():
-        what = f"the sensor {name} is beyond its limit: {said}"
+        what = f"the sensor {name} reports a fault: {said}"
         yield f"sensor/{name}", "danger", what, "look at fans and power supplies"
 
 
@@ -165,6 +189,9 @@ def _of_clock(seen: Health) -> Found:
         yield "clock", level, "the clock is not synchronized", "chronyc sources"
     elif abs(clock.offset) >= OFF_SECONDS:
         yield "clock", "warning", "the clock is off by more than 50 ms", "chronyc tracking"
+    elif clock.internal:
+        what = "the clock follows the cluster, which reaches no time server"
+        yield "clock/server", "warning" if clock.had_server else "info", what, "chronyc sources"
 
 
 def _of_ends(seen: Health) -> Found:
@@ -210,5 +237,6 @@ PARTS = (
     _of_clock,
     _of_ends,
     _of_updates,
+    of_delivery,
     _of_failures,
 )

@@ -6,10 +6,13 @@ from collections.abc import Iterator, Sequence
 from datetime import timedelta
 from typing import Any
 
+from pydantic import ValidationError
+
+from agent.core.obstacle import obstacle_of
 from agent.health.model import Health
 from agent.overview.model import Answer, Level, Problem
 from agent.overview.problems.health import of_health
-from agent.overview.problems.said import fullness, obstacle, obstructed, value
+from agent.overview.problems.said import UNEVALUATED, fullness, obstacle, obstructed, value
 
 
 def of_node(node: str, answer: Answer, state: str) -> Iterator[Problem]:
@@ -26,7 +29,11 @@ def of_node(node: str, answer: Answer, state: str) -> Iterator[Problem]:
             yield obstructed(f"{node}/{name}", "warning", f"{node}: ", why, node)
     status = value(answer, "status") or {}
     yield from _of_agent(node, status)
-    seen = Health.model_validate(value(answer, "health") or {})
+    try:
+        seen = Health.model_validate(value(answer, "health") or {})
+    except ValidationError as error:
+        seen, why = Health(), obstacle_of(error)
+        yield obstructed(f"{node}/health{UNEVALUATED}", "warning", f"{node}: ", why, node)
     yield from of_health(node, seen)
     # Its agent looked at the clock once, at the start.
     if seen.clock is None and status.get("clock") == "not synchronized":

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any
 
 from agent.core.obstacle import Obstacle
@@ -9,6 +10,10 @@ from agent.overview.model import Answer, Level, Problem
 
 # Parts of a space that are used when a person should know, and when it is urgent.
 FULL, VERY_FULL = 0.85, 0.95
+# Ends the name of the problem that a report raised an exception, so that others may be missing.
+UNEVALUATED = "/evaluation"
+# The problems of a node: each with its name, its level, what is wrong, and what to do.
+Found = Iterator[tuple[str, Level, str, str]]
 
 
 def fullness(used: int, size: int) -> tuple[Level, str] | None:

@@ -7,9 +7,12 @@ from typing import Any
 
 import pytest
 
+from agent.core.errors import CommandTimeout
 from agent.health import disks
 from agent.health.disks import devices, parse
+from agent.health.look import Look, Watcher
 from agent.health.model import DAY, Count, Disk, Health
+from agent.overview.problems.health import of_health
 from tests.places import DATA
 
 ATA = {
@@ -59,7 +62,17 @@ def damaged(told: dict[str, Any], sectors: int) -> dict[str, Any]:
                 damaged=Count(total=3928 + 11),
             ),
         ),
-        ("worn", Disk(path="a", model="EXAMPLE NVME 1TB", serial="EXAMPLE3", wear=85, celsius=41)),
+        (
+            "worn",
+            Disk(
+                path="a",
+                model="EXAMPLE NVME 1TB",
+                serial="EXAMPLE3",
+                wear=85,
+                celsius=41,
+                hot_at=85,
+            ),
+        ),
     ],
 )
 def test_what_smartctl_prints(name: str, disk: Disk) -> None:
@@ -115,3 +128,120 @@ def test_many_disks_take_turns(monkeypatch: pytest.MonkeyPatch) -> None:
     del there["a"]
     found = {disk.path: disk.failing for disk in smart.read(seen, disks.SCAN_SECONDS)}
     assert found == {"b": True, "c": False, "d": False, "e": False, "f": False}
+
+
+def problems_after(*answers):
+    """The problems of a disk after these answers of smartctl, as {name: level}."""
+    disk = None
+    for now, answer in enumerate(answers):
+        disk = parse({"serial_number": "A", "smart_status": {}} | answer, "/dev/sda", disk, now)
+    found = of_health("node1", Health(disks=(disk,)))
+    return {each.name.removeprefix("node1/disk/"): each.level for each in found}
+
+
+def attribute(number, name, value=100, raw=0, flags=0x32, printed=None):
+    row = {"id": number, "name": name, "value": value, "flags": {"value": flags}}
+    raws = {"value": raw, "string": printed or str(raw)}
+    return {"rotation_rate": 0, "ata_smart_attributes": {"table": [row | {"raw": raws}]}}
+
+
+@pytest.mark.parametrize(
+    ("answer", "wear"),
+    [
+        (attribute(177, "Wear_Leveling_Count", 7, 1118), 93),
+        (attribute(233, "Media_Wearout_Indicator", 1), 99),
+        (attribute(202, "Percent_Lifetime_Remain", 0, 100), 100),
+        (attribute(202, "Percent_Lifetime_Used", 15, 85), 85),
+        (attribute(231, "SSD_Life_Left", 10), 90),
+        (attribute(231, "SSD_Life_Left", 2, 98, flags=0), 2),
+        (attribute(169, "Remaining_Lifetime_Perc", 100, 12, flags=0), 88),
+        (attribute(233, "Media_Wearout_Indicator", 0, 5123), None),
+        (attribute(230, "Media_Wearout_Indicator", 1), None),
+        (attribute(173, "Wear_Leveling_Count", 187), None),
+        (attribute(177, "Wear_Range_Delta", 1), None),
+        (attribute(241, "Lifetime_Writes_GiB", 0), None),
+        (attribute(177, "Wear_Leveling_Count", 7) | {"rotation_rate": 7200}, None),
+        ({"ata_device_statistics": {"pages": [{"number": 7}]}}, None),
+    ],
+)
+def test_wear_from_attributes(answer, wear):
+    assert parse({"smart_status": {}} | answer, "/dev/sda", None, 0).wear == wear
+
+
+@pytest.mark.parametrize(
+    ("number", "name", "level"),
+    [
+        (197, "Current_Pending_Sector", "warning"),
+        (197, "Current_Pending_ECC_Cnt", None),
+        (197, "Not_In_Use", None),
+        (197, "Total_Unc_Read_Failures", "danger"),
+        (5, "Retired_Block_Count", "danger"),
+        (5, "Retried_Blk_Ct", None),
+        (187, "Unknown_JMF_Attribute", None),
+    ],
+)
+def test_the_name_of_an_attribute_decides_its_meaning(number, name, level):
+    found = problems_after(attribute(number, name), attribute(number, name, raw=1))
+    assert found.get("A") == level
+
+
+def test_vendor_bytes_and_a_missing_table_are_no_damage():
+    eight = attribute(5, "Reallocated_Sector_Ct", raw=8)
+    more = attribute(5, "Reallocated_Sector_Ct", raw=8 + (3 << 16), printed="8 (0 3)")
+    assert problems_after(eight, {}, more) == {}
+
+
+@pytest.mark.parametrize("kind", ["read", "write", "verify"])
+def test_uncorrected_errors_of_a_sas_disk(kind):
+    def errors(count):
+        return {"scsi_error_counter_log": {kind: {"total_uncorrected_errors": count}}}
+
+    assert "--log=error" in disks.LOOK
+    assert problems_after({}, errors(5), {}, errors(5)) == {}
+    assert problems_after(errors(5), errors(6)) == {"A": "danger"}
+
+
+def nvme(celsius, bits=0):
+    return {
+        "smart_status": {"passed": not bits, "nvme": {"value": bits}},
+        "temperature": {"current": celsius},
+        "nvme_smart_health_information_log": {"critical_warning": bits},
+    }
+
+
+@pytest.mark.parametrize(
+    ("answer", "found"),
+    [
+        (nvme(64), {}),
+        (nvme(85), {"A/heat": "warning"}),
+        (nvme(72, 0x02), {"A/heat": "warning"}),
+        (nvme(72, 0x06), {"A": "danger", "A/heat": "warning"}),
+        (nvme(40, 0x01), {"A": "danger"}),
+        ({"rotation_rate": 0, "temperature": {"current": 64}}, {}),
+        ({"rotation_rate": 7200, "temperature": {"current": 64}}, {"A/heat": "warning"}),
+        (
+            {"smart_status": {"passed": False, "scsi": {"asc": 11, "ascq": 1}}},
+            {"A/heat": "warning"},
+        ),
+        ({"smart_status": {"passed": False, "scsi": {"asc": 93, "ascq": 0}}}, {"A": "danger"}),
+        ({"scsi_pending_defects": {"count": 2}}, {"A": "warning"}),
+    ],
+)
+def test_heat_is_not_a_failure(answer, found):
+    assert problems_after(answer) == found
+
+
+@pytest.mark.parametrize("error", [CommandTimeout(("smartctl",), 60), TypeError("odd")])
+def test_a_disk_that_cannot_be_checked_hides_no_other(error, monkeypatch):
+    def smartctl(*words):
+        if words == ("--scan",):
+            return {"devices": [{"name": name, "type": "sat"} for name in "abcdef"]}
+        if words[-1] == "a":
+            raise error
+        return recorded("failing")
+
+    monkeypatch.setattr(disks, "_ask", smartctl)
+    watcher = Watcher(looks={"disks": Look(disks.Smart().read)})
+    for now in (1, 2):
+        assert "the disk a cannot be checked" in watcher.look(now).failed["disks"]
+    assert [disk.path for disk in watcher.seen.disks] == [*"bcdef"]

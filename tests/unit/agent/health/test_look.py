@@ -62,3 +62,9 @@ def test_what_was_seen_outlives_the_process(tmp_path: Path) -> None:
     assert look.load(path) == seen
     path.write_text("{")
     assert look.load(path) == Health()
+
+
+def test_no_exception_hides_the_other_checks() -> None:
+    looks = {"clock": Look(lambda *_: None + 1), "memory": Look(lambda *_: Memory(size=1))}
+    seen = Watcher(looks=looks).look(1)
+    assert seen.memory.size == 1 and "TypeError" in seen.failed["clock"]

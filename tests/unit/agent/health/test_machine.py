@@ -6,10 +6,13 @@ import datetime
 from pathlib import Path
 from types import SimpleNamespace
 
+import pytest
+
 from agent.cluster.trust.authority import AUTHORITY_LIFETIME, Authority
 from agent.health import cards, certificates, clock, memory, space, updates
 from agent.health.model import DAY, Health, Updates
-from agent.overview.problems.health import _of_updates
+from agent.overview.problems.health import _of_updates, of_health
+from tests.unit.agent.health.test_pools import write
 
 # chronyc 4.6.1, of a chronyd without a server, and of one with a clock that it takes for right.
 LOST = "00000000,,0,0.000000000,0.000000000,0.000000000,0.000000000,0.000,0.000,0.000,1.0,1.0,0.0,"
@@ -88,6 +91,91 @@ def test_a_clock_that_is_set_shows_until_chrony_has_compared_it() -> None:
     assert noticed.lost == 180
 
 
+def levels(seen):
+    return {each.name.removeprefix("node1/"): each.level for each in of_health("node1", seen)}
+
+
+def tracking(stratum, interval):
+    return f"C0000201,192.0.2.1,{stratum},1000.0,0.0,0,0,0,0,0,0,0,{interval},Normal"
+
+
+@pytest.mark.parametrize(
+    ("line", "age", "reachable", "found"),
+    [
+        (tracking(3, 64), 599, False, {}),
+        (tracking(3, 64), 600, False, {"clock": "warning"}),
+        (tracking(3, 1024), 3600, False, {}),
+        (tracking(3, 99999), 9000, False, {"clock": "danger"}),
+        (tracking(3, 1024), 9000, True, {}),
+        (tracking(11, 64), 30 * DAY, False, {"clock/server": "info"}),
+    ],
+)
+def test_a_clock_whose_servers_are_gone(line, age, reachable, found):
+    now = 1000 + age
+    assert levels(Health(time=now, clock=clock.parse(line, None, now, 0, reachable))) == found
+
+
+def test_a_cluster_that_has_lost_its_time_servers():
+    before = clock.parse(tracking(3, 64), None, 1000, 0)
+    after = clock.parse(f"{GOOD}Normal", before, 2000, 0)
+    assert after.lost is None and after.internal and after.had_server
+    assert levels(Health(clock=after.model_copy(update={"offset": 0}))) == {
+        "clock/server": "warning"
+    }
+
+
+def test_only_the_selected_source_counts_as_reachable():
+    other = "^,?,192.0.2.2,11,6,377,3,0.0,0.0,0.0\n"
+    assert clock.is_reachable(f"{other}^,*,192.0.2.1,2,6,10,300,0.0,0.0,0.0\n")
+    assert not clock.is_reachable(f"{other}^,*,192.0.2.1,2,6,0,900,0.0,0.0,0.0\n")
+
+
+def test_a_container_at_its_limit_is_not_the_node_out_of_memory(tmp_path):
+    seen, events = Health(), tmp_path / "sys/fs/cgroup/lxc.payload.web/memory.events"
+
+    def after(now, killed, ooms=None, kills=None):
+        nonlocal seen
+        fill(tmp_path, killed, 0)
+        write(events.parent, {events.name: f"max 9\noom {ooms}\noom_kill {kills}"})
+        if ooms is None:
+            events.unlink()
+        seen = Health(memory=memory.read(seen, now, tmp_path))
+        return {name: level for name, level in levels(seen).items() if name != "memory"}
+
+    limit = {"memory/limit/web": "warning"}
+    assert after(0, 0, 0, 0) == {}
+    assert after(60, 2, 2, 2) == limit
+    # It was stopped, was started again, and reached the limit once more.
+    assert after(120, 2) == after(180, 3, 1, 1) == limit
+    assert after(2 * DAY, 3, 1, 1) == {}
+    # The node itself kills a process of the container.
+    assert after(3 * DAY, 4, 1, 2) == {"memory/killed": "danger"}
+
+
+@pytest.mark.parametrize(
+    ("changes", "unaggregated"),
+    [
+        ({}, ()),
+        ({"eno2/bonding_slave/ad_aggregator_id": "2"}, ("eno2",)),
+        ({"eno2/bonding_slave/ad_actor_oper_port_state": "13"}, ("eno2",)),
+        ({"bond0/bonding/ad_partner_mac": "00:00:00:00:00:00"}, ("eno1", "eno2")),
+        ({"eno2/bonding_slave/ad_aggregator_id": "2", "eno2/carrier": "0"}, ()),
+        ({"eno2/bonding_slave/ad_aggregator_id": "N/A", "bond0/bonding/mode": "backup 1"}, ()),
+    ],
+)
+def test_ports_outside_the_lacp_group(changes, unaggregated, tmp_path):
+    net = tmp_path / "sys/class/net"
+    write(net / "bond0/bonding", {"mode": "802.3ad 4", "ad_aggregator": "1"})
+    for card in (net / "eno1", net / "eno2"):
+        write(card, {"carrier": "1", "device/vendor": ""})
+        write(card / "bonding_slave", {"ad_aggregator_id": "1", "ad_actor_oper_port_state": "61"})
+        (card / "master").symlink_to("../bond0")
+    write(net, changes)
+    seen = Health(uplinks=cards.read(Health(), 0, tmp_path))
+    assert seen.uplinks[0].unaggregated == unaggregated
+    assert levels(seen).get("uplink/bond0/lacp") == ("warning" if unaggregated else None)
+
+
 def test_space_is_told_once_for_each_file_system(tmp_path: Path) -> None:
     places = (str(tmp_path), str(tmp_path.parent), str(tmp_path / "nothing"))
     (found,) = space.read(Health(), 0, places)
@@ -98,7 +186,8 @@ def test_certificates_that_are_there(tmp_path: Path) -> None:
     now = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)
     path = tmp_path / "authority.pem"
     path.write_text(Authority.create("lab", now).text())
-    (found,) = certificates.ends((path, tmp_path / "none"))
+    (tmp_path / "empty").touch()
+    (found,) = certificates.ends((tmp_path / "empty", path, tmp_path / "none"))
     assert found.path == str(path)
     assert found.ends == (now + AUTHORITY_LIFETIME).timestamp()
 

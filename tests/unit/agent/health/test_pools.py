@@ -5,7 +5,14 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+import pytest
+
+from agent.health import pools
+from agent.health.look import Look, Watcher
+from agent.health.model import Health
 from agent.health.pools import of_btrfs, of_md, of_zfs
+from agent.node.disk.sets import zfs_disks
+from agent.overview.problems.health import of_health
 from tests.places import DATA
 
 
@@ -88,3 +95,82 @@ def test_a_disk_of_btrfs_that_is_pulled_while_in_use(tmp_path: Path) -> None:
     assert [pool.state for pool in of_btrfs(tmp_path)] == [""]
     (folder / "sdb").unlink()
     assert [pool.state for pool in of_btrfs(tmp_path)] == ["degraded"]
+
+
+def levels(found):
+    return {x.name.split("/", 2)[2]: x.level for x in of_health("node1", Health(pools=[*found]))}
+
+
+def array(root, name, *disks, count="2", state="clean"):
+    """disks: each as "SLOT STATE"."""
+    files = {"raid_disks": count, "array_state": state}
+    for letter, disk in zip("abcd", disks, strict=False):
+        files[f"dev-sd{letter}/slot"], files[f"dev-sd{letter}/state"] = disk.split()
+    write(root / f"sys/block/{name}/md", files)
+
+
+@pytest.mark.parametrize(
+    ("third", "found"),
+    [
+        ("none write_mostly,spare", {}),
+        ("none spare,failfast", {}),
+        ("journal journal", {}),
+        ("1 spare,replacement", {}),
+        ("none faulty,write_error", {"md0/faulted": "warning"}),
+        ("journal faulty,journal", {"md0": "danger"}),
+    ],
+)
+def test_a_third_disk_in_a_complete_array(third, found, tmp_path):
+    array(tmp_path, "md0", "0 in_sync", "1 in_sync,want_replacement", third, count="2 (3)")
+    assert levels(of_md(tmp_path)) == found
+
+
+@pytest.mark.parametrize("count", ["", "0", "2"])
+def test_an_inactive_array_is_ignored(count, tmp_path):
+    array(tmp_path, "md0", "none spare", count=count, state="inactive")
+    array(tmp_path, "md1", "0 in_sync")
+    array(tmp_path, "md2", "0 in_sync", "1 in_sync", state="broken")
+    seen = Watcher(looks={"pools": Look(lambda *given: pools.read(*given, tmp_path))}).look(1)
+    assert (levels(seen.pools), seen.failed) == ({"md1": "danger", "md2": "danger"}, {})
+
+
+def test_an_unreadable_pool_keeps_its_state_and_hides_no_other(tmp_path, monkeypatch):
+    watcher = Watcher(looks={"pools": Look(lambda *given: pools.read(*given, tmp_path))})
+    array(tmp_path, "md0", "0 in_sync")
+    watcher.look(1)
+    array(tmp_path, "md0", count="odd")
+    array(tmp_path, "md1", "0 in_sync")
+    for folder in ("sys/fs/btrfs/1-2", "proc/spl/kstat/zfs"):
+        (tmp_path / folder).mkdir(parents=True)
+    monkeypatch.setattr(pools, "ZPOOL", ("false",))
+    seen = watcher.look(2)
+    assert levels(seen.pools) == {"md0": "danger", "md1": "danger"}
+    assert all(words in seen.failed["pools"] for words in ("md0", "1-2", "the zfs pools"))
+
+
+@pytest.mark.parametrize(
+    ("role", "state", "found"),
+    [
+        ("logs", "ONLINE", {}),
+        ("logs", "FAULTED", {"rpool": "danger"}),
+        ("special", "REMOVED", {"rpool": "danger"}),
+        ("dedup", "CANT_OPEN", {"rpool": "danger"}),
+        ("l2cache", "FAULTED", {"rpool/faulted": "warning"}),
+        ("spares", "AVAIL", {}),
+        ("spares", "CANT_OPEN", {"rpool/faulted": "warning"}),
+    ],
+)
+def test_zfs_disks_beside_the_data_disks(role, state, found):
+    told = json.loads((DATA / "zfs/status.json").read_text())
+    pool = told["pools"]["rpool"]
+    pool[role] = {"sdx": {"name": "sdx", "guid": 7, "vdev_type": "disk", "state": state}}
+    assert levels(of_zfs(told)) == found
+    assert [each for each, _ in zfs_disks(pool)] == ["", "", role]
+    pool[role]["sdx"]["write_errors"] = 3
+    assert next(of_zfs(told)).errors == 3
+
+
+def test_a_zfs_spare_in_use_is_one_disk():
+    pool = json.loads((DATA / "zfs/status.json").read_text())["pools"]["rpool"]
+    _, disk = next(zfs_disks(pool))
+    assert len(list(zfs_disks(pool | {"spares": {"x": disk | {"state": "INUSE"}}}))) == 2

@@ -85,6 +85,7 @@ def test_chips_beyond_their_limit(tmp_path: Path) -> None:
 def test_what_the_management_controller_says() -> None:
     assert dict(sensors.parse(LISTED)) == {
         "CPU2 Temp": "101 degrees C",
+        "Drive 4": "Drive Present, Drive Fault",
         "PS2 Status": "Presence detected, Power Supply AC lost",
     }
 
@@ -100,3 +101,32 @@ def test_guests_that_fail_again_and_again() -> None:
     assert found == [0, 1, 1, 2, 1]
     # One that cannot start at all has failed, which the list says already.
     assert restarts.parse(xml, "node2", seen, 0) == {}
+
+
+@pytest.mark.parametrize(
+    ("reading", "reported"),
+    [
+        ("Redundancy Lost", True),
+        ("Redundancy Degraded from Fully Redundant", True),
+        ("Non-Redundant: Insufficient Resources", True),
+        ("Presence detected, Predictive failure", True),
+        ("AC lost", True),
+        ("Config Error: Vendor Mismatch", True),
+        ("Presence Detected, Uncorrectable ECC", True),
+        ("Fully Redundant", False),
+        ("Predictive Failure Deasserted", False),
+        ("Limit Not Exceeded", False),
+        ("Correctable memory error logging disabled", False),
+        ("Heartbeat Lost", False),
+        ("", False),
+    ],
+)
+def test_discrete_sensors_of_any_entity(reading, reported):
+    assert bool(dict(sensors.parse(f"Unit | 02h | ok  | 21.1 | {reading}"))) == reported
+
+
+def test_sensors_of_one_name_and_one_that_cannot_be_read(tmp_path, monkeypatch):
+    rows = "".join(f"Status | 6{n}h | ok | 10.{n} | Failure detected\n" for n in (1, 2))
+    monkeypatch.setattr(sensors, "CONTROLLER", tmp_path)
+    monkeypatch.setattr(sensors, "LIST", ("sh", "-c", f"echo '{rows}'; exit 1"))
+    assert list(sensors.read_controller(Health(), 0)) == ["Status 61h", "Status 62h"]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from agent.alerts.plan import unheard
 from agent.health.model import (
     DAY,
     Certificate,
@@ -122,3 +123,20 @@ def test_pools_of_one_name_are_told_apart() -> None:
     paths = {"tank": "zfs", "1-2": "btrfs", "3-4": "btrfs"}
     pools = [Pool(kind=kind, name="tank", path=x, state="degraded") for x, kind in paths.items()]
     assert len({each.name for each in of_health("node1", Health(pools=pools))}) == 3
+
+
+def test_a_report_that_cannot_be_evaluated_hides_nothing_else() -> None:
+    odd = Health(certificates=[Certificate(path="/x", ends=-1e18)], failed={"disks": "no smartctl"})
+    found = overview(
+        node1=node(health={"disks": 1}),
+        node2=node(health=odd.model_dump(mode="json")),
+        node3=node(storages={"storages": [{}]}),
+    )
+    listed = problems(found)
+    assert {each.name for each in listed} == {
+        "node1/health/evaluation",
+        "node2/health/ends/evaluation",
+        "node2/health/disks",
+        "node3/evaluation",
+    }
+    assert unheard(found.model_copy(update={"problems": listed})) == {"node1", "node2", "node3"}

@@ -167,6 +167,13 @@ class FakePools:
         return () if name in self.pools else (f"the pool {name} is not defined",)
 
 
+def test_a_failed_redundancy_check_does_not_keep_the_node_from_being_ready(
+    manager: Systemd, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(storage, "find_sets", lambda: [][0])
+    assert "cannot be checked" in StorageStep(Directory(path=tmp_path), {}, manager).prove()
+
+
 def test_storage_registers_with_libvirt_and_lxc(
     machine: Machine, manager: Systemd, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -138,3 +138,20 @@ def test_a_second_try_forgets_the_first() -> None:
     esps = ("AAAA-0001", "CCCC-0003")
     actions = plan_replace((DEGRADED, GONE), new, SLOTS, esps, "", "DDDD-0004")
     assert RecordEsps(("AAAA-0001", "DDDD-0004")) in actions
+
+
+def test_a_log_disk_is_partitioned_like_another_log_disk() -> None:
+    log, gone = Member("21", "/dev/sdl1", "/dev/sdl", True, "logs"), replace(GONE, role="logs")
+    spare = Member("31", "/dev/sds1", "", False, "spares")
+    pool = DiskSet("zfs", "tank", (A, log, gone, spare))
+    assert find_place("missing", "/dev/sdc", [pool]) == (pool, gone)
+    assert peer_of(pool, gone) == "/dev/sdl"
+    with pytest.raises(SlipwayError, match="zpool replace tank 12"):
+        peer_of(DiskSet("zfs", "tank", (A, gone)), gone)
+
+
+def test_a_missing_cache_disk_is_left_to_zpool_and_blocks_no_replacement() -> None:
+    pool = DiskSet("zfs", "tank", (A, B, Member("31", "/dev/sds1", "", False, "l2cache")))
+    assert find_place("/dev/sdb", "/dev/sdc", [pool]) == (pool, B)
+    with pytest.raises(SlipwayError, match="zpool remove tank 31; zpool add tank cache /dev/sdc"):
+        find_place("missing", "/dev/sdc", [pool])
