@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import hashlib
 import shutil
+from collections.abc import Sequence
 from email.message import EmailMessage
+from email.utils import formatdate
 from pathlib import Path
 
 from agent.alerts.fields import SMTP_PORT, split_smarthost
 from agent.alerts.model import Letter
 from agent.alerts.settings import Settings
+from agent.alerts.text import one_line
 from agent.core.command import run
 from agent.core.files import write_atomically
 from agent.core.template import render
@@ -19,13 +23,29 @@ SMTPS = 465
 
 
 def send(letter: Letter, settings: Settings) -> None:
-    """Give it to sendmail. Raises SlipwayError."""
-    mail = EmailMessage()
-    mail["Subject"] = letter.title
-    mail["To"] = ", ".join(settings.mail)
-    mail["Auto-Submitted"] = "auto-generated"
-    mail.set_content(letter.text, cte="quoted-printable")
-    run(["sendmail", "-i", "--", *settings.mail], input=mail.as_bytes(), timeout=SECONDS)
+    """Hand a message to sendmail, which delivers it in the background. Raises SlipwayError."""
+    message = compose(letter, settings.mail, settings.sender)
+    run(["sendmail", "-i", "--", *settings.mail], input=message.as_bytes(), timeout=SECONDS)
+
+
+def compose(letter: Letter, recipients: Sequence[str], sender: str) -> EmailMessage:
+    """The message as mail. Without a sender, sendmail adds its own."""
+    message = EmailMessage()
+    # "=?" would start an encoded word, which can hide a line break.
+    message["Subject"] = one_line(letter.title).replace("=?", "= ?")
+    if sender:
+        message["From"] = sender
+    message["To"] = ", ".join(recipients)
+    message["Date"] = formatdate(letter.time)
+    message["Message-ID"] = f"<{identify(letter)}@{sender.partition('@')[2] or 'localhost'}>"
+    message["Auto-Submitted"] = "auto-generated"
+    message.set_content(letter.text, cte="quoted-printable")
+    return message
+
+
+def identify(letter: Letter) -> str:
+    """The unique part of the Message-ID. It stays the same when a delivery is repeated."""
+    return hashlib.sha256(letter.model_dump_json().encode()).hexdigest()[:24]
 
 
 def texts(settings: Settings, name: str) -> dict[str, str]:
@@ -44,11 +64,14 @@ def texts(settings: Settings, name: str) -> dict[str, str]:
     return {each: render(f"agent/etc/dma/{each}", **values) for each in ("dma.conf", "auth.conf")}
 
 
-def configure(settings: Settings, name: str, folder: Path = FOLDER) -> None:
-    """Write dma's files where they differ. Raises OSError."""
+def configure(settings: Settings, name: str, folder: Path = FOLDER) -> bool:
+    """Write dma's files where they differ, and return whether any did. Raises OSError."""
+    changed = False
     for each, text in texts(settings, name).items():
         path = folder / each
-        if folder.exists() and (not path.exists() or path.read_text() != text):
+        if folder.exists() and (not path.exists() or path.read_bytes() != text.encode()):
             write_atomically(path, text, mode=0o640)
             # dma is not root when it reads them.
             shutil.chown(path, group="mail")
+            changed = True
+    return changed

@@ -1,44 +1,215 @@
-"""Messages that wait until they are delivered, in files that survive a restart."""
+"""Messages that wait for delivery, in files that survive a reboot.
+
+TIME-CHANNEL is a waiting message; CHANNEL.failure exists from a failed delivery until the next
+successful one; rejected/ has the messages that were set aside.
+"""
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Mapping
+import time
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from pydantic import ValidationError
+
+from agent.alerts.errors import PartlyDelivered, Rejected
 from agent.alerts.model import Letter
+from agent.alerts.text import shorten
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
+from agent.core.model import Tolerant
+from agent.core.obstacle import obstacle_of
+from agent.health.model import DAY, Backlog
 
 FOLDER = Path("/var/lib/slipway/alerts/outbox")
-Send = Callable[[Letter], None]
+CHANNELS = ("mail", "webhook")
+# A rejected message is sent again at these sizes, in bytes.
+SHORTER = (3900, 1000, 400)
+# After this many failures of the oldest message, a later one is tried.
+PROBE_AFTER = 3
+# A channel starts no delivery after this time, so that it does not hold up the health checks.
+FLUSH_SECONDS = 30.0
+KEEP_REJECTED = 30 * DAY
+# Sends a message and may return the server's reply. Raises SlipwayError.
+Send = Callable[[Letter], object]
 log = logging.getLogger(__name__)
+
+
+class Failure(Tolerant):
+    """since: the time of the first message that failed; attempts: failures since then."""
+
+    since: float
+    error: str
+    attempts: int = 1
+
+
+class RejectedLetter(Tolerant):
+    """A message that was set aside. content: its file as it was in the outbox."""
+
+    error: str
+    content: str
 
 
 @dataclass(frozen=True)
 class Outbox:
-    """A folder with a file for each letter and way to send it."""
+    """A folder with a file for each message and channel."""
 
     folder: Path = FOLDER
 
     def put(self, letter: Letter, ways: Mapping[str, Send]) -> None:
-        """Keep it for each way. Raises OSError."""
-        for way in ways:
-            path = self.folder / f"{letter.time:015.3f}-{way}"
+        """Queue a message for each channel. Raises OSError."""
+        for channel in ways:
+            path = self.folder / f"{letter.time:015.3f}-{channel}"
             write_atomically(path, letter.model_dump_json(), mode=0o600)
 
     def flush(self, ways: Mapping[str, Send]) -> None:
-        """Send what waits, the oldest first; what cannot be sent waits on, and all behind it."""
-        stuck: set[str] = set()
-        for path in sorted(self.folder.glob("[0-9]*-*")):
-            way = path.name.partition("-")[2]
-            if way in stuck:
-                continue
+        """Send what waits, the oldest first. A channel's failure never affects another."""
+        for channel in dict.fromkeys((*ways, *CHANNELS)):
+            queue = _Queue(self.folder, channel)
             try:
-                if way in ways:
-                    ways[way](Letter.model_validate_json(path.read_bytes()))
-                path.unlink()
-            except SlipwayError as error:
-                stuck.add(way)
-                log.warning("alerts wait: %s", error.message)
+                if channel in ways:
+                    queue.flush(ways[channel])
+                else:
+                    queue.discard()
+            except OSError as error:
+                log.warning("the %s outbox cannot be updated: %s", channel, obstacle_of(error).what)
+
+    def backlogs(self) -> tuple[Backlog, ...]:
+        """The state of each channel that has undelivered messages. Raises OSError."""
+        found = (_Queue(self.folder, channel).backlog() for channel in CHANNELS)
+        return tuple(each for each in found if each.since is not None or each.rejected is not None)
+
+    def forget_failure(self, channel: str) -> None:
+        """Record that the channel works, or has other settings. Raises OSError."""
+        _Queue(self.folder, channel).forget_failure()
+
+
+def deliver(letter: Letter, send: Send, shorten_after: type[Exception] = Rejected) -> None:
+    """Send a message, and shorter versions of it while it is rejected. Raises what `send` does."""
+    *longer, shortest = dict.fromkeys((letter, *(shorten(letter, size) for size in SHORTER)))
+    for version in longer:
+        with suppress(shorten_after):
+            send(version)
+            return
+    send(shortest)
+
+
+@dataclass(frozen=True)
+class _Queue:
+    """One channel's part of the outbox. Its methods raise OSError."""
+
+    folder: Path
+    channel: str
+
+    def flush(self, send: Send) -> None:
+        end = time.monotonic() + FLUSH_SECONDS
+        while (waiting := self._list(self.folder)) and time.monotonic() < end:
+            error = self._send(waiting[0], send)
+            if error is None:
+                continue
+            log.warning("alerts wait: %s", error)
+            attempts = self._record_failure(waiting[0], error)
+            if not self._probe(waiting[1:], attempts, send):
+                return
+            # The channel works, so the oldest message itself is the cause, whatever the reply says.
+            error = self._send(waiting[0], send, Exception)
+            if error is not None:
+                self._set_aside(waiting[0], error)
+
+    def _probe(self, later: Sequence[Path], attempts: int, send: Send) -> bool:
+        """Now and then try one of the later messages, each in turn. True if it left the queue."""
+        turn, rest = divmod(attempts, PROBE_AFTER)
+        if rest or not later:
+            return False
+        return self._send(later[(turn - 1) % len(later)], send) is None and not self._read_failure()
+
+    def _send(
+        self, path: Path, send: Send, shorten_after: type[Exception] = Rejected
+    ) -> str | None:
+        """Deliver a message or set it aside. Returns the reason if it must wait instead."""
+        try:
+            letter = Letter.model_validate_json(path.read_bytes())
+        except ValidationError:
+            self._set_aside(path, "its file is damaged")
+            return None
+        try:
+            deliver(letter, send, shorten_after)
+        except PartlyDelivered as error:
+            self._set_aside(path, error.message)
+        except Rejected as error:
+            self._set_aside(path, error.message)
+            self._record_failure(path, error.message)
+            return None
+        except (SlipwayError, OSError) as error:
+            return obstacle_of(error).what
+        except Exception as error:
+            # Its text may contain the webhook's URL.
+            self._set_aside(path, f"sending it raised {type(error).__name__}")
+            return None
+        path.unlink(missing_ok=True)
+        self.forget_failure()
+        return None
+
+    def _set_aside(self, path: Path, error: str) -> None:
+        log.error("an alert for %s was set aside: %s", self.channel, error)
+        record = RejectedLetter(error=error, content=path.read_text(errors="replace"))
+        try:
+            write_atomically(self._rejected / path.name, record.model_dump_json(), mode=0o600)
+        finally:
+            # Even on a full disk it must not block the queue.
+            path.unlink()
+        for old in self._list(self._rejected):
+            if old.stat().st_mtime < time.time() - KEEP_REJECTED:
+                old.unlink()
+
+    def discard(self) -> None:
+        for path in self._list(self.folder):
+            path.unlink()
+        self.forget_failure()
+
+    def backlog(self) -> Backlog:
+        failure = self._read_failure()
+        times = [*map(_time_of, self._list(self.folder)), *([failure.since] if failure else [])]
+        found = Backlog(
+            channel=self.channel,
+            since=min(times, default=None),
+            error=failure.error if failure else "",
+        )
+        with suppress(IndexError, ValidationError):
+            last = self._list(self._rejected)[-1]
+            reason = RejectedLetter.model_validate_json(last.read_bytes()).error
+            return found.model_copy(update={"rejected": last.stat().st_mtime, "reason": reason})
+        return found
+
+    def forget_failure(self) -> None:
+        self._failure.unlink(missing_ok=True)
+
+    def _record_failure(self, path: Path, error: str) -> int:
+        """Returns the number of failures since the last success."""
+        before = self._read_failure() or Failure(since=_time_of(path), error="", attempts=0)
+        after = Failure(since=before.since, error=error, attempts=before.attempts + 1)
+        write_atomically(self._failure, after.model_dump_json(), mode=0o600)
+        return after.attempts
+
+    def _read_failure(self) -> Failure | None:
+        with suppress(FileNotFoundError, ValidationError):
+            return Failure.model_validate_json(self._failure.read_bytes())
+        return None
+
+    def _list(self, folder: Path) -> list[Path]:
+        return sorted(folder.glob(f"{'[0-9]' * 11}.{'[0-9]' * 3}-{self.channel}"))
+
+    @property
+    def _failure(self) -> Path:
+        return self.folder / f"{self.channel}.failure"
+
+    @property
+    def _rejected(self) -> Path:
+        return self.folder / "rejected"
+
+
+def _time_of(path: Path) -> float:
+    return float(path.name.partition("-")[0])

@@ -118,18 +118,41 @@ def agree(texts: Mapping[str, str], key: Fernet, path: Path = ALERTS) -> bool:
     """Take what the cluster has. False when it has none, or none that members can still read: since
     one was removed they have another key. texts: what is in the CIB. Raises OSError.
     """
-    try:
-        told, _ = salvage(key.decrypt(texts.get(TEXT, "").encode()))
-    except InvalidToken:
-        return False
-    if told != load(path):
+    told = decrypt(texts, key)
+    if told is not None and (told, ()) != read(path):
         save(told, path)
-    return True
+    return told is not None
+
+
+def decrypt(texts: Mapping[str, str], key: Fernet) -> Settings | None:
+    """The cluster's settings; None when it has none that this key opens."""
+    try:
+        return salvage(key.decrypt(texts.get(TEXT, "").encode()))[0]
+    except InvalidToken:
+        return None
 
 
 def publish(shared: Texts, settings: Settings, key: Fernet) -> None:
-    """Make them the cluster's. Raises SlipwayError."""
-    shared.replace(TEXT, key.encrypt(settings.model_dump_json().encode()).decode())
+    """Make them the cluster's, whatever it has. Raises SlipwayError."""
+    shared.replace(TEXT, _encrypt(settings, key))
+
+
+def update_cluster(
+    shared: Texts, change: Callable[[Settings], Settings], key: Fernet, path: Path = ALERTS
+) -> Settings:
+    """Change the cluster's settings without losing a concurrent change, and return the result.
+
+    Where the cluster has none, this node's are the starting point. Raises SlipwayError, OSError.
+    """
+    while True:
+        texts = shared.texts()
+        changed = change(decrypt(texts, key) or load(path))
+        if shared.compare_and_swap(TEXT, texts.get(TEXT), _encrypt(changed, key)):
+            return changed
+
+
+def _encrypt(settings: Settings, key: Fernet) -> str:
+    return key.encrypt(settings.model_dump_json().encode()).decode()
 
 
 def cluster_key(path: Path = SHARED_SECRET) -> Fernet:

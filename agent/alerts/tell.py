@@ -5,14 +5,16 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
-from agent.alerts import mail, memory, metrics, settings, text, web
+from agent.alerts import mail, memory, metrics, settings, smtp, text, web
+from agent.alerts.delivery import configure_mailer
 from agent.alerts.memory import Files, Store
-from agent.alerts.model import Letter, Message
-from agent.alerts.outbox import Outbox, Send
+from agent.alerts.model import Known, Letter, Message
+from agent.alerts.outbox import Outbox, Send, deliver
 from agent.alerts.plan import BADNESS, plan, silenced, unheard
 from agent.alerts.settings import Settings
 from agent.alerts.speaker import Role, role
@@ -22,12 +24,14 @@ from agent.cluster.pacemaker.ask import one_look
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.view import has_quorum
 from agent.core import history
-from agent.core.errors import Retry
+from agent.core.errors import SlipwayError
 from agent.core.history import Event
-from agent.node import config
+from agent.core.obstacle import obstacle_of
+from agent.health.model import Delivery, Health
 from agent.overview.ask import fetch
 from agent.overview.model import Overview, Problem
 from agent.overview.problems import value
+from agent.overview.problems.health import of_health
 
 # What passes so quickly is no news.
 SECOND_LOOK = 4.0
@@ -40,9 +44,9 @@ def ways(chosen: Settings) -> dict[str, Send]:
     """How people are told."""
     found: dict[str, Send] = {}
     if chosen.mail:
-        found["mail"] = partial(mail.send, settings=chosen)
+        found["mail"] = partial(smtp.submit if chosen.smarthost else mail.send, settings=chosen)
     if chosen.webhook:
-        found["webhook"] = partial(web.post, url=chosen.webhook)
+        found["webhook"] = partial(web.post, url=chosen.webhook, kind=chosen.webhook_format)
     return found
 
 
@@ -61,26 +65,41 @@ class Teller:
     _tells: dict[str, bool] = field(default_factory=dict)
     _members: tuple[str, ...] = ()
     _configured: Settings | None = None
+    # What was notified but could not be recorded, because of a full disk or a lost quorum.
+    _unrecorded: Mapping[str, Known] | None = None
 
     def round(self, now: float) -> None:
         """Tell what is new, and what still waits. Raises SlipwayError, OSError, ValueError."""
+        try:
+            self._notify(now)
+        finally:
+            self.outbox.flush(ways(settings.load()))
+
+    def _notify(self, now: float) -> None:
         doing = self.role()
         together = doing in ("all", "other")
         texts = Cib().texts() if together else self.files.texts()
-        agreed = together and settings.agree(texts, settings.cluster_key())
-        if doing == "all" and not agreed:
-            settings.publish(Cib(), settings.load(), settings.cluster_key())
+        with _logging_failure("the alert settings cannot be synchronized"):
+            agreed = together and settings.agree(texts, settings.cluster_key())
+            if doing == "all" and not agreed:
+                settings.update_cluster(Cib(), lambda same: same, settings.cluster_key())
         chosen = settings.load()
-        if chosen != self._configured:
-            mail.configure(chosen, config.load().fqdn)
-            self._configured = chosen
+        with _logging_failure("the alert settings cannot be applied"):
+            self._apply(chosen)
         if doing in ("all", "own"):
             self.speak(Cib() if doing == "all" else self.files, texts, chosen, now)
         if together:
             self.files.clear()
         if doing == "other":
+            self._unrecorded = None
             metrics.remove(self.metrics)
-        self.outbox.flush(ways(chosen))
+
+    def _apply(self, chosen: Settings) -> None:
+        if chosen != self._configured:
+            for channel in ways(chosen) if self._configured else ():
+                self.outbox.forget_failure(channel)
+            configure_mailer(chosen)
+            self._configured = chosen
 
     def role(self) -> Role:
         """What this node does now."""
@@ -106,6 +125,8 @@ class Teller:
         before = memory.recall(texts)
         # What this node told while it was alone ends here, too.
         known = memory.joined(memory.recall(self.files.texts()), before)
+        if self._unrecorded is not None:
+            known = known.model_copy(update={"known": self._unrecorded})
         found = self.look()
         message, after = plan(found.problems, unheard(found), known, now)
         if message:
@@ -116,16 +137,47 @@ class Teller:
             message, after = plan(agreed, unheard(found), known, now)
         # Written down first: who loses power here tells it twice, and not never.
         if message:
-            self.outbox.put(letter(message, found, now), ways(chosen))
-            for event in events(message, now):
-                history.note(event, self.history)
-        memory.keep(place, before, after)
+            self._queue(letter(message, found, now), ways(chosen))
+            with _logging_failure("the event cannot be recorded"):
+                for event in events(message, now):
+                    history.note(event, self.history)
+        self._unrecorded = after.known
+        # Only commands write silences, so that none is lost that was set during this round.
+        memory.keep(place, before, before.model_copy(update={"known": after.known}))
+        self._unrecorded = None
         metrics.write(found, self.metrics)
-        if chosen.heartbeat and all_is_well(found.problems, after.silences):
-            try:
+        wrong = (*found.problems, *self._outbox_problems(now))
+        if chosen.heartbeat and all_is_well(wrong, after.silences):
+            with _logging_failure("heartbeat"):
                 web.beat(chosen.heartbeat)
-            except Retry as error:
-                log.warning("heartbeat: %s", error.message)
+
+    def _queue(self, new: Letter, channels: Mapping[str, Send]) -> None:
+        """Queue a message; on a full disk, send it at once. Raises OSError if both fail."""
+        try:
+            self.outbox.put(new, channels)
+        except OSError:
+            sent = False
+            for channel, send in channels.items():
+                with _logging_failure(channel):
+                    deliver(new, send)
+                    sent = True
+            if not sent:
+                raise
+
+    def _outbox_problems(self, now: float) -> Iterator[Problem]:
+        """A stuck outbox stops the heartbeat even while this node's health report is missing."""
+        return of_health(
+            self.own, Health(time=now, delivery=Delivery(backlogs=self.outbox.backlogs()))
+        )
+
+
+@contextmanager
+def _logging_failure(what: str) -> Iterator[None]:
+    """For a step whose failure must not keep alerts from being sent."""
+    try:
+        yield
+    except (SlipwayError, OSError) as error:
+        log.warning("%s: %s", what, obstacle_of(error).what)
 
 
 def confirmed(

@@ -5,7 +5,30 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import UTC, datetime
 
-from agent.alerts.model import Message
+from agent.alerts.model import Letter, Message
+
+# Characters of a title, and of the problem that it names.
+TITLE_LENGTH, PROBLEM_LENGTH = 200, 150
+SHORTENED = "\n[shortened; run: slipway problems]\n"
+
+
+def one_line(words: str, length: int = TITLE_LENGTH) -> str:
+    """The text as one printable line of at most this many characters."""
+    line = " ".join("".join(x if x.isprintable() else " " for x in words).split())
+    return line if len(line) <= length else f"{line[: length - 3]}..."
+
+
+def shorten(letter: Letter, size: int) -> Letter:
+    """The message with a title of one line, and at most this many bytes of title and text."""
+    subject = _cut(one_line(letter.title), size // 2)
+    room, body = size - len(subject.encode()), letter.text
+    if len(body.encode()) > room:
+        body = _cut(body, room - len(SHORTENED)) + SHORTENED
+    return letter.model_copy(update={"title": subject, "text": body})
+
+
+def _cut(words: str, size: int) -> str:
+    return words.encode()[:size].decode(errors="ignore")
 
 
 def title(message: Message) -> str:
@@ -16,12 +39,14 @@ def title(message: Message) -> str:
         *(f"still: {problem.what}" for problem in message.lasting),
     )
     more = f" (and {len(first) - 1} more)" if len(first) > 1 else ""
-    return f"{first[0]}{more}"
+    return f"{one_line(first[0], PROBLEM_LENGTH)}{more}"
 
 
 def text(message: Message) -> str:
     """All of it, with what to do."""
-    return "\n".join(_lines(message)).strip() + "\n"
+    whole = "\n".join(_lines(message)).strip() + "\n"
+    # A tool's output may contain bytes that are not UTF-8.
+    return whole.encode(errors="replace").decode()
 
 
 def _lines(message: Message) -> Iterator[str]:

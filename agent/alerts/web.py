@@ -1,45 +1,108 @@
-"""Web servers that are told: one that gets each message, one that is called while all is well."""
+"""The HTTP channels: the webhook, which gets each alert, and the heartbeat."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from urllib.parse import urlsplit
+import re
+from contextlib import suppress
+from dataclasses import dataclass
+from urllib.parse import unquote, urlsplit
 
 import requests
 
+from agent.alerts.errors import REPLY_LENGTH, Rejected
+from agent.alerts.fields import WebhookFormat
 from agent.alerts.model import Letter
-from agent.core.errors import Retry
-from agent.overview.model import Level
+from agent.alerts.receivers import Payload, build_payload
+from agent.alerts.settings import HIDDEN
+from agent.alerts.text import one_line
+from agent.core.errors import Retry, SlipwayError
+from agent.node import config
 
 SECONDS = 20
-# Gotify's, from 0 to 10.
-PRIORITY: Mapping[Level, int] = {"info": 2, "warning": 5, "danger": 8}
+READ_BYTES = 4096
+# These statuses reject the message itself, so sending it again cannot help.
+BAD_MESSAGE = (400, 413, 415, 422)
+# With these a proxy says that it cannot, or will not, reach the server.
+NOT_FORWARDED = (403, 407, 502, 503, 504)
+# Parts of a URL with at least this many characters may be tokens.
+TOKEN_LENGTH = 6
 
 
-def post(letter: Letter, url: str) -> None:
-    """Tell a message: chats take `text`, Gotify `title`, `message` and `priority`. Raises Retry."""
-    document = {
-        "text": f"{letter.title}\n\n{letter.text}",
-        "title": letter.title,
-        "message": letter.text,
-        "level": letter.level,
-        "priority": PRIORITY[letter.level],
-        "time": letter.time,
-    }
-    _call("POST", url, document)
+@dataclass(frozen=True)
+class _Reply:
+    """status: None when there was no response; summary: for the user, without secrets."""
+
+    status: int | None
+    summary: str
+
+
+def post(letter: Letter, url: str, kind: WebhookFormat = "auto") -> str:
+    """Send a message and return the server's reply. Raises Rejected, Retry."""
+    return _call(url, build_payload(letter, url, kind))
 
 
 def beat(url: str) -> None:
-    """Say that all is well. Raises Retry."""
-    _call("GET", url, None)
+    """Report that nothing is critical. Raises Retry."""
+    _call(url, None)
 
 
-def _call(method: str, url: str, document: object) -> None:
-    # The address may be a secret, and is part of what requests says.
+def _call(url: str, payload: Payload | None) -> str:
+    proxy = _configured_proxy()
+    reply = _request(url, payload, proxy)
+    summary = reply.summary
+    # A proxy for the internet often cannot reach local receivers, and its own failure is an alert.
+    if proxy and reply.status in (None, *NOT_FORWARDED):
+        reply = _request(url, payload, "")
+        summary = f"through the proxy: {summary}; directly: {reply.summary}"
+    if reply.status in range(200, 300):
+        return summary
+    if reply.status in range(300, 400):
+        raise Retry(summary, hint="Redirects are not followed. Configure the final address.")
+    raise (Rejected if reply.status in BAD_MESSAGE else Retry)(summary)
+
+
+def _configured_proxy() -> str:
+    with suppress(SlipwayError):
+        return config.load().templates.proxy
+    return ""
+
+
+def _request(url: str, payload: Payload | None, proxy: str) -> _Reply:
     server = urlsplit(url).hostname
     try:
-        reply = requests.request(method, url, json=document, timeout=SECONDS, allow_redirects=False)
-    except requests.RequestException as error:
-        raise Retry(f"{server} cannot be told: {type(error).__name__}") from None
-    if not reply.ok:
-        raise Retry(f"{server} answers with HTTP status {reply.status_code}")
+        with requests.request(
+            "POST" if payload else "GET",
+            url,
+            data=payload.body if payload else None,
+            params=payload.parameters if payload else None,
+            headers={"Content-Type": payload.content_type} if payload else None,
+            proxies={"http": proxy, "https": proxy} if proxy else None,
+            timeout=SECONDS,
+            allow_redirects=False,
+            stream=True,
+        ) as response:
+            status, body = response.status_code, _read_excerpt(response, url)
+    except (requests.RequestException, ValueError) as error:
+        return _Reply(None, f"{server} cannot be reached: {_root_cause(error)}")
+    return _Reply(status, f"{server} answers with HTTP status {status}{body and ': '}{body}")
+
+
+def _read_excerpt(response: requests.Response, url: str) -> str:
+    """The start of the body. Servers repeat the URL there, and the URL is a secret."""
+    text = ""
+    # The status decides whether the message arrived, even if the body is cut off.
+    with suppress(requests.RequestException):
+        text = next(response.iter_content(READ_BYTES), b"").decode(errors="replace")
+    parts = urlsplit(url)
+    words = re.split(r"[/&=]", f"{parts.password or ''}/{parts.path}/{parts.query}")
+    for word in sorted({*words, *map(unquote, words)}, key=len, reverse=True):
+        if len(word) >= TOKEN_LENGTH:
+            text = text.replace(word, HIDDEN)
+    return one_line(text, REPLY_LENGTH)
+
+
+def _root_cause(error: BaseException) -> str:
+    """What the socket or TLS reported. The messages of requests itself contain the URL."""
+    while cause := error.__cause__ or error.__context__:
+        error = cause
+    return (isinstance(error, OSError) and error.strerror) or type(error).__name__

@@ -8,19 +8,26 @@ import json
 import sys
 import time
 from datetime import datetime
+from functools import partial
+from pathlib import Path
 
 from pydantic import ValidationError
 
-from agent.alerts import memory, settings
+from agent.alerts import memory, settings, spool
+from agent.alerts.delivery import configure_mailer
+from agent.alerts.memory import Files
 from agent.alerts.model import Letter
+from agent.alerts.outbox import Outbox
 from agent.alerts.settings import SECRETS, Settings
 from agent.alerts.tell import ways
 from agent.cluster.names import own_name
-from agent.cluster.pacemaker.cib import Cib
 from agent.core.duration import duration
 from agent.core.errors import SlipwayError
+from agent.core.lock import locked
+from agent.core.obstacle import obstacle_of
 
 KEYS = tuple(name.replace("_", "-") for name in Settings.model_fields)
+LOCK = Path("/run/slipway/alerts.lock")
 
 
 def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
@@ -47,7 +54,7 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
     actions.add_parser(
         "test",
         help="send a message now",
-        description="Send a message in every way that is set, and say which ones work.",
+        description="Send a test message on each channel, wait for it, and show the reply.",
     ).set_defaults(function=test)
     silencing = actions.add_parser(
         "silence",
@@ -65,6 +72,8 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
 def show(options: argparse.Namespace) -> int:
     """Print settings, silences, and what was told."""
     chosen, seen = settings.load().shown(), memory.recall(memory.store().texts())
+    active = {name: end for name, end in seen.silences.items() if end > time.time()}
+    seen = seen.model_copy(update={"silences": active})
     if options.json:
         print(json.dumps({"settings": chosen, **seen.model_dump(mode="json")}, indent=2))
         return 0
@@ -78,13 +87,28 @@ def show(options: argparse.Namespace) -> int:
 
 def change(options: argparse.Namespace) -> int:
     """Change a setting. Raises SlipwayError."""
-    name = options.key.replace("-", "_")
-    changed = changed_settings(settings.load(), name, _value(options, name))
-    place = memory.store()
-    if isinstance(place, Cib):
-        settings.publish(place, changed, settings.cluster_key())
-    settings.save(changed)
+    name, place = options.key.replace("-", "_"), memory.writable_store()
+    value = _value(options, name)
+
+    def edit(before: Settings) -> Settings:
+        return changed_settings(before, name, value)
+
+    with locked(LOCK):
+        if isinstance(place, Files):
+            changed = edit(settings.load())
+        else:
+            changed = settings.update_cluster(place, edit, settings.cluster_key())
+        settings.save(changed)
+        _configure_mailer(changed)
     return 0
+
+
+def _configure_mailer(chosen: Settings) -> None:
+    """The setting is stored, and slipway-watch tries this again: a failure is only a warning."""
+    try:
+        configure_mailer(chosen)
+    except (SlipwayError, OSError) as error:
+        print(f"slipway: dma is not configured yet: {obstacle_of(error).what}", file=sys.stderr)
 
 
 def changed_settings(before: Settings, name: str, value: object) -> Settings:
@@ -113,27 +137,31 @@ def _value(options: argparse.Namespace, name: str) -> object:
 
 
 def test(_options: argparse.Namespace) -> int:
-    """Send a message now. Returns the exit status: 1 when a way does not work."""
-    name = own_name()
+    """Send a message now and print each server's reply. Returns 1 when a channel fails."""
+    name, chosen = own_name(), settings.load()
+    channels = ways(chosen)
+    if not channels:
+        raise SlipwayError(
+            "no alert channel is configured", hint="Run: slipway alerts set mail ADDRESS"
+        )
+    if chosen.mail and not chosen.smarthost:
+        channels["mail"] = partial(spool.send_and_wait, settings=chosen)
     text = f"{name} can tell you when something is wrong.\n"
     letter = Letter(title=f"{name}: a test", text=text, level="info", time=time.time())
     failed = False
-    for way, send in ways(settings.load()).items():
+    for channel, send in channels.items():
         try:
-            send(letter)
-            print(f"{way}: sent")
+            print(f"{channel}: sent: {send(letter)}", flush=True)
+            Outbox().forget_failure(channel)
         except SlipwayError as error:
             failed = True
-            print(f"{way}: {error.message}")
+            print(f"{channel}: failed: {error}", flush=True)
     return int(failed)
 
 
 def silence(options: argparse.Namespace) -> int:
-    """Begin or end a silence."""
-    place = memory.store()
-    before = memory.recall(place.texts())
-    silences = {name: end for name, end in before.silences.items() if name != options.name}
-    if options.time:
-        silences[options.name] = time.time() + options.time.total_seconds()
-    memory.keep(place, before, before.model_copy(update={"silences": silences}))
+    """Begin or end a silence. Raises SlipwayError."""
+    now = time.time()
+    end = now + options.time.total_seconds() if options.time else None
+    memory.set_silence(memory.writable_store(), options.name, end, now)
     return 0

@@ -8,6 +8,7 @@ import time
 from collections.abc import Sequence
 from functools import cache
 
+from agent.alerts.delivery import check_delivery
 from agent.alerts.tell import Teller
 from agent.cluster.names import own_name
 from agent.cluster.pacemaker.ask import one_look
@@ -41,7 +42,8 @@ def run(_options: argparse.Namespace) -> int:
     from agent.__main__ import make_parser
 
     parser = cache(make_parser)
-    watcher, nodes = look.Watcher(look.load()), Watch(own_name())
+    looks = {**look.LOOKS, "delivery": look.Look(check_delivery)}
+    watcher, nodes = look.Watcher(look.load(), looks), Watch(own_name())
 
     def dispatch(words: Sequence[str]) -> int:
         options = parser(words[0]).parse_args(words)
@@ -59,8 +61,8 @@ def run(_options: argparse.Namespace) -> int:
             time.sleep(OTHERS_SECONDS)
             try:
                 teller.round(time.time())
-            except (SlipwayError, OSError, ValueError) as error:
-                log.warning("nobody is told now: %s", obstacle_of(error).what)
+            except Exception as error:
+                log.warning("alerts cannot be processed now: %s", obstacle_of(error).what)
         time.sleep(SECONDS - time.time() % SECONDS)
 
 

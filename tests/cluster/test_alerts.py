@@ -159,3 +159,18 @@ def test_who_takes_over_from_a_dead_node_repeats_nothing(person: Person, members
     assert leader(first) == first.name
     person.hears_of("node1 is ", first.power_off, first.boot)
     assert len(person.mailbox.having("HA is off")) == 1
+
+
+def test_a_member_without_quorum_changes_nothing_and_still_alerts(
+    members: Members, mailbox: Mailbox
+) -> None:
+    first, node, third = members
+    first.power_off()
+    third.power_off()
+    end_certificates(node, 1)
+    mailbox.wait_for("node2: the certificate")
+    for words in (["set", "mail", "new@example.org"], ["silence", "node1", "1h"]):
+        result = node.run(["slipway", "alerts", *words], check=False)
+        assert result.status == 1 and "no quorum" in result.stderr
+    shown = json.loads(node.run(["slipway", "alerts", "show", "--json"]).stdout)
+    assert (shown["settings"]["mail"], shown["silences"]) == (["admin@example.org"], {})

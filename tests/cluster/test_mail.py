@@ -10,11 +10,13 @@ import time
 
 import pytest
 
+from agent.alerts import outbox
 from agent.commands.watch import SECONDS
 from tests.cluster.alerts import end_certificates, mailbox_of, rounds, watch
 from tests.cluster.guests import start_libvirt
 from tests.cluster.laboratory import Laboratory, record
 from tests.cluster.members import said
+from tests.cluster.node import Node
 from tests.lab.mail import LIMIT, Mailbox
 from tests.lab.wait import until
 
@@ -26,6 +28,10 @@ OUTAGE = float(os.environ.get("SLIPWAY_OUTAGE_SECONDS", SECONDS))
 @pytest.fixture(scope="module")
 def mailbox(lab: Laboratory) -> Mailbox:
     return mailbox_of(lab)
+
+
+def problems(node: Node) -> str:
+    return node.run(["slipway", "problems"], check=False).stdout
 
 
 def test_a_silence_ends(lab: Laboratory, mailbox: Mailbox) -> None:
@@ -48,10 +54,26 @@ def test_nothing_is_lost_and_nothing_comes_twice(lab: Laboratory, mailbox: Mailb
     node.power_off()
     node.boot()
     rounds(node, round(OUTAGE / SECONDS))
-    spool, down = node.root / "var/spool/dma", time.monotonic() - begin
+    queue, down = node.root / outbox.FOLDER.relative_to("/"), time.monotonic() - begin
+    stuck = "alerts cannot be delivered by mail"
+    until(lambda: stuck in problems(node) or None, LIMIT, stuck, where=node.name, interval=10)
     with mailbox.served():
-        until(lambda: not any(spool.glob("Q*")) or None, LIMIT, "all to be sent", where=node.name)
+        until(
+            lambda: not any(queue.glob("*-mail")) or None, LIMIT, "all to be sent", where=node.name
+        )
         record(test="mail server down", seconds=down, then=time.monotonic() - begin - down)
         rounds(node, 2)
     for words in ("given-1.crt", "given-2.crt"):
         assert len(mailbox.having(words)) == len(mailbox.having(words, "Over")) == 1
+    assert stuck not in problems(node)
+
+
+def test_the_test_waits_for_dma_and_shows_its_log(lab: Laboratory) -> None:
+    """Without a smarthost. The mail goes to a local user, and then to a domain that has no DNS."""
+    node = lab.nodes[1]
+    node.run(["slipway", "alerts", "set", "smarthost"])
+    node.run(["slipway", "alerts", "set", "mail", "nobody"])
+    assert "delivery successful" in node.run(["slipway", "alerts", "test"]).stdout
+    node.run(["slipway", "alerts", "set", "mail", "admin@example.invalid"])
+    result = node.run(["slipway", "alerts", "test"], check=False)
+    assert result.status == 1 and "mail: failed" in result.stdout and "DNS" in result.stdout

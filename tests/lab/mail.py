@@ -13,7 +13,7 @@ from pathlib import Path
 
 from tests.lab.wait import until
 
-# dma tries again every five minutes.
+# A stuck queue is reported after five minutes.
 LIMIT = 900.0
 
 

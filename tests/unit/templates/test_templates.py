@@ -179,7 +179,7 @@ READ = {
 UNREAD = {
     "administrator/DEBIAN/con*": "dpkg-deb makes the package of it in another test",
     "agent/container/etc/[hmr]*": "names and addresses: what is none is skipped in silence",
-    "agent/etc/dma/*": "dma is on nodes",
+    "agent/etc/dma/*": "dma reads them in another test",
     "agent/etc/modules-load.d/*": "one name",
     "agent/run/slipway/banner": "people read it",
     "deb/*": "people read it, and dpkg-parsechangelog in another test",

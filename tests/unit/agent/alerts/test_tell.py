@@ -9,10 +9,11 @@ from dataclasses import dataclass, field
 from email import message_from_bytes, policy
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
-from agent.alerts import mail, memory
+from agent.alerts import mail, memory, settings
 from agent.alerts.memory import Files
 from agent.alerts.outbox import Outbox
 from agent.alerts.settings import Settings
@@ -220,3 +221,60 @@ def test_what_lasts_costs_the_cluster_no_write(tmp_path: Path, sendmail: Sendmai
     members.wrong = [FULL.model_copy(update={"what": "local is fuller"})]
     members.minute(60)
     assert members.cib.texts() == before
+
+
+def test_a_failure_with_several_lines_is_one_subject(tmp_path, sendmail):
+    members = Members(tmp_path, Settings())
+    members.wrong = [FULL.model_copy(update={"what": "backup failed\n  No space left"})]
+    members.minute(0)
+    assert titles(sendmail) == ["node1: backup failed No space left"]
+
+
+def test_a_stuck_outbox_stops_the_heartbeat(tmp_path, sendmail):
+    with serving(reply(200)) as server:
+        members = Members(tmp_path, Settings(heartbeat=f"http://127.0.0.1:{server.port}/"))
+        members.wrong, beats = [FULL], []
+        for now in (0, 240, 300, 360, 420):
+            sendmail.works = now >= 360
+            members.minute(now)
+            beats.append(len(server.asked))
+    assert beats == [1, 2, 2, 2, 3]
+
+
+def test_a_damaged_record_stops_no_alert(tmp_path, sendmail):
+    members = Members(tmp_path, Settings())
+    members.cib.kept, members.wrong = {memory.KNOWN: "{", memory.SILENCES: "[1]"}, [OFF]
+    members.minute(0)
+    assert titles(sendmail) == ["node1: node3 is offline"]
+
+
+def test_a_node_that_cannot_write_alerts_once(tmp_path, sendmail):
+    members = Members(tmp_path, Settings())
+    members.wrong = [FULL]
+    (tmp_path / "node1").write_text("no file can be created below this one")
+    teller = members.teller("node1")
+    for now in (0, 60):
+        with pytest.raises(OSError):
+            teller.speak(teller.files, {}, members.chosen, now)
+    assert titles(sendmail) == ["node1: local is full"]
+
+
+def test_what_waits_is_sent_when_the_cluster_cannot_be_read(tmp_path, sendmail, monkeypatch):
+    members = Members(tmp_path, Settings())
+    members.wrong, sendmail.works = [OFF], False
+    members.minute(0)
+    teller, sendmail.works = members.teller("node1"), True
+    monkeypatch.setattr(settings, "load", Settings)
+    monkeypatch.setattr(teller, "role", Mock(side_effect=CommandFailed(("crm_mon",), 1, "")))
+    with pytest.raises(CommandFailed):
+        teller.round(60)
+    assert titles(sendmail) == ["node1: node3 is offline"]
+
+
+def test_a_silence_that_is_set_during_a_round_is_kept(tmp_path, sendmail):
+    members = Members(tmp_path, Settings())
+    memory.set_silence(members.cib, "expired", 10, 0)
+    stale = members.cib.texts()
+    memory.set_silence(members.cib, "node2", 900, 60)
+    members.teller("node1").speak(members.cib, stale, members.chosen, 60)
+    assert memory.recall(members.cib.texts()).silences == {"node2": 900}

@@ -23,6 +23,12 @@ class Memory:
         with self._lock:
             return self.kept.setdefault(name, text) is text
 
+    def compare_and_swap(self, name: str, expected: str | None, text: str) -> bool:
+        with self._lock:
+            if matches := self.kept.get(name) == expected:
+                self.replace(name, text)
+        return matches
+
     def replace(self, name: str, text: str) -> None:
         assert NAME.fullmatch(name), name
         self.kept[name] = text

@@ -1,0 +1,40 @@
+"""Expands local recipients, such as root, with /etc/aliases as dma does."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from pathlib import Path
+
+PATH = Path("/etc/aliases")
+
+
+def expand_recipients(recipients: Iterable[str], fqdn: str) -> tuple[list[str], list[str]]:
+    """The addresses on other hosts, and the users of this node, that get the mail."""
+    aliases = _read_aliases()
+    remote, local = [], []
+    seen, waiting = set(), list(recipients)
+    while waiting:
+        name = waiting.pop(0).removesuffix(f"@{fqdn}").removesuffix("@localhost")
+        if name in seen:
+            continue
+        seen.add(name)
+        if "@" in name:
+            remote.append(name)
+        elif aliases.get(name, [name]) in ([name], [f"{name}@{fqdn}"], [f"{name}@localhost"]):
+            local.append(name)
+        else:
+            waiting += aliases[name]
+    return remote, local
+
+
+def _read_aliases() -> dict[str, list[str]]:
+    try:
+        text = PATH.read_text(encoding="utf-8-sig", errors="replace")
+    except FileNotFoundError:
+        return {}
+    # A line that starts with white space continues the previous one.
+    lines = re.sub(r"\n[ \t]+", " ", re.sub(r"#.*", "", text)).splitlines()
+    entries = (line.partition(":") for line in lines)
+    found = {name.strip(): re.findall(r"[^\s,]+", targets) for name, _, targets in entries}
+    return {name: targets for name, targets in found.items() if targets}

@@ -1,0 +1,87 @@
+"""dma's queue: mail that sendmail has accepted but not yet delivered.
+
+A waiting message is a file Q<ID> with its envelope and a file M<ID> with its text. A process of dma
+keeps both open while it retries.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+import time
+from contextlib import suppress
+from pathlib import Path
+
+from agent.alerts import mail
+from agent.alerts.errors import REPLY_LENGTH
+from agent.alerts.model import Letter
+from agent.alerts.settings import Settings
+from agent.alerts.text import one_line
+from agent.core.command import run
+from agent.core.errors import Retry
+from agent.core.wait import look_until
+
+FOLDER = Path("/var/spool/dma")
+SECONDS = 30.0
+# dma logs this when a server has rejected a message for good.
+BOUNCED = "delivery failed"
+LOG_LINES = 3
+
+
+def find_oldest() -> float | None:
+    """When the oldest waiting message was queued; None when the queue is empty."""
+    times = []
+    for path in FOLDER.glob("Q*"):
+        with suppress(FileNotFoundError):
+            times.append(path.stat().st_mtime)
+    return min(times, default=None)
+
+
+def stop_retries() -> None:
+    """End dma's retrying processes, which keep the settings that they started with.
+
+    Their messages stay queued, and slipway-mail.timer sends them with the current settings.
+    """
+    if find_oldest() is None:
+        return
+    for process in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError):
+            if (process / "exe").readlink().name == "dma" and _holds_message(process):
+                os.kill(int(process.name), signal.SIGTERM)
+
+
+def _holds_message(process: Path) -> bool:
+    return any(link.samefile(path) for link in process.glob("fd/*") for path in FOLDER.glob("Q*"))
+
+
+def send_and_wait(letter: Letter, settings: Settings) -> str:
+    """Hand a message to dma, wait for the outcome, and return what dma logged. Raises Retry."""
+    start, identifier = time.time(), mail.identify(letter).encode()
+    mail.send(letter, settings)
+    waiting = look_until(lambda found: not found, lambda: _is_queued(identifier), SECONDS)
+    lines = _read_log(start)
+    logged = "; ".join(one_line(line, REPLY_LENGTH) for line in lines[-LOG_LINES:])
+    bounce = next((index for index, line in enumerate(lines) if BOUNCED in line), None)
+    if bounce is not None:
+        # The server's reply precedes the bounce.
+        logged = one_line(lines[max(0, bounce - 1)], REPLY_LENGTH)
+    elif waiting:
+        logged = f"the message is still queued after {SECONDS:g} seconds: {logged}"
+    else:
+        return logged or "dma has delivered it"
+    hint = "Many servers reject direct delivery. Run: slipway alerts set smarthost HOST:PORT"
+    raise Retry(logged, hint=hint)
+
+
+def _is_queued(identifier: bytes) -> bool:
+    for path in FOLDER.glob("M*"):
+        with suppress(FileNotFoundError), path.open("rb") as stream:
+            if identifier in stream.read(1 << 16):
+                return True
+    return False
+
+
+def _read_log(since: float) -> list[str]:
+    run(["journalctl", "--sync"], check=False, timeout=SECONDS)
+    argv = ["journalctl", "--quiet", "--facility=mail", "--output=cat", f"--since=@{since:.6f}"]
+    return run(argv, check=False, timeout=SECONDS).stdout.splitlines()

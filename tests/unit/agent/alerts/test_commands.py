@@ -1,0 +1,98 @@
+"""`slipway alerts`: changes need quorum and are never lost, and the test shows real replies."""
+
+from __future__ import annotations
+
+import pytest
+
+from agent.__main__ import dispatch
+from agent.alerts import memory, settings
+from agent.alerts.memory import Files
+from agent.alerts.outbox import Outbox
+from agent.alerts.settings import Settings
+from agent.cluster import local
+from agent.cluster.pacemaker.guard import NoQuorumError
+from agent.commands import alerts
+from tests.unit.agent.alerts.servers import submission
+from tests.unit.agent.cluster.shared import Memory
+from tests.unit.installer.answers.servers import reply, serving
+
+pytestmark = pytest.mark.filterwarnings("ignore:::aiosmtpd")
+KEY = settings.Fernet(settings.Fernet.generate_key())
+
+
+@pytest.fixture(autouse=True)
+def folder(tmp_path, monkeypatch):
+    """Everything that the commands write on a node that is not a member."""
+    own = tmp_path / "node"
+    for function in (settings.load, settings.save, settings.update_cluster):
+        monkeypatch.setattr(function, "__defaults__", (own / "alerts.json",))
+    for kind in (Files, Outbox):
+        monkeypatch.setattr(kind.__init__, "__defaults__", (own,))
+    monkeypatch.setattr(alerts, "LOCK", tmp_path / "lock")
+    monkeypatch.setattr(local, "configured", lambda: False)
+    return own
+
+
+@pytest.mark.parametrize(
+    "words", ["set mail new@example.org", "silence node2 4h", "silence a --end"]
+)
+def test_changes_without_quorum_are_refused(words, folder, monkeypatch):
+    monkeypatch.setattr(local, "configured", lambda: True)
+    monkeypatch.setattr(memory, "has_quorum", lambda: False)
+    with pytest.raises(NoQuorumError):
+        dispatch(["alerts", *words.split()])
+    assert not folder.exists()
+
+
+def test_a_setting_reaches_dma_at_once(tmp_path):
+    (tmp_path / "dma").mkdir()
+    dispatch(["alerts", "set", "sender", "a@example.org"])
+    dispatch(["alerts", "set", "webhook-format"])
+    assert settings.load() == Settings(sender="a@example.org")
+    assert "MASQUERADE a@example.org" in (tmp_path / "dma/dma.conf").read_text()
+
+
+def test_a_silence_begins_and_ends():
+    for words in ("node1 1h", "node2 1h", "node1 --end"):
+        dispatch(["alerts", "silence", *words.split()])
+    assert list(memory.recall(Files().texts()).silences) == ["node2"]
+
+
+def interrupt_once(cib, other_writer):
+    """Another member writes between this member's read and its write."""
+
+    def texts():
+        del cib.texts
+        stale = cib.texts()
+        other_writer()
+        return stale
+
+    cib.texts = texts
+
+
+def test_concurrent_changes_are_all_kept():
+    cib = Memory()
+
+    def change(**values):
+        settings.update_cluster(cib, lambda before: before.model_copy(update=values), KEY)
+
+    interrupt_once(cib, lambda: change(smarthost="relay"))
+    change(mail=())
+    assert settings.decrypt(cib.texts(), KEY) == Settings(smarthost="relay", mail=())
+    interrupt_once(cib, lambda: memory.set_silence(cib, "node1", 50, 0))
+    memory.set_silence(cib, "node2", 60, 0)
+    assert memory.recall(cib.texts()).silences == {"node1": 50, "node2": 60}
+
+
+def test_the_test_shows_what_each_server_answers(tmp_path, capsys):
+    with submission(tmp_path) as mail, serving(reply(200, b"ok"), reply(404, b"no hook")) as hook:
+        url = f"http://127.0.0.1:{hook.port}/"
+        settings.save(mail.settings(webhook=url, sender=""))
+        assert dispatch(["alerts", "test"]) == 1
+        first = capsys.readouterr().out
+        settings.save(mail.settings(webhook=url))
+        assert dispatch(["alerts", "test"]) == 1
+        second = capsys.readouterr().out
+    assert "mail: failed" in first and "553 5.7.1" in first and "alerts set sender" in first
+    assert "webhook: sent: 127.0.0.1 answers with HTTP status 200: ok" in first
+    assert "mail: sent" in second and "Queued as 42" in second and "404: no hook" in second
