@@ -55,6 +55,7 @@ MODULES = {
     "agent.converge": "agent.first_boot.converge",
     "agent.disk": "agent.node.disk",
     "agent.disk.cli": "agent.commands.disk",
+    "agent.guests.definitions.lock": "agent.released.guest_lock",
     "agent.ha": "agent.guests.ha",
     "agent.hypervisor": "agent.node.hypervisor",
     "agent.journal": "agent.first_boot.journal",
@@ -159,6 +160,10 @@ NAMES = {
     },
     "agent.guests.replication.plan": {
         "Cluster": ("agent.guests.replication.plan", "ReplicationMembers"),
+    },
+    "agent.guests.replication.snapshots": {
+        "OWN": ("agent.guests.containers.model", "SYNC_SNAPSHOT"),
+        "wait_for_a_name": ("agent.released.replication", "wait_for_a_name"),
     },
     "agent.node": {
         "address_of": ("agent.node.address", "address_of"),

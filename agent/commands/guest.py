@@ -117,8 +117,9 @@ def show(options: argparse.Namespace) -> int:
 
 def run_power(options: argparse.Namespace) -> int:
     """Start or stop a guest. Raises SlipwayError."""
-    # Members of the group libvirt may start and stop VMs, but only root can take a lock.
-    skip = options.explain or os.geteuid() != 0
+    # Members of the group libvirt may start and stop VMs, but only root can take a lock. A forced
+    # stop is for emergencies, and is like a crash, which every operation must survive.
+    skip = options.explain or options.force or os.geteuid() != 0
     with lock_guest(options.name, f"guest {options.action}", skip=skip):
         execute(_plan_power(options), explain=options.explain)
     return 0

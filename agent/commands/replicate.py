@@ -5,9 +5,12 @@ from __future__ import annotations
 import argparse
 import datetime
 
+from agent.cluster.pacemaker.cib import Cib
 from agent.core.commands import add_explain
 from agent.core.duration import duration
+from agent.guests.definitions.replicas import sent_disks
 from agent.guests.replication import aside, work
+from agent.guests.replication.align import align_disks
 from agent.guests.replication.work import Newer, Row
 from agent.node.guest_lock import lock_guest
 
@@ -56,6 +59,13 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
     keeping.add_argument("suffix", metavar="SUFFIX")
     keeping.add_argument("guids", metavar="GUID,GUID", help="of the other node's snapshots")
     keeping.set_defaults(function=set_aside)
+    aligning = actions.add_parser(
+        "align",
+        description="Roll the replicated disks of a VM back to the newest snapshot that all of "
+        "them have. libvirt's hook runs it before the VM starts from its replica.",
+    )
+    aligning.add_argument("key", metavar="KEY", help="as in the cluster's records, like vm-web")
+    aligning.set_defaults(function=align)
     listing = actions.add_parser("list", help="show all replicas of the cluster")
     listing.add_argument("--json", action="store_true", help="print them as JSON")
     listing.set_defaults(function=show)
@@ -85,6 +95,12 @@ def run_now(options: argparse.Namespace) -> int:
 def finish(options: argparse.Namespace) -> int:
     """Replicate what has just been stopped."""
     work.finish(options.key)
+    return 0
+
+
+def align(options: argparse.Namespace) -> int:
+    """Bring the disks of a replica to the same instant."""
+    align_disks(sent_disks(Cib().texts(), options.key))
     return 0
 
 

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Literal
 from xml.etree import ElementTree
 
 from agent.core.errors import Retry, WaitForOperator
-from agent.node.storage import Directory, GuestStorage, pool_xml
+from agent.node.storage import MOUNTS, Directory, GuestStorage, pool_xml
 
 SYSTEM = "qemu:///system"
 
@@ -54,8 +54,25 @@ class Volume:
 def volumes(uri: str = SYSTEM) -> tuple[str, ...]:
     """POOL/NAME of every volume in active pools. Raises Retry."""
     with _connection(uri) as connection:
+        _refresh_local_pools(connection)
         pools = [pool for pool in connection.listAllStoragePools() if pool.isActive()]
         return tuple(f"{pool.name()}/{name}" for pool in pools for name in pool.listVolumes())
+
+
+def _refresh_local_pools(connection: Any) -> None:
+    """libvirt caches volumes, so it does not know those that replication has created.
+
+    Pools on servers are left alone: a refresh would wait for a server that is down.
+    """
+    import libvirt
+
+    for pool in connection.listAllStoragePools(libvirt.VIR_CONNECT_LIST_STORAGE_POOLS_ACTIVE):
+        xml = ElementTree.fromstring(pool.XMLDesc(0))
+        mounted = Path(xml.findtext("target/path", "")).is_relative_to(MOUNTS)
+        if xml.get("type") in ("zfs", "dir") and not mounted:
+            # libvirt refuses while it creates a volume in the pool.
+            with suppress(libvirt.libvirtError):
+                pool.refresh(0)
 
 
 def volume(place: Path | tuple[str, str], uri: str = SYSTEM) -> Volume | None:
@@ -63,6 +80,7 @@ def volume(place: Path | tuple[str, str], uri: str = SYSTEM) -> Volume | None:
     import libvirt
 
     with _connection(uri) as connection:
+        _refresh_local_pools(connection)
         try:
             if isinstance(place, Path):
                 found = connection.storageVolLookupByPath(str(place))

@@ -31,6 +31,7 @@ PROVEN = {
     "agent/guests/ha/plan.py": "every member has the definition",
     "agent/guests/ha/transaction.py": "temporary files with the name of this run",
     "agent/guests/migration/plan.py": "the guest has arrived, and no other needs the disks",
+    "agent/guests/replication/align.py": "an interrupted transfer, which no guest can use",
     "agent/guests/replication/plan.py": "units with Slipway's name",
     "agent/guests/replication/snapshots.py": "a snapshot of syncoid that no target needs",
     "agent/node/boot/trial.py": "the folder of an old system on an ESP",

@@ -17,6 +17,7 @@ from agent.guests.containers.model import (
     CONFIGURATION,
     FOLDER,
     OWN_SNAPSHOT,
+    SYNC_SNAPSHOT,
     ContainerError,
     Record,
     folder_of,
@@ -130,7 +131,8 @@ def snapshots(name: str, storage: GuestStorage) -> tuple[str, ...]:
             return _after(f"container-{name}.", _lvm_names(group))
         case Zfs(dataset=dataset):
             labels = _after(f"{dataset}/container-{name}@", _zfs_snapshots(dataset, name))
-            return tuple(label for label in labels if not label.startswith(OWN_SNAPSHOT))
+            internal = (OWN_SNAPSHOT, SYNC_SNAPSHOT)
+            return tuple(label for label in labels if not label.startswith(internal))
         case Directory(path=path):
             paths = sorted(path.glob(f"container-{name}.*"), key=lambda each: each.stat().st_ctime)
             return _after(f"container-{name}.", [each.name for each in paths])

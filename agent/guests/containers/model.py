@@ -22,6 +22,8 @@ SMALLEST_MEMORY = 16 << 20
 SMALLEST_DISK = 64 << 20
 # Snapshots that a clone needs for itself begin with this.
 OWN_SNAPSHOT = "slipway-clone-"
+# The start of the names of replication snapshots.
+SYNC_SNAPSHOT = "syncoid_"
 
 
 class ContainerError(SlipwayError):

@@ -70,7 +70,8 @@ class ZfsVolumes:
                 f"ZFS goes back to the newest snapshot only; newer are: {', '.join(newer)}",
                 hint=f"remove them first: slipway container snapshot {name} {newer[-1]} --remove",
             )
-        return (command("zfs", "rollback", f"{self._dataset(name)}@{label}"),)
+        # -r removes the newer replication snapshots; replication continues from this snapshot.
+        return (command("zfs", "rollback", "-r", f"{self._dataset(name)}@{label}"),)
 
     def linked_clone(self, source: str, name: str, size: int) -> tuple[Command, ...]:
         """A clone; the snapshot below it goes when the clone goes."""

@@ -36,6 +36,8 @@ from agent.guests.definitions.replicas import ahead_name, jobs, left_behind
 
 # A file for each guest whose start was refused because the cluster had no quorum.
 REFUSED = Path("/run/slipway/refused")
+# A file for each VM that is about to start from its replica; usr/lib/slipway/half-copied reads it.
+FROM_REPLICA = Path("/var/lib/slipway/from-replica")
 SECONDS = 60
 GIVING = Tries(first=0.1, longest=2, total=30)
 
@@ -141,6 +143,8 @@ def may_start(kind: Kind, name: str, source: Path | None = None, shared: Texts =
     check(asked)
     if newer := left_behind(texts, guest, own, time.time()):
         shared.replace(ahead_name(guest, claim.node), str(newer))
+        if kind == "vm":
+            write_atomically(FROM_REPLICA / guest, "")
     if claims_first(asked, replicated=guest in jobs(texts)):
         say(shared, guest, Claim(own, claim.digests, claim.generation + 1))
 

@@ -3,23 +3,29 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from agent.core.commands import Command, command, write_file
+from agent.core.commands import THIS_RUN, Command, command, write_file
 from agent.core.errors import SlipwayError
 from agent.core.template import render
+from agent.guest_model.parts import Kind, Part
+from agent.guest_model.policy import Operation, judge
+from agent.guests.containers.model import SYNC_SNAPSHOT
 from agent.guests.definitions.model import Claim, check_name, guest, title
 from agent.guests.definitions.replicas import Job
 from agent.guests.ha.model import Place
-from agent.storages.disks import Disk
+from agent.node.storage import StorageKind
+from agent.storages.disks import Disk, is_shared
 
 FOLDER = Path("/etc/slipway/replication")
 KEY, KNOWN_HOSTS = FOLDER / "id_ed25519", FOLDER / "known_hosts"
 UNITS = Path("/etc/systemd/system")
 UNIT = "slipway-replicate-"
 SHORTEST = 60
+# The end of the name of a snapshot that was taken of all disks of a guest at once.
+INSTANT = ".instant"
 # Names that pass the other node's guard (usr/lib/slipway/replication-target) as they are.
 DATASET = re.compile(r"[A-Za-z0-9_.:/-]+")
 _SENT = re.compile(r"\(~ ([0-9.]+) (KB|MB|GB)\b")
@@ -37,13 +43,15 @@ _UNIT_BYTES = {"KB": 1 << 10, "MB": 1 << 20, "GB": 1 << 30}
 @dataclass(frozen=True)
 class Disks:
     """A guest's disks. claim: to whom it belongs; datasets: those of ZFS; others: disks of this
-    node that are none.
+    node that are none; refused: parts that prevent a new job; omitted: parts that a replica lacks.
     """
 
     key: str
     claim: Claim
     datasets: tuple[str, ...] = ()
     others: tuple[str, ...] = ()
+    refused: tuple[str, ...] = ()
+    omitted: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -64,9 +72,24 @@ def disks(key: str, claim: Claim, found: Sequence[Disk]) -> Disks:
     return Disks(
         key=key,
         claim=claim,
-        datasets=tuple(disk.dataset for disk in local if disk.dataset),
+        datasets=tuple(dict.fromkeys(disk.dataset for disk in local if disk.dataset)),
         others=tuple(str(disk) for disk in local if not disk.dataset),
     )
+
+
+def judge_parts(what: Disks, parts: Iterable[Part], storages: Mapping[str, StorageKind]) -> Disks:
+    """Add the parts of the guest that replication refuses or omits."""
+    verdict = judge(parts, Operation.REPLICATION, lambda source: is_shared(source, storages))
+    # A shared disk is never rolled back, so it is newer than the replica after a failover.
+    shared = (
+        part
+        for part in verdict.carried
+        if part.kind in (Kind.DISK, Kind.NETWORK_DISK, Kind.LUN)
+        and part.source
+        and is_shared(part.source, storages)
+    )
+    omitted = tuple(map(str, (*verdict.omitted, *shared)))
+    return replace(what, refused=tuple(map(str, verdict.refused)), omitted=omitted)
 
 
 def job(what: Disks, nodes: Sequence[str], every: int, cluster: ReplicationMembers) -> Job:
@@ -74,6 +97,12 @@ def job(what: Disks, nodes: Sequence[str], every: int, cluster: ReplicationMembe
     _check_here(what, cluster.own)
     check_name(guest(what.key)[1])
     check_disks(what)
+    if what.refused and what.key not in cluster.jobs:
+        raise SlipwayError(
+            f"{title(what.key)} cannot be replicated, because only this node has these parts: "
+            f"{'; '.join(what.refused)}",
+            hint="remove them from the guest, or move them to shared storage: slipway storage list",
+        )
     if every < SHORTEST:
         raise SlipwayError("replication runs once a minute at most", hint="--every 15m")
     _check_nodes(nodes, cluster)
@@ -154,13 +183,47 @@ def check_run(what: Disks, cluster: ReplicationMembers, place: Place | None = No
     return found
 
 
+def name_snapshot(what: Disks, node: str, unique: str = THIS_RUN) -> str:
+    """Name a snapshot for a target as syncoid does: 0.2.0 prunes only such names."""
+    return f"{SYNC_SNAPSHOT}{node}_{what.claim.node}_{unique}{INSTANT}"
+
+
+def group_by_pool(what: Disks) -> dict[str, list[str]]:
+    """Return the datasets by the names of their ZFS pools."""
+    pools: dict[str, list[str]] = {}
+    for dataset in what.datasets:
+        pools.setdefault(dataset.partition("/")[0], []).append(dataset)
+    return pools
+
+
+def take_snapshots(what: Disks, name: str, *, pause: bool = False) -> tuple[Command, ...]:
+    """Snapshot all disks. One command is atomic, but covers only one pool.
+
+    pause: suspend the VM meanwhile, which a running VM with disks in several pools needs.
+    """
+    commands = tuple(
+        command("zfs", "snapshot", *(f"{dataset}@{name}" for dataset in datasets))
+        for datasets in group_by_pool(what).values()
+    )
+    if not pause:
+        return commands
+    vm = ("--domain", guest(what.key)[1])
+    resume = ("virsh", "resume", *vm)
+    return (command("virsh", "suspend", *vm, undo=resume), *commands, command(*resume))
+
+
 def copy(what: Disks, node: str) -> tuple[Command, ...]:
-    """Bring the replica on one member up to date, one disk after the other."""
+    """Bring the replica on one member up to date: snapshot all disks, then send them."""
+    return (*take_snapshots(what, name_snapshot(what, node)), *send(what, node))
+
+
+def send(what: Disks, node: str) -> tuple[Command, ...]:
+    """Send the new snapshots to one member, one disk after the other."""
     options = (
+        "--no-sync-snap",
         "--compress=none",
         "--preserve-properties",
         "--pv-options=-q",
-        f"--identifier={node}",
         f"--sshkey={KEY}",
         *(f"--sshoption={name}={value}" for name, value in SSH.items()),
     )

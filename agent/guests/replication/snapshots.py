@@ -1,77 +1,109 @@
-"""Snapshots of syncoid that nobody needs any more.
+"""Removes the snapshots that replication no longer needs, at the source and at the replicas.
 
-It removes those that it made itself for one target. All others arrive at each target with the
-stream, and those of a node that a guest has left stay: with two targets that is one for every run.
+Each target has snapshots with its own name. Every snapshot reaches every target with the stream,
+so two targets have one in common when the guest fails over to one of them.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Collection, Sequence
-from datetime import datetime
 
 from agent.core.command import run
 from agent.core.commands import command, perform
-from agent.core.wait import wait_until
+from agent.core.errors import CommandFailed, SlipwayError
+from agent.guests.containers.model import SYNC_SNAPSHOT
 from agent.guests.replication.aside import snapshots_of
 from agent.guests.replication.plan import on_target
 
-OWN = "syncoid_"
 # More make a command longer than a program may be given.
 AT_ONCE = 100
-
-
-def wait_for_a_name(dataset: str) -> None:
-    """syncoid names a snapshot after the second: a run right after another waits for the next one.
-
-    Raises CommandFailed.
-    """
-    names = [name for name, _ in snapshots_of(dataset)]
-
-    def free() -> bool:
-        now = datetime.now().strftime("_%Y-%m-%d:%H:%M:%S")
-        return not any(now in name for name in names)
-
-    wait_until(free, 2, "a name for the next snapshot")
+# The exit status of zfs for a missing dataset, and of the guard for a command that it rejects.
+MISSING, REJECTED = 1, 126
 
 
 def unneeded(there: Sequence[str], here: Collection[str]) -> tuple[str, ...]:
-    """Snapshots of a replica that its source does not have any more."""
-    return tuple(name for name in there if name.startswith(OWN) and name not in here)
+    """Replication snapshots of a replica that its source does not have any more."""
+    return tuple(name for name in there if name.startswith(SYNC_SNAPSHOT) and name not in here)
 
 
 def left(here: Sequence[str], targets: Sequence[str]) -> tuple[str, ...]:
     """Snapshots of a source that no target needs, when all of them have just been brought up to
     date from here: each needs its newest. here: newest first.
     """
-    own = [name for name in here if name.startswith(OWN)]
-    needed = {
-        next((name for name in own if name.startswith(f"{OWN}{target}_")), "") for target in targets
-    }
-    return tuple(name for name in own if name not in needed)
+    needed = {name for target in targets for name in _made_for(target, here)[:1]}
+    return tuple(name for name in here if name.startswith(SYNC_SNAPSHOT) and name not in needed)
+
+
+def superseded(here: Sequence[str], reached: Collection[str]) -> tuple[str, ...]:
+    """Snapshots that can go while a target is missing. Of those made for a reached target, that
+    target needs the newest, and the missing target may have only the oldest. here: newest first.
+    """
+    return tuple(name for target in sorted(reached) for name in _made_for(target, here)[1:-1])
+
+
+def _made_for(target: str, names: Sequence[str]) -> list[str]:
+    return [name for name in names if name.startswith(f"{SYNC_SNAPSHOT}{target}_")]
+
+
+def list_replica(node: str, dataset: str) -> dict[str, str]:
+    """Return the GUIDs of a replica's snapshots by name. Raises CommandFailed."""
+    asked = on_target(node, f"zfs get -Hpd 1 -t snapshot guid,creation '{dataset}'")
+    try:
+        listing = run(asked.argv).stdout
+    except CommandFailed as error:
+        if error.status != MISSING:
+            raise
+        return {}
+    return dict(re.findall(rf"^{re.escape(dataset)}@(.+)\tguid\t([0-9]+)", listing, re.MULTILINE))
+
+
+def remove_conflicts(node: str, dataset: str) -> None:
+    """Remove a replica's snapshots whose names the source has used again: ZFS would reject the
+    stream. Raises SlipwayError.
+    """
+    here, there = dict(snapshots_of(dataset)), list_replica(node, dataset)
+    # Without a common snapshot it is another guest's disk.
+    if not here.items() & there.items():
+        return
+    reused = {name: guid for name, guid in there.items() if here.get(name, guid) != guid}
+    if not _remove_by_guid(node, dataset, list(reused.values())):
+        raise SlipwayError(
+            f"{node} has an older snapshot with the same name; upgrade {node}, or run there: "
+            f"zfs destroy {dataset}@{','.join(reused)}"
+        )
 
 
 def prune(dataset: str, targets: Sequence[str], reached: Collection[str]) -> None:
-    """Remove what is left over, here when all targets were reached, and at each of those that were.
-
-    Raises CommandFailed.
-    """
-    here = tuple(name for name, _ in snapshots_of(dataset))
-    if set(targets) == set(reached):
-        gone = left(here, targets)
-        perform((command("zfs", "destroy", f"{dataset}@{name}") for name in gone), undo=False)
-        here = tuple(name for name in here if name not in gone)
+    """Remove what is left over, here and at the targets that were reached. Raises CommandFailed."""
+    here = dict(snapshots_of(dataset))
+    complete = set(targets) == set(reached)
+    gone = left(list(here), targets) if complete else superseded(list(here), reached)
+    perform((command("zfs", "destroy", f"{dataset}@{name}") for name in gone), undo=False)
+    kept = here.keys() - gone
     for node in reached:
-        _prune_replica(node, dataset, here)
+        _prune_replica(node, dataset, kept)
 
 
 def _prune_replica(node: str, dataset: str, here: Collection[str]) -> None:
-    asked = on_target(node, f"zfs get -Hpd 1 -t snapshot guid,creation '{dataset}'")
-    names = re.findall(
-        rf"^{re.escape(dataset)}@(\S+)\tguid\t", run(asked.argv).stdout, re.MULTILINE
-    )
-    gone = unneeded(names, here)
+    there = list_replica(node, dataset)
+    gone = unneeded(list(there), here)
     for first in range(0, len(gone), AT_ONCE):
         # One that a newer disk was set aside from goes with that disk.
         each = [f"zfs destroy -d '{dataset}'@{name}" for name in gone[first : first + AT_ONCE]]
         run(on_target(node, "; ".join(each)).argv)
+    others = (name for name in there if name not in here and not name.startswith(SYNC_SNAPSHOT))
+    _remove_by_guid(node, dataset, [there[name] for name in others])
+
+
+def _remove_by_guid(node: str, dataset: str, guids: Sequence[str]) -> bool:
+    """Return False when the member cannot do this, because it runs version 0.2.0."""
+    try:
+        for first in range(0, len(guids), AT_ONCE):
+            asked = f"prune '{dataset}' {','.join(guids[first : first + AT_ONCE])}"
+            run(on_target(node, asked).argv)
+    except CommandFailed as error:
+        if error.status != REJECTED or "this key is for replication" not in error.output:
+            raise
+        return False
+    return True

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from contextlib import nullcontext
 from dataclasses import replace
 from datetime import UTC, datetime
+from pathlib import Path
 
 from pydantic import BaseModel, ConfigDict
 
@@ -17,13 +18,15 @@ from agent.cluster.trust.records import Texts
 from agent.core.command import run
 from agent.core.commands import Command, explain
 from agent.core.errors import CommandFailed, SlipwayError
+from agent.core.lock import locked
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.vm import Vm
 from agent.guests.containers import look as containers
 from agent.guests.containers.model import folder_of
 from agent.guests.containers.plan import RECORD
 from agent.guests.definitions import look as definitions
 from agent.guests.definitions.away import away
-from agent.guests.definitions.lock import alone
-from agent.guests.definitions.model import claims, copy_of, guest, title
+from agent.guests.definitions.model import Claim, claims, copy_of, guest, title
 from agent.guests.definitions.replicas import (
     DISKS,
     JOB,
@@ -41,6 +44,7 @@ from agent.guests.ha.plan import places
 from agent.guests.replication import aside, plan, snapshots
 from agent.guests.replication.plan import Disks, ReplicationMembers
 from agent.guests.replication.refresh import refresh
+from agent.guests.replication.transfer import transfer
 from agent.node import config
 from agent.node.guest_lock import lock_guest
 from agent.node.storage import Zfs
@@ -48,6 +52,10 @@ from agent.storages.disks import disks_of
 
 # An attribute in the CIB, and a line for a person.
 ERROR_CHARACTERS = 300
+# One transfer of a guest at a time. `finish` takes only this lock: Pacemaker calls it, possibly
+# for an operation that holds the guest's lock and waits for Pacemaker.
+TRANSFER_LOCKS = Path("/run/slipway/replication")
+UNFINISHED = "the final replication after the guest's stop has not finished"
 log = logging.getLogger(__name__)
 
 
@@ -109,12 +117,20 @@ def cluster(own: str) -> ReplicationMembers:
 def disks(name: str) -> Disks:
     """The disks of a guest. Raises SlipwayError when the cluster knows none of this name."""
     key, claim = ha.known(name)
-    kind, plain = guest(key)
+    kind = guest(key)[0]
     if claim.node != own_name():
         return Disks(key, claim)
+    text, storages = definitions.definitions().get(key), ha.storages()
     if kind == "vm":
-        text = definitions.definitions().get(key) or copy_of(key).read_text()
-        return plan.disks(key, claim, disks_of(text, ha.storages()))
+        vm = Vm(text or copy_of(key).read_text())
+        what = plan.disks(key, claim, disks_of(vm.xml, storages))
+        return plan.judge_parts(what, vm.parts, storages)
+    text = text or (copy_of(key).read_text() if copy_of(key).exists() else "")
+    return plan.judge_parts(_container_disks(key, claim), ContainerConfig(text).parts, storages)
+
+
+def _container_disks(key: str, claim: Claim) -> Disks:
+    plain = guest(key)[1]
     # Under HA its record stays where it was made; on another node its disk is the replica.
     made_here = (folder_of(plain) / RECORD).exists()
     if not made_here and (replica := sent_disks(Cib().texts(), key)):
@@ -130,6 +146,7 @@ def add(name: str, nodes: Sequence[str], every: int, *, show: bool, shared: Text
     own = own_name()
     here, what = cluster(own), disks(name)
     made = plan.job(what, nodes, every, here)
+    _warn_of_omissions(what)
     if show:
         units = plan.units({what.key: made}, {what.key: what.claim}, own)
         print(explain((*plan.bring_units({}, units), *_copies(what, made, own))))
@@ -154,6 +171,11 @@ def remove(name: str, *, show: bool, shared: Texts = Cib()) -> None:
     refresh()
 
 
+def _warn_of_omissions(what: Disks) -> None:
+    if parts := (*what.refused, *what.omitted):
+        log.warning("the replicas of %s do not include: %s", title(what.key), "; ".join(parts))
+
+
 def _forget(key: str, before: Job | None, after: Job | None, shared: Texts) -> None:
     """Delete what is known of replicas that are not kept up any more."""
     kept = after.nodes if after else ()
@@ -172,7 +194,7 @@ def run_job(name: str, *, show: bool) -> None:
 def _run_job(name: str, *, show: bool) -> None:
     own = own_name()
     key, _ = ha.known(name)
-    with nullcontext() if show else alone(key):
+    with nullcontext() if show else locked(TRANSFER_LOCKS / key):
         here, what = cluster(own), disks(name)
         job = plan.check_run(what, here, ha.placement(what.key))
         if show:
@@ -189,9 +211,8 @@ def _copies(what: Disks, job: Job, own: str) -> list[Command]:
 
 def _run(what: Disks, job: Job, own: str, shared: Texts) -> list[str]:
     """Replicate to every target that is not in maintenance; a line for each that failed."""
-    told = f"{own}:{','.join(what.datasets)}"
-    if shared.texts().get(DISKS + what.key) != told:
-        shared.replace(DISKS + what.key, told)
+    _warn_of_omissions(what)
+    _announce_disks(what, own, shared)
     # It runs here, from this disk.
     shared.delete(ahead_name(what.key, own))
     targets = job.targets(own)
@@ -205,6 +226,18 @@ def _run(what: Disks, job: Job, own: str, shared: Texts) -> list[str]:
     return list(failed.values())
 
 
+def _announce_disks(what: Disks, own: str, shared: Texts) -> None:
+    """Record the disks that this member sends. After a disk was added, no replica is complete."""
+    texts, told = shared.texts(), f"{own}:{','.join(what.datasets)}"
+    if texts.get(DISKS + what.key) == told:
+        return
+    if not set(what.datasets) <= set(sent_disks(texts, what.key)):
+        for key, node in outcomes(texts):
+            if key == what.key:
+                shared.delete(outcome_name(key, node))
+    shared.replace(DISKS + what.key, told)
+
+
 def finish(key: str, shared: Texts = Cib()) -> None:
     """Replicate a guest that has just been stopped, before it starts elsewhere.
 
@@ -213,11 +246,27 @@ def finish(key: str, shared: Texts = Cib()) -> None:
     if key not in jobs(shared.texts()):
         return
     own = own_name()
-    with alone(key):
+    _mark_unfinished(key, own, shared)
+    with locked(TRANSFER_LOCKS / key):
+        # A run that began before the stop may have reported its success meanwhile.
+        _mark_unfinished(key, own, shared)
         what = disks(guest(key)[1])
         failed = _run(what, plan.check_run(what, cluster(own)), own, shared)
     if failed:
         raise SlipwayError("\n".join(failed))
+
+
+def _mark_unfinished(key: str, own: str, shared: Texts) -> None:
+    """Record a failure in advance: the resource agent kills a run that takes too long."""
+    texts = shared.texts()
+    job, claim = jobs(texts).get(key), claims(texts).get(key)
+    if job is None or claim is None or claim.node != own:
+        return
+    for node in set(job.targets(own)) - away(texts):
+        last = outcomes(texts).get((key, node), Outcome(own))
+        if last.error != UNFINISHED:
+            failed = replace(last, source=own, error=UNFINISHED)
+            shared.replace(outcome_name(key, node), str(failed))
 
 
 def _keep_newer(what: Disks, node: str, shared: Texts) -> None:
@@ -241,15 +290,12 @@ def _keep_newer(what: Disks, node: str, shared: Texts) -> None:
 def _replicate(what: Disks, node: str, own: str, shared: Texts) -> str:
     """Replicate to one target and keep how it went; gives a line when it failed."""
     last = outcomes(shared.texts()).get((what.key, node), Outcome(own))
-    begin, sent = int(time.time()), 0
+    begin = int(time.time())
     try:
         # A disk that is not replicated any more makes the others useless.
         plan.check_disks(what)
         _keep_newer(what, node, shared)
-        for dataset, each in zip(what.datasets, plan.copy(what, node), strict=True):
-            snapshots.wait_for_a_name(dataset)
-            done = run(each.argv)
-            sent += plan.sent(done.stdout + done.stderr)
+        sent = transfer(what, node)
     except SlipwayError as error:
         text = plan.reason(error.output if isinstance(error, CommandFailed) else error.message)[
             :ERROR_CHARACTERS

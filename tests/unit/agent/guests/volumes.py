@@ -44,6 +44,9 @@ class Pool(dict[str, Volume]):
             case "list", *_, "-t", "snapshot", "-S", "createtxg", "-o", "name,guid", name:
                 newest_first = reversed(self[name].snapshots.items())
                 return "".join(f"{name}@{label}\t{guid}\n" for label, (guid, _) in newest_first)
+            case "snapshot", name:
+                dataset, _, label = name.partition("@")
+                self[dataset].snapshots[label] = (str(next(GUIDS)), self[dataset].text)
             case "rename", old, new:
                 assert new not in self
                 self[new] = self.pop(old)
@@ -65,12 +68,12 @@ class Pool(dict[str, Volume]):
         return ""
 
 
-def syncoid(source: Pool, target: Pool, name: str, identifier: str) -> bool:
-    """As syncoid(8): the target becomes as the source, and what it has beyond the newest common
-    snapshot is gone. False without a common one.
+def syncoid(source: Pool, target: Pool, name: str) -> bool:
+    """As `syncoid --no-sync-snap`: the target becomes as the source's newest snapshot, and what it
+    has beyond the newest common snapshot is gone. False without a common one.
     """
     sent = source[name]
-    sent.snapshots[f"syncoid_{identifier}_{next(GUIDS)}"] = (str(next(GUIDS)), sent.text)
+    _, text = [*sent.snapshots.values()][-1]
     if name in target:
         known = {guid for guid, _ in target[name].snapshots.values()}
         common = [guid for guid, _ in sent.snapshots.values() if guid in known]
@@ -78,11 +81,7 @@ def syncoid(source: Pool, target: Pool, name: str, identifier: str) -> bool:
             return False
         kept = target[name].up_to(common[-1])
         after = {each: found for each, found in sent.snapshots.items() if found[0] not in known}
-        target[name] = replace(target[name], text=sent.text, snapshots=kept | after)
+        target[name] = replace(target[name], text=text, snapshots=kept | after)
     else:
-        target[name] = Volume(sent.text, dict(sent.snapshots))
-    for volume in (sent, target[name]):
-        own = [each for each in volume.snapshots if each.startswith(f"syncoid_{identifier}_")]
-        for old in own[:-1]:
-            del volume.snapshots[old]
+        target[name] = Volume(text, dict(sent.snapshots))
     return True

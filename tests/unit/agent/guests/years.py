@@ -111,7 +111,7 @@ class Years(World):
             try:
                 said, status = self.run_program(name, *argv), 0
             except (KeyError, FileNotFoundError, Failed) as error:
-                said, status = str(error), 1
+                said, status = str(error), 255 if str(error).startswith("ssh:") else 1
             return SimpleNamespace(exit_code=status, stdout=said.encode(), stderr=b"", wait=int)
 
         return run
@@ -122,10 +122,10 @@ class Years(World):
         match argv:
             case "zfs", *words:
                 return node.pool.zfs(*words)
-            case "syncoid", *options, dataset, target:
+            case "syncoid", "--no-sync-snap", *_, dataset, target:
                 host = target.partition("@")[2].partition(":")[0]
                 other = self.reach(host, dataset)
-                if not syncoid(node.pool, other.pool, dataset, options[3].partition("=")[2]):
+                if not syncoid(node.pool, other.pool, dataset):
                     raise Failed("CRITICAL ERROR: no matching snapshots")
             case "ssh", *_, host, asked:
                 return self.answer(host.partition("@")[2], asked)
@@ -178,7 +178,7 @@ class Years(World):
         if node is None or not node.online:
             raise Failed(f"ssh: {name} does not answer")
         if key("vm", dataset.removeprefix("tank/")) in node.active:
-            raise Failed(f"{dataset} is in use on {name}")
+            raise Failed(f"ssh: {dataset} is in use on {name}")
         return node
 
     def answer(self, host: str, asked: str) -> str:

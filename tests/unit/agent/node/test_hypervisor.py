@@ -12,6 +12,7 @@ import pytest
 from agent.core.errors import Retry, WaitForOperator
 from agent.node import hypervisor
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
+from tests.unit.agent import own_node
 
 libvirt = pytest.importorskip("libvirt")
 URI = "test:///default"
@@ -75,3 +76,14 @@ def test_pools_of_volume_groups_and_datasets(storage: GuestStorage, kind: str, p
     pool = ElementTree.fromstring(hypervisor.pool_xml("one", storage))
     assert (pool.get("type"), pool.findtext("name")) == (kind, "one")
     assert pool.findtext("source/name") == place
+
+
+def test_volumes_that_replication_has_created_are_known(tmp_path: Path) -> None:
+    """The real libvirt caches volumes; a folder plays ZFS."""
+    folder = Path("/var/lib/replicas")
+    with own_node.own_folders(tmp_path), own_node.libvirt():
+        hypervisor.register("replicas", Directory(path=folder))
+        (folder / "web").touch()
+        assert "replicas/web" in hypervisor.volumes()
+        (folder / "db").touch()
+        assert hypervisor.volume(("replicas", "db")) is not None

@@ -91,7 +91,7 @@ def test_lvm_commands() -> None:
 
 def test_zfs_commands() -> None:
     assert lines(plan.rollback(seen(ZFS), "new", volumes_of(ZFS))) == [
-        "zfs rollback rpool/guests/container-web@new"
+        "zfs rollback -r rpool/guests/container-web@new"
     ]
     with pytest.raises(ContainerError, match="newer are: new"):
         plan.rollback(seen(ZFS), "old", volumes_of(ZFS))

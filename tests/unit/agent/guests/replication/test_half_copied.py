@@ -10,7 +10,7 @@ import pytest
 
 from agent.core.command import run
 from agent.core.template import TEMPLATES
-from tests.unit.agent.own_node import install, own_folders
+from tests.unit.agent.own_node import install, own_folders, stand_in
 
 PROGRAM = TEMPLATES / "package/usr/lib/slipway/half-copied"
 DISK = Path("/etc/zfs/node1/rpool/guests/web")
@@ -27,6 +27,8 @@ def cib(tmp_path: Path) -> Iterator[Path]:
     """The cluster's records, on a node that has a replica."""
     with own_folders(tmp_path):
         install("zfs")
+        # test_instants.py has VMs with several disks.
+        stand_in("slipway", "")
         DISK.mkdir(parents=True)
         (DISK / "data").write_text("whole")
         run(["zfs", "snapshot", "rpool/guests/web@syncoid_node1_1"])

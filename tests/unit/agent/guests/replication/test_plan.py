@@ -13,7 +13,8 @@ from agent.guests.definitions.model import Claim
 from agent.guests.definitions.replicas import Job
 from agent.guests.replication import plan
 from agent.guests.replication.plan import Disks, Place, ReplicationMembers
-from agent.storages.disks import Disk
+from agent.storages.disks import Disk, disks_of
+from tests.unit.agent.guest_model.samples import CONTAINER, STORAGES, VMS
 
 OWN = Claim("node1", ("1" * 64,))
 WEB = Disks("vm-web", OWN, ("rpool/guests/web", "rpool/guests/data"))
@@ -94,10 +95,13 @@ def test_a_guest_that_moves_is_not_replicated(place: Place) -> None:
 
 
 def test_syncoid_knows_the_server_and_its_own_snapshots() -> None:
-    said = explain(plan.copy(WEB, "node2")).splitlines()
+    snapshot, *said = explain(plan.copy(WEB, "node2")).splitlines()
+    assert snapshot.split()[2:] == [
+        f"{dataset}@syncoid_node2_node1_THIS-RUN.instant" for dataset in WEB.datasets
+    ]
     assert len(said) == 2
     for word in (
-        "--identifier=node2",
+        "--no-sync-snap",
         "--sshoption=StrictHostKeyChecking=yes",
         "--sshoption=UserKnownHostsFile=/etc/slipway/replication/known_hosts",
         "--preserve-properties",
@@ -156,3 +160,47 @@ def test_ssh_asks_nobody_trusts_no_stranger_and_shows_one_key() -> None:
 
 def test_a_reason_in_syncoids_own_words_is_one_line() -> None:
     assert plan.reason("WARN: a\nCRITICAL ERROR: b\n") == "WARN: a CRITICAL ERROR: b"
+
+
+def test_a_vm_with_disks_in_two_pools_is_paused_for_its_snapshots():
+    what = replace(WEB, datasets=("fast/a", "slow/b", "fast/c"))
+    commands = plan.take_snapshots(what, "now", pause=True)
+    assert explain(commands).splitlines() == [
+        "virsh suspend --domain web",
+        "zfs snapshot fast/a@now fast/c@now",
+        "zfs snapshot slow/b@now",
+        "virsh resume --domain web",
+    ]
+    assert commands[0].undo == commands[-1].argv
+
+
+# What each realistic guest is refused for, and what else its replicas lack.
+EXPECTED = {
+    "cloud-image": ("", "cloud-image-seed.iso"),
+    "linked-clone": ("backing file of vda", "linked-clone.qcow2"),
+    "lun": ("LUN", ""),
+    "mounts": ("mount /srv/photos", ""),
+    "passthrough": ("shared directory", "host device PCI"),
+    "several-disks": ("", "disk vdc"),
+    "windows11": ("", "windows11.qcow2"),
+}
+
+
+@pytest.mark.parametrize("name", [*VMS, "mounts"])
+def test_realistic_guests(name):
+    refused, omitted = EXPECTED[name]
+    what = plan.judge_parts(WEB, VMS.get(name, CONTAINER).parts, STORAGES)
+    assert omitted in "; ".join(what.omitted) and len(what.refused) == bool(refused)
+    cluster = plan.ReplicationMembers("node1", frozenset({"node1", "node2"}))
+    if refused:
+        with pytest.raises(SlipwayError, match=f"only this node has these parts: {refused}"):
+            plan.job(what, ["node2"], 900, cluster)
+        # A job of an earlier version continues, and can be changed.
+        cluster = replace(cluster, jobs={what.key: JOB})
+    assert plan.job(what, ["node2"], 900, cluster).nodes == ("node1", "node2")
+
+
+def test_disks_by_path_and_by_pool_get_one_snapshot():
+    what = plan.disks("vm-web", OWN, disks_of(VMS["several-disks"].xml, STORAGES))
+    (command,) = plan.take_snapshots(what, "now")
+    assert command.argv[2:] == tuple(f"rpool/data/several-disks-{n}@now" for n in (0, 1))

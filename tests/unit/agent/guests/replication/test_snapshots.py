@@ -7,7 +7,8 @@ from types import SimpleNamespace
 
 from agent.core import wait
 from agent.guests.replication import snapshots
-from agent.guests.replication.snapshots import left, unneeded
+from agent.guests.replication.snapshots import left, superseded, unneeded
+from agent.released import replication as released
 from tests.unit.fake_time import FakeTime
 
 # Newest first. The guest was on node9 before, and this node may have had another name then.
@@ -24,7 +25,12 @@ def test_each_target_needs_its_newest() -> None:
     assert left(HERE, ("node2", "node3")) == HERE[3:]
 
 
-def test_a_replica_keeps_what_its_source_has_and_what_people_made_there() -> None:
+def test_while_a_target_is_missing_the_others_keep_their_oldest_and_newest() -> None:
+    here = ("syncoid_node2_3", "syncoid_node2_2", "syncoid_node3_1", "syncoid_node2_1")
+    assert superseded(here, ["node2"]) == ("syncoid_node2_2",)
+
+
+def test_only_replication_snapshots_are_removed_by_name() -> None:
     there = (*HERE, "made-at-the-replica", "syncoid_node3_node1_2026-12-20:12:00:00-GMT00:00")
     assert unneeded(there, HERE) == there[-1:]
 
@@ -33,9 +39,9 @@ def test_a_run_waits_for_a_second_that_no_snapshot_is_named_after(monkeypatch) -
     time = FakeTime()
     taken = f"syncoid_node2_node1_{datetime.fromtimestamp(time.now):%Y-%m-%d:%H:%M:%S}-GMT00:00"
     monkeypatch.setattr(wait, "time", time)
-    monkeypatch.setattr(snapshots, "snapshots_of", lambda _: ((taken, "1"),))
+    monkeypatch.setattr(released, "snapshots_of", lambda _: ((taken, "1"),))
     clock = SimpleNamespace(now=lambda: datetime.fromtimestamp(time.now))
-    monkeypatch.setattr(snapshots, "datetime", clock)
+    monkeypatch.setattr(released, "datetime", clock)
     for _ in range(2):
         snapshots.wait_for_a_name("tank/web")
     assert sum(time.slept) == 1

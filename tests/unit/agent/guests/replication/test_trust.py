@@ -83,6 +83,8 @@ def ask(asked: str, node: str = "node2") -> Result:
         "ps -Ao args=",
         "zfs get -H name 'rpool/guests/web'",
         "zfs get -Hpd 1 -t snapshot guid,creation 'rpool/guests/web'",
+        "zfs receive -A 'rpool/guests/web'",
+        "prune 'rpool/guests/web' 1,2",
         "zpool get -o value -H feature@extensible_dataset 'rpool'",
         " mbuffer  -q -s 128k -m 16M | zfs receive  -s -F 'rpool/guests/web' 2>&1",
         " zfs destroy 'rpool/guests/web'@syncoid_node2_node1_2026-11-28:12:00:00-GMT00:00;"
@@ -141,6 +143,7 @@ def test_replicas_of_a_guest_that_has_left_come_at_once(disks: None) -> None:
         "zfs receive -o mountpoint=/etc -s -F 'rpool/guests/web'",
         "zfs receive -o sharenfs=on -s -F 'rpool/guests/web'",
         "zfs rollback -r 'rpool/guests/web'@x",
+        "prune 'rpool/guests/web' *",
         "sh",
         "reboot",
         "zfs get all; sh",

@@ -7,7 +7,6 @@ import random
 import shutil
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
 from datetime import datetime
 from itertools import count
 from pathlib import Path
@@ -27,7 +26,7 @@ from agent.guests.ha.model import Group, Resource
 from agent.guests.ha.plan import HaSituation
 from agent.guests.replication import trust, work
 from agent.guests.replication.refresh import refresh
-from agent.node import config
+from agent.node import config, guest_lock
 from tests.accidents.actions import PowerCut
 from tests.accidents.chance import SEED, seconds
 from tests.accidents.node import HOWS
@@ -172,7 +171,7 @@ def test_a_disk_that_left_zfs_makes_replication_fail(cib: Memory) -> None:
     work.run_job("web", show=False)
     (before,) = work.listed().jobs
     moved = MACHINE.replace("dev='/dev/zvol/tank/web'", "file='/var/lib/libvirt/images/web.qcow2'")
-    Path("/etc/libvirt/qemu/web.xml").write_text(moved)
+    Path("/etc/libvirt/qemu/web.xml").write_text(moved.replace("'block'", "'file'"))
     with pytest.raises(SlipwayError, match="disks that are not on ZFS: vda"):
         work.run_job("web", show=False)
     (after,) = work.listed().jobs
@@ -245,22 +244,22 @@ def test_a_member_with_a_job_tells_its_keys_and_lets_the_others_in(cib: Memory) 
 
 
 @pytest.mark.usefixtures("unguarded")
-def test_a_run_holds_the_guest_and_has_a_name_for_its_snapshot(
+def test_a_run_holds_the_guest_and_its_transfer(
     cib: Memory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    done = []
+    locks = (guest_lock.FOLDER / "web.lock", work.TRANSFER_LOCKS / "vm-web")
+    held = []
 
-    @contextmanager
-    def alone(key: str) -> Iterator[None]:
-        done.append(key)
-        yield
-        done.append(replica())
+    def transfer(*_: object) -> int:
+        tries = (["flock", "--nonblock", path, "true"] for path in locks)
+        held.append([bool(command.run(each, check=False).status) for each in tries])
+        return 0
 
-    monkeypatch.setattr(work, "alone", alone)
-    monkeypatch.setattr(work.snapshots, "wait_for_a_name", done.append)
+    monkeypatch.setattr(work, "transfer", transfer)
     work.add("web", ["node2"], 900, show=False)
     work.run_job("web", show=False)
-    assert done == ["vm-web", "tank/web", "first"]
+    work.finish("vm-web")
+    assert held == [[True, True], [False, True]]
 
 
 @pytest.mark.usefixtures("unguarded")
@@ -338,7 +337,7 @@ def test_nothing_is_lost_by_random_runs(cib: Memory, monkeypatch: pytest.MonkeyP
             (HERE / "web/data").write_text(newest)
         elif step == "run":
             how = chance.choice(HOWS)
-            accident = Accident(chance.randrange(4), how) if how else Accident(99, "fails")
+            accident = Accident(chance.randrange(12), how) if how else Accident(99, "fails")
             with monkeypatch.context() as patched:
                 patched.setattr(command, "sh", Programs(accident, bytearray(1), cut))
                 try:
@@ -447,7 +446,7 @@ def test_every_target_that_fails_is_told_of_in_a_line(cib: Memory) -> None:
             run()
         said = [f"web: not replicated to {node}: {'0' * 300}" for node in NODES[1:]]
         assert str(raised.value).splitlines() == said
-    assert len(list((HERE / "web").glob("@*"))) == 1
+    assert list((HERE / "web").glob("@syncoid_node9_*"))
     assert cib.texts()["disks-vm-web"] == "node1:tank/web" and not work.listed().newer
 
 
@@ -457,7 +456,6 @@ def test_only_root_reads_who_may_come(cib: Memory) -> None:
 
 
 def test_snapshots_that_cannot_be_removed_fail_no_run(cib: Memory, monkeypatch, caplog) -> None:
-    stand_in("syncoid", "")
     monkeypatch.setattr(work.snapshots, "prune", lambda *_: command.run(["false"]))
     work.add("web", ["node2"], 900, show=False)
     work.run_job("web", show=False)

@@ -1,19 +1,31 @@
-"""Every command that changes a guest takes the guest's lock before it does anything else."""
+"""Every command that changes a guest takes the guest's lock before it runs any program."""
 
 import argparse
+from types import SimpleNamespace
 
 import pytest
 
 from agent.__main__ import dispatch, make_parser
 from agent.core import command
+from agent.guests.backup import work as backup
 from agent.node import guest_lock
+from tests.unit.agent.guests.disks_in_memory import STORAGES, new_node
 
-GROUPS = ("guest", "ha", "migrate", "replicate")
+GROUPS = ("backup", "container", "guest", "ha", "migrate", "replicate")
 # The arguments that make each command change the guest "web".
 CHANGING = {
+    "backup restore": "web --from /tmp",
+    "backup run": "web --to /tmp",
+    "container clone": "other web",
+    "container create": "web --template debian",
+    "container remove": "web",
+    "container rollback": "web before",
+    "container snapshot": "web before",
+    "container start": "web",
+    "container stop": "web",
     "guest give": "vm web node2",
     "guest start": "machine web",
-    "guest stop": "container web --force",
+    "guest stop": "container web",
     "ha add": "web",
     "ha remove": "web",
     "migrate": "web node2",
@@ -22,11 +34,28 @@ CHANGING = {
     "replicate run": "web",
 }
 UNLOCKED = {
-    "it only reads": ("guest list", "ha group list", "ha list", "replicate list"),
-    "it changes no single guest": ("guest sync", "ha enable", "ha group add", "ha group remove"),
+    "it only reads": (
+        "backup list",
+        "backup status",
+        "container list",
+        "guest list",
+        "ha group list",
+        "ha list",
+        "replicate list",
+    ),
+    "it changes no single guest": (
+        "backup key",
+        "backup recover",
+        "backup schedule",
+        "guest sync",
+        "ha enable",
+        "ha group add",
+        "ha group remove",
+    ),
     "the node's shutdown and boot cannot wait": ("guest resume", "guest shut-down"),
     "a hook or resource agent calls it, possibly for the holder of the lock": (
         "guest may-start",
+        "replicate align",
         "replicate finish",
     ),
     "the guest's node calls it, and holds the lock there": ("replicate set-aside",),
@@ -52,7 +81,11 @@ def test_every_command_is_classified():
 
 
 @pytest.mark.parametrize("name", CHANGING)
-def test_the_lock_comes_first(name, monkeypatch):
+@pytest.mark.usefixtures("node_in_memory")
+def test_the_lock_comes_first(name, monkeypatch, tmp_path):
+    new_node(STORAGES["zfs"])
+    monkeypatch.setattr(backup, "guests", lambda: {"web": "vm"})
+    monkeypatch.setattr(backup, "choose", lambda *_: SimpleNamespace(guest="web", path=tmp_path))
     open_lock = guest_lock._open_lock
 
     def stop_at_web(guest, folder):
