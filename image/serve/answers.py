@@ -8,6 +8,7 @@ import sqlite3
 import time
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from ipaddress import ip_interface
 from typing import Any
 
@@ -16,12 +17,13 @@ from image.serve import kits, machines, numbers, templates
 from image.serve.facts import Facts
 from image.serve.load_site import LoadedSite
 from image.serve.machines import Machine
-from image.serve.match import Matched
+from image.serve.match import Matched, index_tables
 from image.serve.templates import TemplateProblem
 from installer.answers.load import allowed_in_answers, load_answer
 from installer.answers.positions import KeyPath
 from installer.answers.problems import AnswerError
 from installer.answers.schema import Answer
+from installer.plan.validation import validate_answer
 
 # So many answers are kept of each machine.
 SERVED = 100
@@ -82,12 +84,21 @@ def render_answer(
         }
     text = json.dumps(content, indent=2).encode()
     try:
-        return Rendered(text, load_answer(text, f"answer of {machine.name}", "json").answer)
+        return check_rendered(text, f"answer of {machine.name}")
     except AnswerError as error:
         raise AnswerProblem(
             f"the site file gives {machine.name} an answer that is not valid",
             hint="\n".join(_lines(loaded, matched, error)) or error.hint,
         ) from None
+    except SlipwayError as error:
+        raise AnswerProblem(error.message, where=error.where, hint=error.hint) from None
+
+
+def check_rendered(text: bytes, name: str) -> Rendered:
+    """Read and validate an answer as its installer will. Raises AnswerError or SlipwayError."""
+    answer = load_answer(text, name, "json").answer
+    validate_answer(answer, datetime.now(UTC))
+    return Rendered(text, answer)
 
 
 def _lines(loaded: LoadedSite, matched: Matched, error: AnswerError) -> list[str]:
@@ -103,9 +114,12 @@ def content_of(
     tree = templates.merge(layers(loaded, matched))
     values = _values(db, loaded, matched, machine, facts)
     content = templates.render_tree(tree, values, allowed_in_answers())
-    name = content.get("global", {}).get("fqdn")
-    if made := kits.cluster_table(db, matched.group, name) if matched.group else {}:
-        content["cluster"] = made | content.get("cluster", {})
+    settings, own = content.get("global"), content.get("cluster", {})
+    if matched.group and matched.group.cluster and isinstance(own, dict):
+        name = settings.get("fqdn") if isinstance(settings, dict) else None
+        # A token in the site file replaces the node's part of the kit.
+        made = {"mode": "join"} if "token" in own else kits.cluster_table(db, matched.group, name)
+        content["cluster"] = made | own
         if made["mode"] == "join":
             # The group's answer has it for the node that creates the cluster.
             content["cluster"].pop("ha", None)
@@ -117,10 +131,10 @@ def layers(loaded: LoadedSite, matched: Matched) -> list[tuple[KeyPath, Mapping[
     site = loaded.site
     found: list[tuple[KeyPath, Mapping[str, Any]]] = [(("answer",), site.answer)]
     if matched.group:
-        number = site.groups.index(matched.group)
+        number = index_tables(site.groups).positions[matched.group.name]
         found.append((("groups", number, "answer"), matched.group.answer))
     if matched.machine:
-        number = site.machines.index(matched.machine)
+        number = index_tables(site.machines).positions[matched.machine.name]
         found.append((("machines", number, "answer"), matched.machine.answer))
     return found
 

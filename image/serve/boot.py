@@ -19,6 +19,9 @@ SAME_CARD = (
     "started from the network card of {}, with another serial number or UUID; "
     "approve it if it is another computer, and not one with a new board"
 )
+MAC_ALONE = (
+    "a client asked to boot with this server's MAC address but without its UUID, and got no tokens"
+)
 RESTARTED = "restarted before it told that it is installed; its disk decides"
 # So often an installation that was cut off begins again by itself.
 MOST_AGAIN = 3
@@ -38,6 +41,10 @@ def decide(db: sqlite3.Connection, loaded: LoadedSite, facts: Facts, client: str
     """Note that the machine asks, and decide."""
     machine = machines.find_or_add(db, facts, client)
     if machine.state == "installing":
+        # GRUB cannot send the serial number, so either number will do.
+        if machine.uuid and not (facts.uuid or (facts.serial and machine.serial)):
+            machines.explain(db, machine, MAC_ALONE)
+            return _plain(machines.get(db, machine.id))
         if machines.begun_again(db, machine) == MOST_AGAIN:
             return _plain(machines.advance(db, machine, "restarted", RESTARTED))
         return _install(db, machines.begin_again(db, machine))
@@ -93,10 +100,8 @@ def approved(site: Site, matched: Matched, facts: Facts) -> bool | None:
     policy = _policy(site, matched.group)
     if policy == "on-sight" or (policy == "listed" and matched.machine):
         return True
-    open_policies = {
-        _policy(site, group) for group in site.groups if match.holds(group.match, facts) is None
-    }
-    open_machine = any(match.holds(x.match, facts) is None for x in site.machines)
+    open_policies = {_policy(site, x) for x in match.index_tables(site.groups).find_open(facts)}
+    open_machine = match.index_tables(site.machines).find_open(facts)
     perhaps = "on-sight" in open_policies or (open_machine and "listed" in {policy, *open_policies})
     return None if perhaps else False
 

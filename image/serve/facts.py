@@ -6,10 +6,12 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
+from uuid import UUID
 
 from agent.core.errors import SlipwayError
 
 MAC = re.compile(r"[0-9a-f]{2}(:[0-9a-f]{2}){5}")
+UUID_TEXT = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 # How Linux calls network devices on USB. Many a board has one for its management controller, with
 # an address that all boards of its kind share.
 USB_LINK = re.compile(r"enx[0-9a-f]{12}|usb\d+|en\w+u\d+(c\d+)?(i\d+)?")
@@ -102,7 +104,16 @@ def _mac(value: object) -> str:
 
 
 def _uuid(value: object) -> str:
-    return _real(value).lower()
+    text = _real(value).lower()
+    return "" if any(form in PLACEHOLDERS for form in uuid_forms(text)) else text
+
+
+def uuid_forms(text: str) -> tuple[str, ...]:
+    """A UUID as given, and with its first three fields in the other byte order.
+
+    GRUB always reads them as little-endian, Linux only from SMBIOS 2.6 on.
+    """
+    return (text, str(UUID(bytes_le=UUID(text).bytes))) if UUID_TEXT.fullmatch(text) else (text,)
 
 
 def _real(value: object) -> str:

@@ -36,22 +36,37 @@ Ended = Callable[[SlipwayError], None]
 def nginx_configuration(
     server: Server, run_folder: Path, netboot: Path, certificate: Certificate, https: str
 ) -> str:
-    """The text of nginx.conf."""
+    """The text of nginx.conf. Raises SlipwayError for a path that nginx cannot be given."""
     return render(
         "serve/nginx.conf",
-        run=run_folder,
-        netboot=netboot,
+        run=_escape_for_nginx(run_folder),
+        netboot=_escape_for_nginx(netboot),
         # A build leaves the two side by side.
-        releases=netboot.with_name(REPOSITORY),
+        releases=_escape_for_nginx(netboot.with_name(REPOSITORY)),
         http_port=server.http_port,
         https_port=server.https_port,
         https=https,
-        certificate=certificate.certificate,
-        key=certificate.key,
+        certificate=_escape_for_nginx(certificate.certificate),
+        key=_escape_for_nginx(certificate.key),
         user=web_user(netboot),
         workers=os.cpu_count() or 1,
         places=listening_on(server.address),
     )
+
+
+def _escape_for_nginx(path: Path) -> str:
+    if "$" in str(path):
+        raise SlipwayError(
+            'nginx cannot use a path with "$", which it reads as a variable',
+            where=str(path),
+            hint="Rename the folder, or set server.netboot and server.state to other folders.",
+        )
+    return _escape(path)
+
+
+def _escape(path: Path) -> str:
+    """The path for use between double quotes, in nginx.conf and dnsmasq.conf."""
+    return str(path).replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n")
 
 
 def listening_on(address: str) -> tuple[str, ...]:
@@ -101,8 +116,8 @@ def dnsmasq_configuration(
         "serve/dnsmasq.conf",
         address=address,
         http=http,
-        tftp=tftp,
-        leases=leases,
+        tftp=_escape(tftp),
+        leases=_escape(leases),
         user=user,
         **values,
     )

@@ -3,25 +3,34 @@
 from __future__ import annotations
 
 import datetime
+import logging
 import sqlite3
 import tomllib
 from collections.abc import Iterable, Mapping
 from typing import Any
 
 from agent.cluster import kit
+from agent.cluster.trust.token import Record, Token
 from agent.core.errors import SlipwayError
 from image.serve.machines import Machine
 from image.serve.site import Group
+from installer.plan.validation import SHORT_LIFETIME
+
+log = logging.getLogger(__name__)
 
 
 class NotANode(SlipwayError):
     """The machine's name is none of its group's cluster."""
 
 
+class KitExpired(NotANode):
+    """The node's part of the kit has expired, and the kit is in use."""
+
+
 def cluster_table(db: sqlite3.Connection, group: Group, fqdn: object) -> dict[str, Any]:
     """The answer's table [cluster] for the node with this name; nothing without a cluster.
 
-    Raises NotANode.
+    An expired kit is replaced unless its cluster may exist already. Raises NotANode.
     """
     if group.cluster is None:
         return {}
@@ -34,6 +43,10 @@ def cluster_table(db: sqlite3.Connection, group: Group, fqdn: object) -> dict[st
             hint=f"They are {', '.join(group.nodes)}.",
         )
     row = _kept(db, group.cluster, node)
+    if row and _expires_within(row["answer"], SHORT_LIFETIME) and _is_renewable(db, group, node):
+        log.warning("the kit of the cluster %s has expired and is replaced", group.cluster)
+        db.execute("DELETE FROM kits WHERE cluster = ?", (group.cluster,))
+        row = None
     if row is None:
         _make(db, group.cluster, group.nodes)
         row = _kept(db, group.cluster, node)
@@ -48,6 +61,14 @@ def cluster_table(db: sqlite3.Connection, group: Group, fqdn: object) -> dict[st
             f"{node} has had its part of the kit of the cluster {group.cluster}, which is gone",
             where=f"group {group.name}",
             hint="Give its answer a token of a member: slipway token create --node NAME --replace.",
+        )
+    if _expires_within(row["answer"], datetime.timedelta()):
+        raise KitExpired(
+            f"the join tokens of the cluster {group.cluster} have expired, and its first node is "
+            "already installed",
+            where=f"group {group.name}",
+            hint=f"On a member, run: slipway token create --node {node}. Put the token into "
+            "answer.cluster.token of this machine's table, and restart the netboot server.",
         )
     table: dict[str, Any] = tomllib.loads(row["answer"])["cluster"]
     return table
@@ -69,6 +90,33 @@ def give_up(db: sqlite3.Connection, machine: Machine, clusters: Mapping[str, str
     cluster = clusters.get(row["site_group"] or "") if row else None
     node = (machine.fqdn or "").partition(".")[0]
     db.execute("UPDATE kits SET answer = '' WHERE cluster = ? AND node = ?", (cluster, node))
+
+
+def _expires_within(part: str, margin: datetime.timedelta) -> bool:
+    """Whether a join token in a node's part of a kit expires within this time from now."""
+    table = tomllib.loads(part).get("cluster", {})
+    ends = [Record.parse(text).expires for text in table.get("tokens", ())]
+    ends += [Token.decode(table["token"]).expires] if "token" in table else []
+    return any(end <= (datetime.datetime.now(datetime.UTC) + margin).timestamp() for end in ends)
+
+
+def _is_renewable(db: sqlite3.Connection, group: Group, node: str) -> bool:
+    """Whether no cluster can have been created with the kit.
+
+    That is so while no node is ready and the first node has no installation with the old CA, unless
+    that node itself asks to be installed.
+    """
+    ready = db.execute("SELECT 1 FROM kits WHERE cluster = ? AND answer = ''", (group.cluster,))
+    if ready.fetchone():
+        return False
+    parts = db.execute("SELECT node, answer FROM kits WHERE cluster = ?", (group.cluster,))
+    first = next(x["node"] for x in parts if "authority" in tomllib.loads(x["answer"])["cluster"])
+    installed = db.execute(
+        "SELECT 1 FROM machines JOIN served ON served.machine = machines.id "
+        "WHERE fqdn GLOB ? AND boot = 'disk' AND site_group = ?",
+        (f"{first}.*", group.name),
+    )
+    return node == first or installed.fetchone() is None
 
 
 def _kept(db: sqlite3.Connection, cluster: str, node: str) -> sqlite3.Row | None:

@@ -12,6 +12,7 @@ from typing import Any
 import jinja2
 from pydantic import ValidationError
 
+from agent.core.bounded import read_bounded
 from agent.core.errors import SlipwayError
 from image.serve.reserved import Reserved, reserved
 from image.serve.site import Site
@@ -23,6 +24,8 @@ from installer.answers.positions import KeyPath
 from installer.answers.problems import AnswerError, Problem, suggestion
 from installer.answers.spelling import respell
 
+# Enough for 10,000 machine tables of 800 bytes each.
+MAXIMUM_BYTES = 8 << 20
 # The server tells each machine where to report.
 OWN_TABLES = ("webhook",)
 
@@ -56,9 +59,9 @@ class LoadedSite:
 def load_site(path: Path) -> LoadedSite:
     """Read and check a site file. Raises SiteError with all that is wrong."""
     try:
-        content = path.read_bytes()
-    except OSError as error:
-        raise SiteError(f"cannot be read: {error.strerror}", where=str(path)) from None
+        content = read_bounded(path, MAXIMUM_BYTES)
+    except SlipwayError as error:
+        raise SiteError(error.message, where=error.where, hint=error.hint) from None
     try:
         return _load(content, path)
     except AnswerError as error:
@@ -84,7 +87,7 @@ def _allowed() -> Allowed:
 
 
 def _load(content: bytes, path: Path) -> LoadedSite:
-    document = parse(content, str(path), "toml")
+    document = parse(content, str(path), "toml", MAXIMUM_BYTES)
     allowed = _allowed()
     try:
         data = respell(document.data, allowed)
@@ -128,7 +131,7 @@ def _check_keys(value: Any, key: KeyPath, prefix: KeyPath, allowed: Allowed) -> 
     elif isinstance(value, list):
         for number, item in enumerate(value):
             yield from _check_keys(item, (*key, number), prefix, allowed)
-    elif isinstance(value, str):
+    elif isinstance(value, str) and "{" in value:
         try:
             ENVIRONMENT.parse(value)
         except jinja2.TemplateSyntaxError as error:

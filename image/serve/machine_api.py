@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import logging
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
@@ -11,6 +10,7 @@ from functools import partial
 from pathlib import Path
 from sqlite3 import Connection
 from typing import TypeVar
+from urllib.parse import quote
 
 from starlette.requests import Request
 from starlette.responses import JSONResponse, PlainTextResponse, Response
@@ -32,6 +32,7 @@ from image.serve import (
 )
 from image.serve.answers import AnswerProblem
 from image.serve.boot import Decision
+from image.serve.documents import parse_json
 from image.serve.facts import Facts
 from image.serve.load_site import LoadedSite
 from image.serve.match import Ambiguous
@@ -71,6 +72,7 @@ class MachineApi:
         self._loaded = loaded
         self._addresses = addresses
         self._netboot = netboot
+        self._clusters = kits.clusters(loaded.site.groups)
 
     def routes(self) -> list[Route]:
         """Where the handlers are."""
@@ -91,7 +93,9 @@ class MachineApi:
         if decision.boot == "disk":
             return PlainTextResponse(netboot_scripts.ipxe_disk())
         if decision.boot == "hold":
-            again = f"{self._addresses.http}{request.url.path}?{request.url.query}"
+            # iPXE leaves characters of a serial number unescaped that its scripts cannot contain.
+            query = quote(request.scope["query_string"], safe="=&%+:")
+            again = f"{self._addresses.http}/boot/ipxe?{query}"
             return PlainTextResponse(netboot_scripts.ipxe_wait(again))
         return PlainTextResponse(
             netboot_scripts.ipxe_install(self._tree(), self._parameters(decision))
@@ -150,8 +154,7 @@ class MachineApi:
         """Reports of an installer or an agent."""
         token = bearer(request)
         news = reports.parse(await body(request, EVENTS_BYTES))
-        clusters = kits.clusters(self._loaded.site.groups)
-        await self._change(lambda db: reports.apply(db, token, news, clusters))
+        await self._change(lambda db: reports.apply(db, token, news, self._clusters))
         return Response(status_code=204)
 
     async def logs(self, request: Request) -> Response:
@@ -195,8 +198,8 @@ class MachineApi:
 
 def _parse(content: bytes) -> object:
     try:
-        return json.loads(content)
-    except (ValueError, RecursionError):
+        return parse_json(content)
+    except ValueError:
         raise BadRequest("the body is not JSON") from None
 
 

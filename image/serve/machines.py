@@ -16,15 +16,16 @@ from typing import Any
 
 from agent.core.errors import SlipwayError
 from image.serve import states
-from image.serve.facts import Facts
+from image.serve.facts import Facts, uuid_forms
 from image.serve.news import INSTALLED
 from image.serve.states import Boot, Standing, State
 
 # Whoever reaches the server can ask for any number of hardware addresses. So many machines may be
 # new; a rack that is switched on at once is smaller.
 MAXIMUM_NEW = 20_000
-# So many lines are kept of each machine's history.
+# So many lines are kept of each machine's history, and of one that was never approved.
 EVENTS = 1000
+UNAPPROVED_EVENTS = 20
 # What a machine says about itself is kept up to this length.
 TEXT_CHARACTERS = 2000
 NUMBER = re.compile("[0-9]+")
@@ -125,8 +126,24 @@ def _owners(db: sqlite3.Connection, mac: str) -> list[int]:
 
 def is_another(machine: Machine, facts: Facts) -> bool:
     """Whether serial number or UUID tell them apart, whatever addresses they share."""
-    pairs = ((machine.serial, facts.serial), (machine.uuid, facts.uuid))
-    return any(one and other and one != other for one, other in pairs)
+    serials = machine.serial and facts.serial and machine.serial != facts.serial
+    uuids = machine.uuid and facts.uuid and machine.uuid not in uuid_forms(facts.uuid)
+    return bool(serials or uuids)
+
+
+def lacks_numbers(machine: Machine, facts: Facts) -> bool:
+    """Whether the facts leave out a serial number or UUID that the machine is known to have."""
+    return bool((machine.serial and not facts.serial) or (machine.uuid and not facts.uuid))
+
+
+def was_approved(db: sqlite3.Connection, machine: Machine) -> bool:
+    """Whether a user or the site file has ever allowed the machine to install."""
+    found = db.execute(
+        "SELECT 1 FROM served WHERE machine = ?1 "
+        "UNION ALL SELECT 1 FROM events WHERE machine = ?1 AND kind = 'approved' LIMIT 1",
+        (machine.id,),
+    )
+    return machine.state == "approved" or found.fetchone() is not None
 
 
 def known_as(db: sqlite3.Connection, facts: Facts) -> list[Machine]:
@@ -175,10 +192,12 @@ def keep_facts(db: sqlite3.Connection, machine: Machine, facts: Facts) -> None:
     """Keep what the machine says about itself."""
     for mac in facts.own_macs:
         db.execute("INSERT OR IGNORE INTO macs VALUES (?, ?)", (mac, machine.id))
+    # Only an installer corrects the byte order of a UUID.
+    uuid = facts.uuid if facts.identity or not machine.uuid else ""
     db.execute(
         "UPDATE machines SET serial = coalesce(nullif(?1, ''), serial), "
         "uuid = coalesce(nullif(?2, ''), uuid) WHERE id = ?3",
-        (facts.serial, facts.uuid, machine.id),
+        (facts.serial, uuid, machine.id),
     )
 
 
@@ -325,7 +344,7 @@ def add_event(db: sqlite3.Connection, machine: Machine, kind: str, text: str) ->
         (machine.id, machine.attempt, time.time(), kind, text[:TEXT_CHARACTERS]),
     )
     db.execute(
-        "DELETE FROM events WHERE id = "
-        "(SELECT id FROM events WHERE machine = ? ORDER BY id DESC LIMIT 1 OFFSET ?)",
-        (machine.id, EVENTS),
+        "DELETE FROM events WHERE id IN "
+        "(SELECT id FROM events WHERE machine = ? ORDER BY id DESC LIMIT -1 OFFSET ?)",
+        (machine.id, EVENTS if was_approved(db, machine) else min(EVENTS, UNAPPROVED_EVENTS)),
     )

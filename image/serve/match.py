@@ -7,18 +7,25 @@ installers do.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections import deque
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
-from typing import Any, TypeVar
+from functools import partial
+from itertools import islice
+from typing import Any, Generic, TypeVar
 
 from agent.core.errors import SlipwayError
-from image.serve.facts import Facts
+from image.serve.facts import Facts, uuid_forms
+from image.serve.index import Index, merge_numbers
 from image.serve.site import Group, Machine, Match, Scope, Site
 
 # Conditions of one value each, conditions on the identity, wildcards, letters beside the wildcards.
 Specificity = tuple[int, int, int, int]
 AnyScope = TypeVar("AnyScope", bound=Scope)
+WILDCARD = re.compile(r"[*?\[]")
+# So many indexes are kept; a server needs two.
+INDEXED = 8
 
 
 class Ambiguous(SlipwayError):
@@ -34,17 +41,69 @@ class Matched:
     open: bool
 
 
+class Tables(Generic[AnyScope]):
+    """The groups or the machine tables of a site, indexed and ranked by specificity."""
+
+    def __init__(self, scopes: Sequence[AnyScope]) -> None:
+        self.scopes = scopes
+        self.positions = {scope.name: number for number, scope in enumerate(scopes)}
+        self._ranked = sorted(scopes, key=lambda scope: specificity(scope.match), reverse=True)
+        alike: dict[object, dict[int, dict[str, str]]] = {}
+        for rank, scope in enumerate(self._ranked):
+            patterns = _patterns(scope.match)
+            policy = scope.approve if isinstance(scope, Group) else None
+            alike.setdefault((policy, *sorted(patterns)), {})[rank] = patterns
+        self._indexes = [Index(tables) for tables in alike.values()]
+
+    def find_best(self, facts: Facts) -> AnyScope | None:
+        """The most specific table that matches. Raises Ambiguous."""
+        values = partial(_values, facts)
+        decided = (x.find_candidates(values) for x in self._indexes if x.is_decided(values))
+        candidates = (self._ranked[rank] for rank in merge_numbers(decided))
+        matching = (scope for scope in candidates if holds(scope.match, facts))
+        first, second = next(matching, None), next(matching, None)
+        if first and second and specificity(first.match) == specificity(second.match):
+            raise Ambiguous(
+                f"{first.name} and {second.name} match this machine equally well",
+                where="site file",
+                hint="Make the match of one of them more exact.",
+            )
+        return first
+
+    def find_open(self, facts: Facts) -> list[AnyScope]:
+        """Tables that more facts may make match: at least one for each approval policy."""
+        values = partial(_values, facts)
+        found: list[AnyScope] = []
+        for index in self._indexes:
+            if not index.is_decided(values):
+                candidates = (self._ranked[rank] for rank in index.find_candidates(values))
+                found += islice((x for x in candidates if holds(x.match, facts) is None), 1)
+        return found
+
+
+_indexed: deque[Tables[Any]] = deque(maxlen=INDEXED)
+
+
+def index_tables(scopes: Sequence[AnyScope]) -> Tables[AnyScope]:
+    """The index of a site's groups or machine tables. It is built once, as sites are immutable."""
+    for tables in tuple(_indexed):
+        if tables.scopes is scopes:
+            return tables
+    tables = Tables(scopes)
+    _indexed.append(tables)
+    return tables
+
+
 def matching_tables(site: Site, facts: Facts) -> Matched:
     """The most specific group and the most specific machine table. Raises Ambiguous."""
-    results = [holds(scope.match, facts) for scope in (*site.groups, *site.machines)]
-    return Matched(
-        _best(site.groups, facts), _best(site.machines, facts), any(x is None for x in results)
-    )
+    groups, machines = index_tables(site.groups), index_tables(site.machines)
+    is_open = bool(groups.find_open(facts) or machines.find_open(facts))
+    return Matched(groups.find_best(facts), machines.find_best(facts), is_open)
 
 
 def holds(match: Match, facts: Facts) -> bool | None:
     """Whether all conditions hold; None if that is not known yet."""
-    results = [_holds(pattern, values) for _, pattern, values in _conditions(match, facts)]
+    results = [_holds(kind, pattern, facts) for kind, pattern in _patterns(match).items()]
     if False in results:
         return False
     return None if None in results else True
@@ -53,8 +112,8 @@ def holds(match: Match, facts: Facts) -> bool | None:
 def specificity(match: Match) -> Specificity:
     """How exactly the conditions say which machine they mean; the larger wins."""
     exact = pointers = wild = letters = 0
-    for kind, pattern, _ in _conditions(match, Facts(())):
-        if re.search(r"[*?\[]", pattern):
+    for kind, pattern in _patterns(match).items():
+        if WILDCARD.search(pattern):
             wild += 1
             letters += len(re.sub(r"[*?]", "", pattern))
         elif kind.startswith("/"):
@@ -64,41 +123,36 @@ def specificity(match: Match) -> Specificity:
     return exact, pointers, wild, letters
 
 
-def _best(scopes: Sequence[AnyScope], facts: Facts) -> AnyScope | None:
-    matching = sorted(
-        (scope for scope in scopes if holds(scope.match, facts)),
-        key=lambda scope: specificity(scope.match),
-        reverse=True,
-    )
-    if not matching:
-        return None
-    first = matching[0]
-    if len(matching) > 1 and specificity(matching[1].match) == specificity(first.match):
-        raise Ambiguous(
-            f"{first.name} and {matching[1].name} match this machine equally well",
-            where="site file",
-            hint="Make the match of one of them more exact.",
-        )
-    return first
+def _patterns(match: Match) -> dict[str, str]:
+    """The pattern of each condition by its kind: "mac", "serial", "uuid" or a JSON pointer."""
+    given = {
+        "mac": (match.mac or "").lower().replace("-", ":"),
+        "serial": match.serial or "",
+        "uuid": (match.uuid or "").lower(),
+    }
+    return {kind: pattern for kind, pattern in (given | match.identity).items() if pattern}
 
 
-def _conditions(match: Match, facts: Facts) -> Iterator[tuple[str, str, tuple[str, ...] | None]]:
-    """Each condition: its kind, its pattern, and the machine's values, None if not known yet."""
+def _values(facts: Facts, kind: str) -> tuple[str, ...] | None:
+    """The machine's values for a kind of condition; None if they are not known yet."""
     known = facts.identity is not None
-    if match.mac:
-        yield "mac", match.mac.lower().replace("-", ":"), facts.macs
-    if match.serial:
-        yield "serial", match.serial, (facts.serial,) if facts.serial or known else None
-    if match.uuid:
-        yield "uuid", match.uuid.lower(), (facts.uuid,) if facts.uuid or known else None
-    for pointer, pattern in match.identity.items():
-        yield pointer, pattern, _values_at(facts.identity, pointer)
+    if kind == "mac":
+        return facts.macs
+    if kind == "serial":
+        return (facts.serial,) if facts.serial or known else None
+    if kind == "uuid":
+        return uuid_forms(facts.uuid) if facts.uuid or known else None
+    return _values_at(facts.identity, kind)
 
 
-def _holds(pattern: str, values: tuple[str, ...] | None) -> bool | None:
+def _holds(kind: str, pattern: str, facts: Facts) -> bool | None:
+    values = _values(facts, kind)
     if values is None:
         return None
-    return any(fnmatchcase(value, pattern) for value in values)
+    if not WILDCARD.search(pattern):
+        return pattern in values
+    # A wildcard could match the UUID's other byte order by chance.
+    return any(fnmatchcase(value, pattern) for value in (values[:1] if kind == "uuid" else values))
 
 
 def _values_at(identity: Mapping[str, Any] | None, pointer: str) -> tuple[str, ...] | None:

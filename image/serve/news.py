@@ -57,7 +57,7 @@ def read(document: object) -> News:
         return _event(document)
     if "stage" in document:
         return _agent(document)
-    if document.get("event") in WEBHOOK:
+    if _text(document.get("event")) in WEBHOOK:
         return _webhook(document)
     raise BadNews("a report has a field event, phase or stage")
 

@@ -51,8 +51,7 @@ def address(
         return given
     last = pool.num_addresses - (2 if isinstance(pool, IPv4Network) and pool.prefixlen < 31 else 1)
     lowest = max(first, 0)
-    # Where the next free one is, unless some were left out or are free again.
-    likely = lowest + _count(db, name)
+    likely = _next_number(db, name, lowest)
     numbers = chain(
         range(likely, min(last, likely + MAXIMUM_SEARCHED) + 1),
         range(lowest, min(last + 1, likely)),
@@ -61,6 +60,8 @@ def address(
         candidate = str(pool[number])
         if candidate not in reserved and not _taken(db, name, candidate):
             _give(db, name, machine, candidate)
+            position = (name, str(lowest), str(number + 1))
+            db.execute("INSERT OR REPLACE INTO pools VALUES (?, ?, ?)", position)
             return candidate
     raise OutOfNumbers(f"no address of {pool} is free")
 
@@ -88,9 +89,15 @@ def _given(db: sqlite3.Connection, name: str, machine: int) -> str:
     return str(row["value"]) if row else ""
 
 
-def _count(db: sqlite3.Connection, name: str) -> int:
-    found = db.execute("SELECT count(*) FROM numbers WHERE counter = ?", (name,))
-    return int(found.fetchone()[0])
+def _next_number(db: sqlite3.Connection, name: str, lowest: int) -> int:
+    """The host number at which the search for a free address starts."""
+    row = db.execute(
+        "SELECT next FROM pools WHERE counter = ? AND lowest = ?", (name, str(lowest))
+    ).fetchone()
+    if row:
+        return int(row[0])
+    given = db.execute("SELECT count(*) FROM numbers WHERE counter = ?", (name,))
+    return lowest + int(given.fetchone()[0])
 
 
 def _give(db: sqlite3.Connection, name: str, machine: int, value: str) -> None:

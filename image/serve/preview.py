@@ -13,7 +13,7 @@ from image.serve.facts import MAC, Facts
 from image.serve.load_site import LoadedSite
 from image.serve.machines import Machine
 from image.serve.match import Matched
-from image.serve.store import SCHEMA
+from image.serve.store import migrate
 from image.serve.trial import problems
 
 # Stands for the hardware address of a machine that was never seen.
@@ -42,11 +42,10 @@ def remarks(loaded: LoadedSite) -> Iterator[str]:
 def _copy(state: Path) -> sqlite3.Connection:
     copy = sqlite3.connect(":memory:")
     if state.is_file():
-        with sqlite3.connect(f"file:{state}?mode=ro", uri=True) as source:
+        with sqlite3.connect(f"{state.absolute().as_uri()}?mode=ro", uri=True) as source:
             source.backup(copy)
         source.close()
-    else:
-        copy.executescript(SCHEMA.read_text())
+    migrate(copy, state)
     return copy
 
 

@@ -9,9 +9,11 @@ from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 
 from image.serve import kits, machines, news, tokens
+from image.serve.documents import parse_json
 from image.serve.facts import nodes_in
 from image.serve.machines import Machine
 from image.serve.news import BadNews, News
+from image.serve.serving import Denied
 
 # One post may have so many documents, one a line.
 MAXIMUM_DOCUMENTS = 1000
@@ -19,13 +21,15 @@ MAXIMUM_DOCUMENTS = 1000
 PLANNED = news.MILESTONES["plan made"]
 # So many logs are kept of one machine.
 LOGS = 10
+# The logs of all machines together; beyond this the oldest are deleted.
+ALL_LOGS_BYTES = 1 << 30
 
 
 def parse(body: bytes) -> list[News]:
     """The news in a posted body: one JSON document, or one on each line. Raises BadNews."""
     try:
         documents = _documents(body.decode())
-    except (ValueError, RecursionError):
+    except ValueError:
         raise BadNews("the body is not JSON") from None
     if not 1 <= len(documents) <= MAXIMUM_DOCUMENTS:
         raise BadNews(f"a post has 1 to {MAXIMUM_DOCUMENTS} documents")
@@ -34,9 +38,9 @@ def parse(body: bytes) -> list[News]:
 
 def _documents(text: str) -> list[object]:
     try:
-        return [json.loads(text)]
+        return [parse_json(text)]
     except json.JSONDecodeError:
-        return [json.loads(line) for line in text.splitlines() if line.strip()]
+        return [parse_json(line) for line in text.splitlines() if line.strip()]
 
 
 def apply(
@@ -62,7 +66,7 @@ def apply(
 
 
 def _apply(db: sqlite3.Connection, machine: Machine, item: News) -> None:
-    if item.log:
+    if item.log and machines.was_approved(db, machine):
         keep_log(db, machine, "installer", item.log)
     if item.started:
         tokens.close(db, machine.id, machine.attempt, "answer")
@@ -80,19 +84,28 @@ def _apply(db: sqlite3.Connection, machine: Machine, item: News) -> None:
 
 
 def add_log(db: sqlite3.Connection, bearer: str, source: str, text: str) -> None:
-    """Keep a log that a machine uploads. Raises WrongToken."""
-    token = tokens.check(db, bearer, "events")
-    keep_log(db, machines.get(db, token.machine), source, text)
+    """Keep a log that a machine uploads. Raises WrongToken, Denied."""
+    machine = machines.get(db, tokens.check(db, bearer, "events").machine)
+    if not machines.was_approved(db, machine):
+        raise Denied(
+            "logs are accepted only from approved machines", hint="Approve it on the page."
+        )
+    keep_log(db, machine, source, text)
 
 
 def keep_log(db: sqlite3.Connection, machine: Machine, source: str, text: str) -> None:
     """Keep a machine's log; of many, the newest."""
     db.execute(
-        "INSERT INTO logs (machine, attempt, at, source, text) VALUES (?, ?, ?, ?, ?)",
-        (machine.id, machine.attempt, time.time(), source, text),
+        "INSERT INTO logs (machine, attempt, at, source, text, bytes) VALUES (?, ?, ?, ?, ?, ?)",
+        (machine.id, machine.attempt, time.time(), source, text, len(text.encode())),
     )
     db.execute(
         "DELETE FROM logs WHERE machine = ? AND id NOT IN "
         "(SELECT id FROM logs WHERE machine = ? ORDER BY id DESC LIMIT ?)",
         (machine.id, machine.id, LOGS),
     )
+    excess = db.execute("SELECT sum(bytes) FROM logs").fetchone()[0] - ALL_LOGS_BYTES
+    while excess > 0:
+        oldest = db.execute("SELECT id, bytes FROM logs ORDER BY id LIMIT 1").fetchone()
+        db.execute("DELETE FROM logs WHERE id = ?", (oldest["id"],))
+        excess -= oldest["bytes"]

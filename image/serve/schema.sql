@@ -87,7 +87,8 @@ CREATE TABLE logs (
     attempt INTEGER NOT NULL,
     at REAL NOT NULL,
     source TEXT NOT NULL,
-    text TEXT NOT NULL
+    text TEXT NOT NULL,
+    bytes INTEGER NOT NULL DEFAULT 0
 ) STRICT;
 CREATE INDEX logs_of_machine ON logs (machine, id);
 
@@ -98,3 +99,19 @@ CREATE TABLE kits (
     answer TEXT NOT NULL,
     PRIMARY KEY (cluster, node)
 ) STRICT, WITHOUT ROWID;
+
+-- The host number at which an address pool continues. Numbers are text, as those of IPv6 are large.
+CREATE TABLE pools (
+    counter TEXT NOT NULL,
+    lowest TEXT NOT NULL,
+    next TEXT NOT NULL,
+    PRIMARY KEY (counter, lowest)
+) STRICT, WITHOUT ROWID;
+
+-- With these, a request reads no table as a whole.
+CREATE INDEX new_machines ON machines (state = 'approved', id)
+    WHERE state IN ('seen', 'approved') AND attempt = 1;
+CREATE INDEX numbers_by_size ON numbers (counter, CAST(value AS INTEGER));
+CREATE INDEX numbers_of_machine ON numbers (machine);
+CREATE INDEX addresses_of_machine ON addresses (machine);
+CREATE INDEX sizes_of_logs ON logs (id, bytes);

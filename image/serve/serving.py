@@ -6,7 +6,7 @@ import sqlite3
 
 from agent.core.errors import SlipwayError
 from image.serve import answers, boot, machines, match, tokens
-from image.serve.answers import Webhook
+from image.serve.answers import Rendered, Webhook
 from image.serve.facts import Facts, nodes_in
 from image.serve.load_site import LoadedSite
 from image.serve.machines import Machine
@@ -50,6 +50,7 @@ def serve(
         machines.keep_identity(db, machine, facts.identity)
     webhook = Webhook(hook[0], hook[1], tokens.issue(db, machine, "events"))
     rendered = answers.render_answer(db, loaded, matched, machine, facts, webhook)
+    _check_repetition(db, machine, rendered, client)
     answers.record(db, machine, matched, rendered, client)
     machines.explain(db, machine, "")
     machines.advance(db, machine, "answered", f"got its answer, at {client}")
@@ -63,6 +64,7 @@ def _identify(db: sqlite3.Connection, machine: Machine, facts: Facts) -> Machine
         raise Denied(
             "this token was made for another machine", hint=f"It is for {', '.join(machine.macs)}."
         )
+    _require_numbers(machine, facts)
     for other in machines.known_as(db, facts):
         if other.id == machine.id:
             continue
@@ -71,9 +73,39 @@ def _identify(db: sqlite3.Connection, machine: Machine, facts: Facts) -> Machine
                 f"this machine is known as {other.name}, which is {other.state}",
                 hint="To install it again, press Retry there.",
             )
+        _require_numbers(other, facts)
         machines.merge(db, machine, other)
     machines.keep_facts(db, machine, facts)
     return machines.get(db, machine.id)
+
+
+def _require_numbers(machine: Machine, facts: Facts) -> None:
+    """Every host in the network sees a MAC address, so it does not identify a machine alone."""
+    if machines.lacks_numbers(machine, facts):
+        raise Denied(
+            "the request lacks the serial number or UUID that is recorded for this MAC address",
+            hint="If the server has a new mainboard, press Forget on the page and boot it again.",
+        )
+
+
+def _check_repetition(
+    db: sqlite3.Connection, machine: Machine, rendered: Rendered, client: str
+) -> None:
+    """Record that an answer is repeated to another address. Raises Denied if only the address
+    identifies the machine, or if the answer has the private key of a cluster's CA.
+    """
+    row = db.execute(
+        "SELECT client FROM served WHERE machine = ? AND attempt = ? ORDER BY id DESC LIMIT 1",
+        (machine.id, machine.attempt),
+    ).fetchone()
+    if row is None or row["client"] == client:
+        return
+    text = f"the answer was served to {row['client']} and is now requested from {client}"
+    if rendered.answer.cluster.authority or not (machine.serial or machine.uuid):
+        raise Denied(
+            text, hint="If that is the same server, press Retry on the page and reboot it."
+        )
+    machines.add_event(db, machine, "news", text)
 
 
 def _keeps_node(db: sqlite3.Connection, machine: Machine, facts: Facts) -> bool:

@@ -18,7 +18,7 @@ from typing import Any, TypeVar
 
 from agent.core.errors import SlipwayError
 
-SCHEMA_VERSION = 2
+SCHEMA_VERSION = 3
 SCHEMA = Path(__file__).with_name("schema.sql")
 # What makes the next version of an older one.
 CHANGES = {
@@ -32,8 +32,26 @@ CHANGES = {
     DROP TABLE macs;
     ALTER TABLE shared RENAME TO macs;
     CREATE INDEX macs_of_machine ON macs (machine);
-    """
+    """,
+    2: """
+    ALTER TABLE logs ADD COLUMN bytes INTEGER NOT NULL DEFAULT 0;
+    UPDATE logs SET bytes = length(CAST(text AS BLOB));
+    CREATE TABLE pools (
+        counter TEXT NOT NULL,
+        lowest TEXT NOT NULL,
+        next TEXT NOT NULL,
+        PRIMARY KEY (counter, lowest)
+    ) STRICT, WITHOUT ROWID;
+    CREATE INDEX new_machines ON machines (state = 'approved', id)
+        WHERE state IN ('seen', 'approved') AND attempt = 1;
+    CREATE INDEX numbers_by_size ON numbers (counter, CAST(value AS INTEGER));
+    CREATE INDEX numbers_of_machine ON numbers (machine);
+    CREATE INDEX addresses_of_machine ON addresses (machine);
+    CREATE INDEX sizes_of_logs ON logs (id, bytes);
+    """,
 }
+# Unauthenticated clients add to the state. Beyond this size it behaves as on a full disk.
+MAXIMUM_BYTES = 4 << 30
 # So many changes at most share a transaction.
 BATCH = 256
 BUSY_SECONDS = 30
@@ -93,30 +111,13 @@ class Store:
             connection.execute("PRAGMA foreign_keys = ON")
             # Kits are secrets: nothing of them is left in the file when they are given up.
             connection.execute("PRAGMA secure_delete = ON")
-            self._prepare(connection)
+            migrate(connection, self._path)
+            page_bytes = connection.execute("PRAGMA page_size").fetchone()[0]
+            connection.execute(f"PRAGMA max_page_count = {MAXIMUM_BYTES // page_bytes}")
         except BaseException:
             connection.close()
             raise
         return connection
-
-    def _prepare(self, connection: sqlite3.Connection) -> None:
-        version = connection.execute("PRAGMA user_version").fetchone()[0]
-        if version == 0:
-            self._bring_to(connection, SCHEMA_VERSION, SCHEMA.read_text())
-            return
-        while version in CHANGES:
-            self._bring_to(connection, version + 1, CHANGES[version])
-            version += 1
-        if version != SCHEMA_VERSION:
-            raise StoreError(
-                f"the state is of version {version}, this server knows {SCHEMA_VERSION}",
-                where=str(self._path),
-                hint="Use the Slipway that wrote it, or another state folder.",
-            )
-
-    def _bring_to(self, connection: sqlite3.Connection, version: int, script: str) -> None:
-        script = f"BEGIN IMMEDIATE; {script} PRAGMA user_version = {version}; COMMIT;"
-        connection.executescript(script)
 
     def _write(self) -> None:
         connection = self._connect()
@@ -156,6 +157,27 @@ class Store:
                 future.set_result(result)
             else:
                 future.set_exception(problem)
+
+
+def migrate(connection: sqlite3.Connection, path: Path) -> None:
+    """Bring a new or older state to this version. path: for messages. Raises StoreError."""
+    version = connection.execute("PRAGMA user_version").fetchone()[0]
+    if version == 0:
+        _bring_to(connection, SCHEMA_VERSION, SCHEMA.read_text())
+        return
+    while version in CHANGES:
+        _bring_to(connection, version + 1, CHANGES[version])
+        version += 1
+    if version != SCHEMA_VERSION:
+        raise StoreError(
+            f"the state is of version {version}, this server knows {SCHEMA_VERSION}",
+            where=str(path),
+            hint="Use the Slipway that wrote it, or another state folder.",
+        )
+
+
+def _bring_to(connection: sqlite3.Connection, version: int, script: str) -> None:
+    connection.executescript(f"BEGIN IMMEDIATE; {script} PRAGMA user_version = {version}; COMMIT;")
 
 
 def _attempt(connection: sqlite3.Connection, change: Change) -> tuple[Any, Exception | None]:

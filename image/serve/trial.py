@@ -15,7 +15,6 @@ from typing import Any
 
 from agent.core.errors import SlipwayError
 from image.serve import answers, machines, match
-from image.serve.answers import Rendered
 from image.serve.facts import MAC, Facts
 from image.serve.kits import NotANode
 from image.serve.load_site import LoadedSite
@@ -23,11 +22,9 @@ from image.serve.site import Match
 from image.serve.store import SCHEMA
 from image.serve.templates import TemplateProblem, Tree, merge, placed
 from installer.answers.identity import DMI_FILES, identity
-from installer.answers.load import load_answer
 from installer.answers.positions import KeyPath
 from installer.answers.problems import AnswerError, Problem
 from installer.inventory.model import Disk, Firmware, Inventory, NetworkInterface
-from installer.plan.planner import check_answer
 
 WILDCARD = re.compile(r"\[!?(.)[^]]*\]|[*?]")
 
@@ -49,11 +46,14 @@ def problems(loaded: LoadedSite) -> tuple[Problem, ...]:
         *(_Trial(("groups", n), x.match, False) for n, x in enumerate(loaded.site.groups)),
         _Trial((), None, False),
     ]
+    lenient = _with_all_variables(loaded)
     with sqlite3.connect(":memory:") as db:
         db.row_factory = sqlite3.Row
         db.executescript(SCHEMA.read_text())
         for number, trial in enumerate(trials, 1):
-            found += _try(db, loaded, trial, _facts(trial.match, number))
+            found += _try(
+                db, loaded if trial.whole else lenient, trial, _facts(trial.match, number)
+            )
     db.close()
     return tuple(dict.fromkeys(found))
 
@@ -72,19 +72,18 @@ def _hardware_addresses(loaded: LoadedSite) -> Iterator[Problem]:
 def _try(
     db: sqlite3.Connection, loaded: LoadedSite, trial: _Trial, facts: Facts
 ) -> Iterator[Problem]:
-    if not trial.whole:
-        loaded = _with_all_variables(loaded)
     tree: Tree = {}
     try:
         matched = match.matching_tables(loaded.site, facts)
         tree = merge(answers.layers(loaded, matched))
         machine = machines.find_or_add(db, facts, "")
+        # Only new machines are counted when one is added, and forgotten when there are many.
+        db.execute("UPDATE machines SET state = 'held' WHERE id = ?", (machine.id,))
         content = answers.content_of(db, loaded, matched, machine, facts)
         text = json.dumps(content).encode()
-        answer = load_answer(text, machine.name, "json").answer
-        check_answer(answer)
+        rendered = answers.check_rendered(text, machine.name)
         if trial.whole:
-            answers.record(db, machine, matched, Rendered(text, answer), "")
+            answers.record(db, machine, matched, rendered, "")
     except TemplateProblem as error:
         yield error.problem
     except AnswerError as error:
@@ -107,7 +106,7 @@ def _with_all_variables(loaded: LoadedSite) -> LoadedSite:
 
 def _facts(wanted: Match | None, number: int) -> Facts:
     """What a machine that fits these conditions would say."""
-    mac = f"02:00:00:00:{number >> 8:02x}:{number & 255:02x}"
+    mac = f"02:00:{number.to_bytes(4).hex(':')}"
     serial, uuid = f"SERIAL{number}", f"5c0de000-0000-4000-8000-{number:012x}"
     if wanted:
         if wanted.mac and MAC.fullmatch(wanted.mac.lower()):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import re
+from urllib.parse import quote
 
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import JSONResponse, PlainTextResponse, Response
@@ -90,10 +91,12 @@ def client(request: Request) -> str:
 
 async def on_error(request: Request, error: Exception) -> Response:
     """The response to an error, with a line in the log."""
-    who = f"{client(request)} {request.method} {request.url.path}"
+    who = f"{client(request)} {request.method} {quote(request.scope['path'])}"
     if not isinstance(error, SlipwayError):
         log.error("%s: a defect of the server", who, exc_info=error)
-        return JSONResponse({"error": "a defect of the server; its log tells more"}, 500)
+        # uvicorn closes the connection afterwards, so nginx must not reuse it.
+        closing = {"Connection": "close"}
+        return JSONResponse({"error": "a defect of the server; its log tells more"}, 500, closing)
     status = STATUS.get(type(error), 500)
     log.warning("%s: %d: %s", who, status, " ".join(str(error).split()))
     if "text/html" in request.headers.get("accept", ""):

@@ -72,15 +72,15 @@ def _line(name: str, place: tuple[int, int], message: str) -> str:
     return f"{name}:{place[0]}:{place[1]}: {message}"
 
 
-def too_large(name: str) -> AnswerError:
-    """Return the error for a file of more than MAXIMUM_BYTES."""
-    return AnswerError(name, [f"{name}: it is larger than {MAXIMUM_BYTES // 1024} KiB"], 1)
+def too_large(name: str, limit: int = MAXIMUM_BYTES) -> AnswerError:
+    """Return the error for a file of more than `limit` bytes."""
+    return AnswerError(name, [f"{name}: it is larger than {limit // 1024} KiB"], 1)
 
 
-def parse(content: bytes, name: str, format: Format) -> Document:
+def parse(content: bytes, name: str, format: Format, limit: int = MAXIMUM_BYTES) -> Document:
     """Parse TOML or JSON. Raises AnswerError for what is not, and for what is beyond limits."""
-    if len(content) > MAXIMUM_BYTES:
-        raise too_large(name)
+    if len(content) > limit:
+        raise too_large(name, limit)
     text = _decode(content, name)
     data = _parse_toml(text, name) if format == "toml" else _parse_json(text, name)
     document = Document(name, data, Positions(text, {}, ()))

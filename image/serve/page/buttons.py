@@ -100,14 +100,14 @@ def _text(button: Button, machine: Machine) -> str:
 
 
 def _disks(db: sqlite3.Connection, machine: Machine) -> tuple[str, ...]:
-    posted = machines.identity(db, machine) or {}
-    return tuple(_disk(disk) for disk in posted.get("disks", ()) if isinstance(disk, dict))
+    disks = (machines.identity(db, machine) or {}).get("disks")
+    return tuple(_disk(x) for x in disks if isinstance(x, dict)) if isinstance(disks, list) else ()
 
 
 def _disk(posted: dict[str, object]) -> str:
     size = posted.get("size_bytes")
     parts = [posted.get("name"), posted.get("model"), posted.get("serial")]
-    if isinstance(size, int):
+    if isinstance(size, int) and size.bit_length() <= 64:
         parts.insert(1, f"{size / 10**9:.0f} GB")
     if posted.get("node"):
         parts.append("with a node")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import functools
 import json
+import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection
 from pathlib import Path
 from urllib.parse import parse_qsl
@@ -49,6 +50,14 @@ HEADERS = {
 Handler = Callable[["Page", Request], Awaitable[Response]]
 
 
+def _row_number(request: Request) -> int:
+    """The number in the path. Raises NoMachine for one that no row of SQLite can have."""
+    text = request.path_params["number"]
+    if not re.fullmatch("[0-9]{1,18}", text):
+        raise NoMachine("there is no such number")
+    return int(text)
+
+
 def for_people(handler: Handler) -> Handler:
     """Only with a session; others are sent to the login."""
 
@@ -83,10 +92,10 @@ class Page:
             Route("/login", self.login_form),
             Route("/login", self.login, methods=["POST"]),
             Route("/logout", self.logout, methods=["POST"]),
-            Route("/machines/{number:int}", self.machine),
+            Route("/machines/{number}", self.machine),
             Route("/machines/{button}", self.press, methods=["POST"]),
-            Route("/machines/{number:int}/{button}", self.command, methods=["POST"]),
-            Route("/logs/{number:int}", self.log),
+            Route("/machines/{number}/{button}", self.command, methods=["POST"]),
+            Route("/logs/{number}", self.log),
             Route("/live", self.live),
             Route("/api/machines", self.api),
             Route("/metrics", self.metrics),
@@ -118,7 +127,7 @@ class Page:
     async def machine(self, request: Request) -> Response:
         """One machine: its history, logs, and what was served to it."""
         db = self._store.reader
-        number = request.path_params["number"]
+        number = _row_number(request)
         rows = [row for row in overview.rows(db) if row.machine.id == number]
         if not rows:
             raise NoMachine("there is no such machine")
@@ -134,7 +143,7 @@ class Page:
     async def log(self, request: Request) -> Response:
         """A machine's log, as text."""
         row = self._store.reader.execute(
-            "SELECT text FROM logs WHERE id = ?", (request.path_params["number"],)
+            "SELECT text FROM logs WHERE id = ?", (_row_number(request),)
         ).fetchone()
         if row is None:
             raise NoMachine("there is no such log")
@@ -196,7 +205,7 @@ class Page:
     async def command(self, request: Request) -> Response:
         """A program asks for one machine, without questions."""
         self._check_form(request, await _form(request))
-        number, button, who = request.path_params["number"], _button(request), client(request)
+        number, button, who = _row_number(request), _button(request), client(request)
         change = self._store.change(
             lambda db: buttons.act(db, button, machines.get(db, number), who)
         )

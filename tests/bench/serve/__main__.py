@@ -16,7 +16,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from tests.bench.serve import fleet, static
+from tests.bench.serve import fleet, site_size, static
 from tests.serve.process import serving
 
 RESULT = Path(__file__).resolve().parents[3] / "out/serve/bench.json"
@@ -40,6 +40,7 @@ def main() -> None:
                 result[f"{name}_processor_seconds"] = round(used, 2)
                 print(f"  the server without nginx used {used:.1f} s of processor time", flush=True)
                 others.append(busy_share())
+    result["site_size"] = site_size.compare()
     RESULT.parent.mkdir(parents=True, exist_ok=True)
     RESULT.write_text(json.dumps(result, indent=2) + "\n")
     print(RESULT)

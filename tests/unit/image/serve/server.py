@@ -38,15 +38,20 @@ class Server:
         known = Facts(facts.macs, serial, uuid)
         return self.do(lambda db: boot.decide(db, self.loaded, known, "192.0.2.9"))
 
-    def answer(self, number: int, decision: Decision, *nodes: str, said: Any = None) -> Any:
+    def answer(
+        self,
+        number: int,
+        decision: Decision,
+        *nodes: str,
+        said: Any = None,
+        client: str = "192.0.2.9",
+    ) -> Any:
         """None where it starts from its disk. nodes: on its disks, as in `identity`; said: another
         identity.
         """
         facts = posted_facts(said or identity(number, *nodes))
         token = decision.answer_token.get_secret_value()
-        content = self.do(
-            lambda db: serving.serve(db, self.loaded, facts, token, "192.0.2.9", HOOK)
-        )
+        content = self.do(lambda db: serving.serve(db, self.loaded, facts, token, client, HOOK))
         return content and json.loads(content)
 
     def install(self, number: int, *nodes: str) -> Any:

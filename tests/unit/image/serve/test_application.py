@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import html
+import json
 import re
 import shutil
 import time
@@ -467,3 +468,56 @@ def test_the_history_says_from_where_a_button_was_pressed(client, token: str, pa
 @pytest.mark.parametrize("error", [web.Ambiguous, web.AnswerProblem, web.StoreError])
 def test_machines_are_told_to_ask_again_for_what_a_person_can_mend(error: type) -> None:
     assert web.STATUS[error] == 503
+
+
+ODD_VALUES = ([], {}, [[]], [{}], None, True, 10**400, -1.5, "\ud800", ["\udfff"], {"\ud800": 1})
+
+
+def with_odd_values(document: Any) -> Iterator[Any]:
+    """The document with each of its values in turn replaced by each odd value."""
+    yield from ODD_VALUES
+    if isinstance(document, dict):
+        for key, value in document.items():
+            yield from ({**document, key: odd} for odd in with_odd_values(value))
+    elif isinstance(document, list) and document:
+        yield from ([odd] for odd in with_odd_values(document[0]))
+
+
+def test_no_report_or_identity_is_an_internal_error(client: TestClient, token: str) -> None:
+    machine = SimulatedMachine(1, HTTP)
+    boots(machine, client)
+    client.post("/machines/1/approve", data={"token": token})
+    boots(machine, client)
+    disks = {"disks": [{"name": "sda", "size_bytes": 1, "node": "n"}]}
+    said = {key: identity(1)[key] for key in ("dmi", "network_interfaces")}
+    for path, kind, document in [
+        ("/answer", "answer", said | {"disks": [{"size_bytes": 1}], "cpu": {"model": "x"}}),
+        ("/events", "events", {"phase": "message", "path": ["a"], "text": "b"}),
+        ("/events", "events", {"event": "failure", "error": {"message": "a"}, "log": "b"}),
+        ("/events", "events", {"event": "success", "machine": disks}),
+        ("/events", "events", {"stage": "failed", "unmet": ["a"], "steps": {"a": {"state": "b"}}}),
+    ]:
+        bearer = {"Authorization": f"Bearer {machine.parameters[f'slipway.{kind}-token']}"}
+        for odd in with_odd_values(document):
+            assert client.post(path, content=json.dumps(odd), headers=bearer).status_code < 500, odd
+            if document.get("event") == "success":
+                form = {"token": token, "machine": f"1 {shown(client)['state']}"}
+                assert client.post("/machines/retry", data=form).status_code < 500, odd
+        assert client.get("/").status_code == client.get("/machines/1").status_code == 200
+
+
+@pytest.mark.parametrize("digits", [30, 5000])
+def test_a_huge_number_is_not_found(client: TestClient, token: str, digits: int) -> None:
+    assert client.get(f"/logs/{'9' * digits}").status_code == 404
+    assert client.post(f"/machines/{'9' * digits}/hold", data={"token": token}).status_code == 404
+
+
+def test_a_waiting_machine_asks_again_with_its_odd_serial_number(client: TestClient) -> None:
+    script = client.get(f"/boot/ipxe?mac={mac_of(1)}&serial=(a*'$|%20b)").text
+    assert f"/boot/ipxe?mac={mac_of(1)}&serial=%28a%2A%27%24%7C%20b%29 " in script
+
+
+def test_an_internal_error_closes_its_connection(client: TestClient, monkeypatch) -> None:
+    monkeypatch.setattr(machines, "find_or_add", None)
+    response = client.get(SimulatedMachine(1, HTTP).boot_url())
+    assert (response.status_code, response.headers["connection"]) == (500, "close")

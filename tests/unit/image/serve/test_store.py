@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import sqlite3
 import threading
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from image.serve import numbers
+from image.serve.preview import preview
 from image.serve.store import Store, StoreError
+from tests.places import DATA
+from tests.unit.image.serve.site import site
 
 
 def test_changes_are_there_after_opening_again(tmp_path: Path) -> None:
@@ -52,34 +56,67 @@ def test_another_version(tmp_path: Path) -> None:
         Store(tmp_path / "state.sqlite")
 
 
-def test_a_state_of_version_1_is_taken_over(tmp_path: Path) -> None:
-    """There an address belonged to one machine."""
-    Store(tmp_path / "state.sqlite").close()
-    with sqlite3.connect(tmp_path / "state.sqlite") as db:
+def write_old_state(path: Path, version: int) -> None:
+    """A state with the schema of a released version, and a machine with an address and a log."""
+    with closing(sqlite3.connect(path)) as db:
+        db.executescript((DATA / f"released/netboot/schema-{version}.sql").read_text())
         db.executescript(
-            """
-            DROP TABLE macs;
-            CREATE TABLE macs (
-                mac TEXT PRIMARY KEY,
-                machine INTEGER NOT NULL REFERENCES machines (id) ON DELETE CASCADE
-            ) STRICT, WITHOUT ROWID;
-            CREATE INDEX macs_of_machine ON macs (machine);
-            INSERT INTO machines (id, state, boot, seen_at, changed_at)
-                VALUES (7, 'ready', 'disk', 1, 1), (8, 'seen', 'hold', 1, 1);
+            f"""
+            INSERT INTO machines (id, fqdn, state, boot, seen_at, changed_at)
+                VALUES (7, 'a', 'ready', 'disk', 1, 1), (8, 'b', 'seen', 'hold', 1, 1);
             INSERT INTO macs VALUES ('52:54:00:00:00:07', 7);
-            PRAGMA user_version = 1;
+            INSERT INTO numbers VALUES ('address 192.0.2.0/24', '192.0.2.1', 7);
+            INSERT INTO logs VALUES (1, 7, 1, 1, 'installer', 'Büro');
+            PRAGMA user_version = {version};
             """
         )
-    db.close()
+
+
+def read_schema(store: Store) -> dict[str, list]:
+    """The columns of every table and index."""
+    named = store.reader.execute("SELECT type, name FROM sqlite_schema WHERE sql IS NOT NULL")
+    return {
+        name: list(map(tuple, store.reader.execute(f"PRAGMA {kind}_info({name})")))
+        for kind, name in named.fetchall()
+    }
+
+
+@pytest.mark.parametrize("version", [1, 2])
+def test_the_state_of_a_released_version_is_migrated(tmp_path: Path, version: int) -> None:
+    write_old_state(tmp_path / "state.sqlite", version)
+    with closing(Store(tmp_path / "new.sqlite")) as new:
+        current = read_schema(new)
+    # In version 1 a MAC address belonged to one machine.
+    share = "INSERT OR IGNORE INTO macs VALUES ('52:54:00:00:00:07', 8)"
     for _ in range(2):
-        store = Store(tmp_path / "state.sqlite")
-        add = "INSERT OR IGNORE INTO macs VALUES ('52:54:00:00:00:07', 8)"
-        store.change(lambda db: db.execute(add)).result(30)
-        assert [row["machine"] for row in store.reader.execute("SELECT machine FROM macs")] == [
-            7,
-            8,
-        ]
-        store.close()
+        with closing(Store(tmp_path / "state.sqlite")) as store:
+            assert read_schema(store) == current
+            store.change(lambda db: db.execute(share)).result(30)
+            assert [row[0] for row in store.reader.execute("SELECT machine FROM macs")] == [7, 8]
+            log = store.reader.execute("SELECT text, bytes FROM logs").fetchone()
+            assert tuple(log) == ("Büro", 5)
+            given = store.change(
+                lambda db: [numbers.address(db, "192.0.2.0/24", x) for x in (7, 8)]
+            )
+            assert given.result(30) == ["192.0.2.1", "192.0.2.2"]
+
+
+@pytest.mark.parametrize("version", [1, 2])
+def test_a_preview_reads_an_old_state_without_changing_it(tmp_path: Path, version: int) -> None:
+    state = tmp_path / "what? #1 100%.sqlite"
+    write_old_state(state, version)
+    before = state.read_bytes()
+    rendered, _ = preview(site(tmp_path), state, "52:54:00:00:00:07")
+    assert "10.0.0.10/16" in rendered.shown and state.read_bytes() == before
+
+
+def test_the_state_has_a_size_limit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("image.serve.store.MAXIMUM_BYTES", 1 << 20)
+    add = "INSERT INTO kits VALUES ('lab', 'node1', ?)"
+    with closing(Store(tmp_path / "state.sqlite")) as store:
+        with pytest.raises(StoreError, match="full"):
+            store.change(lambda db: db.execute(add, ("x" * (2 << 20),))).result(30)
+        store.change(lambda db: db.execute(add, ("x",))).result(30)
 
 
 def test_no_database(tmp_path: Path) -> None:
