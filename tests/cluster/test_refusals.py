@@ -92,10 +92,12 @@ def test_an_impostor(lab: Laboratory, first: Node, third: Node) -> None:
 
 
 def test_a_clock_that_is_a_day_off(lab: Laboratory, first: Node, third: Node) -> None:
-    """Members whose certificates begin tomorrow, as a node sees them whose clock is slow."""
+    """Members whose certificates begin tomorrow, because their clocks were fast, renew them."""
     token = lab.token(first, "--node", "node3")
-    kept = []
-    for member in (first, lab.nodes[2]):
+    members = (first, lab.nodes[2])
+    renewal = [f"slipway-certificates.{kind}" for kind in ("path", "timer", "service")]
+    for member in members:
+        member.run(["systemctl", "stop", *renewal])
         folder = Folder(member.root / STATE)
         own = Authority.load((first.root / STATE / "authority.pem").read_text())
         key = authority.load_key(folder.key.read_text()).public_key()
@@ -107,7 +109,6 @@ def test_a_clock_that_is_a_day_off(lab: Laboratory, first: Node, third: Node) ->
             folder.certificate: authority.pem(made),
             folder.serving: authority.pem(shown) + serving,
         }
-        kept.append((member, {path: path.read_text() for path in texts}))
         for path, text in texts.items():
             path.write_text(text)
         member.run(["systemctl", "restart", "slipway-enrolment.service"])
@@ -115,10 +116,8 @@ def test_a_clock_that_is_a_day_off(lab: Laboratory, first: Node, third: Node) ->
     log = third.folder / "join.log"
     what = "the clock to be named"
     until(lambda: "a clock is wrong" in log.read_text() or None, 60, what, where=third.name)
-    for member, texts in kept:
-        for path, text in texts.items():
-            path.write_text(text)
-        member.run(["systemctl", "restart", "slipway-enrolment.service"])
+    for member in members:
+        member.run(["systemctl", "start", "--no-block", *renewal])
     assert process.wait(timeout=300) == 0, log.read_text()
     assert online(first) == {"node1", "node2", "node3"}
 

@@ -1,7 +1,9 @@
 """The cluster's certificate authority: one P-256 key that vouches for every member.
 
 Its certificates serve enrolment, pcsd between members, and live migration. Certificates are
-dated back one hour, so that clocks which differ a little do not matter.
+dated back one hour, so that clocks which differ a little do not matter. A node certificate that a
+fast clock has dated into the future is renewed. The CA certificate cannot be renewed, because
+tokens contain its fingerprint, so its validity begins on a fixed day in the past.
 """
 
 from __future__ import annotations
@@ -22,6 +24,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from agent.core.errors import SlipwayError
 
 BACK_DATED = datetime.timedelta(hours=1)
+AUTHORITY_BEGINS = datetime.datetime(2000, 1, 1, tzinfo=datetime.UTC)
 AUTHORITY_LIFETIME = datetime.timedelta(days=3650)
 NODE_LIFETIME = datetime.timedelta(days=825)
 Public = x509.Certificate | x509.CertificateSigningRequest | x509.CertificateRevocationList
@@ -50,7 +53,7 @@ class Authority:
         key = new_key()
         name = _name(f"{cluster} cluster authority")
         certificate = (
-            _builder(name, name, key.public_key(), now, AUTHORITY_LIFETIME)
+            _builder(name, name, key.public_key(), AUTHORITY_BEGINS, now + AUTHORITY_LIFETIME)
             .add_extension(x509.BasicConstraints(True, 0), critical=True)
             .add_extension(_key_usage(certificates=True), critical=True)
             .add_extension(_key_id(key.public_key()), critical=False)
@@ -83,8 +86,9 @@ class Authority:
         names = [x509.DNSName(name)]
         numbers = [x509.IPAddress(ipaddress.ip_address(address)) for address in addresses]
         uses = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
+        begins, ends = now - BACK_DATED, now + NODE_LIFETIME
         return self._issue(
-            _builder(self.certificate.subject, _name(name), public_key, now, NODE_LIFETIME)
+            _builder(self.certificate.subject, _name(name), public_key, begins, ends)
             .add_extension(x509.SubjectAlternativeName([*names, *numbers]), critical=False)
             .add_extension(x509.ExtendedKeyUsage(uses), critical=False),
             public_key,
@@ -99,11 +103,10 @@ class Authority:
         without a name.
         """
         names = node.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-        begins = node.not_valid_before_utc + BACK_DATED
-        lifetime = node.not_valid_after_utc - begins
+        begins, ends = node.not_valid_before_utc, node.not_valid_after_utc
         uses = [ExtendedKeyUsageOID.SERVER_AUTH]
         return self._issue(
-            _builder(self.certificate.subject, x509.Name([]), public_key, begins, lifetime)
+            _builder(self.certificate.subject, x509.Name([]), public_key, begins, ends)
             .add_extension(names, critical=True)
             .add_extension(x509.ExtendedKeyUsage(uses), critical=False),
             public_key,
@@ -131,7 +134,7 @@ class Authority:
         builder = (
             x509.CertificateRevocationListBuilder()
             .issuer_name(self.certificate.subject)
-            .last_update(now - BACK_DATED)
+            .last_update(min(now - BACK_DATED, self.certificate.not_valid_before_utc))
             .next_update(self.certificate.not_valid_after_utc)
         )
         for entry in revoked:
@@ -254,8 +257,13 @@ def node_addresses(certificate: x509.Certificate) -> tuple[str, ...]:
 
 
 def renewal_due(certificate: x509.Certificate, now: datetime.datetime) -> bool:
-    """Whether it is time for a new certificate."""
-    return certificate.not_valid_after_utc - now < RENEWAL_LEFT
+    """Whether it is time for a new certificate: this one expires soon, or is not valid yet."""
+    return not is_valid(certificate, now) or certificate.not_valid_after_utc - now < RENEWAL_LEFT
+
+
+def is_valid(certificate: x509.Certificate, now: datetime.datetime) -> bool:
+    """Whether this time is within the certificate's validity period."""
+    return certificate.not_valid_before_utc <= now < certificate.not_valid_after_utc
 
 
 def pem(item: Public) -> str:
@@ -279,8 +287,8 @@ def _builder(
     issuer: x509.Name,
     subject: x509.Name,
     key: ec.EllipticCurvePublicKey,
-    now: datetime.datetime,
-    lifetime: datetime.timedelta,
+    begins: datetime.datetime,
+    ends: datetime.datetime,
 ) -> x509.CertificateBuilder:
     return (
         x509.CertificateBuilder()
@@ -288,8 +296,8 @@ def _builder(
         .subject_name(subject)
         .public_key(key)
         .serial_number(x509.random_serial_number())
-        .not_valid_before(now - BACK_DATED)
-        .not_valid_after(now + lifetime)
+        .not_valid_before(begins)
+        .not_valid_after(ends)
     )
 
 

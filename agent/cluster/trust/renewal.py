@@ -1,6 +1,6 @@
 """Certificates through the cluster's records, where TLS lets nobody in.
 
-A member whose certificate has ended while it was off, or is of an authority that was replaced,
+A member whose certificate has expired, is not valid yet, or is of an authority that was replaced,
 writes it into the CIB, which members alone can. One that signs writes a new one there.
 """
 
@@ -16,7 +16,7 @@ from agent.cluster.trust import authority
 from agent.cluster.trust.authority import Authority
 from agent.cluster.trust.folder import Folder
 from agent.cluster.trust.records import Records, Texts, one_line, record_issued
-from agent.core.errors import Retry
+from agent.core.errors import Retry, SlipwayError
 
 # Names of texts in the CIB.
 AUTHORITY, REQUEST, ANSWER = "authority", "renew-", "renewed-"
@@ -33,7 +33,7 @@ def is_needed(folder: Folder, known: Records, now: datetime.datetime) -> bool:
     """Whether others take this member's certificate no more."""
     own = authority.load_certificate(folder.certificate.read_text())
     issuer = authority.load_certificate(folder.authority.read_text())
-    return own.not_valid_after_utc <= now or not _counts(issuer, known)
+    return not authority.is_valid(own, now) or not _counts(issuer, known)
 
 
 def ask(folder: Folder, shared: Texts) -> x509.Certificate:
@@ -48,8 +48,10 @@ def ask(folder: Folder, shared: Texts) -> x509.Certificate:
             return made
     shared.replace(REQUEST + node, one_line(authority.pem(own)))
     raise Retry(
-        "the certificate has ended, or is of an earlier authority; a member that signs renews it",
-        hint="where none is left: slipway cluster renew-authority",
+        "the certificate has ended, is not valid yet, or is of an earlier authority; a member that "
+        "signs renews it",
+        hint="check the clock: chronyc tracking. If no signing member is left: "
+        "slipway cluster renew-authority",
     )
 
 
@@ -59,12 +61,26 @@ def answer(folder: Folder, shared: Texts) -> None:
     asked = {name: text for name, text in known.texts.items() if name.startswith(REQUEST)}
     for name, text in asked.items():
         own = Authority.load(folder.authority_secret.read_text())
-        made = sign(own, authority.load_certificate(text.replace("|", "\n")), known)
+        before = authority.load_certificate(text.replace("|", "\n"))
+        if _is_current(before, own):
+            # The member's clock is wrong. It would reject every new certificate, and ask again.
+            shared.delete(name, text)
+            continue
+        made = sign(own, before, known)
         record_issued(shared, made)
         both = authority.pem(own.certificate) + authority.pem(made)
         shared.replace(ANSWER + name.removeprefix(REQUEST), one_line(both))
         shared.delete(name, text)
         log.info("the certificate of %s is renewed", authority.node_name(made))
+
+
+def _is_current(certificate: x509.Certificate, own: Authority) -> bool:
+    """Whether this CA has issued the certificate, and by this node's clock it needs no renewal."""
+    try:
+        authority.check_issued(certificate, own.certificate)
+    except SlipwayError:
+        return False
+    return not authority.renewal_due(certificate, datetime.datetime.now(datetime.UTC))
 
 
 def sign(own: Authority, before: x509.Certificate, known: Records) -> x509.Certificate:

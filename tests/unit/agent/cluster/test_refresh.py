@@ -372,3 +372,29 @@ def test_one_that_does_not_sign_asks_in_time_over_tls(
     monkeypatch.setattr(refresh, "renew", lambda *_: "by a member")
     assert refresh._renewed(own, folder, member.shared, Pcsd()) == "by a member"
     assert refresh.take_up(folder, member.shared) is False
+
+
+def test_certificates_that_are_not_valid_yet_are_renewed(member: Member, tmp_path: Path) -> None:
+    own = Authority.load(member.folder.authority_secret.read_text())
+    folders = (member.folder, without_key(member, tmp_path / "node2", ended=False))
+    for folder, name in zip(folders, ("node1", "node2"), strict=True):
+        key = authority.load_key(folder.key.read_text()).public_key()
+        early = own.sign(key, name, ["192.0.2.1"], NOW + datetime.timedelta(hours=8))
+        folder.write(folder.certificate, authority.pem(early))
+    with pytest.raises(Retry, match="not valid yet"):
+        refresh.refresh(folders[1], member.shared, Pcsd(), member.systemd)
+    member.refresh()
+    refresh.refresh(folders[1], member.shared, Pcsd(), member.systemd)
+    for path in (folders[0].certificate, folders[0].serving, folders[1].certificate):
+        assert authority.load_certificate(path.read_text()).not_valid_before_utc < NOW
+
+
+def test_a_member_with_a_slow_clock_gets_no_certificate_after_certificate(
+    member: Member, tmp_path: Path
+) -> None:
+    folder = without_key(member, tmp_path / "node2", ended=False)
+    before = member.shared.texts()
+    with pytest.raises(Retry, match="check the clock"):
+        renewal.ask(folder, member.shared)
+    renewal.answer(member.folder, member.shared)
+    assert member.shared.texts() == before

@@ -178,3 +178,13 @@ def test_what_is_no_certificate_or_request_says_so() -> None:
         authority.requested_key("damaged")
     with pytest.raises(SlipwayError, match="not signed by a P-256 key"):
         authority.requested_key(authority.request(ec.generate_private_key(ec.SECP384R1()), "a"))
+
+
+@pytest.mark.parametrize("fast", [8 * HOUR, datetime.timedelta(days=4000)])
+def test_what_a_fast_clock_has_signed_is_valid_or_renewed(tmp_path: Path, fast) -> None:
+    early = Authority.create("lab", NOW + fast)
+    key = authority.new_key().public_key()
+    assert authority.renewal_due(early.sign(key, "node7", ADDRESSES, NOW + fast), NOW)
+    renewed = authority.pem(early.sign(key, "node7", ADDRESSES, NOW))
+    crl = early.revocation_list([], NOW + fast)
+    assert verify(tmp_path, early, renewed, "-crl_check", crl=crl).status == 0
