@@ -17,6 +17,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import requests
+from cryptography import x509
 from pydantic import ValidationError
 from requests.adapters import HTTPAdapter
 
@@ -39,6 +40,8 @@ KEEP_ALIVE = (
 CLOCK_DIFFERENCE = datetime.timedelta(minutes=5)
 # OpenSSL's verification errors X509_V_ERR_CERT_NOT_YET_VALID and _HAS_EXPIRED.
 DATE_ERRORS = (9, 10)
+# OpenSSL's X509_V_FLAG_NO_CHECK_TIME, for which Python has no name.
+NO_CHECK_TIME = 0x200000
 REFUSED = (400, 401, 403, 409, 413)
 GUESTS = "/v1/guests"
 GUESTS_HINT = (
@@ -112,6 +115,25 @@ class Members:
                 waiting = [answer.leader, *(a for a in waiting if a != answer.leader)]
         raise Retry("; ".join(reasons)) if quorate else NoQuorum("; ".join(reasons))
 
+    def read_clock_offset(self) -> datetime.timedelta:
+        """How far the cluster's time is ahead of this node's clock. Raises Retry.
+
+        The member must have a certificate of the token's CA. Its dates are not checked, because
+        this node's clock may be wrong.
+        """
+        reasons = []
+        for address in self.addresses:
+            try:
+                found, _ = self._fetch_own_authority(address)
+                _, date = fetch_authority(address, authority.pem(found))
+            except _NotHere as error:
+                reasons.append(f"{address}: {error}")
+                continue
+            if date:
+                return date - self.now()
+            reasons.append(f"{address}: its answer has no date")
+        raise Retry("; ".join(reasons))
+
     def _ask_one(self, address: str, path: str, message: Message, identified: bool) -> Answer:
         self._check_authority(address)
         own = (str(self.folder.certificate), str(self.folder.key)) if identified else None
@@ -135,8 +157,10 @@ class Members:
         except (ValueError, TypeError, ValidationError) as error:
             raise _NotHere(f"it answered {response.status_code} in a way unknown here") from error
 
-    def _check_authority(self, address: str) -> None:
-        """Keep the authority's certificate when it is the one of the token."""
+    def _fetch_own_authority(
+        self, address: str
+    ) -> tuple[x509.Certificate, datetime.datetime | None]:
+        """The CA certificate of a member, which must be the token's, and the member's time."""
         text, date = fetch_authority(address)
         try:
             found = authority.load_certificate(text)
@@ -144,20 +168,30 @@ class Members:
             raise _NotHere("it is not a member: it shows no certificate of a cluster") from error
         if authority.fingerprint(found) != self.fingerprint:
             raise _NotHere("it is of another cluster than the token; nothing was sent to it")
+        return found, date
+
+    def _check_authority(self, address: str) -> None:
+        """Keep the authority's certificate when it is the one of the token."""
+        found, date = self._fetch_own_authority(address)
         if date and abs(date - self.now()) > CLOCK_DIFFERENCE:
             raise _NotHere(f"the clock of this node is {difference(self.now() - date)}")
         if self.folder.read(self.folder.authority) != authority.pem(found):
             self.folder.write(self.folder.authority, authority.pem(found), secret=False)
 
 
-def fetch_authority(address: str) -> tuple[str, datetime.datetime | None]:
-    """What a member says is its authority, and what time it has. Nothing is verified here.
+def fetch_authority(address: str, issuer: str = "") -> tuple[str, datetime.datetime | None]:
+    """What a member says is its authority, and what time it has.
 
-    Raises _NotHere.
+    issuer: the CA (PEM) that must have signed the member's certificate; without it nothing is
+    verified. Raises _NotHere.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
-    context.verify_mode = ssl.CERT_NONE
+    if issuer:
+        context.load_verify_locations(cadata=issuer)
+        context.verify_flags |= NO_CHECK_TIME
+    else:
+        context.verify_mode = ssl.CERT_NONE
     host, _, port = address.rpartition(":")
     connection = http.client.HTTPSConnection(
         host.strip("[]"), int(port), context=context, timeout=CONNECT_SECONDS

@@ -17,7 +17,6 @@ forward, or a member with quorum removes it.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from itertools import batched
@@ -26,6 +25,7 @@ from pydantic import BaseModel, ConfigDict, ValidationError
 
 from agent.cluster import local, members, transport, units
 from agent.cluster.client import GUESTS, Members, NoQuorum, Unknown
+from agent.cluster.join_clock import adopt_member_time, check_expiry
 from agent.cluster.messages import EnrolRequest, GuestsRequest, ReadyRequest
 from agent.cluster.names import check_addresses, check_node_name
 from agent.cluster.pacemaker import pcs
@@ -102,16 +102,10 @@ class _Joining:
         links = check_addresses(self.request.links)
         self._keep_request()
         if not self._enrolled():
-            self.say("asking a member for a certificate")
-            try:
-                self._check_token()
-                self._check_guests()
-                self._enrol(links)
-            except WaitForOperator:
-                # Nobody knows this node yet, and this token will never do.
-                self.folder.request.unlink(missing_ok=True)
-                self.folder.bring_back()
-                raise
+            self._obtain_certificate(links)
+        elif not local.configured():
+            # A reboot during the join brings back the wrong time of the hardware clock.
+            adopt_member_time(self._members, self.say)
         self._leave_earlier()
         self.say("starting pcsd behind mutual TLS")
         pcsd_token = transport.open_transport(self.folder, links, self.systemd)
@@ -140,6 +134,19 @@ class _Joining:
     def _members(self) -> Members:
         token = self.request.token
         return Members(token.members, token.fingerprint, self.folder)
+
+    def _obtain_certificate(self, links: tuple[str, ...]) -> None:
+        self.say("asking a member for a certificate")
+        try:
+            self._check_token()
+            adopt_member_time(self._members, self.say, self.request.token.expires)
+            self._check_guests()
+            self._enrol(links)
+        except WaitForOperator:
+            # Nobody knows this node yet, and this token will never do.
+            self.folder.request.unlink(missing_ok=True)
+            self.folder.bring_back()
+            raise
 
     def _keep_request(self) -> None:
         """Keep what we join with; what came of another token is set aside until this one counts."""
@@ -172,11 +179,7 @@ class _Joining:
                 f"the token is for {token.node}, and this is {self.request.node}",
                 hint="make a token for this name on a member: slipway token create --node NAME",
             )
-        if time.time() >= token.expires:
-            raise WaitForOperator(
-                f"the token has expired at {_utc(token.expires)}; here it is {_utc(time.time())}",
-                hint="check the clock, or make a new token on a member: slipway token create",
-            )
+        check_expiry(self._members, token.expires)
 
     def _check_guests(self) -> None:
         """One of two guests with the same name would get the other's definition."""
@@ -226,7 +229,3 @@ def keep_authority(folder: Folder, sealed: str) -> None:
     text = unseal(sealed, folder.certificate, folder.key)
     authority.Authority.load(text)
     folder.write(folder.authority_secret, text)
-
-
-def _utc(seconds: float) -> str:
-    return time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(seconds))

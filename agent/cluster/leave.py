@@ -10,6 +10,7 @@ import logging
 from collections.abc import Collection
 
 from agent.cluster import local, packages, remove, units
+from agent.cluster.clock import peers
 from agent.cluster.network import hosts, libvirt
 from agent.cluster.pacemaker import monitor, pcs, quorum
 from agent.cluster.pacemaker.quorum import Votes
@@ -128,6 +129,7 @@ def live_alone(folder: Folder = Folder()) -> None:
     run(["nft", "destroy", "table", "inet", "slipway_tunnel"])
     libvirt.close(Systemd())
     hosts.update({}, "")
+    peers.remove_sources()
     packages.release()
     folder.set_aside()
     folder.forget_earlier()

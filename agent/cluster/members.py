@@ -10,6 +10,7 @@ from __future__ import annotations
 import time
 from pathlib import Path
 
+from agent.cluster.clock import peers
 from agent.cluster.names import own_name
 from agent.cluster.network import csync2, firewall, hosts
 from agent.cluster.network.links import own_addresses, own_routes
@@ -27,7 +28,7 @@ TOKENS = Path("/run/slipway/records/tokens")
 
 
 def refresh(systemd: Systemd | None = None) -> None:
-    """Bring /etc/hosts, the firewall and csync2 to the members that there are now.
+    """Bring /etc/hosts, the firewall, csync2 and chrony to the members that there are now.
 
     It looks again until nothing has changed meanwhile, as systemd does not see what changes while
     the service runs. Raises Retry while this node has not the addresses that the cluster knows it
@@ -61,6 +62,8 @@ def _take_over(made: Configuration, systemd: Systemd) -> None:
     networks = firewall.networks(ours, addresses, everyone, own_routes(), _has_valid_token)
     if firewall.update(networks, links=firewall.links_of(members, own)):
         systemd.restart(firewall.UNIT)
+    if peers.write_sources(links[0] for name, links in members.items() if name != own):
+        systemd.restart(peers.UNIT)
 
 
 def _has_valid_token() -> bool:

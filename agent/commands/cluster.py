@@ -7,6 +7,7 @@ import json
 import sys
 
 from agent.cluster import address, leave, local, members, qdevice, readdress, remove, status
+from agent.cluster.clock import peers
 from agent.cluster.create import NewCluster, create
 from agent.cluster.join import joined, pending
 from agent.cluster.lock import add_lock
@@ -92,6 +93,11 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
         "refresh",
         description="Bring /etc/hosts and the firewall to the members that there are now.",
     ).set_defaults(function=refresh)
+    actions.add_parser(
+        "share-time",
+        description="Verify this node's clock, then serve it to the other members. "
+        "slipway-clock.service runs this command.",
+    ).set_defaults(function=share_time)
 
 
 def _add_address(actions: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
@@ -301,4 +307,10 @@ def _print(own: str) -> int:
 def refresh(_options: argparse.Namespace) -> int:
     """Take over changes of the members."""
     members.refresh()
+    return 0
+
+
+def share_time(_options: argparse.Namespace) -> int:
+    """Make this node a time source for the other members."""
+    peers.share_time()
     return 0

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+NTP = 123
 WEB = 9090
 PCSD = 2224
 ENROLMENT = 2226

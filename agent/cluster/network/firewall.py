@@ -100,6 +100,7 @@ def text(allowed: Sequence[IPv4Network | IPv6Network], links: Sequence[Link] = (
         corosync=ports.COROSYNC,
         tcp=[port for port in TCP if port != ports.ENROLMENT],
         enrolment=ports.ENROLMENT,
+        ntp=ports.NTP,
         members=_by_family(members),
         networks=_by_family(allowed),
         links=links,

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from agent.cluster import local, members, transport, units
+from agent.cluster.clock import peers
 from agent.cluster.network import csync2, firewall, hosts, libvirt, tunnel
 from agent.cluster.pacemaker import configuration
 from agent.cluster.pacemaker.configuration import READER
@@ -72,7 +73,11 @@ def test_names_copies_and_firewall_follow_the_members(monkeypatch: pytest.Monkey
     addresses["eth1"] = [ip_interface("10.77.1.1/24")]
     for _ in range(2):
         members.refresh(systemd)
-    assert systemd.asked == [f"restart {firewall.UNIT}"]
+    assert systemd.asked == [f"restart {firewall.UNIT}", f"restart {peers.UNIT}"]
+    assert f"ConditionPathExists={peers.SOURCES}\n" in (UNITS / peers.UNIT).read_text()
+    sources = [line.split()[1] for line in peers.SOURCES.read_text().splitlines()[1:]]
+    assert sources == ["10.77.0.2", "10.77.0.3"]
+    assert "udp dport 123 snat to 10.77.0.1" in firewall.PATH.read_text()
     assert f"nft -f {firewall.PATH}\n" in (UNITS / firewall.UNIT).read_text()
     assert "10.77.0.0/23" in firewall.PATH.read_text()
     assert "snat to 10.77.1.1" in firewall.PATH.read_text()

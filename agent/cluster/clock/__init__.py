@@ -1,0 +1,1 @@
+"""The cluster's time: members are each other's time source."""
