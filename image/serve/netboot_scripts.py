@@ -15,15 +15,15 @@ from urllib.parse import SplitResult, urlsplit
 
 from agent.core.errors import SlipwayError
 from agent.core.template import render
+from installer.inventory.model import SERIAL_CONSOLE
 
 # The first two serial lines, with their speed: boards have their serial-over-LAN on either.
 SERIAL_LINES = {0: 115200, 1: 115200}
-SERIAL_CONSOLE = "console=ttyS"
-# Of the live system, also on the ISO. The last console is the main one. Linux speaks on one serial
-# line alone, the first that it is given, even if there is no such line.
+# Of the live system, also on the ISO. The last console is the main one: only that shows the errors
+# and the shell of the initrd. Linux uses only the first serial console that it is given.
 KERNEL_PARAMETERS = (
-    *("boot=live", "nopersistence", "noeject", "systemd.show_status=error", "console=tty0"),
-    f"{SERIAL_CONSOLE}0,{SERIAL_LINES[0]}",
+    *("boot=live", "nopersistence", "noeject", "systemd.show_status=error"),
+    *(f"{SERIAL_CONSOLE}0,{SERIAL_LINES[0]}", "console=tty0"),
 )
 # Digests of the images that the live system consists of, below a netboot tree.
 LIVE_SUMS = "live/SHA256SUMS"
@@ -49,7 +49,7 @@ class Tree:
         return self.with_parameters(())
 
     def with_parameters(self, further: Sequence[str]) -> tuple[str, ...]:
-        """The same with further ones. Another serial console takes the place of the usual one."""
+        """The same with further ones. A serial console replaces COM1, and is the main console."""
         medium = (f"slipway.medium={self.url}", f"slipway.medium-sha256={self.sums_sha256}")
         other = any(each.startswith(SERIAL_CONSOLE) for each in further)
         own = (x for x in KERNEL_PARAMETERS if not (other and x.startswith(SERIAL_CONSOLE)))

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from agent.core.errors import SlipwayError
 from agent.node.secure_boot import is_on, takes_modules
-from installer.inventory.model import Firmware
+from installer.inventory.model import SERIAL_CONSOLE, Firmware
 
 LSCPU = ("lscpu", "--json", "--hierarchic=never")
 
@@ -57,3 +57,15 @@ def parse_cpu(cpuinfo: str) -> tuple[str, int, bool]:
 def parse_consoles(command_line: str) -> tuple[str, ...]:
     """The console= parameters of the kernel's command line, in order."""
     return tuple(word for word in command_line.split() if word.startswith("console="))
+
+
+def console_exists(parameter: str, sys: Path) -> bool:
+    """Whether a console= parameter names anything but a serial port that the machine lacks."""
+    if not parameter.startswith(SERIAL_CONSOLE):
+        return True
+    port = sys / "class/tty" / parameter.removeprefix("console=").partition(",")[0]
+    try:
+        # Linux creates the first ports on every PC, with the type 0 where it finds no UART.
+        return (port / "type").read_text().strip() != "0"
+    except OSError:
+        return port.exists()

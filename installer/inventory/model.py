@@ -14,6 +14,8 @@ from pydantic import Field
 from agent.core.model import Model
 
 SCHEMA_VERSION: Final = 1
+SERIAL_CONSOLE = "console=ttyS"
+NOMODESET = "nomodeset"
 
 
 class Content(Model):
@@ -100,6 +102,7 @@ class Lease(Model):
     bond_mode: str = ""
     bond_ports: tuple[str, ...] = ()
     vlan: int | None = None
+    ntp_servers: tuple[str, ...] = ()
 
 
 class Firmware(Model):
@@ -115,7 +118,8 @@ class Firmware(Model):
 class Inventory(Model):
     """The whole machine. dmi holds /sys/class/dmi/id values by file name, serials included.
 
-    consoles: the running kernel's console= parameters, in order; the node gets the same.
+    consoles: the running kernel's console= parameters, in order, without serial ports that
+    do not exist. nomodeset: the kernel was started with this parameter. The node inherits both.
     """
 
     schema_version: Literal[1] = SCHEMA_VERSION
@@ -126,6 +130,7 @@ class Inventory(Model):
     cpu_virtualization: bool = False
     dmi: dict[str, str] = {}
     consoles: tuple[str, ...] = ()
+    nomodeset: bool = False
     disks: tuple[Disk, ...] = ()
     volume_groups: tuple[VolumeGroup, ...] = ()
     interfaces: tuple[NetworkInterface, ...] = ()

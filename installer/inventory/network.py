@@ -85,6 +85,7 @@ def _parse_lease(record: str, links: Links) -> Lease | None:
         dns=tuple(fields.get(f"{version}.DNS", ())),
         hostname=dhcp.get("host_name", ""),
         domain=dhcp.get("domain_name") or _first(fields.get(f"{version}.DOMAIN", ())),
+        ntp_servers=tuple(dhcp.get("ntp_servers", "").split()),
     )
     return _trace_to_nic(lease, links) if fields.get("GENERAL.IS-SOFTWARE") == ["yes"] else lease
 

@@ -12,13 +12,14 @@ from agent.core.errors import CommandFailed, ToolMissing
 from installer.inventory.disks import LSBLK_COLUMNS, Node, disk_nodes, make_disk, partition_paths
 from installer.inventory.machine import (
     LSCPU,
+    console_exists,
     parse_consoles,
     parse_cpu,
     parse_memory_mib,
     read_dmi,
     read_firmware,
 )
-from installer.inventory.model import Disk, Inventory, Lease, VolumeGroup
+from installer.inventory.model import NOMODESET, Disk, Inventory, Lease, VolumeGroup
 from installer.inventory.network import parse_leases, read_interfaces
 from installer.inventory.signatures import (
     WIPEFS_COLUMNS,
@@ -41,6 +42,7 @@ def probe() -> Inventory:
     """
     devices = parse_database(run(["udevadm", "info", "--export-db"]).stdout)
     cpu_model, cpu_threads, cpu_virtualization = parse_cpu(run(LSCPU).stdout)
+    command_line = (PROC / "cmdline").read_text()
     return Inventory(
         firmware=read_firmware(SYS),
         memory_mib=parse_memory_mib((PROC / "meminfo").read_text()),
@@ -48,7 +50,8 @@ def probe() -> Inventory:
         cpu_threads=cpu_threads,
         cpu_virtualization=cpu_virtualization,
         dmi=read_dmi(SYS),
-        consoles=parse_consoles((PROC / "cmdline").read_text()),
+        consoles=tuple(x for x in parse_consoles(command_line) if console_exists(x, SYS)),
+        nomodeset=NOMODESET in command_line.split(),
         disks=_probe_disks({device.properties.get("DEVNAME", ""): device for device in devices}),
         volume_groups=_probe_volume_groups(),
         interfaces=read_interfaces(devices, SYS),

@@ -57,6 +57,7 @@ def plan_files(
         *network_files(network),
         *_disk_files(storage),
         *answer_files(answer),
+        *_lease_files(answer, network),
         _file("/etc/slipway/node.toml", config=config.model_dump(mode="json")),
     )
     return tuple(sorted(files, key=lambda file: file.path))
@@ -91,6 +92,11 @@ def _first_boot_files(ordering: FirstBootOrdering) -> Iterator[PlannedFile]:
     if ordering != "fully-up":
         link = f"{folder}/multi-user.target.wants/{FIRST_BOOT_UNIT}"
         yield PlannedFile(path=link, link_target=unit)
+
+
+def _lease_files(answer: Answer, network: NetworkPlan) -> Iterator[PlannedFile]:
+    if network.ntp_servers and not answer.system.ntp_servers:
+        yield _file("/etc/chrony/sources.d/slipway-dhcp.sources", servers=network.ntp_servers)
 
 
 def _has_only_keys_for_sudo(user: User) -> bool:

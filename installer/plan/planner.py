@@ -22,6 +22,7 @@ from installer.plan.cluster import (
     plan_cluster,
     secret_files,
 )
+from installer.plan.consoles import inherit_console_parameters
 from installer.plan.files import answer_files, plan_files
 from installer.plan.model import (
     Action,
@@ -69,7 +70,8 @@ def make_plan(answer: Answer, inventory: Inventory) -> Plan:
     )
     network = plan_network(answer.network, answer.global_.fqdn, inventory)
     cluster = plan_cluster(answer.cluster, network)
-    parameters = (*storage.kernel_root, "ro", *_module_options(storage), *inventory.consoles)
+    parameters = (*storage.kernel_root, "ro", *_module_options(storage))
+    parameters += inherit_console_parameters(inventory, answer.system.kernel_parameters)
     parameters += answer.system.kernel_parameters
     files = plan_files(answer, network, storage, cluster, parameters)
     for file in files:

@@ -42,6 +42,15 @@ def with_value(document: Document, path: Sequence[str], value: object) -> Docume
     return copy
 
 
+def with_main_console(document: Document, parameter: str) -> Document:
+    """A copy that requests this console= parameter for the node, unless it requests a console."""
+    path = ("system", "kernel-parameters")
+    words = value_at(document, path) or []
+    if not isinstance(words, list) or any(str(word).startswith("console=") for word in words):
+        return document
+    return with_value(document, path, [*words, parameter])
+
+
 def value_at(document: Document, path: Sequence[str | int]) -> Any:
     """What stands at this path, None when nothing does."""
     found: Any = document

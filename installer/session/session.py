@@ -15,10 +15,10 @@ from queue import SimpleQueue
 from pydantic import ValidationError
 
 from agent.core.errors import SlipwayError
-from installer.inventory.model import Inventory
+from installer.inventory.model import SERIAL_CONSOLE, Inventory
 from installer.session import commands
 from installer.session.defaults import first_draft, offered_network
-from installer.session.draft import Document, masked, with_value
+from installer.session.draft import Document, masked, with_main_console, with_value
 from installer.session.machine import Machine
 from installer.session.outlook import Outlook, look_ahead
 from installer.session.protocol import (
@@ -113,6 +113,8 @@ class Session:
             by = self._names.get(client, ("", ""))[0]
             self._versions[command.path] = version
             self.draft = with_value(self.draft, command.path, command.value)
+            if serial := self._find_serial_console(client):
+                self.draft = with_main_console(self.draft, serial)
             self.update(
                 version=version,
                 draft=masked(self.draft),
@@ -121,6 +123,13 @@ class Session:
                 plan_problem="",
             )
             self._changed.notify_all()
+
+    def _find_serial_console(self, client: int) -> str | None:
+        """The kernel parameter of the serial console that this front end is on."""
+        own = f"console={self._names.get(client, ('', ''))[1]}"
+        if self.inventory is None or not own.startswith(SERIAL_CONSOLE):
+            return None
+        return next((x for x in self.inventory.consoles if x.partition(",")[0] == own), None)
 
     def order(self, order: Order) -> None:
         """Ask the engine for something. Raises SlipwayError when it is not the time for it."""

@@ -105,6 +105,13 @@ def _leased(network: NetworkTable, leases: Sequence[Lease], search: tuple[str, .
         )
 
 
+def lease_ntp_servers(leases: Sequence[Lease]) -> tuple[str, ...]:
+    """The time servers of the leases, each once. Raises NetworkError for one that is no address."""
+    with _readable_lease():
+        found = (str(parse_address(text)) for lease in leases for text in lease.ntp_servers)
+        return tuple(dict.fromkeys(found))
+
+
 def unusual(addresses: Addresses) -> Iterator[str]:
     """Warnings about routers and name servers that are right in some networks, and else a mistake.
 

@@ -73,7 +73,7 @@ class NetworkPlan(Model):
     management_nics: the names of the NICs below the management interface; addresses: of the
     interface, with prefix; in dynamic plans those of the lease that the installer saw, or none.
     dynamic: they may change while the node lives. dhcp4_links: the links that use DHCP and on which
-    the installer got an IPv4 lease.
+    the installer got an IPv4 lease. ntp_servers: of a lease that becomes static.
     """
 
     fqdn: str
@@ -84,5 +84,6 @@ class NetworkPlan(Model):
     profiles: tuple[Profile, ...]
     dhcp4_links: tuple[str, ...] = ()
     pins: tuple[NamePin, ...] = ()
+    ntp_servers: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
     summary: str

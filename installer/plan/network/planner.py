@@ -22,6 +22,7 @@ from installer.plan.network.addressing import (
     NoLease,
     addressing,
     lease_interfaces,
+    lease_ntp_servers,
     link_addresses,
     management_addresses,
     unusual,
@@ -74,6 +75,7 @@ def plan_network(
         management_nics=tuple(nic.name for nic in topology.nics_below(name)),
         addresses=tuple(map(str, known)),
         dynamic=dynamic,
+        ntp_servers=lease_ntp_servers(leases) if network.source == "from-dhcp" else (),
         profiles=make_profiles(
             topology, fqdn, {key: addressing(link) for key, link in by_link.items()}
         ),

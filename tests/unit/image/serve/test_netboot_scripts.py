@@ -117,3 +117,21 @@ def test_linux_gets_one_serial_line() -> None:
 
 def test_a_slash_at_the_end_of_an_address_means_nothing() -> None:
     assert ")/here/boot/grub?" in scripts.grub_first("http://192.0.2.1/here/")
+
+
+def test_the_screen_is_the_main_console_unless_a_serial_one_is_chosen() -> None:
+    def main_console(line: str) -> str:
+        return [word for word in line.split() if word.startswith("console=")][-1]
+
+    tree = Tree("http://192.0.2.1", "0" * 64)
+    assert main_console(" ".join(tree.parameters)) == "console=tty0"
+    assert main_console(" ".join(tree.with_parameters(["console=ttyS0"]))) == "console=ttyS0"
+    live = {"parameters": scripts.KERNEL_PARAMETERS, "serial": scripts.SERIAL_LINES}
+    menu = render("iso/boot/grub/grub.cfg", version="1", mark="2", marker="3", **live)
+    entries = {entry[0]: entry for entry in menu.split("--hotkey=")[1:]}
+    assert {key: main_console(entry) for key, entry in entries.items()} == {
+        **dict.fromkeys("ismrh", "console=tty0"),
+        "1": "console=ttyS0,115200",
+        "2": "console=ttyS1,115200",
+    }
+    assert [key for key, entry in entries.items() if " nomodeset " in entry] == ["s"]

@@ -1,0 +1,52 @@
+"""The node's main console is the screen, unless a serial console was used or requested."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from image.serve.netboot_scripts import KERNEL_PARAMETERS
+from installer.inventory.machine import console_exists, parse_consoles
+from installer.plan.model import InstallBootLoader
+from installer.session.protocol import Attach, Set
+from tests.unit.installer.answers.files import MINIMAL
+from tests.unit.installer.conftest import Hall
+from tests.unit.installer.plan.test_planner import plan
+
+COM1, COM2, SCREEN = "console=ttyS0,115200", "console=ttyS1,57600", "console=tty0"
+DEFAULT = parse_consoles(" ".join(KERNEL_PARAMETERS))
+
+
+@pytest.mark.parametrize(
+    ("requested", "nomodeset", "expected"),
+    [
+        ([], False, (COM1, SCREEN)),
+        ([], True, ("nomodeset", COM1, SCREEN)),
+        ([COM1], False, (SCREEN, COM1)),
+        ([COM2], False, (SCREEN, COM2)),
+    ],
+)
+def test_the_parameters_of_the_node(requested, nomodeset, expected) -> None:
+    data = MINIMAL | {"system": {"kernel-parameters": requested}}
+    made = plan(data, consoles=DEFAULT, nomodeset=nomodeset)
+    [words] = {x.kernel_parameters for x in made.actions if isinstance(x, InstallBootLoader)}
+    assert words[words.index("ro") + 1 :] == expected
+
+
+def test_a_serial_port_without_a_uart_is_no_console(tmp_path: Path) -> None:
+    for name, kind in (("ttyS0", "0\n"), ("ttyS1", "4\n")):
+        (tmp_path / "class/tty" / name).mkdir(parents=True)
+        (tmp_path / "class/tty" / name / "type").write_text(kind)
+    words = (COM1, COM2, "console=ttyS7", "console=hvc0", SCREEN)
+    assert [x for x in words if console_exists(x, tmp_path)] == [COM2, "console=hvc0", SCREEN]
+
+
+@pytest.mark.parametrize(("console", "expected"), [("ttyS0", [COM1]), ("tty1", None), ("", None)])
+def test_settings_entered_on_a_serial_console_request_it(hall: Hall, console, expected) -> None:
+    hall.session.inventory = hall.session.inventory.model_copy(update={"consoles": DEFAULT})
+    hall.ask(Attach(name="ttyS0", console="ttyS0"), client=1)
+    hall.ask(Attach(name="user", console=console), client=2)
+    for country in ("at", "de"):
+        assert not hall.ask(Set(path=("global", "country"), value=country), client=2).error
+    assert hall.session.draft.get("system", {}).get("kernel-parameters") == expected
