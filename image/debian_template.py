@@ -14,6 +14,7 @@ from agent.core.template import render_tree
 from agent.guests.templates.store import FOLDER, Store
 from agent.node.stack import Stack
 from image import tree
+from image.node import use_public_archive
 from image.progress import Listener
 from image.tree import PACKAGING, remove, write_image
 from installer.core.medium import TEMPLATE_IMAGE
@@ -61,6 +62,7 @@ def make_debian_template(stack: Stack, apt: Path, epoch: int, folder: Path, hear
     root, archive, layer = folder / "root", folder / "archive", folder / "layer"
     run(mmdebstrap_arguments(stack, apt, root), on_line=hear)
     render_tree("debian-template", root)
+    use_public_archive(root)
     run(["systemctl", f"--root={root}", "enable", *ENABLED], on_line=hear)
     run(["systemctl", f"--root={root}", "mask", *MASKED], on_line=hear)
     remove(root, REMOVED)

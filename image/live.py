@@ -103,7 +103,9 @@ def make_installer(
     compile_texts(layer / LIBRARY / "installer" / "locale")
     shutil.copytree(TEMPLATES, layer / LIBRARY / "config-templates", symlinks=True)
     render_tree("live", layer, version=__version__)
-    run(["python3", "-m", "compileall", "-q", layer / LIBRARY / "installer"])
+    # Without the prefix, compiled files and tracebacks would name the build host's folder.
+    prefix = ("-s", layer, "-p", "/")
+    run(["python3", "-m", "compileall", "-q", *prefix, layer / LIBRARY / "installer"])
     description = json.dumps(medium_description(live, images), indent=2)
     (layer / LIBRARY / "medium.json").write_text(description)
     # Empty means: not a first start. Else systemd would enable all that Debian's presets name, at

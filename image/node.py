@@ -55,6 +55,8 @@ def make_node(stack: Stack, packages: Path, deb: Path, folder: Path, hear: Liste
         install(deb, root, hear)
         for needing_it in sorted(deb.parent.glob("slipway-node_*.deb")):
             install(needing_it, root, hear)
+        # mdadm's package lists the arrays of the build host.
+        run(["sed", "--in-place", "/^ARRAY/d", root / "etc/mdadm/mdadm.conf"])
         disable(stack, root, hear)
         remove(root, [*REMOVED, *(path for role in stack.roles for path in role.removed)])
         remove_idle_profiles(root)
@@ -90,7 +92,7 @@ def install(deb: Path, root: Path, hear: Listener) -> None:
 
 
 def use_public_archive(root: Path) -> None:
-    """Have the node take Debian's packages from the archive itself, not from where they came."""
+    """Have a tree take Debian's packages from the archive itself, not from where they came."""
     (root / BUILD_SOURCES).unlink()
     shutil.copy(root / PUBLIC_ARCHIVE, root / "etc/apt/sources.list.d")
 

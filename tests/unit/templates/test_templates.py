@@ -44,6 +44,7 @@ APPARMOR = """echo 'profile x { include <local/abstractions/libvirt-qemu> }' |
 apparmor_parser --skip-kernel-load --skip-cache"""
 APT = "apt-config dump"
 CHRONY = "chronyd -p"
+CHRONY_SOURCES = each('chronyd -p -f "$file"')
 COMPLETION = 'shellcheck --shell=bash "$@"'
 # Status 2: there is no file to show.
 CSYNC2 = each('CSYNC2_SYSTEM_DIR=${file%/*} csync2 -N node1.tunnel -L || [ "$?" = 2 ]')
@@ -108,6 +109,7 @@ READ = {
     "agent/container/etc/systemd/network/*": Read(
         trees.containers, NETWORKD, "etc/systemd/network/*"
     ),
+    "agent/etc/chrony/sources.d/*": Read(trees.time_sources, CHRONY_SOURCES),
     "agent/etc/lxc/lxc.conf": Read(trees.storages, LXC_DEFAULTS),
     "agent/etc/slipway/*.nft": Read(trees.members, NFT),
     "agent/etc/slipway/csync2.cfg": Read(trees.members, CSYNC2, "etc/slipway/csync2/*/*"),
@@ -125,6 +127,8 @@ READ = {
     "initramfs/etc/initramfs-tools/conf.d/*": Read(trees.image, SETTINGS),
     "initramfs*/etc/initramfs-tools/scripts/*/*": Read(trees.image, SHELL),
     "initramfs-live/etc/initramfs-tools/*s/slipway-links": Read(trees.image, SHELL),
+    "initramfs-live/etc/initramfs-tools/hooks/slipway-anonymous": Read(trees.image, SHELL),
+    "initramfs-live/usr/lib/live/boot/*": Read(trees.image, SHELL),
     "iso/boot/grub/*": Read(trees.boot_menus, GRUB),
     "live/etc/NetworkManager/conf.d/*": Read(trees.live, NETWORK_MANAGER),
     "live/etc/ssh/*": Read(trees.live, SSHD, "etc/ssh/sshd_config.d/*"),
@@ -137,7 +141,8 @@ READ = {
     "node/etc/NetworkManager/dispatcher.d/*": Read(trees.nodes, SHELL),
     f"node/{PROFILES}/*": Read(trees.nodes, PROFILE, f"{PROFILES}/*"),
     "node/etc/apt/apt.conf.d/*": Read(trees.nodes, APT),
-    "node/etc/chrony/*": Read(trees.nodes, CHRONY),
+    "node/etc/chrony/chrony.conf": Read(trees.nodes, CHRONY),
+    "node/etc/chrony/sources.d/*": Read(trees.time_sources, CHRONY_SOURCES),
     "node/etc/default/keyboard": Read(trees.nodes, SETTINGS),
     "node/etc/fstab": Read(trees.nodes, FSTAB),
     "node/etc/modprobe.d/*": Read(trees.nodes, MODPROBE),

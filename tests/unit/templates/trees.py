@@ -14,6 +14,7 @@ from typing import Any
 
 from agent import __version__
 from agent.cluster import kit
+from agent.cluster.clock import peers
 from agent.cluster.network import csync2, firewall, tunnel
 from agent.cluster.trust import authority, identity
 from agent.cluster.trust.authority import Authority, Revoked
@@ -163,6 +164,13 @@ def members(folder: Path) -> Iterator[Path]:
             },
         )
         yield tree
+
+
+def time_sources(folder: Path) -> Iterator[Path]:
+    """The other members and the time servers of a lease, as chrony's sources."""
+    addresses, leased = ["192.0.2.2", "2001:db8::2"], "etc/chrony/sources.d/slipway-dhcp.sources"
+    peers.write_sources(addresses, folder / peers.SOURCES.relative_to("/"))
+    yield put(folder, {leased: render(f"node/{leased}", servers=addresses)})
 
 
 def kits(folder: Path) -> Iterator[Path]:
