@@ -19,7 +19,7 @@ usage: ./build.sh [COMMAND] [--mirror URL] [OPTIONS]
                           build the ISO into out/ (also without COMMAND); --refresh uses Debian's
                           newest packages, for a new release
   test [-- PYTEST ARGS]   formatting, lint, types, unit tests, QEMU tests; builds the ISO for these
-  try [--layout L] [--firmware bios|uefi] [--nodes N [--netboot]] [--keep]
+  try [--layout L] [--firmware bios|uefi] [--awkward | --nodes N [--netboot]] [--keep]
                           install the ISO in QEMU and wait until the node is ready
   serve --site FILE       feed netboot files and answers to the computers of a site
   bench serve             measure that server with simulated machines

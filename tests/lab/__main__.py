@@ -35,6 +35,11 @@ def make_parser() -> argparse.ArgumentParser:
     trying.add_argument(
         "--netboot", action="store_true", help="over the network, from a site file of ten lines"
     )
+    trying.add_argument(
+        "--awkward",
+        action="store_true",
+        help="no serial port, a clock eight hours fast, no time server, an address in 10.0.3.0/24",
+    )
     trying.add_argument("--keep", action="store_true", help="leave the node running")
     return parser
 
@@ -45,6 +50,8 @@ def main() -> int:
     chosen = parser.parse_args()
     if chosen.netboot and (chosen.keep or chosen.nodes == 1):
         parser.error("--netboot is for 2 to 8 nodes, whose network ends with the command")
+    if chosen.awkward and chosen.nodes > 1:
+        parser.error("--awkward is for one node")
     try:
         if chosen.netboot:
             tryout_netboot(chosen.nodes, chosen.firmware, folder=iso.OUT / "try-netboot")
@@ -53,7 +60,10 @@ def main() -> int:
             folder = iso.OUT / "try-fleet"
             tryout_fleet(chosen.nodes, chosen.firmware, keep=chosen.keep, folder=folder)
             return 0
-        tryout(chosen.layout, chosen.firmware, keep=chosen.keep, folder=iso.OUT / "try")
+        folder = iso.OUT / "try"
+        tryout(
+            chosen.layout, chosen.firmware, keep=chosen.keep, folder=folder, awkward=chosen.awkward
+        )
     except SlipwayError as error:
         print(error, file=sys.stderr)
         return 1

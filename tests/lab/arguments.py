@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 from dataclasses import dataclass
+from datetime import datetime, timedelta
 from pathlib import Path
 
 from tests.lab.spec import (
@@ -78,7 +79,7 @@ def qemu_arguments(spec: MachineSpec, paths: Paths, accelerator: Accelerator) ->
         *("-qmp", f"unix:{_quoted(paths.monitor)},server=on,wait=off"),
         *("-chardev", _serial(paths)),
         *(("-serial", "null") if spec.second_line else ()),
-        *("-serial", "chardev:serial"),
+        *("-serial", "chardev:serial" if spec.serial_port else "none"),
         *_firmware(spec, paths),
         *_controllers(spec),
         *(
@@ -92,6 +93,12 @@ def qemu_arguments(spec: MachineSpec, paths: Paths, accelerator: Accelerator) ->
         *(("-incoming", f"file:{spec.incoming}") if spec.incoming else ()),
         *spec.extra,
     ]
+
+
+def rtc_arguments(spec: MachineSpec, now: datetime) -> list[str]:
+    """The arguments for a hardware clock that is wrong. now: in UTC."""
+    start = now + timedelta(seconds=spec.rtc_offset)
+    return ["-rtc", f"base={start:%Y-%m-%dT%H:%M:%S}"] if spec.rtc_offset else []
 
 
 def _quoted(path: Path) -> str:
@@ -182,7 +189,10 @@ def _user_network(name: str, network: UserNetwork) -> str:
         for forward in network.forwards
     )
     dhcp_start = f",dhcpstart={network.dhcp_start}" if network.dhcp_start else ""
-    return f"user,id={name}{'' if network.ipv4 else ',ipv4=off'}{dhcp_start}{''.join(forwards)}"
+    options = "" if network.ipv4 else ",ipv4=off"
+    options += f",net={network.cidr}" if network.cidr else ""
+    options += ",restrict=on" if network.isolated else ""
+    return f"user,id={name}{options}{dhcp_start}{''.join(forwards)}"
 
 
 def _wire(name: str, test: Path, machine: Path) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import socket
+import time
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -10,12 +11,14 @@ from pathlib import Path
 from tests.lab.accelerator import own_time
 from tests.lab.answers import ADDRESS, GUESTS_START, Answer, as_toml
 from tests.lab.arguments import Accelerator
+from tests.lab.errors import LabTimeout
 from tests.lab.layouts import Layout
 from tests.lab.machine import Machine
 from tests.lab.serial import Line, Serial
 from tests.lab.spec import Disk, FirmwareName, Forward, MachineSpec, Medium, Nic, UserNetwork
 from tests.lab.ssh import Key, Ssh
 from tests.lab.volume import make_volume
+from tests.lab.wait import until
 
 SSH_PORT = 22
 WEB_PORT = 9090
@@ -23,6 +26,9 @@ WEB_PORT = 9090
 MENU_LIMIT = 300.0
 REBOOT_LIMIT = 300.0
 LOGIN_LIMIT = 300.0
+# A whole installation without a serial port, where only the screen shows a failure.
+UNOBSERVED_LIMIT = 1200.0
+SCREENSHOT_SECONDS = 5.0
 # A system with much to write out takes its time.
 POWER_OFF_LIMIT = 300.0
 # Its last byte is 1 while Secure Boot is on.
@@ -154,6 +160,16 @@ def power_off(node: InstalledNode, machine: Machine) -> None:
     machine.wait_for_power_off(POWER_OFF_LIMIT)
 
 
+def _has_reset(machine: Machine) -> bool | None:
+    """Wait briefly for a reset, and take a screenshot if there is none."""
+    try:
+        machine.wait_for_reset(SCREENSHOT_SECONDS)
+    except LabTimeout:
+        machine.screenshot()
+        return None
+    return True
+
+
 def install(
     spec: MachineSpec,
     answer: Answer,
@@ -178,7 +194,12 @@ def install(
         if menu_key:
             machine.serial.wait_for(LAST_ENTRY, MENU_LIMIT * live.slowness, "the boot menu")
             machine.serial.send(menu_key)
-        seconds = follow(machine.serial, INSTALLER_MILESTONES, INSTALLER_FAILED, live.slowness)
-        machine.wait_for_reset(REBOOT_LIMIT)
+        if spec.serial_port:
+            seconds = follow(machine.serial, INSTALLER_MILESTONES, INSTALLER_FAILED, live.slowness)
+            machine.wait_for_reset(REBOOT_LIMIT)
+        else:
+            limit = UNOBSERVED_LIMIT * live.slowness
+            until(lambda: _has_reset(machine), limit, "the installer's reboot", where=spec.name)
+            seconds = {"installed": round(time.monotonic() - machine.power_on, 1)}
     volume.unlink()
     return InstalledNode(spec, home, key, accelerator, seconds), machine.power_on

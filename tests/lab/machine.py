@@ -16,7 +16,7 @@ from types import TracebackType
 from typing import Self
 
 from agent.core.command import run
-from tests.lab.arguments import FIRMWARE, Accelerator, qemu_arguments
+from tests.lab.arguments import FIRMWARE, Accelerator, qemu_arguments, rtc_arguments
 from tests.lab.dilation import dilated
 from tests.lab.errors import LabError
 from tests.lab.qmp import Qmp
@@ -66,8 +66,9 @@ class Machine:
             if spec.write_cache
             else []
         )
-        argv = qemu_arguments(spec, self.paths, accelerator)
-        argv = dilated(argv, spec.dilation, datetime.now(UTC))
+        now = datetime.now(UTC)
+        argv = qemu_arguments(spec, self.paths, accelerator) + rtc_arguments(spec, now)
+        argv = dilated(argv, spec.dilation, now)
         if not spec.outlive:
             argv = ["setpriv", "--pdeathsig", "KILL", "--", *argv]
         self._process = self._start(argv)

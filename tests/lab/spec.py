@@ -49,12 +49,15 @@ class UserNetwork:
 
     ipv4: without it only fec0::/64 is there, and nothing can be forwarded; dhcp_start: what DHCP
     offers, 10.0.2.15 by default; wire: a test can be a neighbor there, see tests.lab.wire.
+    cidr: replaces 10.0.2.0/24; isolated: nothing leaves it but the replies to forwarded ports.
     """
 
     forwards: tuple[Forward, ...] = ()
     ipv4: bool = True
     dhcp_start: str = ""
     wire: bool = False
+    cidr: str = ""
+    isolated: bool = False
 
 
 @dataclass(frozen=True)
@@ -109,6 +112,8 @@ class MachineSpec:
     assertion while one of two looked for PCI devices.
     stop_at_reboot: when the guest resets, pause and emit SHUTDOWN instead of starting again.
     second_line: people are on its second serial line, and nobody is on the first.
+    serial_port: without it, the machine's serial console stays silent.
+    rtc_offset: seconds by which its hardware clock is fast.
     incoming: the memory of a machine like this one, which it goes on with (Machine.save_memory).
     outlive: the machine may go on after the program that started it, and ends when the guest
     powers off. Others end with the program, and stay there paused after a power-off.
@@ -129,6 +134,8 @@ class MachineSpec:
     stop_at_reboot: bool = False
     incoming: Path | None = None
     second_line: bool = False
+    serial_port: bool = True
+    rtc_offset: int = 0
     outlive: bool = False
     dilation: Dilation | None = None
     write_cache: bool = False

@@ -13,6 +13,7 @@ from pathlib import Path
 from tests.lab import accelerator, iso
 from tests.lab.answers import answer
 from tests.lab.arguments import Accelerator
+from tests.lab.awkward import make_awkward, poll_until_ready
 from tests.lab.install import (
     LOGIN_LIMIT,
     InstalledNode,
@@ -35,10 +36,13 @@ QUESTIONS = (
 )
 
 
-def tryout(layout: str, firmware: FirmwareName, *, keep: bool, folder: Path) -> None:
+def tryout(
+    layout: str, firmware: FirmwareName, *, keep: bool, folder: Path, awkward: bool = False
+) -> None:
     """Install, restart without the ISO, wait until ready; `folder`/report.json holds the times.
 
-    keep: leave the node running. Raises SlipwayError when any of it fails.
+    keep: leave the node running; awkward: see tests.lab.awkward. Raises SlipwayError when any of it
+    fails.
     """
     image = iso.newest()
     shutil.rmtree(folder, ignore_errors=True)
@@ -46,11 +50,15 @@ def tryout(layout: str, firmware: FirmwareName, *, keep: bool, folder: Path) -> 
     chosen = accelerator.probe(iso.extract(image, iso.KERNEL, folder / "vmlinuz"))
     print(f"{image.name}: {firmware}, {layout}, {chosen.name}", flush=True)
     spec = replace(node_spec("try", firmware, LAYOUTS[layout]), outlive=keep)
-    wanted = answer(LAYOUTS[layout], key.public)
+    if awkward:
+        spec = make_awkward(spec)
+        print(f"It has no serial port. Its screen: {folder}/install/screen.png", flush=True)
+    wanted = answer(LAYOUTS[layout], key.public, dhcp=awkward)
     node, power_on = install(spec, wanted, image, key, chosen, folder, on_line=_show)
     machine = node.boot(folder / "boot", power_on=power_on, on_line=_show)
     try:
-        node = replace(node, seconds=node.seconds | wait_until_ready(machine))
+        ready = poll_until_ready(node, machine) if awkward else wait_until_ready(machine)
+        node = replace(node, seconds=node.seconds | ready)
         node.ssh.wait_until_up(LOGIN_LIMIT)
         _describe(node)
     except BaseException:
@@ -60,6 +68,7 @@ def tryout(layout: str, firmware: FirmwareName, *, keep: bool, folder: Path) -> 
     report.write_text(json.dumps(_report(node, layout, image), indent=2) + "\n")
     print(f"The report is in {report}.")
     if keep:
+        machine.screenshot()
         machine.leave()
         print(f"The node runs on:\n  {shlex.join(node.ssh.login)}\n  {node.web_address}")
         print(f"Switch it off with: {shlex.join([*node.ssh.login, 'poweroff'])}")

@@ -1,0 +1,53 @@
+"""A small PC at a site that gives it no help.
+
+It has no serial port, its hardware clock is eight hours fast, it reaches no time server, and DHCP
+gives it an address in 10.0.3.0/24, the network that LXC claims by default. The only ways to follow
+it are its screen, its reset, and SSH.
+"""
+
+from __future__ import annotations
+
+import json
+import time
+from dataclasses import replace
+
+from agent.core.errors import CommandTimeout
+from tests.lab.errors import LabError
+from tests.lab.install import AGENT_MILESTONES, InstalledNode
+from tests.lab.machine import Machine
+from tests.lab.spec import MachineSpec, UserNetwork
+from tests.lab.wait import until
+
+NETWORK = "10.0.3.0/24"
+CLOCK_ERROR_SECONDS = 8 * 3600
+POLL_SECONDS = 15
+
+
+def make_awkward(spec: MachineSpec) -> MachineSpec:
+    """The same disks and forwarded ports in such a machine."""
+    [nic] = spec.nics
+    assert isinstance(nic.network, UserNetwork)
+    network = replace(nic.network, cidr=NETWORK, isolated=True)
+    nics = (replace(nic, network=network),)
+    return replace(spec, nics=nics, serial_port=False, rtc_offset=CLOCK_ERROR_SECONDS)
+
+
+def poll_until_ready(node: InstalledNode, machine: Machine) -> dict[str, float]:
+    """Ask over SSH until the node is ready; returns the seconds since power-on by milestone.
+
+    Raises LabTimeout, or LabError when the agent has stopped trying.
+    """
+
+    def is_ready() -> bool | None:
+        try:
+            answer = node.ssh.run(["slipway", "status", "--json"], check=False).stdout
+        except CommandTimeout:
+            return None
+        status = json.loads(answer or "{}")
+        if status.get("stage") in ("failed", "waiting for operator"):
+            raise LabError(f"the node is not ready: {status['unmet']}", where=node.spec.name)
+        return status.get("ready") or None
+
+    limit = sum(milestone.limit for milestone in AGENT_MILESTONES) * node.spec.slowness
+    until(is_ready, limit, "the node to be ready", where=node.spec.name, interval=POLL_SECONDS)
+    return {"ready": round(time.monotonic() - machine.power_on, 1)}

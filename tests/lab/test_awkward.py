@@ -1,0 +1,36 @@
+"""The machine of `./build.sh try --awkward` becomes ready without an operator."""
+
+from __future__ import annotations
+
+import time
+from pathlib import Path
+
+import pytest
+
+from tests.lab.answers import answer
+from tests.lab.arguments import Accelerator
+from tests.lab.awkward import CLOCK_ERROR_SECONDS, make_awkward, poll_until_ready
+from tests.lab.conftest import LAYOUT
+from tests.lab.install import install, node_spec
+from tests.lab.planned_network import find_unplanned
+from tests.lab.ssh import Key
+
+pytestmark = [pytest.mark.lab, pytest.mark.matrix]
+
+
+def test_no_serial_port_a_fast_clock_no_time_server_and_the_network_of_lxc(
+    built_iso: Path, accelerator: Accelerator, key: Key, folder: Path
+) -> None:
+    spec = make_awkward(node_spec("awkward", "uefi", LAYOUT))
+    wanted = answer(LAYOUT, key.public, dhcp=True)
+    node, _ = install(spec, wanted, built_iso, key, accelerator, folder)
+    with node.boot(folder / "boot") as machine:
+        poll_until_ready(node, machine)
+        output = node.ssh.output
+        assert output("cat", "/sys/class/tty/console/active") == "tty0"
+        assert "ttyS" not in output("cat", "/proc/cmdline")
+        error = int(output("date", "+%s")) - time.time()
+        assert error == pytest.approx(CLOCK_ERROR_SECONDS, abs=600)
+        assert find_unplanned(output) == []
+        lines = output("ip", "-4", "-brief", "address", "show", "scope", "global").splitlines()
+        assert [line.split()[::2] for line in lines] == [["vmbr0", "10.0.3.15/24"]]
