@@ -154,6 +154,9 @@ NAMES = {
     "agent.guests.migration.plan": {
         "Cluster": ("agent.guests.migration.plan", "MigrationMembers"),
     },
+    "agent.guests.backup.definition": {
+        "restored": ("agent.released.backup", "restored"),
+    },
     "agent.guests.model": {
         "KINDS": ("agent.guests.definitions.model", "SHOWN_KINDS"),
         "Kind": ("agent.guests.definitions.model", "ShownKind"),

@@ -7,7 +7,10 @@ import json
 from collections.abc import Sequence
 from typing import Any, TypeAlias
 
-from agent.core.commands import Command, execute
+from agent.core.commands import Command, execute, warn
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.parts import Kind
+from agent.guest_model.policy import Operation, judge
 from agent.guests.containers import look, lxc, model, plan
 from agent.guests.containers.model import Container, Network, Record
 from agent.guests.definitions.owner import check_own
@@ -137,7 +140,15 @@ def clone(options: argparse.Namespace) -> int:
         container = Container(name=new, network=_network(options), memory_bytes=0, cores=0)
         look.check_new(container.name)
         volumes = look.volumes(source.record.storage)
-        return _do(options, plan.clone(source, container, volumes, linked=options.linked))
+        commands = plan.clone(source, container, volumes, linked=options.linked)
+        verdict = judge(ContainerConfig(source.configuration).parts, Operation.CLONE)
+        for part in verdict.omitted:
+            warn(f"{new}: left out of the clone: {part}")
+        for path in look.list_nested_subvolumes(source.name, source.record.storage):
+            warn(f"{new}: left out of the clone: btrfs subvolume {path}")
+        for part in (part for part in verdict.carried if part.kind is Kind.MOUNT):
+            warn(f"{new}: not copied, but shared with {source.name}: {part}")
+        return _do(options, commands)
 
 
 def start(options: argparse.Namespace) -> int:

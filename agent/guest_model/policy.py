@@ -38,14 +38,15 @@ class Action(Enum):
 CARRY, RECREATE, OMIT, REFUSE, SHARED = Action
 
 # A restore omits whatever gives access to the node, because a backup is not trusted. A restore
-# under another name is a restore and then a clone.
+# under another name is a restore and then a clone. A LUN's data is restored as an ordinary disk.
+# Backups have media only up to a size limit, and of host files only those that the VM boots from.
 # fmt: off
 TABLE: dict[Kind, tuple[Action, Action, Action, Action, Action, Action]] = {
     #                        backup  restore   clone     migration replication failover
     Kind.DISK:              (CARRY,  CARRY,    CARRY,    CARRY,    CARRY,      CARRY),
     Kind.NETWORK_DISK:      (REFUSE, OMIT,     REFUSE,   CARRY,    CARRY,      CARRY),
     Kind.BACKING_FILE:      (CARRY,  CARRY,    CARRY,    SHARED,   SHARED,     SHARED),
-    Kind.LUN:               (OMIT,   OMIT,     OMIT,     SHARED,   SHARED,     SHARED),
+    Kind.LUN:               (CARRY,  CARRY,    CARRY,    SHARED,   SHARED,     SHARED),
     Kind.MEDIA:             (CARRY,  CARRY,    CARRY,    SHARED,   OMIT,       SHARED),
     Kind.UEFI_VARIABLES:    (CARRY,  CARRY,    CARRY,    CARRY,    CARRY,      CARRY),
     Kind.TPM_STATE:         (CARRY,  CARRY,    CARRY,    CARRY,    CARRY,      CARRY),

@@ -24,6 +24,7 @@ from agent.core.command import run
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.guests.backup import work
+from agent.guests.backup.folder import check_inside
 from agent.guests.backup.model import is_time, name_of
 from agent.guests.backup.schedule import schedules
 from agent.guests.definitions.model import claims, copy_of, guest
@@ -68,10 +69,13 @@ def save(place: Path, keep: int) -> Path:
             hint="make a key and keep it elsewhere: see docs/backup.md; slipway backup key FILE",
         )
     folder = place / "cluster" / own_name()
+    check_inside(folder, place)
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     before = sorted(path.stem for path in folder.glob(f"*{ENDING}") if is_time(path.stem))
     made = folder / f"{name_of(datetime.now(UTC), before)}{ENDING}"
     partial = made.with_suffix(".partial")
+    # openssl would write through a symbolic link of this name.
+    partial.unlink(missing_ok=True)
     how: list[str | Path] = [
         "-binary",
         "-aes-256-gcm",

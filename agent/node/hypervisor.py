@@ -126,6 +126,22 @@ def guests(uri: str = SYSTEM) -> tuple[Guest, ...]:
         )
 
 
+def read_definition(name: str, uri: str = SYSTEM, *, stored: bool = False) -> str | None:
+    """Return one VM's current definition, or the stored one with its secrets; None if libvirt does
+    not know the VM. Raises Retry.
+    """
+    import libvirt
+
+    flags = libvirt.VIR_DOMAIN_XML_INACTIVE | libvirt.VIR_DOMAIN_XML_SECURE if stored else 0
+    with _connection(uri) as connection:
+        try:
+            return str(connection.lookupByName(name).XMLDesc(flags))
+        except libvirt.libvirtError as error:
+            if error.get_error_code() == libvirt.VIR_ERR_NO_DOMAIN:
+                return None
+            raise
+
+
 def active(uri: str = SYSTEM) -> dict[str, bool]:
     """Virtual machines that are on, and whether each runs or is paused. Raises Retry."""
     import libvirt

@@ -1,79 +1,88 @@
-"""The definition of a virtual machine that is restored from a backup."""
+"""What a backup saves of a VM's definition, and the definition of a restored VM. Pure."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+import re
+from collections.abc import Mapping
 from pathlib import Path
-from xml.etree import ElementTree
-from xml.etree.ElementTree import Element, SubElement
 
 from agent.core.errors import SlipwayError
+from agent.guest_model import firmware, restore
+from agent.guest_model.parts import Kind, Part, Source
+from agent.guest_model.policy import Operation, judge
+from agent.guest_model.vm import DRIVES, Vm
 
 RAW = "raw"
-# virtnbdbackup leaves disks out that have another type, those of Ceph and GlusterFS, and ends well.
+# The types of <disk> that virtnbdbackup can read.
 SAVED = ("file", "block", "volume")
+# A target becomes a part of file names.
+TARGET = re.compile(r"[a-z]+[0-9]*")
 
 
 def disks_of(xml: str) -> dict[str, str]:
-    """For each disk, by its name in the machine ("vda"), its format. Raises SlipwayError when one
+    """For each disk or LUN, by its target ("vda"), its format. Raises SlipwayError when one
     cannot be in a backup.
     """
-    found = {}
-    for disk in _disks(ElementTree.fromstring(xml)):
-        if disk.get("type") not in SAVED:
+    vm, found = Vm(xml), {}
+    for part in vm.parts_of(*DRIVES):
+        if not TARGET.fullmatch(part.name):
+            raise SlipwayError(f"the VM's definition has a drive with the target {part.name!r}")
+    refused = judge(vm.parts, Operation.BACKUP).refused
+    for part in vm.parts_of(Kind.DISK, Kind.LUN, Kind.NETWORK_DISK):
+        if part in refused or part.source is None or part.source.protocol:
             raise SlipwayError(
-                f"the disk {_target(disk)} cannot be in a backup: QEMU itself reaches its server",
-                hint="copy it with the means of its storage",
+                f"the disk {part.name} cannot be in a backup: network disks are not supported",
+                hint="back it up with the tools of its storage",
             )
-        driver = disk.find("driver")
-        found[_target(disk)] = RAW if driver is None else driver.get("type", RAW)
+        found[part.name] = part.source.format or RAW
     return found
 
 
 def variables_of(xml: str) -> str:
-    """The file with the variables of the machine's firmware, empty without one."""
-    return ElementTree.fromstring(xml).findtext("os/nvram") or ""
+    """The file with the VM's UEFI variables, empty if the definition names none."""
+    sources = (part.source for part in Vm(xml).parts_of(Kind.UEFI_VARIABLES))
+    return next((source.path for source in sources if source), "")
 
 
-def restored(xml: str, name: str, places: Mapping[str, Path]) -> str:
-    """The definition with disks at their new places, by their names in the machine: devices, or
-    qcow2 files.
+def list_unsaved(vm: Vm, media: Mapping[str, Path]) -> tuple[Part, ...]:
+    """Return the parts that a backup lacks. media: those that it has, by their targets."""
+    boot_files = restore.list_boot_files(vm)
+    omitted = judge(vm.parts, Operation.BACKUP).omitted
+    return (
+        *(part for part in vm.parts_of(Kind.MEDIA) if part.name not in media),
+        *(part for part in omitted if part.name not in boot_files),
+    )
 
-    Under another name the machine is another one: with a UUID, network addresses and firmware
-    variables of its own.
+
+def adapt(
+    vm: Vm, name: str, uuid: str, sources: Mapping[str, Source], boot_files: Mapping[str, Path]
+) -> tuple[Vm, tuple[Part, ...]]:
+    """Return the definition of a restored VM, and the parts that were left out of it.
+
+    A backup is not trusted, so the result names only files that the restore creates: the sources of
+    drives by their targets, and boot files by their names. Under another name the VM gets a new
+    identity, with `uuid`.
     """
-    domain = ElementTree.fromstring(xml)
-    for disk in _disks(domain):
-        if place := places.get(_target(disk)):
-            _move(disk, place)
-    if domain.findtext("name") != name:
-        _make_new(domain, name)
-    return ElementTree.tostring(domain, encoding="unicode") + "\n"
+    omitted = [
+        part
+        for part in judge(vm.parts, Operation.RESTORE).omitted
+        if part.kind is not Kind.HOST_FILE or part.name not in boot_files
+    ]
+    omitted += [part for part in vm.parts_of(*DRIVES) if part.name not in sources]
+    new = restore.with_boot_files(restore.with_own_drives(vm.without(omitted), sources), boot_files)
+    new = restore.confine(new).with_new_generation_id()
+    if vm.name != name:
+        new = new.as_clone(name, uuid)
+    return new.with_variables_at(_choose_variables(new)), tuple(dict.fromkeys(omitted))
 
 
-def _disks(domain: Element) -> Iterator[Element]:
-    yield from domain.findall("devices/disk[@device='disk']")
+def describe_disk(place: Path) -> Source:
+    """Return the source of a restored disk: a raw device, or a qcow2 file."""
+    return Source(str(place), format=RAW if place.is_relative_to("/dev") else "qcow2")
 
 
-def _target(disk: Element) -> str:
-    target = disk.find("target")
-    return "" if target is None else target.get("dev", "")
-
-
-def _move(disk: Element, place: Path) -> None:
-    for old in (*disk.findall("source"), *disk.findall("backingStore")):
-        disk.remove(old)
-    device = place.is_relative_to("/dev")
-    disk.set("type", "block" if device else "file")
-    SubElement(disk, "source", {"dev" if device else "file": str(place)})
-    for driver in disk.findall("driver"):
-        driver.set("type", RAW if device else "qcow2")
-
-
-def _make_new(domain: Element, name: str) -> None:
-    for parent, child in (("devices/interface", "mac"), ("os", "nvram"), (".", "uuid")):
-        for element in domain.findall(parent):
-            for old in element.findall(child):
-                element.remove(old)
-    for element in domain.findall("name"):
-        element.text = name
+def _choose_variables(vm: Vm) -> Path:
+    """The file keeps its name only if it is in libvirt's folder."""
+    path = Path(variables_of(vm.xml))
+    own = path.parent == firmware.VARIABLES_FOLDER and path.name != ".."
+    return path if own else firmware.default_variables(vm.name)

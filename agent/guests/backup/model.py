@@ -9,7 +9,10 @@ from datetime import MAXYEAR, UTC, datetime, timedelta
 from pathlib import Path
 from typing import Literal
 
+from agent.core.bounded import read_bounded
 from agent.core.errors import SlipwayError
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.vm import Vm
 
 Kind = Literal["vm", "container"]
 KINDS: tuple[Kind, ...] = ("vm", "container")
@@ -17,12 +20,10 @@ KINDS: tuple[Kind, ...] = ("vm", "container")
 TIME = "%Y%m%dT%H%M%SZ"
 COMPLETE = re.compile(r"\d{8}T\d{6}Z", re.ASCII)
 PARTIAL = ".partial"
-# The definition that a backup has, and what in it no other guest of the same name has.
+# The definition that a backup has.
 DEFINITIONS: dict[Kind, str] = {"vm": "vmconfig.copy.xml", "container": "config"}
-OWNERS: dict[Kind, re.Pattern[str]] = {
-    "vm": re.compile(r"<uuid>([^<]+)</uuid>"),
-    "container": re.compile(r"^lxc\.net\.0\.hwaddr\s*=\s*(\S+)", re.MULTILINE),
-}
+# The limit for a definition or a record in a backup.
+MAX_TEXT_BYTES = 10 << 20
 
 
 @dataclass(frozen=True)
@@ -83,12 +84,14 @@ def is_time(name: str) -> bool:
 
 
 def _owner(kind: Kind, folder: Path) -> str:
-    try:
-        text = (folder / DEFINITIONS[kind]).read_text(errors="replace")
-    except OSError:
+    path = folder / DEFINITIONS[kind]
+    if path.is_symlink() or not path.is_file():
         return ""
-    found = OWNERS[kind].search(text)
-    return found[1] if found else ""
+    try:
+        text = read_bounded(path, MAX_TEXT_BYTES).decode(errors="replace")
+        return Vm(text).uuid if kind == "vm" else ContainerConfig(text).mac
+    except SlipwayError:
+        return ""
 
 
 def choose(backups: Sequence[Backup], guest: str, time: str | None) -> Backup:

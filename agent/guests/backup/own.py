@@ -6,17 +6,23 @@ off; and a container that has come from another node has left its record there.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from xml.etree import ElementTree
+
 from agent.cluster import local
 from agent.cluster.names import own_name
-from agent.cluster.pacemaker import configuration
+from agent.cluster.network.csync2 import COPIES
+from agent.cluster.pacemaker import configuration, monitor
+from agent.cluster.pacemaker.ask import ask
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.command import run
-from agent.core.errors import CommandFailed, CommandTimeout
+from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError
+from agent.guest_model.vm import Vm
 from agent.guests.containers import look
 from agent.guests.containers.model import Record, folder_of
 from agent.guests.containers.plan import RECORD, Seen
 from agent.guests.containers.volumes import volumes_of
-from agent.guests.definitions.model import Claim, Kind, claims, copy_of, guest, key
+from agent.guests.definitions.model import SUFFIXES, Claim, Kind, claims, copy_of, guest, key
 from agent.node import config, hypervisor
 from agent.node.storage import Zfs
 
@@ -56,8 +62,37 @@ def _claims() -> dict[str, Claim]:
 
 def definition(name: str) -> tuple[str, bool]:
     """The definition of a machine, and whether libvirt knows it."""
-    found = next((each.xml for each in hypervisor.guests() if each.name == name), None)
+    found = hypervisor.read_definition(name)
     return (copy_of(key("vm", name)).read_text(), False) if found is None else (found, True)
+
+
+def read_stored(name: str, xml: str) -> Vm:
+    """Return the definition of the VM's next start, with secrets. xml: from `definition`."""
+    return Vm(hypervisor.read_definition(name, stored=True) or xml)
+
+
+def list_vms() -> tuple[Vm, ...]:
+    """Return every VM that this node knows, including those of other members."""
+    copies = (path.read_text() for path in COPIES.glob(f"vm-*{SUFFIXES['vm']}"))
+    return tuple(map(Vm, (*(each.xml for each in hypervisor.guests()), *copies)))
+
+
+def read_activity(name: str, disks: Iterable[str]) -> object:
+    """Return something that changes when a stopped VM starts on any member, however briefly.
+
+    Raises SlipwayError if Pacemaker runs the VM now, or cannot be asked.
+    """
+    resource, operations = key("vm", name), []
+    if local.configured():
+        for each in monitor.resources(ElementTree.fromstring(monitor.query())):
+            if each.id == resource and (each.active or each.node):
+                raise SlipwayError(f"{name} has started on {each.node}", hint="back it up there")
+        status = ElementTree.fromstring(ask("cibadmin", "--query", "--scope", "status"))
+        history = status.iterfind(f".//lrm_resource[@id='{resource}']/lrm_rsc_op")
+        operations = [each.attrib for each in history if each.get("operation") != "monitor"]
+    # Pacemaker's history is needed for block devices, whose times do not change.
+    times = [run(["stat", "-L", "--cached=never", "--format=%y %s", disk]).stdout for disk in disks]
+    return operations, times
 
 
 def container(name: str) -> Seen:

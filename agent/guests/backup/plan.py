@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+import functools
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -18,9 +19,14 @@ from agent.core.commands import (
     write_file,
 )
 from agent.core.proofs import absent, proof
+from agent.guest_model.restore import list_boot_files
+from agent.guest_model.vm import Vm
 from agent.guests.backup import pieces
 from agent.guests.backup.definition import RAW, variables_of
+from agent.guests.backup.extras import Extras, restore_extras, save_extras, write_secret
+from agent.guests.backup.folder import read_state
 from agent.guests.backup.model import DEFINITIONS, PARTIAL, Backup, Kind, folder_of
+from agent.guests.backup.virtnbd import show_warnings
 from agent.guests.containers.guest import restore as unpack
 from agent.guests.containers.lxc import restored
 from agent.guests.containers.model import CONFIGURATION, Record
@@ -43,49 +49,75 @@ TAR = ("--numeric-owner", "--xattrs", "--xattrs-include=*", "--acls", "--zstd", 
 QUIET = "--warning=no-file-ignored"
 
 
-def backup_vm(place: Path, guest: str, time: str, raw: Sequence[str] = ()) -> tuple[Command, ...]:
+def backup_vm(
+    place: Path,
+    guest: str,
+    time: str,
+    raw: Sequence[str] = (),
+    *,
+    disks: Iterable[str] = (),
+    extras: Extras | None = None,
+) -> tuple[Command, ...]:
     """A copy of all disks of a virtual machine, as they are in one moment, running or not.
 
     raw: those with this format. virtnbdbackup keeps them as images, into which it would write
-    compressed blocks, and all that is zero on a volume.
+    compressed blocks, and all that is zero on a volume. disks: all that the backup must have.
     """
     begin, end = _frame(place, "vm", guest, time)
+    partial = Path(_partial(end))
     compress = () if raw else ("--compress",)
     options = ("--level", "copy", "--raw", *compress, "--noprogress", "--nocolor")
-    thin = (command("fallocate", "--dig-holes", data_of(Path(_partial(end)), disk)) for disk in raw)
+    thin = (command("fallocate", "--dig-holes", data_of(partial, disk)) for disk in raw)
     scratch = ("--scratchdir", SCRATCH, "--socketfile", SCRATCH / f"{guest}.socket")
+    copy = command("virtnbdbackup", "--domain", guest, *options, *scratch, "--output", partial)
+    saved = tuple(
+        proof("test", "-s", data_of(partial, disk), says="", otherwise=f"{disk} was not saved")
+        for disk in disks
+    )
     return (
         command("install", "--directory", "--owner", QEMU_USER, "--mode=0700", SCRATCH),
         *begin,
-        command("virtnbdbackup", "--domain", guest, *options, *scratch, "--output", _partial(end)),
+        *(save_extras(extras, partial) if extras else ()),
+        replace(copy, guard=functools.partial(show_warnings, guest)),
         # Not every file system can.
         *(replace(each, may_fail=True) for each in thin),
         _on_disk(end),
-        end,
+        replace(end, proofs=saved),
     )
 
 
 def backup_off_vm(
-    place: Path, guest: str, time: str, xml: str, disks: Mapping[str, tuple[str, str]]
+    place: Path,
+    guest: str,
+    time: str,
+    xml: str,
+    disks: Mapping[str, tuple[str, str]],
+    *,
+    extras: Extras | None = None,
 ) -> tuple[Command, ...]:
     """A copy of a machine that libvirt does not know, as Pacemaker alone starts it.
 
     disks: format and path of each, by its name in the machine. It may start meanwhile: then nothing
-    is kept.
+    is kept. The files have the names that virtnbdbackup would give them.
     """
     begin, end = _frame(place, "vm", guest, time)
     partial = Path(_partial(end))
+    # A lock on the images would make a start fail, and the VM is more important than its backup.
     read = ("qemu-img", "convert", "--force-share", "-c", "-O", "qcow2")
     off = absent("virsh", "domid", guest, otherwise=f"{guest} has started meanwhile")
-    variables = command("cp", variables_of(xml), partial)
+    files = filter(None, [variables_of(xml), *map(str, list_boot_files(Vm(xml)).values())])
     return (
         *begin,
-        write_file(partial / DEFINITIONS["vm"], xml),
+        write_secret(partial / DEFINITIONS["vm"], xml.encode()),
+        *(save_extras(extras, partial) if extras else ()),
         *(
             command(*read, "-f", form, path, image_of(partial, disk))
             for disk, (form, path) in disks.items()
         ),
-        *((replace(variables, may_fail=True),) if variables_of(xml) else ()),
+        *(
+            replace(command("cp", file, partial), may_fail=True, warnings=EVERY_LINE)
+            for file in files
+        ),
         _on_disk(end),
         replace(end, proofs=(off,)),
     )
@@ -162,7 +194,7 @@ def _frame(place: Path, kind: Kind, guest: str, time: str) -> tuple[tuple[Comman
     begin = (
         command("install", "--directory", "--mode=0700", folder),
         command("find", folder, *old),
-        _surely_own(make_folder(partial)),
+        _surely_own(make_folder(partial, "0700")),
     )
     return begin, command("mv", "--no-target-directory", partial, complete)
 
@@ -197,13 +229,21 @@ def restore_vm(
     disks: Mapping[str, str],
     images: Path,
     volumes: Mapping[str, Volume] | None = None,
+    *,
+    state: Mapping[str, bytes] | None = None,
+    copies: Mapping[Path, Path] | None = None,
+    autostart: bool = False,
 ) -> tuple[Command, ...]:
     """A virtual machine as it was, under this name; its disks become qcow2 files among the images,
     or volumes of a pool.
 
     xml: its new definition; disks: their formats, by their names in the machine; volumes: the same
-    with the new volumes, which are devices in the folder `images` of their pool.
+    with the new volumes, which are devices in the folder `images` of their pool. state: UEFI
+    variables and TPM state, by default those in the backup; copies: the backup's file for each new
+    medium or boot file.
     """
+    vm = Vm(xml)
+    state = read_state(backup.path, vm) if state is None else state
     new = volumes or {}
     folder = (SCRATCH if volumes else images) / f".restore-{name}"
     # Nobody else's: one restore of a name goes on at a time, and no guest's disk lies in it.
@@ -214,20 +254,21 @@ def restore_vm(
     mine = [proof("virsh", "domblklist", name, says=str(place)) for place in places.values()]
     defined = make(
         *("virsh", "define", "/dev/stdin"),
-        # The variables of its firmware may be older.
-        undo=("virsh", "undefine", name, "--keep-nvram"),
+        # The firmware state is taken back separately: there may have been some before.
+        undo=("virsh", "undefine", name, "--keep-nvram", "--keep-tpm"),
         mine=next(iter(mine), None),
     )
     return (
         remove,
-        make_folder(folder),
+        make_folder(folder, "0700"),
         *(
             each
             for target, form in disks.items()
             for each in _restore_disk(backup, target, form, folder, places[target], new.get(target))
         ),
-        *_restore_variables(backup, variables_of(xml)),
+        *restore_extras(vm, state, copies or {}),
         replace(defined, input=xml, proofs=(free,)),
+        *([command("virsh", "autostart", name)] if autostart else []),
         replace(remove, may_fail=True),
     )
 
@@ -246,9 +287,7 @@ def _restore_disk(
         yield pieces.unpack(data, folder / target)
         data, form = folder / target, RAW
     elif form != RAW:
-        options = ("--noprogress", "--nocolor", "--logfile", folder / "log")
-        places = ("--input", backup.path, "--output", folder)
-        yield command("virtnbdrestore", *options, "--sequence", data.name, *places)
+        yield from _restore_stream(backup.guest, data, folder)
         data = folder / target
     if volume:
         made = ("vol-create-as", volume.pool, volume.name, f"{volume.size}B", "--allocation", "0")
@@ -259,11 +298,17 @@ def _restore_disk(
     yield make("ln", whole, disk, undo=("rm", disk))
 
 
-def _restore_variables(backup: Backup, path: str) -> Iterator[Command]:
-    """Those of the firmware, unless they are there. Without any, libvirt makes new ones."""
-    if path:
-        kept = command("cp", "--update=none", backup.path / Path(path).name, path)
-        yield replace(kept, may_fail=True)
+def _restore_stream(guest: str, data: Path, folder: Path) -> Iterator[Command]:
+    """virtnbdrestore creates the firmware files that the definition beside a stream names, and
+    passes options from there to qemu-img. So it gets a folder with the stream and nothing else.
+    """
+    given = folder / f"{data.name}.input"
+    options = ("--noprogress", "--nocolor", "--logfile", folder / "log", "--sequence", data.name)
+    unpack_stream = command("virtnbdrestore", *options, "--input", given, "--output", folder)
+    yield make_folder(given)
+    yield command("ln", "--symbolic", data, given / data.name)
+    yield write_file(given / DEFINITIONS["vm"], "<domain/>")
+    yield replace(unpack_stream, guard=functools.partial(show_warnings, guest))
 
 
 def disk_place(images: Path, name: str, target: str, volume: Volume | None = None) -> Path:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import json
-import re
 import sys
 from collections.abc import Sequence
 from contextlib import nullcontext
@@ -14,17 +12,18 @@ from xml.etree import ElementTree
 from agent.cluster import local
 from agent.core import formats
 from agent.core.command import run
-from agent.core.commands import Command, explain, perform
+from agent.core.commands import Command, explain, perform, warn
 from agent.core.errors import SlipwayError
 from agent.core.lock import locked
-from agent.guests.backup import definition, own, pieces, plan
-from agent.guests.backup.definition import RAW
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.policy import Operation, judge
+from agent.guests.backup import folder, own, plan, vms
 from agent.guests.backup.model import (
-    DEFINITIONS,
     KINDS,
     Backup,
     Kind,
     choose,
+    folder_of,
     list_backups,
     name_of,
     outdated,
@@ -33,12 +32,10 @@ from agent.guests.containers import look, lxc
 from agent.guests.containers.model import CONFIGURATION
 from agent.guests.containers.model import folder_of as container_folder
 from agent.guests.definitions.model import check_name
-from agent.guests.definitions.needs import path_of
 from agent.node import config
 from agent.node.guest_lock import lock_guest
 from agent.node.storage import Directory
 from agent.storages import registry
-from agent.storages.disks import disks_of
 from agent.storages.images import POOL_PATH
 
 # The folder of backups on a storage, beside the disks.
@@ -46,9 +43,6 @@ FOLDER = "backup"
 LOCK = Path("/run/slipway-backup.lock")
 # libvirt's kinds of pools by what their volumes are.
 FILES, DEVICES = ("dir", "fs", "netfs"), ("zfs", "logical")
-# In the head of what virtnbdbackup has of a disk.
-VIRTUAL_SIZE = re.compile(rb'"virtualSize": (\d+)')
-MEGABYTE = 1 << 20
 
 
 def place_of(word: str) -> Path:
@@ -60,12 +54,13 @@ def place_of(word: str) -> Path:
     storage = registry.load().get(word)
     if storage is None:
         raise SlipwayError(f"there is no storage {word}", hint="see: slipway storage list")
-    folder = storage.folder(word)
-    if folder is None:
+    root = storage.folder(word)
+    if root is None:
         raise SlipwayError("backups are files, and the storage has none", where=f"storage {word}")
-    if storage.MOUNTED and not folder.is_mount():
+    if storage.MOUNTED and not root.is_mount():
         raise SlipwayError("the storage is not in use", where=f"storage {word}")
-    return folder / FOLDER
+    folder.check_inside(root / FOLDER, root)
+    return root / FOLDER
 
 
 def guests() -> dict[str, Kind]:
@@ -99,7 +94,7 @@ def _run_backups(names: Sequence[str], place: Path, keep: int, *, show: bool) ->
             with lock_guest(name, "backup", skip=show):
                 _run(_plan(name, kind, place), show=show)
             _run(plan.forget(_outdated(name, kind, place, keep)), show=show)
-        except SlipwayError as error:
+        except (SlipwayError, OSError) as error:
             failed.append(f"{name}: {error}")
     return tuple(failed)
 
@@ -111,21 +106,18 @@ def _outdated(name: str, kind: Kind, place: Path, keep: int) -> tuple[Backup, ..
 
 
 def _plan(name: str, kind: Kind, place: Path) -> tuple[Command, ...]:
-    before = [each.time for each in list_backups(place, kind, name)]
-    time = name_of(datetime.now(UTC), before)
+    folder.check_inside(folder_of(place, kind, name), place)
+    time = name_of(datetime.now(UTC), [each.time for each in list_backups(place, kind, name)])
     if kind == "vm":
-        xml, here = own.definition(name)
-        formats = definition.disks_of(xml)
-        if not here:
-            found = {disk.target: path_of(disk.place) for disk in disks_of(xml, registry.load())}
-            disks = {target: (form, found[target]) for target, form in formats.items()}
-            return plan.backup_off_vm(place, name, time, xml, disks)
-        raw = [disk for disk, form in formats.items() if form == RAW]
-        return plan.backup_vm(place, name, time, raw)
+        return vms.plan_backup(name, place, time)
     seen = own.container(name)
     if not seen.configuration:
         raise SlipwayError("its configuration is missing", where=str(container_folder(name)))
+    for part in judge(ContainerConfig(seen.configuration).parts, Operation.BACKUP).omitted:
+        warn(f"{name}: not in the backup: {part}")
     storage = seen.record.storage
+    for path in look.list_nested_subvolumes(name, storage):
+        warn(f"{name}: not in the backup: btrfs subvolume {path}")
     leftover = look.has_disk(plan.copy_of(name), storage)
     return plan.backup_container(place, seen, look.volumes(storage), time, leftover=leftover)
 
@@ -145,8 +137,9 @@ def restore(
     """
     found = [each for kind in KINDS for each in list_backups(place, kind, check_name(guest))]
     backup = choose(found, guest, time)
+    folder.check_files(backup.path, place)
     if (version := backup.path / formats.KEY).exists():
-        formats.check(_read(version), backup.path)
+        formats.check(folder.read_text(version), backup.path)
     with lock_guest(check_name(name), "restore", skip=show):
         _restore(backup, name, storage, show=show)
 
@@ -156,42 +149,21 @@ def _restore(backup: Backup, name: str, storage: str | None, *, show: bool) -> N
         raise SlipwayError(
             f"there is a guest {name}", hint="remove it first, or restore under another name: --as"
         )
-    how = _restore_vm if backup.kind == "vm" else _restore_container
+    if backup.kind == "vm":
+        commands = _restore_vm(backup, name, storage, show=show)
+    else:
+        commands = _restore_container(backup, name, storage)
     tell = (plan.TELL,) if local.configured() else ()
-    _run((*how(backup, name, storage), *tell), show=show)
+    _run((*commands, *tell), show=show)
 
 
-def _restore_vm(backup: Backup, name: str, storage: str | None) -> tuple[Command, ...]:
-    xml = _read(backup.path / DEFINITIONS["vm"])
-    disks = {
-        target: _form(backup, target, form) for target, form in definition.disks_of(xml).items()
-    }
+def _restore_vm(
+    backup: Backup, name: str, storage: str | None, *, show: bool
+) -> tuple[Command, ...]:
     images, devices = _pool(storage) if storage else (_images(), False)
-    volumes = {
-        target: plan.Volume(storage or "", f"{name}-{target}", _size(backup, target, form))
-        for target, form in disks.items()
-        if devices
-    }
-    places = {
-        target: plan.disk_place(images, name, target, volumes.get(target)) for target in disks
-    }
-    taken = [str(path) for path in places.values() if path.exists()]
-    if taken:
-        raise SlipwayError(f"there are files already: {', '.join(taken)}", hint="move them away")
-    for target in (target for target, form in disks.items() if form == plan.PIECES):
-        if missing := pieces.lost(plan.data_of(backup.path, target)):
-            what = f"{missing} bytes of {target} are not in this backup of an earlier version"
-            print(f"{what}: check its file systems, and the largest files", file=sys.stderr)
-    new = definition.restored(xml, name, places)
-    return plan.restore_vm(backup, name, new, disks, images, volumes)
-
-
-def _form(backup: Backup, target: str, form: str) -> str:
-    """What the backup has of a disk. form: the disk's own."""
-    if plan.image_of(backup.path, target).exists():
-        return plan.IMAGE
-    compressed = form == RAW and pieces.is_compressed(plan.data_of(backup.path, target))
-    return plan.PIECES if compressed else form
+    if storage and devices:
+        return vms.plan_restore(backup, name, images, POOL_PATH, storage, show=show)
+    return vms.plan_restore(backup, name, images, images, show=show)
 
 
 def _pool(name: str) -> tuple[Path, bool]:
@@ -205,24 +177,6 @@ def _pool(name: str) -> tuple[Path, bool]:
             hint="restore them to another one, and copy them with the means of the storage",
         )
     return Path(path), kind in DEVICES
-
-
-def _size(backup: Backup, target: str, form: str) -> int:
-    """The bytes of a volume that holds the disk, in whole megabytes. Raises SlipwayError."""
-    path = plan.data_of(backup.path, target)
-    if form == plan.IMAGE:
-        image = plan.image_of(backup.path, target)
-        said = run(["qemu-img", "info", "--output=json", image]).stdout
-        size = int(json.loads(said)["virtual-size"])
-    elif form in (RAW, plan.PIECES):
-        size = path.stat().st_size
-    else:
-        with path.open("rb") as data:
-            found = VIRTUAL_SIZE.search(data.read(4096))
-        if found is None:
-            raise SlipwayError("the backup does not say how large the disk is", where=str(path))
-        size = int(found[1])
-    return -(-size // MEGABYTE) * MEGABYTE
 
 
 def _images() -> Path:
@@ -246,20 +200,12 @@ def _restore_container(backup: Backup, name: str, storage: str | None) -> tuple[
         own = look.choose_storage(settings, storage)
         record = record.model_copy(update={"storage": own})
     volumes = look.volumes(record.storage)
-    text, left = lxc.restored(_read(backup.path / CONFIGURATION), name, volumes.rootfs(name))
+    saved = folder.read_text(backup.path / CONFIGURATION)
+    text, left = lxc.restored(saved, name, volumes.rootfs(name))
     if left:
         lines = "\n".join(f"  {line}" for line in left)
         print(f"left out of its configuration, look at them first:\n{lines}", file=sys.stderr)
     return plan.restore_container(backup, record, volumes, text)
-
-
-def _read(path: Path) -> str:
-    try:
-        return path.read_text()
-    except OSError as error:
-        raise SlipwayError("the backup cannot be read", where=str(path), hint=error.strerror) from (
-            error
-        )
 
 
 def _run(commands: Sequence[Command], *, show: bool) -> None:

@@ -154,6 +154,17 @@ def has_disk(name: str, storage: GuestStorage) -> bool:
             assert_never(storage)
 
 
+def list_nested_subvolumes(name: str, storage: GuestStorage) -> tuple[str, ...]:
+    """Return the btrfs subvolumes inside a container's disk. A snapshot has them only as empty
+    directories, so backups and clones lack their files.
+    """
+    if not isinstance(storage, Directory):
+        return ()
+    root = volumes_of(storage).path(name)
+    lines = run(["btrfs", "subvolume", "list", "-o", root], check=False).stdout.splitlines()
+    return tuple(f"/{path}" for line in lines if (path := line.partition(f"{root.name}/")[2]))
+
+
 def disk_of(name: str, storage: GuestStorage) -> str:
     """What the storage calls the container's disk, and never calls another."""
     said = " ".join(run(volumes_of(storage).question(name)).stdout.split())

@@ -9,6 +9,8 @@ from pathlib import Path
 
 from agent.core.commands import Command, command
 from agent.core.template import render
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.policy import Operation, judge
 from agent.guests.containers.guest import FIRST_ID, IDS
 from agent.guests.containers.model import CONFIGURATION, UNITS, Container, Network, folder_of
 
@@ -19,7 +21,6 @@ TAKEN = re.compile(
     r"|net\.\d+\.(type|name|flags|link|hwaddr|mtu|veth\.vlan\.[a-z.]+|ipv[46]\.(address|gateway)))"
 )
 PLAIN = re.compile(r"[A-Za-z0-9_.:/ -]*")
-LINE = re.compile(r"\s*(?P<key>lxc\.[^\s=]+)\s*=\s*(?P<value>.*?)\s*")
 # Seconds that a container has to shut down before it is killed.
 STOP_SECONDS = 60
 # The kernel's, in microseconds, where a limit of processor time names none.
@@ -35,11 +36,7 @@ def configuration(container: Container, rootfs: str) -> str:
 
 def values(text: str) -> dict[str, tuple[str, ...]]:
     """The values of each key of a configuration."""
-    found: dict[str, tuple[str, ...]] = {}
-    for line in text.splitlines():
-        if match := LINE.fullmatch(line):
-            found[match["key"]] = (*found.get(match["key"], ()), match["value"])
-    return found
+    return dict(ContainerConfig(text).values)
 
 
 @dataclass(frozen=True)
@@ -84,21 +81,22 @@ def restored(text: str, name: str, rootfs: str) -> tuple[str, tuple[str, ...]]:
         and (not key.endswith(".type") or set(found) == {"veth"})
     }
     mine: dict[str, tuple[str, ...]] = {key: () for key in own if TAKEN.fullmatch(key)}
-    after = _replaced(made, mine | taken)
-    known = values(after)
+    after = ContainerConfig(made).with_values(mine | taken)
     left = (
-        line
-        for line in text.splitlines()
-        if (match := LINE.fullmatch(line))
-        and match["key"] not in ("lxc.uts.name", "lxc.rootfs.path")
-        and match["value"] not in known.get(match["key"], ())
+        str(line)
+        for line in ContainerConfig(text).lines
+        if line.key not in ("lxc.uts.name", "lxc.rootfs.path")
+        and line.value not in after.values.get(line.key, ())
     )
-    return after, tuple(left)
+    return after.text, tuple(left)
 
 
 def cloned(text: str, name: str, rootfs: str, network: Network) -> str:
     """The configuration of a clone: as its source's, but for what only one may have."""
+    source = ContainerConfig(text)
     new: dict[str, Sequence[str]] = {
+        # LXC generates addresses for further network interfaces.
+        **{key: () for key in source.values if key.endswith(".hwaddr")},
         "lxc.uts.name": (name,),
         "lxc.rootfs.path": (rootfs,),
         "lxc.net.0.hwaddr": (network.mac,),
@@ -108,26 +106,7 @@ def cloned(text: str, name: str, rootfs: str, network: Network) -> str:
         gateways = [each for each in network.gateways if (":" in each) == (version == 6)]
         new[f"lxc.net.0.ipv{version}.address"] = own
         new[f"lxc.net.0.ipv{version}.gateway"] = gateways
-    return _replaced(text, new)
-
-
-def _replaced(text: str, new: Mapping[str, Sequence[str]]) -> str:
-    """The text with these keys' lines replaced: in place of the first, else at the end."""
-    left = dict(new)
-    lines = []
-    for line in text.splitlines():
-        match = LINE.fullmatch(line)
-        if match is None or match["key"] not in new:
-            lines.append(line)
-        else:
-            lines += _lines(match["key"], left.pop(match["key"], ()))
-    for key, own in left.items():
-        lines += _lines(key, own)
-    return "\n".join(lines) + "\n"
-
-
-def _lines(key: str, own: Sequence[str]) -> list[str]:
-    return [f"{key} = {value}" for value in own]
+    return source.without(judge(source.parts, Operation.CLONE).omitted).with_values(new).text
 
 
 def start(name: str) -> tuple[Command, ...]:

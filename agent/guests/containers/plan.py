@@ -7,6 +7,8 @@ from pathlib import Path
 
 from agent.core.commands import Command, destroy, make_folder, remove_tree, write_file
 from agent.core.proofs import Proof, absent, proof
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.policy import Operation, judge
 from agent.guests.containers import guest, lxc
 from agent.guests.containers.model import (
     CONFIGURATION,
@@ -67,6 +69,11 @@ def clone(
         raise ContainerError(
             f"{source.name} runs, and its storage cannot copy a disk that is in use",
             hint=f"run: slipway container stop {source.name}",
+        )
+    if refused := judge(ContainerConfig(source.configuration).parts, Operation.CLONE).refused:
+        raise ContainerError(
+            f"{source.name} cannot be cloned with these: {', '.join(map(str, refused))}",
+            hint=f"remove them from {folder_of(source.name) / CONFIGURATION} first",
         )
     copy = volumes.linked_clone if linked else volumes.full_clone
     text = lxc.cloned(source.configuration, name, volumes.rootfs(name), container.network)

@@ -151,3 +151,11 @@ boot = { esps = [], kernel_parameters = [] }""",
         (tmp_path / name).write_text(content)
     restore = f"slipway backup restore web --from nas --storage {pool}"
     assert restore in recovery.commands(tmp_path, "nas")
+
+
+def test_settings_are_not_written_through_a_link(key: Path, tmp_path: Path) -> None:
+    folder, other = tmp_path / "place/cluster/node1", tmp_path / "other"
+    folder.mkdir(parents=True)
+    (folder / "29000101T000000Z.cms").touch()
+    (folder / "29000101T000001Z.partial").symlink_to(other)
+    assert recovery.save(tmp_path / "place", 2).is_file() and not other.exists()

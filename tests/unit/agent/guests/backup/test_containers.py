@@ -283,5 +283,13 @@ def test_a_backup_reads_only_the_backups_of_its_guest(mail, tmp_path, monkeypatc
 
 
 def test_every_line_that_a_restore_leaves_out_is_listed() -> None:
-    lines = ("lxc.hook.pre-start = /bin/true", "lxc.environment = A=b", "lxc.sysctl.a/b-c=1")
+    lines = ("lxc.hook.pre-start = /bin/true", "lxc.environment = A=b", "lxc.sysctl.a/b-c = 1")
     assert lxc.restored("\n".join(lines), "mail", "dir:/srv")[1] == lines
+
+
+def test_a_backup_names_the_mounts_that_it_lacks(mail, tmp_path, capsys) -> None:
+    with (FOLDER / "mail/config").open("a") as configuration:
+        configuration.write("lxc.mount.entry = /srv/spool var/mail none bind 0 0\n")
+    assert work.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    warning = "warning: mail: not in the backup: mount /var/mail (/srv/spool)\n"
+    assert capsys.readouterr().err == warning

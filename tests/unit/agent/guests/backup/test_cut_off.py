@@ -75,6 +75,10 @@ class Node:
                 shutil.copy(Path(source, data), Path(target, data.partition(".")[0]))
             case ("qemu-img", "convert", *_, source, target):
                 shutil.copy(source, target)
+            case ("install", _, "/dev/stdin", path):
+                Path(path).write_text(given)
+            case ("ln", "--symbolic", source, target):
+                os.symlink(source, target)
             case ("ln", source, target):
                 os.link(source, target)
             case ("virsh", "domid", name):
@@ -85,7 +89,7 @@ class Node:
                 self.said["web"] = given
             case ("virsh", "domblklist", name):
                 return name not in self.machines
-            case ("virsh", "undefine", name, "--keep-nvram"):
+            case ("virsh", "undefine", name, "--keep-nvram", "--keep-tpm"):
                 self.machines.remove(name)
             case ("systemctl", "start", "slipway-guests.service"):
                 pass

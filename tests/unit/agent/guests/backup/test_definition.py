@@ -23,8 +23,8 @@ def test_a_machine_under_another_name_is_another_one() -> None:
     assert definition.disks_of(xml) == {"vda": "qcow2", "vdb": "qcow2"}
     for place in places.values():
         assert f'<source file="{place}" />' in xml
-    for part in ("uuid", "mac", "nvram", "raw", "block", "backingStore", "/dev/zvol"):
+    for part in ("3b6f", "mac", "x.fd", "raw", "block", "backingStore", "/dev/zvol"):
         assert part not in xml
-    assert "<name>new</name>" in xml and "/iso/a.iso" in xml
+    assert "<name>new</name>" in xml and "cdrom" in xml and "/iso/a.iso" not in xml
     same = definition.restored(DOMAIN, "web", places)
     assert "52:54:00:00:00:01" in same and "3b6f" in same

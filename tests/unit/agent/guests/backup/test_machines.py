@@ -12,7 +12,7 @@ import pytest
 
 from agent.core.command import run
 from agent.core.errors import SlipwayError
-from agent.guests.backup import definition, own, plan, work
+from agent.guests.backup import definition, own, plan, vms, work
 from agent.guests.backup.model import backups_in
 from agent.guests.definitions.model import Claim
 from agent.node import config
@@ -165,7 +165,7 @@ def test_a_machine_under_ha_that_is_off_is_backed_up_from_its_copy(
         new = IMAGES / f"db-{target}.qcow2"
         run(["qemu-img", "compare", "-f", "qcow2", "-F", "raw", new, tmp_path / "db"])
     (backup,) = backups_in(tmp_path)
-    assert work._size(backup, "vda", plan.IMAGE) == (tmp_path / "db").stat().st_size
+    assert vms._read_size(backup, "vda", plan.IMAGE) == (tmp_path / "db").stat().st_size
 
 
 def test_a_machine_that_is_there_is_not_restored_over(lost: Path) -> None:

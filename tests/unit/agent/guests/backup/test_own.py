@@ -40,6 +40,7 @@ def member(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     monkeypatch.setattr(Cib, "texts", lambda _: CLAIMS)
     db = Guest("db", active=False, autostart=False, xml="<domain/>")
     monkeypatch.setattr(hypervisor, "guests", lambda: (db,))
+    monkeypatch.setattr(hypervisor, "read_definition", lambda *_, **__: db.xml)
     with own_folders(tmp_path):
         install("zfs")
         configuration.PATH.touch()

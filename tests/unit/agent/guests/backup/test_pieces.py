@@ -101,7 +101,7 @@ def test_who_restores_is_told_what_is_not_in_the_backup(
     assert f"-m {pieces.__name__} {raw} " in said.out
     assert f"vol-create-as tank old-vdb {MIB}B" in said.out
     warning = f"{pieces.lost(raw)} bytes of vdb are not in this backup"
-    assert said.err.startswith(warning) if second == 64 * KIB else not said.err
+    assert said.err.startswith(f"warning: {warning}") if second == 64 * KIB else not said.err
 
 
 def test_a_compressed_block_that_ends_with_the_image_is_whole(tmp_path: Path) -> None:

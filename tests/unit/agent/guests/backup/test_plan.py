@@ -75,7 +75,7 @@ def test_a_restore_that_fails_keeps_the_variables_of_the_firmware() -> None:
     (defined,) = (each for each in commands if "define" in each.argv)
     # The machine is back, whatever becomes of the folder that was worked in.
     assert commands[-1].argv[0] == "rm" and commands[-1].may_fail
-    assert defined.undo == ("virsh", "undefine", "web", "--keep-nvram")
+    assert defined.undo == ("virsh", "undefine", "web", "--keep-nvram", "--keep-tpm")
 
 
 def test_a_backup_is_made_where_no_holes_can_be() -> None:

@@ -135,3 +135,17 @@ def test_an_imported_root_file_system_keeps_its_files_and_acls(root, capsys):
     run(["tar", "--create", "--file", archive, "--directory", source, "srv", "foreign"])
     with pytest.raises(CommandFailed, match="Cannot change ownership"):
         perform(guest.unpack(archive, root))
+
+
+def test_backup_and_clone_name_the_subvolumes_that_they_lack(root, tmp_path, capsys):
+    os.chown(root, FIRST_ID, FIRST_ID)
+    run(["btrfs", "subvolume", "create", root / "machines"])
+    try:
+        assert work.run_backups(["mail"], tmp_path, 1, show=False) == ()
+        assert main(["container", "clone", "mail", "post"]) == 0
+    finally:
+        run(["btrfs", "subvolume", "delete", root / "machines"])
+    assert capsys.readouterr().err.splitlines() == [
+        "warning: mail: not in the backup: btrfs subvolume /machines",
+        "warning: post: left out of the clone: btrfs subvolume /machines",
+    ]

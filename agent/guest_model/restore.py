@@ -1,0 +1,120 @@
+"""The changes that a definition from a backup needs beyond those of the policy table. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from xml.etree.ElementTree import Element
+
+from agent.guest_model.document import attribute, parse, remove, serialize
+from agent.guest_model.domain import CHARACTER_DEVICES, source_of
+from agent.guest_model.parts import Kind, Source
+from agent.guest_model.vm import Vm
+
+LOOPBACK = ("127.0.0.1", "::1", "localhost")
+
+
+def with_running_drives(stored: Vm, running: Vm) -> Vm:
+    """Give the stored definition the drives of the running one, including hot-plugged ones."""
+    root = parse(stored.xml, "domain")
+    devices = root.find("devices")
+    if devices is None:
+        return running
+    known = {_target(disk): disk for disk in devices.findall("disk")}
+    for disk in parse(running.xml, "domain").findall("devices/disk"):
+        old = known.get(_target(disk))
+        if old is None:
+            # The stored definition may use the same address or boot order for another device.
+            for child in ("address", "alias", "boot"):
+                remove(disk, ".", child)
+            devices.append(disk)
+        elif old in list(devices) and (
+            source_of(old) is None or old.get("device") != disk.get("device")
+        ):
+            devices[list(devices).index(old)] = disk
+    return Vm(serialize(root))
+
+
+def with_own_drives(vm: Vm, sources: Mapping[str, Source]) -> Vm:
+    """Give drives new sources, by their targets. LUNs and shared disks become ordinary disks."""
+    for target, source in sources.items():
+        vm = vm.with_source(target, source)
+    root = parse(vm.xml, "domain")
+    for disk in root.findall("devices/disk"):
+        if _target(disk) in sources:
+            remove(disk, ".", "shareable")
+            if sources[_target(disk)].format == "raw":
+                remove(disk, "driver", "metadata_cache")
+            if disk.get("device") == "lun":
+                disk.set("device", "disk")
+                disk.attrib.pop("sgio", None)
+                disk.attrib.pop("rawio", None)
+    return Vm(serialize(root))
+
+
+def with_boot_files(vm: Vm, paths: Mapping[str, Path]) -> Vm:
+    """Set the paths of boot files, by their names, such as "kernel"."""
+    root = parse(vm.xml, "domain")
+    for element in root.findall("os/*"):
+        if element.tag in paths:
+            del element[:]
+            element.text = str(paths[element.tag])
+    return Vm(serialize(root))
+
+
+def confine(vm: Vm) -> Vm:
+    """Keep the VM from writing to the node's firmware, from taking a NIC of the node for itself,
+    and from using the sockets of other VMs. libvirt chooses new socket paths.
+    """
+    root = parse(vm.xml, "domain")
+    for loader in root.findall("os/loader[@type='pflash']") + root.findall("os/loader[@readonly]"):
+        loader.set("readonly", "yes")
+    for source in root.findall("devices/interface[@type='direct']/source[@mode='passthrough']"):
+        source.set("mode", "bridge")
+    for tag in CHARACTER_DEVICES:
+        remove(root, f"devices/{tag}[@type='unix']", "source")
+    for element in root.findall("devices/graphics") + root.findall("devices/graphics/listen"):
+        element.attrib.pop("socket", None)
+    return Vm(serialize(root))
+
+
+def has_open_console(vm: Vm) -> bool:
+    """Return whether a graphical console listens on a network without a password."""
+    return any(map(_is_open, parse(vm.xml, "domain").findall("devices/graphics")))
+
+
+def close_consoles(vm: Vm) -> Vm:
+    """Have consoles without a password listen where the node's default says."""
+    root = parse(vm.xml, "domain")
+    for graphics in filter(_is_open, root.findall("devices/graphics")):
+        remove(graphics, ".", "listen")
+        graphics.attrib.pop("listen", None)
+    return Vm(serialize(root))
+
+
+def mask_passwords(vm: Vm) -> Vm:
+    """Return a definition that may be printed."""
+    root = parse(vm.xml, "domain")
+    for graphics in root.findall("devices/graphics[@passwd]"):
+        graphics.set("passwd", "***")
+    return Vm(serialize(root))
+
+
+def list_boot_files(vm: Vm) -> dict[str, Path]:
+    """Return the VM's own kernel, initrd and firmware files, by their names."""
+    return {
+        part.name: Path(part.source.path)
+        for part in vm.parts_of(Kind.HOST_FILE)
+        if part.source and part.name in ("loader", "kernel", "initrd")
+    }
+
+
+def _is_open(graphics: Element) -> bool:
+    listens = graphics.findall("listen")
+    places = [each.get("address") or each.get("network") for each in listens]
+    exposed = any(place and place not in LOOPBACK for place in (graphics.get("listen"), *places))
+    return exposed and not graphics.get("passwd")
+
+
+def _target(disk: Element) -> str:
+    return attribute(disk, "target", "dev")

@@ -1,0 +1,56 @@
+"""Plans for what a VM has besides its disks: definition, firmware state and small media. Pure.
+
+Secrets are passed to commands as bytes, which a printed plan does not show.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from agent.core.commands import Command, command, make
+from agent.guest_model import firmware
+from agent.guest_model.vm import Vm
+from agent.guests.backup.folder import FIRMWARE_STATE, STORED_DEFINITION, medium_of
+
+# Enough for a cloud-init seed or a driver floppy, but not for installation media.
+MAX_MEDIUM_BYTES = 64 << 20
+
+
+@dataclass(frozen=True)
+class Extras:
+    """What a backup saves. state: UEFI variables and TPM state; media: files by their targets."""
+
+    stored: Vm
+    state: Mapping[str, bytes] = field(default_factory=dict, repr=False)
+    media: Mapping[str, Path] = field(default_factory=dict)
+
+
+def save_extras(extras: Extras, folder: Path) -> Iterator[Command]:
+    """Write the extras into a backup's folder."""
+    yield write_secret(folder / STORED_DEFINITION, extras.stored.xml.encode())
+    if firmware.has_state(extras.stored):
+        paths = "\n".join(map(str, firmware.state_files(extras.stored).values()))
+        about = f"the UEFI variables and TPM state, where these files exist:\n{paths}"
+        yield write_secret(folder / FIRMWARE_STATE, firmware.pack(extras.state), about)
+    for target, path in extras.media.items():
+        yield command("install", "--mode=0600", path, medium_of(folder, target))
+
+
+def write_secret(path: Path, content: bytes, about: str = "") -> Command:
+    """Write a file that only root can read. After a failure it has its previous content."""
+    argv = ("install", "-D", "--mode=0600", "/dev/stdin", str(path))
+    return Command(argv, input=content, about_input=about, writes=str(path))
+
+
+def restore_extras(
+    vm: Vm, state: Mapping[str, bytes], copies: Mapping[Path, Path]
+) -> Iterator[Command]:
+    """Give a restored VM its files. copies: the backup's file for each new one."""
+    for new, saved in copies.items():
+        yield make("cp", "--update=none-fail", saved, new, undo=("rm", new))
+    for name, path in firmware.state_files(vm).items():
+        if name in state:
+            # What a removed VM has left is newer than the restored disks, and does not match them.
+            yield write_secret(path, state[name])

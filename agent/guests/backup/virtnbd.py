@@ -1,0 +1,32 @@
+"""The warnings of virtnbdbackup and virtnbdrestore, which exit with status 0 in spite of them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+
+from agent.core.commands import warn
+
+LINE = re.compile(r"WARNING \S+ \S+ - (?P<function>\S+) \[[^]]*\]: (?P<text>.*)")
+# These describe normal operation, or something that Slipway does itself.
+EXPECTED = (
+    "Domain is offline",
+    "New Backup level",
+    "Emulated TPM device attached",
+    "Please manually backup contents of",
+    "No qcow image config found",
+    "Restore path",
+)
+CONSEQUENCES = {
+    "freeze": "its file systems were not frozen, so the backup is only crash-consistent: ",
+    "thaw": "its file systems may still be frozen (virsh domfsthaw releases them): ",
+}
+
+
+def show_warnings(guest: str, call: Callable[[], object]) -> object:
+    """Run one of the tools and print its warnings. This is a `Command.guard`."""
+    result = call()
+    for match in LINE.finditer(getattr(result, "stderr", "")):
+        if not match["text"].startswith(EXPECTED):
+            warn(f"{guest}: {CONSEQUENCES.get(match['function'], '')}{match['text']}")
+    return result
