@@ -145,6 +145,7 @@ NAMES = {
         "State": ("agent.guests.definitions.plan", "DefinitionsState"),
     },
     "agent.guests.ha.look": {
+        "media": ("agent.released.guest_model", "media"),
         "place": ("agent.guests.ha.look", "placement"),
         "situation": ("agent.guests.ha.look", "ha_situation"),
     },
@@ -195,6 +196,9 @@ NAMES = {
     },
     "agent.storages.secret": {
         "pool_xml": ("agent.node.storage", "pool_xml"),
+    },
+    "agent.storages.users": {
+        "is_on": ("agent.released.guest_model", "is_on"),
     },
     "image.debian_template": {
         "release": ("image.debian_template", "debian_version"),

@@ -14,12 +14,16 @@ from agent.cluster.names import own_name
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.commands import Command, add_explain, execute
 from agent.core.errors import Retry
+from agent.guest_model.vm import Vm
 from agent.guests import look, power, recovery, shutdown
 from agent.guests.backup import schedule
 from agent.guests.containers import look as containers
+from agent.guests.definitions.running import record_stop
 from agent.guests.definitions.start import give, may_start
 from agent.guests.definitions.sync import sync
+from agent.guests.ha import handover
 from agent.guests.maintenance import work as maintenance
+from agent.guests.migration.firmware import send_firmware
 from agent.guests.model import Guest, Owned
 from agent.guests.replication import refresh as replication
 from agent.node import hypervisor
@@ -73,6 +77,30 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
     giving.add_argument("name", metavar="NAME")
     giving.add_argument("node", metavar="NODE")
     giving.set_defaults(function=run_give)
+    _add_handover(actions)
+
+
+def _add_handover(actions: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+    actions.add_parser(
+        "record-stop",
+        description="Record the disks, UEFI variables and TPM state of an HA-managed VM that has "
+        "just stopped. libvirt's hook runs this, with the VM's XML on standard input.",
+    ).set_defaults(function=run_record_stop)
+    publishing = actions.add_parser(
+        "publish",
+        description="Send the current disks, UEFI variables and TPM state of an HA-managed VM to "
+        "the other members. The resource agent runs this after a stop or a migration.",
+    )
+    publishing.add_argument("resource", metavar="RESOURCE", help="for example vm-web")
+    publishing.set_defaults(function=run_publish)
+    sending = actions.add_parser(
+        "send-firmware",
+        description="Copy the UEFI variables and TPM state of a stopped VM to another member. "
+        "`slipway migrate` runs this.",
+    )
+    sending.add_argument("name", metavar="NAME")
+    sending.add_argument("node", metavar="NODE")
+    sending.set_defaults(function=run_send_firmware)
 
 
 def _add_list(actions: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
@@ -172,6 +200,24 @@ def run_resume(_options: argparse.Namespace) -> int:
 def run_may_start(options: argparse.Namespace) -> int:
     """Raises SlipwayError with the reason when the guest may not."""
     may_start(options.kind, options.name, options.source)
+    return 0
+
+
+def run_record_stop(_options: argparse.Namespace) -> int:
+    """Record the VM whose XML is on standard input."""
+    record_stop(Vm(sys.stdin.read()), own_name())
+    return 0
+
+
+def run_publish(options: argparse.Namespace) -> int:
+    """Send what an HA-managed VM has changed."""
+    handover.publish(options.resource)
+    return 0
+
+
+def run_send_firmware(options: argparse.Namespace) -> int:
+    """Copy a stopped VM's firmware state to another member."""
+    send_firmware(options.name, options.node)
     return 0
 
 

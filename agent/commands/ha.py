@@ -15,7 +15,7 @@ from agent.core.errors import SlipwayError
 from agent.core.lock import locked
 from agent.guests.definitions import look as definitions
 from agent.guests.definitions.sync import sync
-from agent.guests.ha import look, plan
+from agent.guests.ha import handover, look, plan
 from agent.guests.ha.model import Group, Guest, Listed
 from agent.node.guest_lock import lock_guests
 
@@ -112,6 +112,8 @@ def add(options: argparse.Namespace) -> int:
             sync()
         candidate = look.candidate(options.guest)
         commands = plan.add(candidate, options.group, seen, failback=options.failback)
+        if not options.explain:
+            handover.hand_to_ha(candidate.key)
         return _do(options, commands)
 
 
@@ -124,6 +126,8 @@ def remove(options: argparse.Namespace) -> int:
         node = next((one.node for one in found.guests if one.name == options.guest), None)
         copied = key in definitions.copies()
         removal = plan.remove(key, seen, node=node, copied=copied)
+        if not options.explain:
+            handover.take_from_ha(key)
         _do(options, removal.begin)
         if options.explain:
             return _do(options, removal.finish)

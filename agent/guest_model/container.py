@@ -69,6 +69,11 @@ class ContainerConfig:
         """The MAC address of the first network interface, in lower case; empty without one."""
         return self.values.get("lxc.net.0.hwaddr", ("",))[0].lower()
 
+    @property
+    def starts_at_boot(self) -> bool:
+        """Whether LXC starts the container with the node."""
+        return self.values.get("lxc.start.auto", ("",))[-1] == "1"
+
     @cached_property
     def parts(self) -> tuple[Part, ...]:
         """Every part that the configuration names."""

@@ -48,10 +48,9 @@ class Vm:
         return text_of(self._root.find("uuid")).strip()
 
     @property
-    def cpu_xml(self) -> str:
-        """The <cpu> element; empty without one."""
-        cpu = self._root.find("cpu")
-        return "" if cpu is None else serialize(cpu)
+    def cpu_mode(self) -> str:
+        """How the CPU model is chosen, such as "host-model"; empty for libvirt's default."""
+        return attribute(self._root, "cpu", "mode")
 
     @cached_property
     def parts(self) -> tuple[Part, ...]:

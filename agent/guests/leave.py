@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from itertools import chain
 
 from agent.cluster.pacemaker import pcs
 from agent.cluster.pacemaker.cib import Cib
@@ -14,6 +15,7 @@ from agent.core.obstacle import Obstacle
 from agent.guests.backup import schedule
 from agent.guests.containers.model import CONFIGURATION, folder_of
 from agent.guests.definitions import look, plan
+from agent.guests.definitions.bundles import list_bundles
 from agent.guests.definitions.history import set_aside
 from agent.guests.definitions.model import copy_of, guest, title
 from agent.guests.definitions.plan import DefinitionsState
@@ -21,6 +23,7 @@ from agent.guests.definitions.replicas import JOB, Job, jobs, outcome_name
 from agent.guests.definitions.start import REFUSED
 from agent.guests.ha import look as ha
 from agent.guests.ha import plan as ha_plan
+from agent.guests.ha.handover import take_from_ha
 from agent.guests.ha.model import resources, shown
 from agent.guests.replication import trust, work
 
@@ -126,6 +129,7 @@ def part(seen: LeavingGuests, shared: Texts) -> None:
         copied = key in seen.state.copies
         situation = ha.ha_situation(seen.state.own)
         removal = ha_plan.remove(key, situation, node=seen.places[key], copied=copied)
+        take_from_ha(key)
         perform(removal.begin)
         perform(removal.finish, undo=False)
     # Pacemaker moves other guests here no more.
@@ -147,6 +151,8 @@ def live_alone() -> None:
     for key in look.copies():
         set_aside(copy_of(key))
         copy_of(key).unlink()
+    for bundle in chain.from_iterable(list_bundles().values()):
+        bundle.path.unlink()
     for key in look.noted():
         (look.NOTED / key).unlink()
     trust.write(trust.files({}, {}, ""))

@@ -27,7 +27,7 @@ from agent.guests.backup import work
 from agent.guests.backup.folder import check_inside
 from agent.guests.backup.model import is_time, name_of
 from agent.guests.backup.schedule import schedules
-from agent.guests.definitions.model import claims, copy_of, guest
+from agent.guests.definitions.model import SUFFIXES, claims, copy_of, guest
 from agent.guests.definitions.replicas import jobs
 from agent.guests.ha.model import groups, properties, resources
 from agent.node import config, template_logins
@@ -94,7 +94,9 @@ def save(place: Path, keep: int) -> Path:
 
 def _files() -> dict[str, bytes]:
     """The text of each file by its name in the archive."""
-    paths = [SETTINGS, template_logins.PATH, *STORAGES.glob("*"), *DEFINITIONS.glob("*.*")]
+    # Firmware state belongs to the backups of the guests.
+    definitions = (path for path in DEFINITIONS.glob("*.*") if path.suffix in SUFFIXES.values())
+    paths = [SETTINGS, template_logins.PATH, *STORAGES.glob("*"), *definitions]
     found = {
         f"{path.parent.name}/{path.name}": path.read_bytes() for path in paths if path.is_file()
     }

@@ -1,4 +1,4 @@
-"""libvirt: whether it answers, and its storage pools. The only place that speaks to it."""
+"""libvirt: whether it answers, and its storage pools. Only this package connects to it."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ SYSTEM = "qemu:///system"
 
 def prove(uri: str) -> None:
     """The hypervisor behind libvirt tells its version. Raises Retry."""
-    with _connection(uri) as connection:
+    with connect(uri) as connection:
         connection.getVersion()
 
 
 def pool_missing(name: str, uri: str = SYSTEM) -> tuple[str, ...]:
     """What keeps the pool from being active and starting with the node. Raises Retry."""
-    with _connection(uri) as connection:
+    with connect(uri) as connection:
         pool = _find(connection, name)
         if pool is None:
             return (f"the pool {name} is not defined",)
@@ -37,7 +37,7 @@ def pool_missing(name: str, uri: str = SYSTEM) -> tuple[str, ...]:
 
 def pools(uri: str = SYSTEM) -> dict[str, bool]:
     """Every defined pool by its name, and whether it is active. Raises Retry."""
-    with _connection(uri) as connection:
+    with connect(uri) as connection:
         return {pool.name(): bool(pool.isActive()) for pool in connection.listAllStoragePools()}
 
 
@@ -53,7 +53,7 @@ class Volume:
 
 def volumes(uri: str = SYSTEM) -> tuple[str, ...]:
     """POOL/NAME of every volume in active pools. Raises Retry."""
-    with _connection(uri) as connection:
+    with connect(uri) as connection:
         _refresh_local_pools(connection)
         pools = [pool for pool in connection.listAllStoragePools() if pool.isActive()]
         return tuple(f"{pool.name()}/{name}" for pool in pools for name in pool.listVolumes())
@@ -79,7 +79,7 @@ def volume(place: Path | tuple[str, str], uri: str = SYSTEM) -> Volume | None:
     """The volume at a path, or of a pool and a name; None when there is none. Raises Retry."""
     import libvirt
 
-    with _connection(uri) as connection:
+    with connect(uri) as connection:
         _refresh_local_pools(connection)
         try:
             if isinstance(place, Path):
@@ -99,7 +99,7 @@ def path_of(pool: str, volume: str, uri: str = SYSTEM) -> str:
     """Where a volume is; nothing when there is none. Raises Retry."""
     import libvirt
 
-    with _connection(uri) as connection:
+    with connect(uri) as connection:
         try:
             found = connection.storagePoolLookupByName(pool).storageVolLookupByName(volume)
         except libvirt.libvirtError:
@@ -119,7 +119,7 @@ class Guest:
 
 def guests(uri: str = SYSTEM) -> tuple[Guest, ...]:
     """Every virtual machine that is defined or runs. Raises Retry."""
-    with _connection(uri) as connection:
+    with connect(uri) as connection:
         return tuple(
             Guest(one.name(), bool(one.isActive()), _starts_with_node(one), one.XMLDesc(0))
             for one in connection.listAllDomains()
@@ -133,7 +133,7 @@ def read_definition(name: str, uri: str = SYSTEM, *, stored: bool = False) -> st
     import libvirt
 
     flags = libvirt.VIR_DOMAIN_XML_INACTIVE | libvirt.VIR_DOMAIN_XML_SECURE if stored else 0
-    with _connection(uri) as connection:
+    with connect(uri) as connection:
         try:
             return str(connection.lookupByName(name).XMLDesc(flags))
         except libvirt.libvirtError as error:
@@ -147,7 +147,7 @@ def active(uri: str = SYSTEM) -> dict[str, bool]:
     import libvirt
 
     on, running = libvirt.VIR_CONNECT_LIST_DOMAINS_ACTIVE, libvirt.VIR_CONNECT_LIST_DOMAINS_RUNNING
-    with _connection(uri) as connection:
+    with connect(uri) as connection:
         run = {domain.name() for domain in connection.listAllDomains(running)}
         return {domain.name(): domain.name() in run for domain in connection.listAllDomains(on)}
 
@@ -157,7 +157,7 @@ def persistent(uri: str = SYSTEM) -> frozenset[str]:
     import libvirt
 
     kept = libvirt.VIR_CONNECT_LIST_DOMAINS_PERSISTENT
-    with _connection(uri) as connection:
+    with connect(uri) as connection:
         return frozenset(domain.name() for domain in connection.listAllDomains(kept))
 
 
@@ -174,7 +174,7 @@ class Machine:
 
 def machines(uri: str = SYSTEM) -> tuple[Machine, ...]:
     """Every virtual machine that is defined or runs. Raises Retry."""
-    with _connection(uri) as connection:
+    with connect(uri) as connection:
         return tuple(map(_machine, connection.listAllDomains()))
 
 
@@ -215,12 +215,13 @@ class Pool:
 
 def pools_in_full(uri: str = SYSTEM) -> tuple[Pool, ...]:
     """Every defined pool, by name. Raises Retry."""
-    with _connection(uri) as connection:
-        found = [_pool(pool) for pool in connection.listAllStoragePools()]
+    with connect(uri) as connection:
+        found = [describe_pool(pool) for pool in connection.listAllStoragePools()]
     return tuple(sorted(found, key=lambda pool: pool.name))
 
 
-def _pool(pool: Any) -> Pool:
+def describe_pool(pool: Any) -> Pool:
+    """Describe one of libvirt's pool objects."""
     root = ElementTree.fromstring(pool.XMLDesc(0))
     kind = root.get("type", "")
     _state, capacity, _allocation, available = pool.info()
@@ -236,7 +237,7 @@ def _pool(pool: Any) -> Pool:
 
 def ties(name: str, uri: str = SYSTEM) -> tuple[str, ...]:
     """What libvirt keeps of a machine on this node alone, in words. Raises Retry."""
-    with _connection(uri) as connection:
+    with connect(uri) as connection:
         domain = connection.lookupByName(name)
         said = [f"it has the snapshot {each}" for each in domain.snapshotListNames()]
         said += [f"it has the checkpoint {each.getName()}" for each in domain.listAllCheckpoints()]
@@ -254,7 +255,7 @@ def register(name: str, storage: GuestStorage, uri: str = SYSTEM) -> None:
 
     Raises WaitForOperator when a pool of that name has another place, Retry when libvirt fails.
     """
-    with _connection(uri) as connection:
+    with connect(uri) as connection:
         pool = _find(connection, name)
         if pool is None:
             pool = connection.storagePoolDefineXML(pool_xml(name, storage), 0)
@@ -287,7 +288,8 @@ def _find(connection: Any, name: str) -> Any:
 
 
 @contextmanager
-def _connection(uri: str) -> Iterator[Any]:
+def connect(uri: str) -> Iterator[Any]:
+    """Open a connection, and turn libvirt's errors into Retry."""
     import libvirt
 
     # Without a handler libvirt prints every error by itself.

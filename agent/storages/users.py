@@ -23,10 +23,3 @@ def is_stored_on(name: str, storage: StorageKind, source: Source) -> bool:
         return storage.has(name, f"{source.protocol}:{source.name}")
     # With the slash, a storage's own folder counts too.
     return storage.has(name, f"{os.path.normpath(source.path)}/")
-
-
-def is_on(name: str, storage: StorageKind, source: dict[str, str]) -> bool:
-    """The same for the attributes of a <source> element, as 0.2.0 took them."""
-    path, pool = source.get("file") or source.get("dev", ""), source.get("pool", "")
-    typed = Source(path, pool, source.get("protocol", ""), source.get("name", ""))
-    return is_stored_on(name, storage, typed)

@@ -60,6 +60,9 @@ FORBIDDEN = (
     "cluster refresh",
     "guest give vm web node2",
     "guest sync",
+    "guest publish vm-web",
+    "guest record-stop",
+    "guest send-firmware web node2",
     "guest may-start vm web",
     "container create c --template debian/13",
     "container clone a b",
@@ -137,6 +140,34 @@ def test_libvirt_lets_them_look_and_no_more(node: Node) -> None:
         done = node.run([*virsh, "start", "web"], check=False)
         assert done.status != 0
     assert "shut off" in node.run(["virsh", "domstate", "web"]).stdout
+
+
+def test_only_administrators_open_a_console(node: Node) -> None:
+    """Here is no logind, so the test starts the unit that it starts for a login."""
+    define(node, domain("shown", "<graphics type='vnc' port='5900'/>"))
+    node.run(["virsh", "start", "shown"])
+    opened = set()
+    for account in (*GROUPS, "chief"):
+        uid = node.run(["id", "-u", account]).stdout.strip()
+        (node.root / "etc/systemd/system/user-runtime-dir@.service.d").mkdir(exist_ok=True)
+        (node.root / "etc/systemd/system/user-runtime-dir@.service.d/lab.conf").write_text(
+            "[Service]\nExecStart=\nExecStart=mkdir -p /run/user/%i\n"
+        )
+        node.run(["systemctl", "start", f"user-runtime-dir@{uid}.service"])
+        greeting = [
+            "runuser",
+            "-u",
+            account,
+            "--",
+            "bash",
+            "-c",
+            "head -c3 </dev/tcp/127.0.0.1/5900",
+        ]
+        if node.run(greeting, check=False).stdout == "RFB":
+            opened.add(account)
+    node.run(["virsh", "destroy", "shown"])
+    node.run(["virsh", "undefine", "shown"])
+    assert opened == {"chief"}
 
 
 def test_an_operator_starts_and_stops(node: Node) -> None:

@@ -10,7 +10,8 @@ from tests.lab.ssh import Login
 from tests.lab.tiny_guest import COMMAND_LINE
 from tests.lab.wait import until
 
-FOLDER = "/var/lib/libvirt/boot"
+# Every node has the files here, so they tie no VM to one (agent.guest_model.domain).
+FOLDER = "/usr/share/qemu/tiny-guest"
 # Not in /run: guests start with the node, before anybody could make a folder there.
 LOGS = "/var/log/guests"
 # Seconds from a guest's start to its shell: nested in an emulated node on two busy cores.

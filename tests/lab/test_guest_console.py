@@ -13,7 +13,7 @@ from selenium.webdriver.support.select import Select
 from selenium.webdriver.support.wait import WebDriverWait
 
 from tests.lab.answers import PASSWORD
-from tests.lab.guests import FOLDER, LOGS
+from tests.lab.guests import LOGS
 from tests.lab.host import Host
 from tests.serve.browser import Browser, browsing
 
@@ -72,7 +72,7 @@ def choose(browser: Browser, field: str, words: str) -> None:
 
 def test_a_machine_made_in_cockpit(host: Host, browser: Browser, other: list[str]) -> None:
     """With Cockpit's own defaults it starts, on a thin disk and on the node's bridge."""
-    medium = f"{FOLDER}/ipxe.iso"
+    medium = "/var/lib/libvirt/boot/ipxe.iso"
     host.ssh.copy(IPXE, medium)
     open_machines(browser)
     browser.click(By.CSS_SELECTOR, "#create-new-vm:not([disabled])")

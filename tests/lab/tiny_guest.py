@@ -45,9 +45,19 @@ COMMAND_LINE = "console=ttyS0 quiet panic=-1"
 def make_initrd(image: Path, folder: Path, *drivers: str) -> Path:
     """Make the guest's initrd from an ISO's node image, in an empty folder. drivers: more."""
     node = iso.extract(image, iso.NODE_IMAGE, folder / "node.squashfs")
-    tree, guest = folder / "node", folder / "guest"
+    tree = folder / "node"
     wanted = ["usr/lib/klibc", "usr/lib/klibc-*.so", "usr/lib/modules/*"]
     run(["unsquashfs", "-quiet", "-no-progress", "-dest", tree, node, *wanted])
+    (tree / "lib").symlink_to("usr/lib")
+    initrd = pack_initrd(tree, folder, *drivers)
+    shutil.rmtree(tree)
+    node.unlink()
+    return initrd
+
+
+def pack_initrd(tree: Path, folder: Path, *drivers: str) -> Path:
+    """The same from a node's files."""
+    guest = folder / "guest"
     for name in ("proc", "sys", "dev", "modules", "bin"):
         (guest / name).mkdir(parents=True)
     shutil.copytree(tree / "usr/lib/klibc", guest / "usr/lib/klibc", symlinks=True)
@@ -61,16 +71,13 @@ def make_initrd(image: Path, folder: Path, *drivers: str) -> Path:
     names = "".join(f"{path.relative_to(guest)}\n" for path in sorted(guest.rglob("*")))
     initrd = folder / "guest.initrd"
     run(["cpio", "--quiet", "-o", "-H", "newc", "-F", initrd], input=names, cwd=guest)
-    for path in (tree, guest):
-        shutil.rmtree(path)
-    node.unlink()
+    shutil.rmtree(guest)
     return initrd
 
 
 def _copy_modules(tree: Path, folder: Path, *modules: str) -> None:
     """The drivers and what they need, unpacked, with names in the order of loading."""
     (kernel,) = (tree / "usr/lib/modules").iterdir()
-    (tree / "lib").symlink_to("usr/lib")
     asked = ["modprobe", "--dirname", str(tree), "--set-version", kernel.name, "--show-depends"]
     loaded: list[str] = []
     for module in modules:

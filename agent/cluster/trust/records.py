@@ -16,6 +16,8 @@
 | `rotation` | a number | grows with every removal |
 | `guest-KEY__N` | node, digests, see agent.guests.definitions | guest defined … undefined |
 | `copies-NODE` | nothing | node needs copies of definitions … has them |
+| `firmware-KEY` | a version, see agent.guests.definitions.bundles | VM with UEFI or TPM in HA … |
+| `behind-NODE` | keys of VMs | node needs newer firmware state … has it |
 | `replica-KEY` | seconds, nodes, see agent.guests.replication | replication added … removed |
 | `replicated-KEY__NODE` | how the last run went | the same |
 | `disks-KEY` | source, datasets | replicated … replication removed |

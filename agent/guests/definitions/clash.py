@@ -5,26 +5,24 @@ A machine is known by its UUID, a container by the hardware address of its first
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
-from xml.etree import ElementTree
 
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.trust.records import Texts
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.document import InvalidDefinition
+from agent.guest_model.vm import Vm
 from agent.guests.definitions import look
 from agent.guests.definitions.model import Claim, claims, copy_of, guest, title
-
-_CARD = re.compile(r"^\s*lxc\.net\.0\.hwaddr\s*=\s*(\S+)", re.MULTILINE)
 
 
 def identity(key: str, definition: str) -> str:
     """What tells a guest from another of its name; empty when nothing does."""
     if guest(key)[0] == "container":
-        card = _CARD.search(definition)
-        return card[1].lower() if card else ""
+        return ContainerConfig(definition).mac
     try:
-        return ElementTree.fromstring(definition).findtext("uuid") or ""
-    except ElementTree.ParseError:
+        return Vm(definition).uuid
+    except InvalidDefinition:
         return ""
 
 

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
 from pathlib import Path
-from xml.etree import ElementTree
 
 from agent.cluster.names import own_name
 from agent.cluster.network.csync2 import COPIES
 from agent.cluster.pacemaker import configuration, monitor
 from agent.cluster.pacemaker.cib import Cib, section
 from agent.core.command import run
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.document import InvalidDefinition
+from agent.guest_model.vm import Vm
 from agent.guests.containers.model import FOLDER as LXC
 from agent.guests.definitions.model import (
     SUFFIXES,
@@ -49,10 +52,18 @@ def _stamp(path: Path) -> tuple[int, int] | None:
 
 
 def definitions(libvirt: Path = LIBVIRT, lxc: Path = LXC) -> dict[str, str]:
-    """The text of every definition, by the guests' keys."""
+    """The text of every definition as members share it, by the guests' keys."""
     machines: dict[str, Path] = {key("vm", path.stem): path for path in libvirt.glob("*.xml")}
     containers = {key("container", path.parent.name): path for path in lxc.glob("*/config")}
-    return {name: path.read_text() for name, path in (machines | containers).items()}
+    found = {name: _keeping_tpm(path.read_text()) for name, path in machines.items()}
+    return found | {name: path.read_text() for name, path in containers.items()}
+
+
+def _keeping_tpm(xml: str) -> str:
+    """Pacemaker starts a copy as a transient domain, whose TPM state libvirt would delete."""
+    with suppress(InvalidDefinition):
+        return Vm(xml).with_persistent_tpm().xml if "<tpm" in xml else xml
+    return xml
 
 
 def copies(folder: Path = COPIES) -> dict[str, str]:
@@ -98,10 +109,10 @@ def same_machine(definition: str, copy: str) -> bool:
     if definition == copy:
         return True
     try:
-        one, other = (ElementTree.fromstring(text).findtext("uuid") for text in (definition, copy))
-    except ElementTree.ParseError:
+        one, other = (Vm(text).uuid for text in (definition, copy))
+    except InvalidDefinition:
         return False
-    return one is not None and one == other
+    return bool(one) and one == other
 
 
 def on(guests: Iterable[str]) -> dict[str, bool]:
@@ -158,7 +169,7 @@ def starting_with_the_node(libvirt: Path = LIBVIRT, lxc: Path = LXC) -> frozense
     containers = [
         key("container", path.parent.name)
         for path in lxc.glob("*/config")
-        if "lxc.start.auto=1" in path.read_text().replace(" ", "").splitlines()
+        if ContainerConfig(path.read_text()).starts_at_boot
     ]
     return frozenset([*machines, *containers])
 

@@ -6,12 +6,11 @@ system and the volume that it lies in, and every disk below.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator
 from pathlib import Path
 
-from agent.core.command import run
 from agent.core.errors import SlipwayError
+from agent.guest_model.images import backing_chain
 from agent.guests.containers import look
 from agent.guests.containers.model import folder_of
 from agent.guests.containers.volumes import volumes_of
@@ -76,8 +75,5 @@ def path_of(place: str) -> str:
 def _with_bases(disk: str) -> Iterator[str]:
     """A disk, and the files that it is based on."""
     yield disk
-    asked = ["qemu-img", "info", "--force-share", "--backing-chain", "--output=json", disk]
-    found = run(asked, check=False) if Path(disk).is_file() else None
-    if found and found.status == 0:
-        for each in json.loads(found.stdout):
-            yield each["filename"]
+    if Path(disk).is_file():
+        yield from (source.path for source in backing_chain(disk) if source.path)

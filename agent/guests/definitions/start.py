@@ -19,6 +19,7 @@ from agent.cluster.view import has_quorum
 from agent.core.errors import CommandFailed, CommandTimeout, Retry, SlipwayError
 from agent.core.files import write_atomically
 from agent.core.wait import Tries, persist
+from agent.guest_model.vm import Vm
 from agent.guests.definitions import look
 from agent.guests.definitions.away import MAINTENANCE
 from agent.guests.definitions.model import (
@@ -33,6 +34,7 @@ from agent.guests.definitions.model import (
     title,
 )
 from agent.guests.definitions.replicas import ahead_name, jobs, left_behind
+from agent.guests.definitions.takeover import prepare_start
 
 # A file for each guest whose start was refused because the cluster had no quorum.
 REFUSED = Path("/run/slipway/refused")
@@ -122,13 +124,27 @@ def may_start(kind: Kind, name: str, source: Path | None = None, shared: Texts =
             f"{own} is in maintenance, and starts no guest", hint=f"slipway maintenance off {own}"
         )
     claim = claims(texts).get(guest)
-    if claim is None or (claim.node == own and source is None):
+    if claim is None:
         return
     managed = look.managed()
     if source is not None:
         check_container(guest, source, managed)
-    if claim.node == own:
-        return
+    if claim.node != own:
+        _take_over(guest, claim, managed, texts, shared)
+    elif guest in managed:
+        _prepare(guest, claim, texts)
+
+
+def _prepare(guest: str, claim: Claim, texts: Mapping[str, str]) -> None:
+    copy = copy_of(guest)
+    if guest.startswith("vm-") and copy.exists():
+        prepare_start(Vm(copy.read_text()), own_name(), claim.node, texts)
+
+
+def _take_over(
+    guest: str, claim: Claim, managed: Collection[str], texts: Mapping[str, str], shared: Texts
+) -> None:
+    own = own_name()
     made = configuration.read()
     text = look.counting(look.definitions(), managed).get(guest)
     asked = Asked(
@@ -141,9 +157,11 @@ def may_start(kind: Kind, name: str, source: Path | None = None, shared: Texts =
         managed=guest in managed,
     )
     check(asked)
+    if asked.by_pacemaker:
+        _prepare(guest, claim, texts)
     if newer := left_behind(texts, guest, own, time.time()):
         shared.replace(ahead_name(guest, claim.node), str(newer))
-        if kind == "vm":
+        if guest.startswith("vm-"):
             write_atomically(FROM_REPLICA / guest, "")
     if claims_first(asked, replicated=guest in jobs(texts)):
         say(shared, guest, Claim(own, claim.digests, claim.generation + 1))

@@ -14,8 +14,11 @@ from agent.cluster.trust.records import Texts
 from agent.core.command import run
 from agent.core.errors import Retry
 from agent.core.files import write_atomically
+from agent.guest_model.firmware import has_state
+from agent.guest_model.vm import Vm
 from agent.guests.containers.model import CONFIGURATION, folder_of
-from agent.guests.definitions import history, look
+from agent.guests.definitions import history, look, running
+from agent.guests.definitions.firmware_state import FirmwareState
 from agent.guests.definitions.history import set_aside
 from agent.guests.definitions.model import (
     WANTED,
@@ -40,6 +43,7 @@ from agent.guests.definitions.plan import (
     plan,
 )
 from agent.guests.definitions.start import REFUSED, say
+from agent.node import hypervisor
 
 START_SECONDS = 300
 # A change of a definition takes two looks; others may ask meanwhile.
@@ -100,6 +104,9 @@ class Executor:
         log.info("%s is not under HA any more, and a guest of this node again", title(name))
         if kind == "vm":
             run(["virsh", "define", copy_of(name, self.folder)])
+            vm = Vm(copy_of(name, self.folder).read_text())
+            if has_state(vm) and plain not in hypervisor.active():
+                FirmwareState(vm, self.own).install()
         else:
             text = copy_of(name, self.folder).read_text()
             write_atomically(folder_of(plain) / CONFIGURATION, text, mode=0o640)
@@ -125,6 +132,8 @@ def sync() -> None:
         state = look.read_definitions(REFUSED)
         if state is None:
             raise Retry("this node is in no cluster with quorum")
+        if running.record_all(state, executor.shared):
+            continue
         actions = plan(state)
         if not actions and look.stamps(look.WATCHED) == before:
             history.forget_old()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element
 
@@ -12,16 +12,19 @@ from agent.cluster.pacemaker.cib import Cib, read
 from agent.cluster.pacemaker.monitor import PacemakerView
 from agent.cluster.status import ClusterState
 from agent.core.errors import SlipwayError
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.policy import Operation
 from agent.guests.containers import look as containers
 from agent.guests.definitions import look as definitions
 from agent.guests.definitions.model import Claim, claims, guest, key
 from agent.guests.definitions.replicas import replicas
 from agent.guests.ha.model import Listed, Place, groups, properties, resources, shown
 from agent.guests.ha.plan import Candidate, HaSituation
+from agent.guests.ha.ties import name_ties, parts_here
 from agent.node import config, hypervisor
 from agent.node.storage import StorageKind
 from agent.storages import registry
-from agent.storages.disks import Disk, disks_of
+from agent.storages.disks import disks_of
 
 
 def cib() -> Element:
@@ -106,22 +109,23 @@ def candidate(name: str) -> Candidate:
     texts = definitions.definitions()
     if kind == "container":
         local = (f"the container's files ({containers.see(plain).record.storage.kind})",)
-        return Candidate(found, claim, local if found in texts else ())
-    disks = [d for d in disks_of(texts.get(found, "<domain/>"), storages()) if not d.shared]
+        parts = ContainerConfig(texts.get(found, "")).parts
+        ties = name_ties(parts, Operation.FAILOVER, storages())
+        return Candidate(found, claim, local if found in texts else (), ties=ties)
+    if found not in texts:
+        return Candidate(found, claim, defined=False)
+    # Parts that were plugged into the running VM count as well.
+    both, known_storages = (texts[found], hypervisor.read_definition(plain) or ""), storages()
+    every = (disk for xml in both if xml for disk in disks_of(xml, known_storages))
+    disks = dict.fromkeys(disk for disk in every if disk.disk and not disk.shared)
+    ties = name_ties(parts_here(both), Operation.FAILOVER, known_storages)
     return Candidate(
         key=found,
         claim=claim,
-        local=tuple(str(disk) for disk in disks if disk.disk),
-        copied=tuple(disk.target for disk in disks if disk.disk),
-        ties=(*media(disks), *(hypervisor.ties(plain) if found in texts else ())),
-        defined=found in texts,
+        local=tuple(map(str, disks)),
+        copied=tuple(dict.fromkeys(disk.target for disk in disks)),
+        ties=(*ties, *hypervisor.ties(plain)),
     )
-
-
-def media(disks: Iterable[Disk]) -> list[str]:
-    """What keeps a machine here of what is in its drives, in words."""
-    own = (disk for disk in disks if not disk.disk and not disk.shared)
-    return [f"its drive {disk} has a file of this node" for disk in own]
 
 
 def storages() -> Mapping[str, StorageKind]:

@@ -16,6 +16,7 @@ from agent.core.proofs import absent
 from agent.guests.definitions.look import LIBVIRT
 from agent.guests.definitions.model import Claim, copy_of, guest, title
 from agent.guests.ha.model import COPY_STORAGE, RETURNS, STAYS, Group, Resource
+from agent.guests.ha.ties import HINT as TIES_HINT
 from agent.guests.ha.transaction import resource_exists, transaction
 
 NAME = re.compile(r"[a-z][a-z0-9-]{0,40}")
@@ -141,7 +142,7 @@ def _check_new(candidate: Candidate, situation: HaSituation) -> None:
     if candidate.ties:
         raise SlipwayError(
             f"{what} cannot move to another node: {'; '.join(candidate.ties)}",
-            hint="remove them first, with Cockpit or virsh",
+            hint=TIES_HINT,
         )
 
 

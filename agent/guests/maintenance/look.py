@@ -8,12 +8,15 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.monitor import NodeState
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import Obstacle, obstacle_of
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.policy import Operation
 from agent.guests.definitions import look as definitions
 from agent.guests.definitions.away import away
 from agent.guests.definitions.model import claims, guest
 from agent.guests.definitions.replicas import replicas
 from agent.guests.ha import look as ha
 from agent.guests.ha.model import resources, shown
+from agent.guests.ha.ties import name_ties
 from agent.guests.maintenance.model import Table, stopping
 from agent.guests.maintenance.plan import Resident, table
 from agent.guests.migration import plan as migration
@@ -40,7 +43,8 @@ def takers(own: str, nodes: Mapping[str, NodeState], busy: Collection[str]) -> t
 
 def is_at(key: str, node: str) -> bool:
     """Whether a guest is there, by the cluster's records or, under HA, by Pacemaker."""
-    return moving(guest(key)[1]).claim.node == node
+    place = ha.placement(key)
+    return ((place and place.node) or ha.known(guest(key)[1])[1].node) == node
 
 
 def table_of(own: str) -> Table:
@@ -50,13 +54,33 @@ def table_of(own: str) -> Table:
     managed, stops, replicated = managed_here(own), stopping(texts), replicas(texts)
     others = definitions.on([*definitions.definitions(), *claims(texts)]).keys() - managed
     targets = {node: _target(node) for node in free}
-    residents = [Resident(key, managed=True) for key in managed]
+    residents = [
+        Resident(key, managed=True, barred={} if key in stops else _tied(key, free))
+        for key in managed
+    ]
     for key in others:
         moves = guest(key)[0] == "vm" and key not in stops
         barred = _barred(key, members, targets) if moves else {}
         copied = replicated.get(key, frozenset())
+        if copied and guest(key)[0] == "container" and _has_local_mounts(key):
+            copied = frozenset()
         residents.append(Resident(key, stops=key in stops, barred=barred, copied=copied))
     return table(own, residents, free)
+
+
+def _tied(key: str, nodes: Collection[str]) -> dict[str, Obstacle]:
+    """Return the reason, for each node, why Pacemaker could not move a guest as it is."""
+    try:
+        migration.check_ties(moving(guest(key)[1]))
+    except SlipwayError as error:
+        return dict.fromkeys(nodes, obstacle_of(error))
+    return {}
+
+
+def _has_local_mounts(key: str) -> bool:
+    """Return whether a container would lack a mount or a device where its replica is."""
+    parts = ContainerConfig(definitions.definitions().get(key, "")).parts
+    return bool(name_ties(parts, Operation.FAILOVER, ha.storages()))
 
 
 def _target(node: str) -> Target | Obstacle:

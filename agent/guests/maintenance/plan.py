@@ -40,9 +40,9 @@ def table(node: str, residents: Sequence[Resident], takers: Sequence[str]) -> Ta
 def _row(each: Resident, takers: Sequence[str]) -> Row:
     kind, name = guest(each.key)
     shown = SHOWN_KINDS[kind]
-    if each.managed:
+    if each.managed and not each.barred:
         return Row(kind=shown, name=name, fate="moves under HA")
-    reached = [taker for taker in takers if kind == "vm" or taker in each.copied]
+    reached = [taker for taker in takers if kind == "vm" or each.managed or taker in each.copied]
     if each.stops or (kind == "container" and not reached):
         return Row(kind=shown, name=name, fate="is shut down")
     free = [taker for taker in reached if taker not in each.barred]

@@ -12,11 +12,14 @@ from agent.core.errors import SlipwayError
 from agent.guests.definitions.model import Claim, guest, title
 from agent.guests.ha.model import Group, Resource
 from agent.guests.ha.plan import MIGRATION, migrate_options
+from agent.guests.ha.ties import HINT as TIES_HINT
 from agent.node.hypervisor import Volume
 from agent.storages.disks import Disk
 
 # Pacemaker waits as long for what it migrates.
 MOVE_SECONDS = 3600
+# The time limit of a migration grows with the disks that it copies, at this rate.
+SLOWEST_BYTES_PER_SECOND = 10 * 10**6
 
 
 @dataclass(frozen=True)
@@ -24,7 +27,7 @@ class Moving:
     """A guest that is to move. runs: it is on; autostart: with its node; disks: those with a
     source; volumes: of local disks, by their names in the machine; ties: what cannot be copied;
     resource: its place under HA; group: of that; state: under HA, Pacemaker's word; keeps:
-    members that keep a replica of its disks.
+    members that keep a replica of its disks; firmware: it has UEFI variables or an emulated TPM.
     """
 
     key: str
@@ -38,6 +41,7 @@ class Moving:
     group: Group | None = None
     state: str = ""
     keeps: frozenset[str] = frozenset()
+    firmware: bool = False
 
 
 @dataclass(frozen=True)
@@ -83,6 +87,7 @@ def check(moving: Moving, node: str, cluster: MigrationMembers) -> None:
         )
     if moving.resource is not None:
         _check_ha(moving, moving.resource, node, cluster)
+        check_ties(moving)
         return
     if moving.claim.node != cluster.own:
         raise SlipwayError(
@@ -90,17 +95,28 @@ def check(moving: Moving, node: str, cluster: MigrationMembers) -> None:
         )
     if node == cluster.own:
         raise SlipwayError(f"{title(moving.key)} is on {node} already")
-    if moving.ties:
-        raise SlipwayError(
-            f"{title(moving.key)} cannot move to another node: {'; '.join(moving.ties)}",
-            hint="remove them first, with Cockpit or virsh",
-        )
+    check_ties(moving)
     local = _local(moving)
     if local and not moving.runs:
         raise SlipwayError(
             f"{name} is off, and these disks are on this node alone: {', '.join(map(str, local))}",
             hint=f"disks are copied while a machine runs: virsh start {name}",
         )
+
+
+def check_ties(moving: Moving) -> None:
+    """Raise SlipwayError that names what keeps the guest on its node."""
+    if moving.ties:
+        raise SlipwayError(
+            f"{title(moving.key)} cannot move to another node: {'; '.join(moving.ties)}",
+            hint=TIES_HINT,
+        )
+
+
+def time_limit(moving: Moving) -> int:
+    """Return the seconds after which a migration outside HA is cancelled."""
+    copied = sum(volume.size for volume in moving.volumes.values())
+    return MOVE_SECONDS + copied // SLOWEST_BYTES_PER_SECOND
 
 
 def _check_node(node: str, cluster: MigrationMembers) -> None:
@@ -165,9 +181,11 @@ def plan(moving: Moving, node: str, cluster: MigrationMembers, target: Target) -
     local = _local(moving)
     new = [moving.volumes[d.target] for d in local if _label(moving, d) not in target.volumes]
     how = _how(moving, node)
+    firmware = command("slipway", "guest", "send-firmware", name, node)
     return Move(
         begin=(
             *(_create(volume, node) for volume in new),
+            *((firmware,) if moving.firmware and not moving.runs else ()),
             command("virsh", "migrate", *how, "--persistent", name, uri(node)),
         ),
         finish=(
@@ -197,7 +215,7 @@ def _how(moving: Moving, node: str) -> tuple[str, ...]:
     if not moving.runs:
         return ("--offline",)
     beside = ("--migrateuri", MIGRATION.format(node)) if copied else ()
-    return ("--live", *migrate_options(copied), *beside)
+    return ("--live", "--auto-converge", *migrate_options(copied), *beside)
 
 
 def _check_target(moving: Moving, node: str, target: Target) -> None:

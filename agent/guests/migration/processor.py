@@ -10,6 +10,7 @@ from xml.etree import ElementTree
 
 from agent.cluster.network import libvirt
 from agent.core.command import run
+from agent.guest_model.vm import Vm
 from agent.guests.definitions.model import guest
 
 # What a machine has that follows the processor of the node where it starts.
@@ -49,8 +50,6 @@ def bound(definitions: Mapping[str, str]) -> tuple[str, ...]:
     found = []
     for key, text in sorted(definitions.items()):
         kind, name = guest(key)
-        if kind == "vm":
-            cpu = ElementTree.fromstring(text).find("cpu")
-            if cpu is not None and cpu.get("mode") in NODES_OWN:
-                found.append(name)
+        if kind == "vm" and Vm(text).cpu_mode in NODES_OWN:
+            found.append(name)
     return tuple(found)

@@ -3,22 +3,38 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
+import threading
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, nullcontext
 from dataclasses import replace
 from pathlib import Path
 
+from agent.cluster.names import own_name
 from agent.cluster.network import libvirt
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.command import Argument, Result, run
 from agent.core.commands import explain, perform
-from agent.core.errors import Retry, SlipwayError
+from agent.core.errors import CommandFailed, Retry, SlipwayError
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.firmware import has_state
+from agent.guest_model.policy import Operation
+from agent.guest_model.vm import Vm
 from agent.guests.definitions import look as definitions
-from agent.guests.definitions.model import guest
+from agent.guests.definitions.model import copy_of, guest
 from agent.guests.definitions.needs import check_unneeded, path_of
 from agent.guests.definitions.replicas import jobs
 from agent.guests.ha import look as ha
 from agent.guests.ha.model import groups, resources, shown
-from agent.guests.migration.plan import MigrationMembers, Move, Moving, Target, check, plan
+from agent.guests.ha.ties import name_ties, parts_here
+from agent.guests.migration.plan import (
+    MigrationMembers,
+    Move,
+    Moving,
+    Target,
+    check,
+    plan,
+    time_limit,
+)
 from agent.node import hypervisor
 from agent.node.guest_lock import lock_guest
 from agent.storages.disks import Disk, disks_of
@@ -42,21 +58,57 @@ def moving(name: str) -> Moving:
         group = groups(whole).get(resource.group or "")
         # Pacemaker knows first that it has moved.
         claim = replace(claim, node=seen.node or claim.node)
-        return Moving(key, claim, resource=resource, group=group, state=seen.state, keeps=keeps)
-    text = definitions.definitions().get(key)
-    if guest(key)[0] == "container" or text is None:
+        ties = _managed_ties(key, seen.node) if seen.state == "started" and seen.node else ()
+        return Moving(
+            key, claim, ties=ties, resource=resource, group=group, state=seen.state, keeps=keeps
+        )
+    stored = definitions.definitions().get(key)
+    if guest(key)[0] == "container" or stored is None:
         return Moving(key, claim)
-    disks = disks_of(text, ha.storages())
+    # What migrates is the running VM; the stored definition is for its next start there.
+    current, storages = hypervisor.read_definition(name) or stored, ha.storages()
+    disks = tuple(disk for disk in disks_of(current, storages) if disk.disk)
+    left = [d for d in disks_of(stored, storages) if d.disk and not d.shared and d not in disks]
     return Moving(
         key=key,
         claim=claim,
-        runs=guest(key)[1] in hypervisor.active(),
+        runs=name in hypervisor.active(),
         autostart=key in definitions.starting_with_the_node(),
-        disks=tuple(disk for disk in disks if disk.disk),
+        disks=disks,
         volumes={d.target: v for d in disks if not d.shared and (v := hypervisor.volume(_path(d)))},
-        ties=(*ha.media(disks), *hypervisor.ties(guest(key)[1])),
+        ties=(
+            *name_ties(parts_here((stored, current)), Operation.MIGRATION, storages),
+            *(f"its disk {disk} is attached only from its next start" for disk in left),
+            *hypervisor.ties(name),
+            # A replica stays on this node; any other volume is deleted, which snapshots prevent.
+            *(() if claim.node in keeps else _zfs_snapshots(disks)),
+        ),
         keeps=keeps,
+        firmware=has_state(Vm(current)),
     )
+
+
+def _managed_ties(key: str, node: str) -> tuple[str, ...]:
+    """Pacemaker would restart a VM that libvirt refuses to migrate, so that is checked before."""
+    kind, name = guest(key)
+    if kind == "container":
+        text = copy_of(key).read_text() if copy_of(key).exists() else ""
+        return name_ties(ContainerConfig(text).parts, Operation.FAILOVER, ha.storages())
+    there = hypervisor.SYSTEM if node == own_name() else libvirt.uri(node)
+    xml = hypervisor.read_definition(name, there)
+    if not xml:
+        return ()
+    ties = name_ties(Vm(xml).parts, Operation.MIGRATION, ha.storages())
+    return (*ties, *hypervisor.ties(name, there))
+
+
+def _zfs_snapshots(disks: Sequence[Disk]) -> Iterator[str]:
+    for disk in disks:
+        if disk.dataset:
+            argv = ["zfs", "list", "-H", "-d", "1", "-t", "snapshot", "-o", "name", disk.dataset]
+            if names := run(argv).stdout.split():
+                more = f" and {len(names) - 1} more" if len(names) > 1 else ""
+                yield f"its disk {disk.target} has the ZFS snapshot {names[0]}{more}"
 
 
 def migrate(name: str, node: str, own: str, *, show: bool) -> None:
@@ -75,7 +127,9 @@ def _migrate(name: str, node: str, own: str, *, show: bool) -> None:
         print(explain((*move.begin, *move.finish, *move.forget)))
         return
     _check_disks(what)
-    _begin(move, guest(what.key)[1], node)
+    # Under HA the resource agent has the time limit.
+    with nullcontext() if what.resource else _cancelled_after(time_limit(what), name):
+        _begin(move, name, node)
     perform(move.finish, _tell, undo=False)
     _check_disks(what)
     perform(move.forget, _tell, undo=False)
@@ -103,6 +157,31 @@ def look_at(node: str) -> Target:
             f"libvirt of {node} does not answer: {error.message}",
             hint=f"on {node}: systemctl status libvirtd libvirtd-tls.socket",
         ) from error
+
+
+@contextmanager
+def _cancelled_after(seconds: float, name: str) -> Iterator[None]:
+    """Have libvirt abort the VM's migration after this time. The VM keeps running here."""
+    expired = threading.Event()
+
+    def cancel() -> None:
+        expired.set()
+        run(["virsh", "domjobabort", name], check=False)
+
+    timer = threading.Timer(seconds, cancel)
+    timer.daemon = True
+    timer.start()
+    try:
+        yield
+    except CommandFailed as error:
+        if not expired.is_set():
+            raise
+        raise SlipwayError(
+            f"the migration of {name} did not finish within {seconds:g} seconds and was cancelled",
+            hint="the VM keeps running on this node; try again when it is less busy",
+        ) from error
+    finally:
+        timer.cancel()
 
 
 def _begin(move: Move, name: str, node: str) -> None:

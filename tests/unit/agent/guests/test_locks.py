@@ -56,9 +56,14 @@ UNLOCKED = {
     "a hook or resource agent calls it, possibly for the holder of the lock": (
         "guest may-start",
         "replicate align",
+        "guest publish",
+        "guest record-stop",
         "replicate finish",
     ),
-    "the guest's node calls it, and holds the lock there": ("replicate set-aside",),
+    "the guest's node calls it, and holds the lock there": (
+        "guest send-firmware",
+        "replicate set-aside",
+    ),
 }
 
 

@@ -5,6 +5,7 @@ it wrote last is where it runs.
 from __future__ import annotations
 
 import random
+import threading
 from dataclasses import dataclass, field, replace
 
 import pytest
@@ -167,3 +168,20 @@ def test_a_disk_that_another_machine_needs_stays(monkeypatch):
         assert both.nodes["node1"].volumes.get("web") or number >= 4, number
         number += 1
     assert number > 4
+
+
+def test_a_migration_that_does_not_converge_is_cancelled(monkeypatch):
+    both, aborted = Both(monkeypatch), threading.Event()
+
+    def run(argv, **options):
+        if "domjobabort" in argv:
+            return aborted.set()
+        if "migrate" in argv and aborted.wait(60):
+            raise CommandFailed(argv, 1, "operation aborted")
+        return both.run(argv, **options)
+
+    monkeypatch.setattr(work, "run", run)
+    monkeypatch.setattr(work, "time_limit", lambda _moving: 0.01)
+    with pytest.raises(SlipwayError, match="was cancelled"):
+        work.migrate("web", "node2", "node1", show=False)
+    assert both.nodes["node1"].guests["web"] and "web" not in both.nodes["node2"].volumes

@@ -57,7 +57,8 @@ def refusal(moving: Moving, node: str = "node2", target: Target = READY) -> str:
 def test_a_machine_on_shared_storage_moves_through_libvirts_own_connection() -> None:
     move = plan(WEB, "node2", HERE, Target())
     assert explain(move.begin) == (
-        "virsh migrate --live --p2p --unsafe --tunnelled --persistent web qemu+tls://node2/system"
+        "virsh migrate --live --auto-converge --p2p --unsafe --tunnelled --persistent web "
+        "qemu+tls://node2/system"
     )
     assert explain(move.finish).splitlines() == [
         "slipway guest give vm web node2",

@@ -1,0 +1,130 @@
+"""Sends bundles of firmware state to the other members, through csync2 inside mutual TLS.
+
+The CIB holds only each VM's newest version number. A member with an older bundle requests the
+newer one, and does not start the VM meanwhile.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection, Iterator, Mapping, Sequence
+
+from agent.cluster.network import csync2
+from agent.cluster.trust.records import Texts
+from agent.core.errors import SlipwayError
+from agent.guests.definitions.bundles import Bundle, Version, list_bundles
+from agent.guests.definitions.firmware_state import FirmwareState
+from agent.guests.definitions.model import title
+
+# Prefixes of records: a VM's newest version, and the VMs whose bundles a member requests.
+ANNOUNCED, BEHIND = "firmware-", "behind-"
+# A member that needs more requests the next ones when these have arrived.
+REQUESTS = 100
+# `slipway ha add` sends a bundle before HA manages the VM, so bundles are not deleted at once.
+UNMANAGED_SECONDS = 24 * 3600
+
+
+def announced(texts: Mapping[str, str], key: str) -> Version:
+    """Return the newest version that the cluster knows of."""
+    return Version.parse(texts.get(ANNOUNCED + key, ""))
+
+
+def check_current(state: FirmwareState, texts: Mapping[str, str]) -> None:
+    """Raise SlipwayError if the cluster knows of newer state than this node has."""
+    newest = state.newest()
+    if announced(texts, state.key) > (newest.version if newest else Version()):
+        raise SlipwayError(
+            f"UEFI variables and TPM state of {title(state.key)} on {state.own} are out of date",
+            hint="they arrive when a node that has the newest is online. If all such nodes are "
+            f"lost, accept the older state: slipway ha remove {state.vm.name}",
+        )
+
+
+def publish(key: str, own: str, others: Sequence[str], shared: Texts) -> None:
+    """Send and announce this node's bundle of a VM if it is new. Raises SlipwayError.
+
+    It is announced even if a member has not received it: that one then requests it.
+    """
+    _publish(_unpublished(list_bundles(key), own, shared.texts()), own, others, shared)
+
+
+def exchange(own: str, others: Sequence[str], managed: Collection[str], shared: Texts) -> None:
+    """Publish this node's new bundles, make and answer requests, and delete old bundles.
+
+    others: the other members that are online. Raises SlipwayError, OSError.
+    """
+    # In this order: a bundle arrives before its version is announced.
+    texts = shared.texts()
+    bundles = list_bundles()
+    _request(bundles, own, managed, texts, shared)
+    _prune(bundles, own, managed, shared)
+    bundles = {key: found for key, found in bundles.items() if key in managed}
+    _publish(_unpublished(bundles, own, texts), own, others, shared)
+    for node in others:
+        requested = texts.get(BEHIND + node, "").split()
+        if paths := [bundle.path for bundle in _answers(requested, bundles, own, others, texts)]:
+            csync2.send(own, paths, [node])
+
+
+def _unpublished(
+    bundles: Mapping[str, Sequence[Bundle]], own: str, texts: Mapping[str, str]
+) -> dict[str, Bundle]:
+    newest = {key: found[-1] for key, found in bundles.items()}
+    return {
+        key: bundle
+        for key, bundle in newest.items()
+        if bundle.node == own and bundle.version > announced(texts, key)
+    }
+
+
+def _publish(new: Mapping[str, Bundle], own: str, others: Sequence[str], shared: Texts) -> None:
+    try:
+        if new and others:
+            csync2.send(own, [bundle.path for bundle in new.values()], others)
+    finally:
+        for key, bundle in new.items():
+            shared.replace(ANNOUNCED + key, str(bundle.version))
+
+
+def _request(
+    bundles: Mapping[str, Sequence[Bundle]],
+    own: str,
+    managed: Collection[str],
+    texts: Mapping[str, str],
+    shared: Texts,
+) -> None:
+    here = {key: found[-1].version for key, found in bundles.items()}
+    behind = [key for key in sorted(managed) if announced(texts, key) > here.get(key, Version())]
+    text = " ".join(behind[:REQUESTS])
+    if text and text != texts.get(BEHIND + own):
+        shared.replace(BEHIND + own, text)
+    elif not text and BEHIND + own in texts:
+        shared.delete(BEHIND + own)
+
+
+def _answers(
+    requested: Sequence[str],
+    bundles: Mapping[str, Sequence[Bundle]],
+    own: str,
+    others: Sequence[str],
+    texts: Mapping[str, str],
+) -> Iterator[Bundle]:
+    """The author answers. If it is offline or lacks its bundle, every member that has it does."""
+    for key in requested:
+        if key in bundles and (bundle := bundles[key][-1]).version >= announced(texts, key):
+            lacks = key in texts.get(BEHIND + bundle.node, "").split()
+            if bundle.node == own or bundle.node not in others or lacks:
+                yield bundle
+
+
+def _prune(
+    bundles: Mapping[str, Sequence[Bundle]], own: str, managed: Collection[str], shared: Texts
+) -> None:
+    """This node's own bundle of a managed VM stays: it shows that the node has written one."""
+    for key, found in bundles.items():
+        old = [bundle for bundle in found[:-1] if bundle.node != own]
+        if key not in managed and time.time() - found[-1].path.stat().st_mtime > UNMANAGED_SECONDS:
+            shared.delete(ANNOUNCED + key, str(found[-1].version))
+            old = list(found)
+        for bundle in old:
+            bundle.path.unlink(missing_ok=True)

@@ -1,0 +1,31 @@
+"""Copies a stopped VM's firmware state, which libvirt migrates only while the VM runs."""
+
+from __future__ import annotations
+
+from agent.cluster.network import libvirt
+from agent.core.errors import SlipwayError
+from agent.guest_model.firmware import state_files
+from agent.guest_model.vm import Vm
+from agent.guests.definitions.firmware_state import read_local_state
+from agent.node import hypervisor
+from agent.node.upload import upload
+
+
+def send_firmware(name: str, node: str) -> None:
+    """Write the UEFI variables and TPM state of a VM of this node on another member.
+
+    Raises SlipwayError if that member has such a VM, whose own state would be overwritten.
+    """
+    xml, there = hypervisor.read_definition(name), libvirt.uri(node)
+    if not xml or name in hypervisor.active():
+        raise SlipwayError(f"this node has no stopped VM {name}", hint="slipway guest list")
+    vm = Vm(xml)
+    for other in hypervisor.guests(there):
+        if other.name == name or Vm(other.xml).uuid == vm.uuid:
+            raise SlipwayError(
+                f"{node} already has the VM {other.name}, with the name or UUID of {name}",
+                hint=f"if it is a leftover, run on {node}: virsh undefine --nvram {other.name}",
+            )
+    files = state_files(vm)
+    for part, content in read_local_state(vm).items():
+        upload(there, files[part], content)

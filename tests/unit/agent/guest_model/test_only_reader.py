@@ -1,0 +1,50 @@
+"""Nothing but the guest model parses domain XML or LXC configuration."""
+
+import ast
+import re
+
+from tests.places import TOP
+
+# The modules that parse XML, with the documents that they read. None of them is a domain.
+XML_READERS = {
+    "Pacemaker's configuration and status": {
+        "cluster/address.py",
+        "guests/backup/own.py",
+        "guests/ha/look.py",
+        "guests/recovery.py",
+        "health/restarts.py",
+    },
+    "pools and volumes": {"guests/backup/work.py", "node/hypervisor.py"},
+    "a CPU baseline": {"guests/migration/processor.py"},
+}
+PARSERS = {"fromstring", "XML", "iterparse", "XMLParser", "ParserCreate", "parseString"}
+# An XPath into a domain, a regular expression over its XML, or one over a line of LXC's.
+PATTERN = re.compile(
+    r"^(\.//)?(devices/|os/|disk(/\w|\[))|<(uuid|name|source|disk|nvram)\b.*\(|lxc\\?\..*\\s\*="
+)
+MODULES = {
+    name: ast.parse(path.read_text())
+    for path in (TOP / "agent").rglob("*.py")
+    if not (name := str(path.relative_to(TOP / "agent"))).startswith("guest_model/")
+}
+
+
+def parses_xml(tree):
+    called = (ast.unparse(node.func) for node in ast.walk(tree) if isinstance(node, ast.Call))
+    return any(name.rpartition(".")[2] in PARSERS or name == "ElementTree.parse" for name in called)
+
+
+def test_every_other_xml_parser_reads_a_known_document():
+    found = {name for name, tree in MODULES.items() if parses_xml(tree)}
+    outside_pacemaker = {name for name in found if not name.startswith("cluster/pacemaker/")}
+    assert outside_pacemaker == set().union(*XML_READERS.values())
+
+
+def test_no_other_module_looks_into_a_definition():
+    found = [
+        (name, node.value)
+        for name, tree in MODULES.items()
+        for node in ast.walk(tree)
+        if isinstance(node, ast.Constant) and PATTERN.search(str(node.value))
+    ]
+    assert found == []

@@ -1,0 +1,87 @@
+"""What Pacemaker's agent adds for VMs: it ends libvirt's jobs, and has changes recorded."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+from agent.core.command import run
+from agent.core.template import TEMPLATES
+from tests.unit.agent.own_node import own_folders, stand_in
+
+AGENT = TEMPLATES / "package/usr/lib/slipway/guest-agent"
+ROOT = Path("/var/tmp")
+JOB, SAID, BUSY = ROOT / "job", ROOT / "said", ROOT / "busy"
+# Like libvirt, it neither migrates nor shuts down during a job. A busy VM's migration never ends.
+USUAL = f"""#!/bin/sh
+[ "$1" != monitor ] || exit 0
+[ ! -e {JOB} ] || {{ echo "$1 locked out" >>{SAID}; exit 1; }}
+echo "$1 $OCF_RESKEY_migrate_options" >>{SAID}
+[ "$1" = migrate_to ] && [ -e {BUSY} ] || exit 0
+touch {JOB}
+while [ -e {JOB} ]; do sleep 0.1; done
+exit 1
+"""
+VIRSH = f"""[ "$2" = web ] || exit 1
+case $1 in
+domjobinfo) [ -e {JOB} ] && echo 'Job type:    Unbounded' || echo 'Job type:    None' ;;
+domjobabort) rm {JOB} && echo aborted >>{SAID} ;;
+esac"""
+
+
+@pytest.fixture(autouse=True)
+def node(tmp_path):
+    with own_folders(tmp_path):
+        usual = ROOT / "resource.d/heartbeat/VirtualDomain"
+        usual.parent.mkdir(parents=True)
+        usual.write_text(USUAL)
+        usual.chmod(0o755)
+        (ROOT / "vm-web.xml").write_text("<domain>\n  <name>web</name>\n</domain>\n")
+        stand_in("virsh", VIRSH)
+        for name in ("slipway", "systemctl"):
+            stand_in(name, f'echo "$*" >>{SAID}')
+        yield
+
+
+def ask(action, seconds=900):
+    SAID.write_text("")
+    environment = {
+        "OCF_ROOT": str(ROOT),
+        "OCF_RESKEY_config": f"{ROOT}/vm-web.xml",
+        "OCF_RESKEY_migrate_options": "--p2p",
+        "OCF_RESKEY_CRM_meta_timeout": f"{seconds}000",
+    }
+    done = run(["sh", AGENT, "VirtualDomain", action], check=False, env=environment, timeout=120)
+    return done.status, SAID.read_text().splitlines()
+
+
+def test_a_backup_is_aborted_before_a_migration():
+    JOB.touch()
+    assert ask("migrate_to", 11) == (0, ["aborted", "migrate_to --p2p --auto-converge"])
+
+
+def test_a_migration_that_does_not_converge_is_cancelled():
+    BUSY.touch()
+    assert ask("migrate_to", 1) == (1, ["migrate_to --p2p --auto-converge", "aborted"])
+
+
+def test_a_job_does_not_turn_a_shutdown_into_a_power_off():
+    JOB.touch()
+    after = ["guest publish vm-web", "replicate finish vm-web"]
+    assert ask("stop") == (0, ["aborted", "stop --p2p", *after])
+
+
+def test_a_vm_that_has_arrived_is_published():
+    assert ask("migrate_from") == (0, ["migrate_from --p2p", "guest publish vm-web"])
+
+
+def test_a_monitor_has_only_changes_recorded():
+    recording = (0, ["start --no-block slipway-guests.service"])
+    assert ask("monitor") == recording
+    watched, listed = ROOT / "my vars.fd", Path("/run/slipway/recorded/vm-web")
+    listed.parent.mkdir()
+    watched.touch()
+    listed.write_text(f"/missing\n{watched}\n")
+    assert ask("monitor") == (0, [])
+    os.utime(listed, (0, 0))
+    assert ask("monitor") == recording

@@ -1,0 +1,162 @@
+"""Each realistic definition goes through the planners that move a guest to another node."""
+
+from types import SimpleNamespace
+from xml.etree.ElementTree import Element
+
+import pytest
+
+from agent.cluster.pacemaker.monitor import NodeState
+from agent.core.commands import explain
+from agent.core.errors import SlipwayError
+from agent.guests.definitions import look as definitions
+from agent.guests.definitions.model import Claim
+from agent.guests.ha import look as ha
+from agent.guests.ha import plan as ha_plan
+from agent.guests.ha.model import Resource
+from agent.guests.maintenance import look as maintenance
+from agent.guests.migration import plan as migration
+from agent.guests.migration import work
+from agent.node import hypervisor
+from tests.unit.agent.guest_model.samples import CONTAINER, STORAGES, VMS
+
+MEMBERS = frozenset({"node1", "node2"})
+CLUSTER = migration.MigrationMembers(
+    "node1", MEMBERS, {name: NodeState(name, True, False, False, False) for name in MEMBERS}
+)
+TARGET = migration.Target(pools=frozenset({"local", "local-zfs"}))
+TEXTS = {f"vm-{name}": vm.xml for name, vm in VMS.items()} | {"container-mounts": CONTAINER.text}
+# What ties each guest to its node.
+TIES = {
+    "windows11": (),
+    "several-disks": (),
+    "cloud-image": ("cloud-image-seed.iso",),
+    "linked-clone": ("template.qcow2",),
+    "lun": ("LUN sda",),
+    "passthrough": (
+        "PCI 0000:3b:00.0",
+        "PCI 0000:5e:02.1",
+        "USB",
+        "/srv/media",
+        "hugepages",
+        "pin",
+    ),
+}
+PLUGGED = "<disk><source file='/var/lib/libvirt/images/extra'/><target dev='vdz'/></disk></devices>"
+
+
+@pytest.fixture
+def node(monkeypatch):
+    """All guests are defined on node1. running: the XML of the VMs that run."""
+    here = SimpleNamespace(running={name: vm.xml for name, vm in VMS.items()}, snapshots="")
+    here.texts, here.managed, here.cib = dict(TEXTS), {}, {}
+
+    def known(name):
+        return next(key for key in TEXTS if key.endswith(f"-{name}")), Claim("node1", ("0" * 64,))
+
+    def volume(place):
+        return hypervisor.Volume("local-zfs", str(place).rpartition("/")[2], 10**12, "raw")
+
+    record = SimpleNamespace(record=SimpleNamespace(storage=STORAGES["local-zfs"]))
+    started = SimpleNamespace(node="node1", state="started")
+    cib = SimpleNamespace(texts=lambda: here.cib)
+    for module, name, value in (
+        (ha, "known", known),
+        (ha, "storages", lambda: STORAGES),
+        (ha, "cib", lambda: Element("cib")),
+        (ha, "monitor", lambda: None),
+        (ha.containers, "see", lambda _name: record),
+        (definitions, "definitions", lambda: here.texts),
+        (definitions, "starting_with_the_node", frozenset),
+        (definitions, "on", lambda keys: dict.fromkeys(set(keys) - here.managed.keys(), True)),
+        (hypervisor, "read_definition", lambda name, *_: here.running.get(name)),
+        (hypervisor, "active", lambda: here.running),
+        (hypervisor, "ties", lambda *_: ()),
+        (hypervisor, "volume", volume),
+        (work, "Cib", lambda: cib),
+        (work, "resources", lambda _cib: here.managed),
+        (work, "shown", lambda *_: (started,)),
+        (work, "run", lambda _argv: SimpleNamespace(stdout=here.snapshots)),
+        (maintenance, "Cib", lambda: cib),
+        (maintenance, "cluster", lambda _own: CLUSTER),
+        (maintenance, "look_at", lambda _node: TARGET),
+        (maintenance, "managed_here", lambda _own: frozenset(here.managed)),
+        (maintenance, "replicas", lambda _texts: dict.fromkeys(TEXTS, MEMBERS)),
+    ):
+        monkeypatch.setattr(module, name, value)
+    return here
+
+
+def add_to_ha(name):
+    situation = ha_plan.HaSituation("node1", MEMBERS, disks=dict.fromkeys(TEXTS, MEMBERS))
+    return explain(ha_plan.add(ha.candidate(name), None, situation, failback=False))
+
+
+def migrate(name):
+    return explain(migration.plan(work.moving(name), "node2", CLUSTER, TARGET).begin)
+
+
+def fates():
+    return {row.name: row for row in maintenance.table_of("node1").rows}
+
+
+@pytest.mark.parametrize("planner", [add_to_ha, migrate])
+@pytest.mark.parametrize("name", VMS)
+def test_a_vm_is_planned_or_refused_with_every_tie_named(node, planner, name):
+    if not TIES[name]:
+        assert name in planner(name)
+        return
+    with pytest.raises(SlipwayError, match="cannot move to another node") as refusal:
+        planner(name)
+    assert [tie for tie in TIES[name] if tie not in refusal.value.message] == []
+
+
+@pytest.mark.parametrize("managed", [False, True])
+def test_maintenance_promises_a_move_only_to_vms_without_ties(node, managed):
+    if managed:
+        node.managed = {f"vm-{name}": Resource(name, None, "started", False, False) for name in VMS}
+    rows = fates()
+    for name, ties in TIES.items():
+        assert (rows[name].fate == "cannot move") == bool(ties)
+        assert all(tie in rows[name].why for tie in ties)
+
+
+def test_a_container_does_not_start_elsewhere_without_its_mount(node):
+    with pytest.raises(SlipwayError, match="/srv/family photos") as refusal:
+        add_to_ha("mounts")
+    assert "nas/media" not in refusal.value.message
+    assert fates()["mounts"].fate == "is shut down"
+    node.texts["container-mounts"] = CONTAINER.text.replace("lxc.mount.entry = /srv", "#")
+    assert "container-mounts" in add_to_ha("mounts")
+    assert fates()["mounts"].fate == "moves"
+
+
+def test_a_disk_that_only_the_running_vm_has_is_copied(node):
+    node.running["windows11"] = VMS["windows11"].xml.replace("</devices>", PLUGGED)
+    assert "--migrate-disks vdz" in migrate("windows11")
+    assert "--migrate-disks vdz" in add_to_ha("windows11")
+
+
+def test_a_local_disk_that_only_the_next_start_has_is_not_left_behind(node):
+    node.texts["vm-windows11"] = VMS["windows11"].xml.replace("</devices>", PLUGGED)
+    with pytest.raises(SlipwayError, match="vdz .* only from its next start"):
+        migrate("windows11")
+
+
+def test_zfs_snapshots_keep_a_vm_here_unless_its_volumes_stay_as_replicas(node, monkeypatch):
+    node.snapshots = "rpool/data/several-disks-0@before\n"
+    with pytest.raises(SlipwayError, match="ZFS snapshot rpool/data/several-disks-0@before"):
+        migrate("several-disks")
+    job = SimpleNamespace(nodes=MEMBERS)
+    monkeypatch.setattr(work, "jobs", lambda _texts: {"vm-several-disks": job})
+    assert "virsh migrate" in migrate("several-disks")
+
+
+def test_only_an_offline_migration_sends_the_firmware_state_itself(node):
+    assert "send-firmware" not in migrate("windows11")
+    del node.running["windows11"]
+    assert migrate("windows11").startswith("slipway guest send-firmware windows11 node2\nvirsh")
+
+
+def test_the_time_limit_of_a_migration_grows_with_its_disks(node):
+    limits = [migration.time_limit(work.moving(name)) for name in ("windows11", "several-disks")]
+    assert limits == [3600, 3600 + 200_000]
