@@ -18,7 +18,9 @@ usage: ./build.sh [COMMAND] [--mirror URL] [OPTIONS]
   build [--verbose] [--refresh]
                           build the ISO into out/ (also without COMMAND); --refresh uses Debian's
                           newest packages, for a new release
-  test [-- PYTEST ARGS]   formatting, lint, types, unit tests, QEMU tests; builds the ISO for these
+  test [--quick] [-- PYTEST ARGS]
+                          formatting, lint, types, unit tests, QEMU tests; builds the ISO for these.
+                          --quick runs only what needs no ISO
   try [--layout L] [--firmware bios|uefi] [--awkward | --nodes N [--netboot]] [--keep]
                           install the ISO in QEMU and wait until the node is ready
   serve --site FILE       feed netboot files and answers to the computers of a site
@@ -209,7 +211,7 @@ main() {
             arguments+=(--site "$site") && shift 2
             ;;
         --site=*) set -- --site "${1#*=}" "${@:2}" ;;
-        --) arguments+=("$@") && break ;;
+        --) arguments+=("${@:2}") && break ;;
         *) arguments+=("$1") && shift ;;
         esac
     done
@@ -230,7 +232,6 @@ main() {
     host_packages
     apt_settings
     tools_tree
-    [[ ${arguments[0]-} != -- ]] || arguments=("${arguments[@]:1}")
     case $command in
     build) enter python3 -m image build "${arguments[@]}" ;;
     test)

@@ -60,7 +60,8 @@ def make_release(
     lines = "".join(f"{key}: {value}\n" for key, value in told.items())
     sums = run(["apt-ftparchive", "release", "."], cwd=suite).stdout.partition("\nSHA256:")[2]
     plain = folder / "Release"
-    plain.write_text(f"{lines}SHA256:{sums.partition('\nSHA512:')[0].rstrip()}\n")
+    sha256_lines = sums.partition("\nSHA512:")[0].rstrip()
+    plain.write_text(f"{lines}SHA256:{sha256_lines}\n")
     (suite / "InRelease").write_text(keys.sign(plain))
     plain.unlink()
     build = int(found[1]) if (found := BUILD.search(index.read_text())) else 0

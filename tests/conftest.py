@@ -1,65 +1,60 @@
-"""Which tests stay together when `./build.sh test` runs several at a time, and what keeps them
-quick.
-"""
+"""Options, Hypothesis settings and worker groups of all tests."""
 
 from __future__ import annotations
 
-import atexit
-import gc
+import os
 from collections.abc import Generator
+from pathlib import Path
 
 import pytest
-from hypothesis import HealthCheck, find, settings, strategies
+from hypothesis import HealthCheck, settings
 
 from agent.core import command
-from agent.node import guest_lock
-from tests.build import only_quick
+from tests.places import INTEGRATION_FOLDERS
 from tests.spawning import Spawning
 
-# Thousands of tests stay in memory, and Python would look them over for garbage again and again,
-# and once more at its end.
-gc.set_threshold(50_000)
-atexit.register(gc.freeze)
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption(
+        "--quick",
+        action="store_true",
+        help="run only the tests that need no ISO, with fewer random examples",
+    )
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Hypothesis looks at no clock. The quick tests draw fewer examples, and others each time."""
+    quick = config.getoption("quick")
+    if quick:
+        config.option.markexpr = f"({config.option.markexpr}) and not lab"
+    # Hypothesis has no deadlines, because a result must not depend on the host's speed.
     settings.register_profile(
         "slipway",
         deadline=None,
         suppress_health_check=[HealthCheck.too_slow],
-        max_examples=25 if only_quick(config) else 100,
+        max_examples=25 if quick else 100,
     )
     settings.load_profile("slipway")
 
 
-@pytest.hookimpl(trylast=True)
-def pytest_sessionstart() -> None:
-    """At its first example Hypothesis looks at all objects of the process: there are few yet."""
-    find(strategies.none(), lambda _: True)
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    folder = f"{os.path.relpath(collection_path, config.rootpath)}/"
+    return (config.getoption("quick") and folder in INTEGRATION_FOLDERS) or None
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """What tests of the laboratory share is made once: the installed node, a module's machines."""
+    """Keep tests that share a module's fixtures, or the installed node, in one worker."""
     for item in items:
         if not isinstance(item, pytest.Function) or item.get_closest_marker("xdist_group"):
             continue
-        if item.get_closest_marker("lab"):
-            group = "installed" if "installed" in item.fixturenames else item.module.__name__
-            item.add_marker(pytest.mark.xdist_group(group))
+        installed = item.get_closest_marker("lab") and "installed" in item.fixturenames
+        item.add_marker(pytest.mark.xdist_group("installed" if installed else item.module.__name__))
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
-    """Around its fixtures too."""
+    """Unit tests and their fixtures start programs without forking pytest; see spawning.py."""
     with pytest.MonkeyPatch.context() as patched:
         if not item.get_closest_marker("lab"):
             patched.setattr(command, "sh", Spawning())
         return (yield)
-
-
-@pytest.fixture(autouse=True, scope="session")
-def _guest_locks(tmp_path_factory: pytest.TempPathFactory) -> None:
-    """Test processes that run at the same time use the same guest names, but not the same locks."""
-    guest_lock.FOLDER = tmp_path_factory.mktemp("guest-locks")

@@ -391,7 +391,7 @@ def _reap_until(child: int) -> int:
 def run_tests(*arguments: str, plugins: Sequence[object] = ()) -> int:
     """What pytest says. Its words go to the file `output`."""
     quiet = ["-W", "ignore::pytest.PytestAssertRewriteWarning", "--hypothesis-seed=1"]
-    quick = ["-m", "not lab and not matrix"]
+    quick = ["--quick"]
     with open("output", "w") as output, redirect_stdout(output), redirect_stderr(output):
         return pytest.main(["-x", "-q", *quiet, *quick, *arguments], plugins=plugins)
 

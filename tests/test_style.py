@@ -15,7 +15,7 @@ from agent.core.command import run
 
 TOP = Path(__file__).resolve().parents[1]
 # What has been seen outlives the checkout.
-CACHE = Path(os.environ["SLIPWAY_CACHE"])
+CACHE = Path(os.environ.get("SLIPWAY_CACHE", TOP / "out/cache"))
 SOURCES = ("agent", "installer", "image", "tests")
 PYTHON = [f"{folder}/**/*.py" for folder in SOURCES]
 SHELL = ["build.sh", ".ci/run"]
@@ -40,7 +40,7 @@ RULES = (
 def test_style(check: str) -> None:
     """What has passed once is not looked at again: each file is judged for itself."""
     passed = CACHE / "lint"
-    passed.mkdir(exist_ok=True)
+    passed.mkdir(parents=True, exist_ok=True)
     rules = sha256(b"".join(path.read_bytes() for path in RULES)).hexdigest()
     names = [x for pattern in CHECKS[check] for x in glob(pattern, root_dir=TOP, recursive=True)]
     assert names

@@ -17,7 +17,6 @@ from agent.guests.backup.model import TIME
 from agent.guests.definitions import plan as definitions
 from agent.guests.definitions import start
 from agent.guests.replication import work as replication
-from tests.build import only_quick
 from tests.unit.agent.guests.events import EVENTS, virsh_define
 from tests.unit.agent.guests.years import Years
 
@@ -46,7 +45,7 @@ def live(seed: str, place: Path) -> None:
 def test_nothing_is_lost_and_nothing_runs_twice(
     tmp_path: Path, pytestconfig: pytest.Config
 ) -> None:
-    lives = int(LIVES or (5 if only_quick(pytestconfig) else 15))
+    lives = int(LIVES or (5 if pytestconfig.getoption("quick") else 15))
     for number in range(1 if SEED else lives):
         live(SEED or secrets.token_hex(4), tmp_path / str(number))
 

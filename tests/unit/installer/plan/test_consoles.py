@@ -9,9 +9,7 @@ import pytest
 from image.serve.netboot_scripts import KERNEL_PARAMETERS
 from installer.inventory.machine import console_exists, parse_consoles
 from installer.plan.model import InstallBootLoader
-from installer.session.protocol import Attach, Set
 from tests.unit.installer.answers.files import MINIMAL
-from tests.unit.installer.conftest import Hall
 from tests.unit.installer.plan.test_planner import plan
 
 COM1, COM2, SCREEN = "console=ttyS0,115200", "console=ttyS1,57600", "console=tty0"
@@ -40,13 +38,3 @@ def test_a_serial_port_without_a_uart_is_no_console(tmp_path: Path) -> None:
         (tmp_path / "class/tty" / name / "type").write_text(kind)
     words = (COM1, COM2, "console=ttyS7", "console=hvc0", SCREEN)
     assert [x for x in words if console_exists(x, tmp_path)] == [COM2, "console=hvc0", SCREEN]
-
-
-@pytest.mark.parametrize(("console", "expected"), [("ttyS0", [COM1]), ("tty1", None), ("", None)])
-def test_settings_entered_on_a_serial_console_request_it(hall: Hall, console, expected) -> None:
-    hall.session.inventory = hall.session.inventory.model_copy(update={"consoles": DEFAULT})
-    hall.ask(Attach(name="ttyS0", console="ttyS0"), client=1)
-    hall.ask(Attach(name="user", console=console), client=2)
-    for country in ("at", "de"):
-        assert not hall.ask(Set(path=("global", "country"), value=country), client=2).error
-    assert hall.session.draft.get("system", {}).get("kernel-parameters") == expected

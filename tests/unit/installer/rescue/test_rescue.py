@@ -27,7 +27,7 @@ from installer.rescue.plan import (
 )
 from installer.session.protocol import Leave, Rescue
 from tests.places import DATA
-from tests.unit.installer.conftest import Hall
+from tests.unit.installer.hall import Hall
 from tests.unit.installer.plan.storage.machines import content, disk, machine
 
 ROWS: list[dict[str, Any]] = [

@@ -23,7 +23,7 @@ from installer.session.protocol import (
     Start,
 )
 from tests.unit.installer.answers.files import MINIMAL, load
-from tests.unit.installer.conftest import Hall
+from tests.unit.installer.hall import Hall
 from tests.unit.installer.plan.network.machines import lease, nic
 from tests.unit.installer.plan.storage.machines import disk, machine
 from tests.unit.installer.session.machines import HASH, PASSWORD, inventory

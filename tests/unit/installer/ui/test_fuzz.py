@@ -16,8 +16,7 @@ from installer.session.session import Session
 from installer.ui.page import Button, Go
 from installer.ui.pages import CHOICES
 from installer.ui.screen import Screen
-from tests.build import only_quick
-from tests.unit.installer.conftest import Hall
+from tests.unit.installer.hall import Hall
 from tests.unit.installer.session.machines import PASSWORD
 
 SIZE = (80, 24)
@@ -105,7 +104,7 @@ def test_random_keys(monkey: Monkey, pytestconfig: pytest.Config) -> None:
     seed, beginning = monkey.seed, time.monotonic()
     print(f"SLIPWAY_FUZZ_SEED={seed}")
     pressed, pages = 0, set()
-    least = len(PLACES) * KEYS_EACH * (1 if only_quick(pytestconfig) else 4)
+    least = len(PLACES) * KEYS_EACH * (1 if pytestconfig.getoption("quick") else 4)
     while time.monotonic() < beginning + SECONDS or pressed < least:
         try:
             if pressed % KEYS_EACH == 0:

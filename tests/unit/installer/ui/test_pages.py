@@ -20,7 +20,7 @@ from installer.session.protocol import (
 from installer.ui.page import Button, Choice, Drawing, Go, Many, Page, Text
 from installer.ui.pages import CHOICES
 from installer.ui.screen import Screen
-from tests.unit.installer.conftest import Hall
+from tests.unit.installer.hall import Hall
 from tests.unit.installer.plan.network.machines import nic
 from tests.unit.installer.plan.storage.machines import disk
 from tests.unit.installer.session.machines import KEY, PASSWORD, inventory

@@ -8,7 +8,7 @@ import pytest
 
 from installer.session.protocol import Stage, State
 from installer.ui.screen import Screen
-from tests.unit.installer.conftest import Hall
+from tests.unit.installer.hall import Hall
 
 SIZE = (80, 24)
 

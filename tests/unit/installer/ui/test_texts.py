@@ -12,7 +12,7 @@ from agent.core.command import run
 from image.live import compile_texts
 from installer.ui.text import LANGUAGES, _, set_language
 from tests.places import TOP
-from tests.unit.installer.conftest import Hall
+from tests.unit.installer.hall import Hall
 
 LOCALE = TOP / "installer" / "locale"
 

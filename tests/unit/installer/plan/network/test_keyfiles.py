@@ -8,12 +8,13 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from gi.repository import GLib
 
 from agent.core.template import TEMPLATES
 from installer.plan.model import PlannedFile
 from installer.plan.network.files import network_files
 from tests.unit.installer.plan.network.machines import lease, machine, network, nic, plan, static
+
+GLib = pytest.importorskip("gi.repository.GLib", reason="needs Debian's python3-gi")
 
 GOLDEN = Path(__file__).parent / "golden"
 CONNECTIONS = "/etc/NetworkManager/system-connections/"
