@@ -37,7 +37,8 @@ ENABLED = ("systemd-networkd.service",)
 MASKED = ("sys-kernel-config.mount", "sys-kernel-debug.mount", "systemd-modules-load.service")
 REMOVED = (
     *PACKAGING,
-    *("etc/hostname", "etc/resolv.conf.dpkg*", "var/cache/ldconfig/*", "dev/*", "run/*"),
+    *("etc/hostname", "etc/resolv.conf.dpkg*", "etc/.resolv.conf.*.bak"),
+    *("var/cache/ldconfig/*", "dev/*", "run/*"),
 )
 # 14 % larger than level 19, and made in a thirtieth of its time.
 COMPRESSION = "zstd -9 -T0"
