@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from agent.core.files import write_atomically
 from agent.overview.model import Answer, Overview
 from agent.overview.problems import value
 
@@ -16,9 +17,7 @@ PATH = Path("/var/lib/prometheus/node-exporter/slipway.prom")
 def write(found: Overview, path: Path = PATH) -> None:
     """Replace the file. Raises OSError."""
     if path.parent.is_dir():
-        new = path.with_suffix(".new")
-        new.write_text(text(found))
-        new.replace(path)
+        write_atomically(path, text(found))
 
 
 def remove(path: Path = PATH) -> None:

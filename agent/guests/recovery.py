@@ -22,7 +22,7 @@ from agent.cluster.pacemaker.cib import Cib, texts_among
 from agent.cluster.trust.records import Texts, one_line
 from agent.core.command import run
 from agent.core.errors import SlipwayError
-from agent.core.files import write_atomically
+from agent.core.files import temporary_path, write_atomically
 from agent.guests.backup import work
 from agent.guests.backup.folder import check_inside
 from agent.guests.backup.model import is_time, name_of
@@ -73,9 +73,8 @@ def save(place: Path, keep: int) -> Path:
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     before = sorted(path.stem for path in folder.glob(f"*{ENDING}") if is_time(path.stem))
     made = folder / f"{name_of(datetime.now(UTC), before)}{ENDING}"
-    partial = made.with_suffix(".partial")
-    # openssl would write through a symbolic link of this name.
-    partial.unlink(missing_ok=True)
+    # Nobody can guess this name, so it is no symbolic link that openssl would write through.
+    partial = temporary_path(made)
     how: list[str | Path] = [
         "-binary",
         "-aes-256-gcm",

@@ -17,7 +17,7 @@ from agent.guest_model.policy import Operation
 from agent.guests.containers import look as containers
 from agent.guests.definitions import look as definitions
 from agent.guests.definitions.model import Claim, claims, guest, key
-from agent.guests.definitions.replicas import replicas
+from agent.guests.definitions.replicas import outcomes, replicas, sent_disks
 from agent.guests.ha.model import Listed, Place, groups, properties, resources, shown
 from agent.guests.ha.plan import Candidate, HaSituation
 from agent.guests.ha.ties import name_ties, parts_here
@@ -74,6 +74,8 @@ def ha_situation(own: str) -> HaSituation:
             key: copied.get(key, frozenset()) | {claim.node} for key, claim in claims(texts).items()
         },
         properties=properties(whole),
+        sent={key: sent_disks(texts, key) for key in copied},
+        failures={place: done.error for place, done in outcomes(texts).items() if done.error},
     )
 
 
@@ -125,6 +127,7 @@ def candidate(name: str) -> Candidate:
         local=tuple(map(str, disks)),
         copied=tuple(dict.fromkeys(disk.target for disk in disks)),
         ties=(*ties, *hypervisor.ties(plain)),
+        datasets={str(disk): disk.dataset for disk in disks},
     )
 
 

@@ -52,7 +52,8 @@ MACHINE_OPERATIONS = (
 class HaSituation:
     """What a member sees. own: its name; why_off: why HA is off, empty when it is on; disks:
     members that have a guest's, as its node or as a replica, by the guests' keys; resources:
-    guests under HA; properties: of the cluster, as somebody has set them.
+    guests under HA; properties: of the cluster, as somebody has set them; sent: the datasets of
+    each guest's last replication; failures: its errors, by guest and target.
     """
 
     own: str
@@ -62,6 +63,8 @@ class HaSituation:
     resources: Mapping[str, Resource] = field(default_factory=dict)
     disks: Mapping[str, frozenset[str]] = field(default_factory=dict)
     properties: Mapping[str, str] = field(default_factory=dict)
+    sent: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    failures: Mapping[tuple[str, str], str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -69,7 +72,7 @@ class Candidate:
     """A guest that is to be under HA. claim: None when the cluster does not know it; local: its
     disks that other members do not reach, copied: their names in a machine; ties: what is on this
     node alone and cannot be copied, like snapshots; defined: libvirt has a definition, which it
-    gives up.
+    gives up; datasets: the ZFS dataset of each local disk of a VM, empty if it has none.
     """
 
     key: str
@@ -78,6 +81,7 @@ class Candidate:
     copied: tuple[str, ...] = ()
     ties: tuple[str, ...] = ()
     defined: bool = True
+    datasets: Mapping[str, str] = field(default_factory=dict)
 
 
 def add(
@@ -97,6 +101,8 @@ def add(
     chosen = None if group is None else _group(group, situation)
     if candidate.local:
         _check_disks(candidate.key, f": {', '.join(candidate.local)}", chosen, situation)
+        for node in sorted(places(chosen, situation) - {situation.own}):
+            _check_replica(candidate, node, situation)
     stickiness = RETURNS if failback else STAYS
     changes = [
         *_policy(situation.properties),
@@ -167,6 +173,17 @@ def _check_disks(key: str, which: str, group: Group | None, situation: HaSituati
             hint=f"slipway replicate add {name} {' '.join(bare)}, then slipway replicate run "
             f"{name}; or a restricted group of nodes with replicas; or shared storage",
         )
+
+
+def _check_replica(candidate: Candidate, node: str, situation: HaSituation) -> None:
+    """An earlier success is not enough: the node's replica must have the guest's current disks."""
+    what, sent = title(candidate.key), situation.sent.get(candidate.key)
+    hint = f"run: slipway replicate run {guest(candidate.key)[1]}"
+    unsent = [d for d, name in candidate.datasets.items() if sent is not None and name not in sent]
+    if unsent:
+        raise SlipwayError(f"the replica of {what} on {node} lacks {', '.join(unsent)}", hint=hint)
+    if error := situation.failures.get((candidate.key, node)):
+        raise SlipwayError(f"the last replication of {what} to {node} failed: {error}", hint=hint)
 
 
 def places(group: Group | None, situation: HaSituation) -> frozenset[str]:

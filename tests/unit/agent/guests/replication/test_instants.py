@@ -4,6 +4,7 @@ import os
 import shutil
 import sys
 import time
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -16,6 +17,8 @@ from agent.guests.containers import look as containers
 from agent.guests.containers.zfs import ZfsVolumes
 from agent.guests.definitions import start
 from agent.guests.definitions.replicas import replicas
+from agent.guests.ha import look as ha
+from agent.guests.ha import plan as ha_plan
 from agent.guests.replication import plan, work
 from agent.guests.replication.align import find_instant
 from agent.guests.replication.aside import SeenDataset
@@ -209,3 +212,24 @@ def test_only_a_start_from_a_replica_is_marked_for_the_hook(job, monkeypatch, ow
     monkeypatch.setattr(start, "check", lambda _: None)
     start.may_start("vm", "web")
     assert (start.FROM_REPLICA / "vm-web").exists() == (owner == "node2")
+
+
+def test_ha_needs_a_successful_replica_of_todays_disks(job, monkeypatch):
+    monkeypatch.setattr(ha.hypervisor, "read_definition", lambda _: "")
+    monkeypatch.setattr(ha.hypervisor, "ties", lambda _: ())
+
+    def add():
+        pair = frozenset({"node1", "node2"})
+        situation = replace(ha.ha_situation("node1"), members=pair, why_off="")
+        return ha_plan.add(ha.candidate("web"), None, situation, failback=False)
+
+    job.replace("disks-vm-web", "node1:tank/web")
+    job.replace("replicated-vm-web__node2", "node1:1000:4096:")
+    assert add()
+    add_second_disk()
+    with pytest.raises(SlipwayError, match=r"lacks vdb \(/dev/zvol/tank/log\)"):
+        add()
+    job.replace("disks-vm-web", "node1:tank/web,tank/log")
+    job.replace("replicated-vm-web__node2", "node1:1000:4096:out of space")
+    with pytest.raises(SlipwayError, match="to node2 failed: out of space"):
+        add()
