@@ -15,6 +15,7 @@ from agent.cluster.pacemaker.ask import one_look
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import obstacle_of
 from agent.health import look
+from agent.health.isolation import isolated
 from agent.overview import server
 from agent.overview.ask import Watch
 from agent.overview.model import Answer, Overview
@@ -56,8 +57,9 @@ def run(_options: argparse.Namespace) -> int:
     teller = Teller(nodes.own, overview)
     while True:
         with one_look():
-            look.save(watcher.look(time.time()))
-            server.forget("node")
+            with isolated("this node's health"):
+                look.save(watcher.look(time.time()))
+                server.forget("node")
             time.sleep(OTHERS_SECONDS)
             try:
                 teller.round(time.time())
