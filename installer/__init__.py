@@ -1,4 +1,4 @@
 """The program that installs a node."""
 
-# It lets this process import names of released versions.
+# Importing agent installs the aliases for the names of released versions.
 import agent  # noqa: F401

@@ -1,4 +1,4 @@
-"""The attended part of a session: the engine does what people ask for, until they leave."""
+"""The interactive phase: the engine executes users' orders until a reboot or power-off."""
 
 from __future__ import annotations
 
@@ -26,7 +26,13 @@ def attend(
     *,
     rescue: bool = False,
 ) -> None:
-    """Serve people until they leave. answer, failure: of an installation that needed nobody."""
+    """Run the interactive session until a user reboots or powers off the server.
+
+    Args:
+        answer: The answer of a preceding unattended installation, if any.
+        failure: Why that installation failed.
+        rescue: Start in rescue mode.
+    """
     _prepare(session)
     if failure:
         session.update(attended=True)
@@ -42,7 +48,7 @@ def attend(
 
 
 def _prepare(session: Session) -> None:
-    """What a person needs; each part that fails leaves the others."""
+    """Prepare the live system for users. A failing step does not prevent the others."""
     steps: tuple[Callable[[], object], ...] = (
         session.machine.keep_consoles_quiet,
         session.probe,
@@ -56,7 +62,7 @@ def _prepare(session: Session) -> None:
 
 
 class Attended:
-    """Carries out the orders of people, one after the other."""
+    """Executes the session's orders one at a time."""
 
     def __init__(self, session: Session, engine: Engine, answer: Answer | None) -> None:
         self._session = session
@@ -65,7 +71,7 @@ class Attended:
         self._plan: Plan | None = None
 
     def serve(self) -> None:
-        """Until somebody wants to leave."""
+        """Execute orders until a user requests a reboot or power-off."""
         while not isinstance(order := self._session.orders.get(), Leave):
             try:
                 failure = self._install(order)
@@ -97,7 +103,7 @@ class Attended:
 
 
 def failure_of(error: SlipwayError, engine: Engine) -> Failure:
-    """The error as front ends show it, with the step that it came in."""
+    """Convert an error for display by front ends, adding the step that failed."""
     begun = engine.begun
     step = action_text(begun.installation.plan.actions[begun.reached]) if begun else ""
     return Failure(

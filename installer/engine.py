@@ -1,7 +1,7 @@
-"""The engine: takes an installation from an answer to the reboot, and tells what happens.
+"""The engine runs an installation from an answer and reports its progress.
 
-It holds all state. With an answer it needs nobody; without one, or when something is wrong, it
-waits for what people ask for through its session.
+The engine holds all state. With an answer file it runs unattended. Without one, or after a failure,
+it waits for users' orders from its session.
 """
 
 from __future__ import annotations
@@ -33,14 +33,16 @@ from installer.validate import validate_now
 SECONDS_BETWEEN_LOOKS = 1.0
 
 
-# What every plan takes from the medium.
+# The files that every plan reads from the installation medium.
 ALWAYS = frozenset({KERNEL, INITRD, NODE_IMAGE, TEMPLATE_IMAGE})
 
 
 @dataclass
 class MediumCheck:
-    """Reads what every node gets from the medium, in the background, while the answer is looked
-    for. done_bytes: how much of it was read.
+    """Verifies the medium's common files in the background, during the search for an answer.
+
+    Attributes:
+        done_bytes: The number of bytes verified so far.
     """
 
     medium: Medium
@@ -49,9 +51,9 @@ class MediumCheck:
     thread: threading.Thread = field(init=False)
 
     def __post_init__(self) -> None:
-        self._begin(ALWAYS)
+        self._start_thread(ALWAYS)
 
-    def _begin(self, names: Collection[str]) -> None:
+    def _start_thread(self, names: Collection[str]) -> None:
         self.thread = threading.Thread(target=self._verify, args=(names,), daemon=True)
         self.thread.start()
 
@@ -75,20 +77,21 @@ class MediumCheck:
     def wait(
         self, names: Collection[str] = (), progress: Progress = lambda _done, _total: None
     ) -> None:
-        """Wait until all is read that every node gets, and these files as well.
+        """Wait until the common files and the files in `names` are verified.
 
-        Raises SlipwayError when something differs.
+        Raises:
+            SlipwayError: A file is damaged or unreadable.
         """
         needed = ALWAYS.union(names)
         total = sum(file.size_bytes for name, file in self.medium.files.items() if name in needed)
-        self._follow(progress, total)
+        self._wait_for_thread(progress, total)
         if needed != ALWAYS and not self.error:
-            self._begin(needed - ALWAYS)
-            self._follow(progress, total)
+            self._start_thread(needed - ALWAYS)
+            self._wait_for_thread(progress, total)
         if self.error:
             raise self.error
 
-    def _follow(self, progress: Progress, total: int) -> None:
+    def _wait_for_thread(self, progress: Progress, total: int) -> None:
         while self.thread.is_alive():
             progress(self.done_bytes, total)
             self.thread.join(SECONDS_BETWEEN_LOOKS)
@@ -96,7 +99,7 @@ class MediumCheck:
 
 @dataclass
 class Begun:
-    """An installation under way; reached: the number of the action that it is at."""
+    """An installation that has started. `reached` is the index of its current action."""
 
     installation: Installation
     inventory: Inventory
@@ -105,7 +108,7 @@ class Begun:
 
 @dataclass
 class Engine:
-    """One installation of this machine. planned: is told the plan before it is carried out."""
+    """Installs this server. `planned` is called with the plan before it is executed."""
 
     report: Report
     log: Path
@@ -120,10 +123,13 @@ class Engine:
         confirmed: Plan | None = None,
         resume: bool = False,
     ) -> SlipwayError | None:
-        """Plan, check, act. None when the node is installed, or why not, which has been told.
+        """Plan, verify and execute. Return None on success, or the error after reporting it.
 
-        Before the first action nothing is changed. confirmed: the only plan that may be carried
-        out, because a person has agreed to it; resume: go on with the action that failed.
+        Nothing is changed before the plan's first action.
+
+        Args:
+            confirmed: The plan that the user confirmed. Any other plan is rejected.
+            resume: Continue with the action that failed.
         """
         with webhooks(answer, identify, self.log, self.report) as hooks:
             try:
@@ -143,7 +149,7 @@ class Engine:
             return None
 
     def _prepare(self, answer: Answer, check: MediumCheck, confirmed: Plan | None) -> Begun:
-        """Everything before the first action. Raises SlipwayError."""
+        """Do all the work that precedes the first action. Raises SlipwayError."""
         self.begun = None
         target.unmount(TARGET)
         if needs_leases(answer):
@@ -154,7 +160,7 @@ class Engine:
         with self.report.step(LOOK):
             inventory = probe()
             plan = make_plan(answer, inventory)
-        self._tell(plan)
+        self._report_plan(plan)
         if confirmed and plan != confirmed:
             raise SlipwayError(
                 "the machine is not what it was when the plan was confirmed",
@@ -177,19 +183,19 @@ class Engine:
             self.report,
             self.log,
             first_boot=program,
-            reached=self._reached,
+            reached=self._record_position,
         )
         self.begun = Begun(installation, inventory)
         return self.begun
 
-    def _tell(self, plan: Plan) -> None:
+    def _report_plan(self, plan: Plan) -> None:
         for line in plan_text(plan).splitlines():
             logging.getLogger("installer").info("%s", line)
         for warning in plan.warnings:
             self.report.message(f"warning: {warning}")
         self.planned(plan)
 
-    def _reached(self, number: int) -> None:
+    def _record_position(self, number: int) -> None:
         if self.begun:
             self.begun.reached = number
 
@@ -201,27 +207,27 @@ class Engine:
 
 
 def files_of(plan: Plan) -> tuple[str, ...]:
-    """The medium's files that the plan takes."""
+    """Return the files that the plan reads from the installation medium."""
     images = (action.image for action in plan.actions if isinstance(action, UnpackImage))
     return (KERNEL, INITRD, *images)
 
 
 def explained(error: Exception) -> SlipwayError:
-    """The error for a person. What a bug report needs of one that is not foreseen is logged."""
+    """Convert an exception to an error for the user. Log the traceback of an unexpected one."""
     if isinstance(error, SlipwayError):
         return error
     logging.getLogger("installer").error("not foreseen", exc_info=error)
-    where = f"the log {LOG} holds what a bug report needs"
-    return SlipwayError(f"a defect of the installer: {error!r}", hint=where)
+    hint = f"the log {LOG} holds what a bug report needs"
+    return SlipwayError(f"a defect of the installer: {error!r}", hint=hint)
 
 
 def needs_links(answer: Answer) -> bool:
-    """Whether the plan depends on which NICs have a link: slow ones take seconds to tell."""
+    """Return whether the plan depends on link states, which slow NICs take seconds to report."""
     network = answer.network
-    own = any(link.name == network.management_interface for link in network.links)
-    return not own and not isinstance(network.interface, str)
+    is_defined_link = any(link.name == network.management_interface for link in network.links)
+    return not is_defined_link and not isinstance(network.interface, str)
 
 
 def needs_leases(answer: Answer) -> bool:
-    """Whether the plan depends on what DHCP offers."""
+    """Return whether the plan depends on a DHCP lease."""
     return answer.network.source != "from-answer" or not isinstance(answer.global_.fqdn, str)

@@ -1,4 +1,4 @@
-"""The program of [first-boot]: here, whole and checked, before anything is written to a disk."""
+"""Load and validate the [first-boot] program before any disk is written."""
 
 from __future__ import annotations
 
@@ -27,8 +27,9 @@ def load_program(
     medium_file: Path = FIRST_BOOT,
     patience: Patience = Patience(),
 ) -> bytes:
-    """Read the program from the medium, or fetch it; failures that may pass are retried, each
-    with a line to `report`. Raises SlipwayError.
+    """Read the program from the medium or download it. Raises SlipwayError.
+
+    Transient download failures are retried, and each is passed to `report`.
     """
     if table.source == "from-iso" or table.url is None:
         where, content = str(medium_file), _read(medium_file)

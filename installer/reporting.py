@@ -1,4 +1,4 @@
-"""Who hears what the engine tells: the log, every console, a server, and the engine's clients."""
+"""Connect the engine's events to the log, the consoles, an event server and the socket."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from installer.session.session import Session
 
 
 def start_log(path: Path) -> None:
-    """Everything goes to this file, and to standard error, which is the journal."""
+    """Log to this file and to standard error, which goes to the journal."""
     path.parent.mkdir(parents=True, exist_ok=True)
     handlers: list[logging.Handler] = [logging.FileHandler(path), logging.StreamHandler()]
     form = "%(asctime)s %(levelname)s %(name)s: %(message)s"
@@ -28,7 +28,7 @@ def start_log(path: Path) -> None:
 
 @contextmanager
 def reporting() -> Iterator[tuple[Report, Session]]:
-    """A report to all of them, and the session with those clients that send commands."""
+    """Yield a report with all listeners attached, and the session for the socket's clients."""
     servers: list[EventServer] = []
 
     def publish(topic: str, text: str) -> None:
@@ -36,44 +36,44 @@ def reporting() -> Iterator[tuple[Report, Session]]:
             server.publish(topic, text)
 
     session = Session(Machine(), publish)
-    telling = Report([to_log, ToConsoles(Consoles(ACTIVE, DEVICES), session.consoles)])
-    with _told_to_server(telling), _told_to_clients(telling, session, servers):
-        yield telling, session
+    report = Report([to_log, ToConsoles(Consoles(ACTIVE, DEVICES), session.consoles)])
+    with _report_to_server(report), _report_to_clients(report, session, servers):
+        yield report, session
 
 
 @contextmanager
-def _told_to_server(telling: Report) -> Iterator[None]:
+def _report_to_server(report: Report) -> Iterator[None]:
     try:
         server = event_server(COMMAND_LINE.read_text(errors="replace"))
     except SlipwayError as error:
-        telling.message(f"warning: events are not told to a server: {error}")
+        report.message(f"warning: events are not told to a server: {error}")
         server = None
     if server is None:
         yield
         return
     listener = ToServer(server)
-    telling.listeners.append(listener)
+    report.listeners.append(listener)
     try:
         yield
     finally:
-        telling.listeners.remove(listener)
+        report.listeners.remove(listener)
         if problem := listener.close():
-            telling.message(f"warning: {problem}")
+            report.message(f"warning: {problem}")
 
 
 @contextmanager
-def _told_to_clients(
-    telling: Report, session: Session, servers: list[EventServer]
+def _report_to_clients(
+    report: Report, session: Session, servers: list[EventServer]
 ) -> Iterator[None]:
     try:
         server = EventServer(answering=session)
     except OSError as error:
-        telling.message(
+        report.message(
             f"warning: nobody can follow the installation at {SOCKET}: {error.strerror}"
         )
         yield
         return
-    telling.listeners.append(server)
+    report.listeners.append(server)
     servers.append(server)
     try:
         yield

@@ -1,1 +1,1 @@
-"""What happens, told to consoles, front ends and servers."""
+"""Report installation events to consoles, front ends and web servers."""

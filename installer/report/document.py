@@ -1,7 +1,7 @@
-"""What a webhook is told about a node that has just been installed.
+"""The webhook payload that describes a newly installed node.
 
-The fields are those of the Proxmox installer's post-installation webhook, version 1.2, so that its
-receivers understand them; true-or-false fields are there only when they are true.
+The fields match version 1.2 of the Proxmox installer's post-installation webhook, so its receivers
+can read them. Boolean fields are present only when they are true.
 """
 
 from __future__ import annotations
@@ -30,7 +30,11 @@ Document = dict[str, object]
 
 @dataclass(frozen=True)
 class NodeIdentity:
-    """What tells a node from others. ssh_host_keys: public ones, by type: "ed25519"."""
+    """The identifiers that are unique to a node.
+
+    Attributes:
+        ssh_host_keys: The public host keys by type, such as "ed25519".
+    """
 
     machine_id: str
     ssh_host_keys: Mapping[str, str]
@@ -38,9 +42,10 @@ class NodeIdentity:
 
 @dataclass(frozen=True)
 class System:
-    """What the running system tells; live system and node have the same kernel and packages.
+    """Facts about the live system, which has the same kernel and packages as the node.
 
-    cpuinfo: what LSCPU prints.
+    Attributes:
+        cpuinfo: The output of LSCPU.
     """
 
     debian_version: str
@@ -49,7 +54,7 @@ class System:
 
 
 def read_system() -> System:
-    """Ask the running system. Raises OSError, CommandFailed."""
+    """Read the live system's versions and CPU information. Raises OSError, CommandFailed."""
     return System(
         Path("/etc/debian_version").read_text().strip(),
         os.uname(),
@@ -60,7 +65,7 @@ def read_system() -> System:
 def node_document(
     answer: Answer, inventory: Inventory, plan: Plan, node: NodeIdentity, system: System
 ) -> Document:
-    """The document for this node, without a token. Sizes are in bytes."""
+    """Return the payload for this node, without a token. Sizes are in bytes."""
     machine = identity(inventory)
     network = plan_network(answer.network, answer.global_.fqdn, inventory)
     system_disks = {disk.path for disk in plan.disks if disk.use == "system"}
@@ -75,7 +80,7 @@ def node_document(
         },
         "boot-info": {
             "mode": "efi" if inventory.firmware.mode == "uefi" else "bios",
-            **_true(secureboot=bool(inventory.firmware.secure_boot)),
+            **_only_true(secureboot=bool(inventory.firmware.secure_boot)),
         },
         "cpu-info": cpu_info(system.cpuinfo) | {"hvm": inventory.cpu_virtualization},
         "dmi": machine["dmi"],
@@ -90,7 +95,7 @@ def node_document(
 
 
 def cpu_info(cpuinfo: str) -> Document:
-    """Sockets, cores, threads ("cpus"), model and flags, from what LSCPU has printed."""
+    """Parse sockets, cores, threads ("cpus"), model and flags from the output of LSCPU."""
     fields = cpu_fields(cpuinfo)
     sockets = int(fields["Socket(s)"])
     return {
@@ -103,13 +108,13 @@ def cpu_info(cpuinfo: str) -> Document:
 
 
 def filesystem(setup: DiskSetup) -> str:
-    """The root file system, with its level of redundancy where it has one: "zfs (RAID1)"."""
+    """Return the root file system and its RAID level, if any, such as "zfs (RAID1)"."""
     options = setup.zfs if setup.filesystem == "zfs" else setup.btrfs
     return f"{setup.filesystem} ({options.raid.upper()})" if options else setup.filesystem
 
 
 def _disk(disk: Disk, system_disks: set[str]) -> Document:
-    boots = _true(**{"is-bootdisk": disk.path in system_disks})
+    boots = _only_true(**{"is-bootdisk": disk.path in system_disks})
     return {"size": disk.size_bytes, **boots, "udev-properties": disk.udev}
 
 
@@ -121,10 +126,10 @@ def _interface(nic: NetworkInterface, network: NetworkPlan) -> Document:
         "name": name,
         "mac": nic.mac,
         **({"address": network.addresses[0]} if manages and network.addresses else {}),
-        **_true(**{"is-management": manages, "is-pinned": nic.mac.lower() in pinned}),
+        **_only_true(**{"is-management": manages, "is-pinned": nic.mac.lower() in pinned}),
         "udev-properties": nic.udev,
     }
 
 
-def _true(**values: bool) -> Document:
+def _only_true(**values: bool) -> Document:
     return {name: value for name, value in values.items() if value}

@@ -1,7 +1,7 @@
-"""What the installer tells while it works: events, and handing them to all who listen.
+"""Installation events and their distribution to listeners.
 
-Events are hierarchical: a step begins, may progress, may have steps of its own, and ends with a
-result and its seconds.
+Events are hierarchical. A step starts, may report progress, may contain other steps, and finishes
+with a result and a duration.
 """
 
 from __future__ import annotations
@@ -21,13 +21,14 @@ from agent.core.errors import SlipwayError
 from agent.core.model import Model
 
 Phase = Literal["start", "progress", "finish", "message", "failure"]
-# A line for every tenth of a long step, and in every minute: readable at 9600 baud, and never
-# silent for long.
+# Report each tenth of a long step, and at least once a minute. That is readable at 9600 baud and
+# never silent for long.
 PROGRESS_STEPS = 10
 LONGEST_SILENCE = 60.0
-# All events, and what tools say, until the installed node keeps it.
+# Holds all events and the output of tools. It is copied to the installed node.
 LOG = Path("/run/slipway/installer.log")
-# The whole installation, and the steps before those of the plan.
+# The names of the outermost step and of the steps that precede the plan's actions. They appear in
+# event paths, which other programs read.
 INSTALLATION = "installation"
 LOOK, MEDIUM = "look at the machine and plan", "check the installation medium"
 
@@ -35,10 +36,13 @@ log = logging.getLogger("installer")
 
 
 class Event(Model):
-    """One thing that happened. docs/interfaces.md describes its JSON form.
+    """One installation event. docs/interfaces.md describes its JSON form.
 
-    path: the step and the steps around it, outermost first; text: the words of a message or
-    failure, which are no steps; result: how a step ended; seconds: how long it has taken.
+    Attributes:
+        path: The current step and its enclosing steps, outermost first.
+        text: The text of a message or a failure.
+        result: The outcome of a finished step.
+        seconds: The time that the step has taken.
     """
 
     phase: Phase
@@ -52,38 +56,38 @@ class Event(Model):
 
 
 Listener = Callable[[Event], None]
-# Takes (bytes done, bytes in all).
+# Called with the bytes done and the total bytes.
 Progress = Callable[[int, int], None]
 
 
 @dataclass
 class Report:
-    """Hands every event to all listeners. Its steps are those of one thread."""
+    """Passes every event to all listeners. Only one thread may run steps."""
 
     listeners: list[Listener] = field(default_factory=list)
     _path: tuple[str, ...] = ()
 
     def message(self, text: str) -> None:
-        """Something a person should read."""
-        self._tell(Event(phase="message", path=self._path, text=text))
+        """Report a message for the user."""
+        self._emit(Event(phase="message", path=self._path, text=text))
 
     def failure(self, error: SlipwayError) -> None:
-        """The end of an installation that did not succeed."""
-        self._tell(Event(phase="failure", path=self._path, text=str(error)))
+        """Report that the installation failed."""
+        self._emit(Event(phase="failure", path=self._path, text=str(error)))
 
     @contextmanager
     def step(self, text: str) -> Iterator[Progress]:
-        """One step, with all steps that begin before it ends."""
-        around, begin, shown = self._path, time.monotonic(), -1
-        told = begin
-        path = self._path = (*around, text)
+        """Report the block as a step and yield its progress callback. Steps can be nested."""
+        parent, begin, last_part = self._path, time.monotonic(), -1
+        last_time = begin
+        path = self._path = (*parent, text)
 
         def progress(done: int, total: int) -> None:
-            nonlocal shown, told
+            nonlocal last_part, last_time
             part, now = done * PROGRESS_STEPS // max(total, 1), time.monotonic()
-            if part > shown or now - told >= LONGEST_SILENCE:
-                shown, told = part, now
-                self._tell(
+            if part > last_part or now - last_time >= LONGEST_SILENCE:
+                last_part, last_time = part, now
+                self._emit(
                     Event(
                         phase="progress",
                         path=path,
@@ -93,17 +97,17 @@ class Report:
                     )
                 )
 
-        self._tell(Event(phase="start", path=path))
+        self._emit(Event(phase="start", path=path))
         result: Literal["success", "failure"] = "failure"
         try:
             yield progress
             result = "success"
         finally:
             seconds = time.monotonic() - begin
-            self._tell(Event(phase="finish", path=path, result=result, seconds=seconds))
-            self._path = around
+            self._emit(Event(phase="finish", path=path, result=result, seconds=seconds))
+            self._path = parent
 
-    def _tell(self, event: Event) -> None:
+    def _emit(self, event: Event) -> None:
         for listener in self.listeners:
             try:
                 listener(event)

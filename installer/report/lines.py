@@ -1,4 +1,4 @@
-"""Events as lines for people: in the log, and on every console."""
+"""Write events as text lines to the log and to the consoles."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from installer.report.events import Event
 
 
 def event_line(event: Event) -> str:
-    """The event in words."""
+    """Format an event as one line of text."""
     match event.phase:
         case "start":
             return f"{event.path[-1]} ..."
@@ -28,22 +28,22 @@ def event_line(event: Event) -> str:
 
 
 def to_log(event: Event) -> None:
-    """Listener: the log."""
+    """Write an event to the log."""
     level = logging.ERROR if event.phase == "failure" else logging.INFO
     logging.getLogger("installer").log(level, "%s", event_line(event))
 
 
 class ToConsoles:
-    """Listener: every console, without what says nothing new."""
+    """A listener that writes events to every console, omitting redundant ones."""
 
     def __init__(
         self, consoles: Consoles, taken: Callable[[], Collection[str]] = frozenset
     ) -> None:
-        """taken: gives the consoles that belong to a front end now."""
+        """`taken` returns the consoles that front ends are using. Those are skipped."""
         self.consoles = consoles
         self.taken = taken
 
     def __call__(self, event: Event) -> None:
-        # The failure itself is told after the ends of all steps that it ends.
+        # Failed steps are omitted, because the failure event that follows them has the details.
         if event.phase != "start" and event.result != "failure":
             self.consoles.write(f"slipway-installer: {event_line(event)}", omit=self.taken())

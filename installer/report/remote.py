@@ -1,6 +1,7 @@
-"""Telling a server every event: the one that the kernel's command line names, if it does.
+"""Send every event to the server that the kernel command line names, if any.
 
-It is told from the first event on, before an answer file is found; webhooks are named in that.
+Unlike webhooks, which the answer file configures, this server also receives the events from before
+an answer file is found.
 """
 
 from __future__ import annotations
@@ -15,12 +16,12 @@ from installer.report.events import Event
 
 NAME = "slipway.events"
 INSECURE = "slipway.answer-insecure"
-# How long a restart waits for a server that does not answer.
+# The longest time that an unresponsive server can delay the reboot.
 CLOSE_SECONDS = 60.0
 
 
 def event_server(command_line: str) -> Server | None:
-    """The server to tell, None where there is none. Raises SlipwayError when it is not trusted."""
+    """Return the configured event server, or None. Raises SlipwayError for an insecure URL."""
     url = parameter(command_line, NAME)
     if not url:
         return None
@@ -36,7 +37,7 @@ def event_server(command_line: str) -> Server | None:
 
 
 class ToServer:
-    """Listener: POSTs every event to the server, one after the other, in the background."""
+    """A listener that POSTs every event to a server, in order, in the background."""
 
     def __init__(self, server: Server) -> None:
         self._delivery = Delivery(NAME, server)
@@ -45,5 +46,5 @@ class ToServer:
         self._delivery.send(event.model_dump(mode="json"))
 
     def close(self, seconds: float = CLOSE_SECONDS) -> str:
-        """Wait at most so long until all is told. Gives what went wrong, or nothing."""
+        """Wait up to `seconds` for pending events. Return the last error, or ""."""
         return self._delivery.close(seconds)

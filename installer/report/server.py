@@ -1,7 +1,7 @@
-"""The engine's socket: every client gets all events as lines of JSON, from the first one on.
+"""The engine's socket. Every client receives all events as JSON lines, from the first one.
 
-A client that sends commands, one a line, also gets a reply to each, and what is published now
-and whenever it changes.
+A client that sends commands, one per line, also receives a reply to each, the published topics, and
+every later change to them.
 """
 
 from __future__ import annotations
@@ -19,50 +19,56 @@ from typing import Any, Protocol
 from installer.report.events import Event
 
 SOCKET = Path("/run/slipway/installer.sock")
-# How long clients have to take the last events, and how often the end is looked for.
+# How long clients may take to read the last events, and how often to poll for shutdown.
 CLOSE_SECONDS = 2.0
 POLL_SECONDS = 0.1
-# Longer commands than this are none.
+# The maximum length of a command. After a longer line the client's input is ignored.
 COMMAND_BYTES = 1 << 18
 
 
 class Answering(Protocol):
-    """Answers the commands of clients; called from one thread for each client."""
+    """Handles client commands. Each client calls it from a separate thread."""
 
     def answer(self, client: int, line: bytes) -> bytes:
-        """The reply to one command, a line without its end."""
+        """Return the reply to one command, without a trailing newline."""
 
     def gone(self, client: int) -> None:
-        """This client sends nothing more."""
+        """Handle the end of a client's input."""
 
 
 @dataclass
 class _Client:
-    """What one client has been given so far. told: the number of the last publication."""
+    """What one client has received so far.
+
+    Attributes:
+        sent: The number of events sent.
+        last_publication: The sequence number of the last publication sent.
+        commanding: The client has sent a command, so it receives publications.
+    """
 
     number: int
     sent: int = 0
-    told: int = 0
+    last_publication: int = 0
     commanding: bool = False
     replies: deque[bytes] = field(default_factory=deque)
 
 
 class EventServer(ThreadingUnixStreamServer):
-    """Listener: a unix socket, which only root may use.
+    """A listener that serves events on a Unix socket that only root can use.
 
-    There is one list of events, and each client has a thread that reads it at the client's own
-    pace. So a client that is slow or dead holds up nobody, and nothing is kept for it.
+    Each client has a thread that reads the shared event list at that client's pace. A slow or dead
+    client therefore blocks no other and needs no buffer of its own.
     """
 
     daemon_threads = True
 
     def __init__(self, path: Path = SOCKET, answering: Answering | None = None) -> None:
-        """Listen at this path, in place of whoever did before. Raises OSError."""
+        """Listen at this path, replacing any existing socket. Raises OSError."""
         self._events: list[bytes] = []
         self._published: dict[str, tuple[int, bytes]] = {}
         self._publications = 0
-        self._answering = answering
-        self._news = threading.Condition()
+        self._handler = answering
+        self._condition = threading.Condition()
         self._ended = False
         self._clients = 0
         self._numbers = count(1)
@@ -75,79 +81,79 @@ class EventServer(ThreadingUnixStreamServer):
         threading.Thread(target=self.serve_forever, args=(POLL_SECONDS,), daemon=True).start()
 
     def __call__(self, event: Event) -> None:
-        with self._news:
+        with self._condition:
             self._events.append(event.model_dump_json().encode() + b"\n")
-            self._news.notify_all()
+            self._condition.notify_all()
 
     def publish(self, topic: str, text: str) -> None:
-        """Tell all clients that send commands: `{"TOPIC": text}`. text: JSON.
+        """Send `{"TOPIC": text}` to all clients that send commands. `text` must be JSON.
 
-        A client that is slow gets the last text of each topic only.
+        A slow client receives only the latest text of each topic.
         """
-        with self._news:
+        with self._condition:
             self._publications += 1
             line = f'{{"{topic}":{text}}}\n'.encode()
             self._published[topic] = (self._publications, line)
-            self._news.notify_all()
+            self._condition.notify_all()
 
     def close(self, seconds: float = CLOSE_SECONDS) -> None:
-        """No more events come: wait a moment for those who still read, and stop listening."""
-        with self._news:
+        """Give clients up to `seconds` to read the remaining events, then stop listening."""
+        with self._condition:
             self._ended = True
-            self._news.notify_all()
-            self._news.wait_for(lambda: self._clients == 0, seconds)
+            self._condition.notify_all()
+            self._condition.wait_for(lambda: self._clients == 0, seconds)
         self.shutdown()
         self.server_close()
 
     def process_request(self, request: Any, client_address: Any) -> None:
-        # Counted before its thread runs, so that close() never overlooks one.
-        with self._news:
+        # Count the client before its thread starts, so that close() cannot miss it.
+        with self._condition:
             self._clients += 1
         super().process_request(request, client_address)
 
     def finish_request(self, request: Any, client_address: Any) -> None:
-        """Give one client its events until there are no more, or it is gone."""
+        """Send output to one client until the server closes or the client disconnects."""
         client = _Client(next(self._numbers))
-        if self._answering:
+        if self._handler:
             threading.Thread(
-                target=self._listen, args=(request, client, self._answering), daemon=True
+                target=self._read_commands, args=(request, client, self._handler), daemon=True
             ).start()
         try:
             with suppress(OSError):
-                while lines := self._wait_for_news(client):
+                while lines := self._wait_for_output(client):
                     request.sendall(b"".join(lines))
         finally:
-            with self._news:
+            with self._condition:
                 self._clients -= 1
-                self._news.notify_all()
+                self._condition.notify_all()
 
-    def _listen(self, request: socket.socket, client: _Client, answering: Answering) -> None:
+    def _read_commands(self, request: socket.socket, client: _Client, answering: Answering) -> None:
         with suppress(OSError), request.makefile("rb") as stream:
             while (line := stream.readline(COMMAND_BYTES)).endswith(b"\n"):
-                with self._news:
+                with self._condition:
                     client.commanding = True
-                    self._news.notify_all()
+                    self._condition.notify_all()
                 reply = answering.answer(client.number, line)
-                with self._news:
+                with self._condition:
                     client.replies.append(reply + b"\n")
-                    self._news.notify_all()
+                    self._condition.notify_all()
         answering.gone(client.number)
 
-    def _wait_for_news(self, client: _Client) -> list[bytes]:
-        """Events, replies and publications that the client has not got yet; none at the end."""
-        with self._news:
-            self._news.wait_for(lambda: self._has_news(client) or self._ended)
+    def _wait_for_output(self, client: _Client) -> list[bytes]:
+        """Wait for the client's unsent lines. Return an empty list once the server is closed."""
+        with self._condition:
+            self._condition.wait_for(lambda: self._has_output(client) or self._ended)
             lines = self._events[client.sent :]
             client.sent = len(self._events)
             if client.commanding:
-                told = client.told
-                newer = [x for x in self._published.values() if x[0] > told]
+                last_sent = client.last_publication
+                newer = [x for x in self._published.values() if x[0] > last_sent]
                 lines += [line for _, line in sorted(newer)]
-                client.told = self._publications
+                client.last_publication = self._publications
             lines += client.replies
             client.replies.clear()
             return lines
 
-    def _has_news(self, client: _Client) -> bool:
-        newer = client.commanding and self._publications > client.told
+    def _has_output(self, client: _Client) -> bool:
+        newer = client.commanding and self._publications > client.last_publication
         return len(self._events) > client.sent or bool(client.replies) or newer

@@ -1,7 +1,7 @@
-"""Telling the answer file's webhooks how an installation goes.
+"""Report the installation to the webhooks of the answer file.
 
-[webhook] is told when it starts, has succeeded or has failed; [post-installation-webhook] when it
-has succeeded. docs/interfaces.md describes the documents.
+[webhook] is notified of the start, success or failure. [post-installation-webhook] is notified only
+of success. docs/interfaces.md describes the payloads.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ from installer.report.delivery import Delivery
 from installer.report.events import Report
 
 SCHEMA_VERSION = "1.0"
-# How long a restart waits for servers that do not answer, in all.
+# The longest total time that unresponsive servers can delay the reboot.
 CLOSE_SECONDS = 60.0
-# The end of a log is what a person wants to see.
+# Only the end of the log is sent, because that is where a failure shows.
 LOG_BYTES = 1 << 20
-# Shorter ones would mask half of the log, and keep nothing secret.
+# Masking shorter secrets would garble much of the log and protect nothing.
 SECRET_CHARACTERS = 4
 
 Document = Mapping[str, object]
@@ -36,53 +36,52 @@ log = logging.getLogger("installer")
 
 
 class Webhooks:
-    """The webhooks of one answer. Nothing here raises an error; only `close` waits."""
+    """The webhooks of one answer file. No method raises, and only `close` blocks."""
 
     def __init__(self, answer: Answer, identify: Callable[[], Document], log_path: Path) -> None:
-        """Tell that the installation starts. identify: of which machine, as answer servers are
-        told."""
+        """Send the start event. `identify` returns the identity that answer servers receive."""
         self._answer = answer
         self._identify = identify
-        self._machine = _guarded(identify) if answer.webhook else {}
+        self._machine = _build_or_empty(identify) if answer.webhook else {}
         self._log_path = log_path
         self._begin = time.monotonic()
-        self._own = _own(answer)
-        self._post = _post_installation(answer)
-        self._tell("start")
+        self._delivery = _open_webhook(answer)
+        self._post_delivery = _open_post_installation(answer)
+        self._send_event("start")
 
     def succeeded(self, describe: Callable[[], Document]) -> None:
-        """Tell that the node is installed. describe: gives its document."""
-        if not (self._own or self._post):
+        """Send the success event. `describe` returns the installed node's payload."""
+        if not (self._delivery or self._post_delivery):
             return
-        node = _guarded(describe)
-        if self._own:
-            # The node is on its disks now.
-            self._machine = _guarded(self._identify) or self._machine
-        self._tell("success", node=node)
+        node = _build_or_empty(describe)
+        if self._delivery:
+            # Identify the server again, because its disks now hold the node.
+            self._machine = _build_or_empty(self._identify) or self._machine
+        self._send_event("success", node=node)
         hook = self._answer.post_installation_webhook
-        if self._post and hook and node:
+        if self._post_delivery and hook and node:
             token = {"token": hook.auth_token.get_secret_value()} if hook.auth_token else {}
-            self._post.send({**node, **token})
+            self._post_delivery.send({**node, **token})
 
     def failed(self, error: SlipwayError) -> None:
-        """Tell that the installation failed, with the log."""
+        """Send the failure event with the log."""
         parts = {"message": error.message, "where": error.where, "hint": error.hint}
-        self._tell(
+        self._send_event(
             "failure",
             error={name: self._masked(text or "") for name, text in parts.items()},
             log=self._masked(self._read_log()),
         )
 
     def close(self, seconds: float) -> Iterator[str]:
-        """Wait at most so long for what is on its way. Gives what could not be delivered."""
+        """Wait up to `seconds` for pending deliveries, and yield their errors."""
         end = time.monotonic() + seconds
-        for delivery in filter(None, (self._own, self._post)):
+        for delivery in filter(None, (self._delivery, self._post_delivery)):
             if problem := delivery.close(max(0.0, end - time.monotonic())):
                 yield problem
 
-    def _tell(self, event: Literal["start", "success", "failure"], **fields: object) -> None:
+    def _send_event(self, event: Literal["start", "success", "failure"], **fields: object) -> None:
         fqdn = self._answer.global_.fqdn
-        if self._own:
+        if self._delivery:
             document = {
                 "$schema": {"version": SCHEMA_VERSION},
                 "event": event,
@@ -92,7 +91,7 @@ class Webhooks:
                 "machine": self._machine,
                 **fields,
             }
-            self._own.send(document)
+            self._delivery.send(document)
 
     def _masked(self, text: str) -> str:
         return mask(text, secrets_in(self._answer))
@@ -113,7 +112,7 @@ def webhooks(
     report: Report,
     close_seconds: float = CLOSE_SECONDS,
 ) -> Iterator[Webhooks]:
-    """Webhooks for as long as an installation lasts; after it, what they did not get is told."""
+    """Yield the webhooks for an installation, then report failed deliveries as warnings."""
     hooks = Webhooks(answer, identify, log_path)
     try:
         yield hooks
@@ -123,7 +122,7 @@ def webhooks(
 
 
 def mask(text: str, secrets: Iterable[str]) -> str:
-    """The text without these secrets: tools may have shown what they were given."""
+    """Mask these secrets in the text. Tools may have echoed their input."""
     for secret in secrets:
         if len(secret) >= SECRET_CHARACTERS:
             text = text.replace(secret, "***")
@@ -131,7 +130,7 @@ def mask(text: str, secrets: Iterable[str]) -> str:
 
 
 def secrets_in(value: object) -> Iterator[str]:
-    """Every secret of an answer."""
+    """Yield every secret in an answer."""
     if isinstance(value, SecretStr):
         yield value.get_secret_value()
     elif isinstance(value, str) and (credentials := split_credentials(value)[1]):
@@ -145,8 +144,8 @@ def secrets_in(value: object) -> Iterator[str]:
             yield from secrets_in(part)
 
 
-def _guarded(describe: Callable[[], Document]) -> Document:
-    """A document, an empty one where that fails: no installation fails because of a webhook."""
+def _build_or_empty(describe: Callable[[], Document]) -> Document:
+    """Return the document, or an empty one on error: a webhook must not fail an installation."""
     try:
         return describe()
     except Exception:
@@ -154,14 +153,14 @@ def _guarded(describe: Callable[[], Document]) -> Document:
         return {}
 
 
-def _own(answer: Answer) -> Delivery | None:
+def _open_webhook(answer: Answer) -> Delivery | None:
     hook = answer.webhook
     if hook is None:
         return None
     return Delivery("[webhook]", Server(hook.url, hook.cert_fingerprint or "", hook.token))
 
 
-def _post_installation(answer: Answer) -> Delivery | None:
+def _open_post_installation(answer: Answer) -> Delivery | None:
     hook = answer.post_installation_webhook
     if hook is None:
         return None

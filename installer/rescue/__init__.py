@@ -1,1 +1,1 @@
-"""Finding, mounting and repairing installed systems."""
+"""Rescue mode: find, mount and repair installed systems."""

@@ -1,4 +1,4 @@
-"""The rescue's actions, each by one well-known tool; and what is read off an installed system."""
+"""Execute rescue actions and inspect installed systems."""
 
 from __future__ import annotations
 
@@ -35,12 +35,12 @@ COLUMNS = "PATH,TYPE,FSTYPE,MOUNTPOINTS"
 
 
 def execute(action: Action, place: Path = PLACE) -> None:
-    """Do one action. Raises CommandFailed."""
+    """Execute one rescue action. Raises CommandFailed."""
     match action:
         case AssembleArrays():
-            # Nothing is written to an array, nor copied to its disks, before somebody writes to it.
+            # Arrays stay read-only, and do not resync, until the first write.
             AUTO_READ_ONLY.write_text("1\n")
-            # Its status says that some array was not whole; the others are there.
+            # mdadm fails if any array is incomplete, but still assembles the others.
             run(["mdadm", "--assemble", "--scan", "--config=partitions"], check=False)
         case ActivateVolumes():
             _activate_volumes(action)
@@ -61,20 +61,21 @@ def _activate_volumes(action: ActivateVolumes) -> None:
         run(["vgchange", "--activate", "y", group])
         return
     groups = run(["vgs", "--noheadings", "--options", "vg_name"], check=False).stdout.split()
-    only_read = f"activation/read_only_volume_list={json.dumps(groups)}"
-    # A thin pool does not start so; a root file system lies beside it.
-    run(["vgchange", "--activate", "y", "--config", only_read], check=False)
+    read_only = f"activation/read_only_volume_list={json.dumps(groups)}"
+    # Thin pools cannot be activated read-only, but root file systems are not stored in them.
+    run(["vgchange", "--activate", "y", "--config", read_only], check=False)
 
 
 def _import_pool(action: ImportPool, place: Path) -> None:
     run(["modprobe", "zfs"])
     if not action.writable:
-        # Forced, as it was last in use on its own node; read-only, nothing can come of that.
-        only_read = ["zpool", "import", "-f", "-o", "readonly=on"]
-        run([*only_read, "-N", "-R", place, action.name], check=False)
+        # The import must be forced, because the pool was last used by its node. That is safe for a
+        # read-only import.
+        read_only = ["zpool", "import", "-f", "-o", "readonly=on"]
+        run([*read_only, "-N", "-R", place, action.name], check=False)
         return
-    # A pool notes who imports it, and its own node would refuse it after a stranger that could not
-    # export it. So this system has the node's id meanwhile.
+    # A pool records the host that imports it. If the live system failed to export the pool, the
+    # node would refuse to import it at boot. The live system therefore adopts the node's host ID.
     devices = run(["zpool", "list", "-vHPL", action.name]).stdout.split()
     device = next(word for word in devices if word.startswith("/dev/"))
     if host := host_id(run(["zdb", "-l", device], check=False).stdout):
@@ -84,18 +85,18 @@ def _import_pool(action: ImportPool, place: Path) -> None:
 
 
 def host_id(label: str) -> int:
-    """The id of the host that a pool belongs to, 0 if of none. label: as zdb -l prints it."""
-    found = re.search(r"^ +hostid: (\d+)$", label, re.MULTILINE)
-    return int(found[1]) if found else 0
+    """Parse the ID of the pool's host from the output of `zdb -l`. Return 0 if there is none."""
+    match = re.search(r"^ +hostid: (\d+)$", label, re.MULTILINE)
+    return int(match[1]) if match else 0
 
 
 def _mount_root(action: MountRoot, place: Path) -> None:
     place.mkdir(exist_ok=True)
-    # What is mounted below a private mount is seen by no service that has mounts of its own:
-    # it would keep it, and with it the pool, when this system lets go.
+    # A private mount hides the mounts below it from services with their own mount namespace. Those
+    # would otherwise keep the file systems, and the pool, busy after the unmount.
     run(["mount", "--types", "tmpfs", "--make-private", "rescue", place])
     kind = action.filesystem
-    # A dataset's own mount point is the altroot; zfsutil is how mount(8) is told so.
+    # The dataset's mountpoint property is the altroot, which mount(8) accepts only with zfsutil.
     options = [*action.options, *(["zfsutil"] if kind == "zfs" else [])]
     chosen = ["--options", ",".join(options)] if options else []
     run(["mount", "--types", kind, *chosen, action.device, place])
@@ -106,19 +107,19 @@ def _mount_rest(action: MountRest, place: Path) -> None:
         run(["zfs", "mount", "-a"], check=False)
     fstab = place / "etc" / "fstab"
     if fstab.exists():
-        # What cannot be mounted is missed by nobody who wants a shell.
+        # Ignore failures: a rescue shell is useful even if some file systems are missing.
         run(["mount", "--all", "--fstab", fstab, "--target-prefix", place], check=False)
 
 
 def release(place: Path = PLACE) -> None:
-    """Unmount the installed system; nothing mounted is fine."""
-    # One for the system, and one for the private place below it.
+    """Unmount the installed system, if one is mounted."""
+    # There are two mounts: the system's root and the private tmpfs beneath it.
     while place.is_mount():
         run(["umount", "--recursive", place])
 
 
 def release_disks() -> None:
-    """Let go of everything, so that the installed system may be started. Raises CommandFailed."""
+    """Unmount and deactivate all storage, so that the system can boot. Raises CommandFailed."""
     release()
     pools = run(["zpool", "list", "-H", "-o", "name"], check=False).stdout.split()
     for pool in pools:
@@ -128,23 +129,23 @@ def release_disks() -> None:
 
 
 def block_devices() -> list[dict[str, Any]]:
-    """Every block device, as lsblk shows it."""
-    found = json.loads(run(["lsblk", "--json", "--list", "--output", COLUMNS]).stdout)
-    devices: list[dict[str, Any]] = found["blockdevices"]
+    """List all block devices as lsblk rows."""
+    output = json.loads(run(["lsblk", "--json", "--list", "--output", COLUMNS]).stdout)
+    devices: list[dict[str, Any]] = output["blockdevices"]
     return devices
 
 
 def datasets() -> list[tuple[str, str]]:
-    """Name and mount point of every ZFS file system; none without ZFS."""
+    """List the name and mount point of every ZFS file system. The list is empty without ZFS."""
     command = ["zfs", "list", "-H", "-t", "filesystem", "-o", "name,mountpoint"]
     lines = run(command, check=False).stdout.splitlines()
-    return [(name, place) for name, _tab, place in (line.partition("\t") for line in lines)]
+    return [(name, path) for name, _tab, path in (line.partition("\t") for line in lines)]
 
 
 def installed_systems(
     candidates: Iterator[Candidate],
 ) -> Iterator[tuple[Candidate, InstalledSystem]]:
-    """Those candidates that are installed systems."""
+    """Mount each candidate read-only, and yield those that hold an installed system."""
     for candidate in candidates:
         try:
             execute(plan_inspection(candidate))
@@ -157,7 +158,7 @@ def installed_systems(
 
 
 def describe(candidate: Candidate, place: Path) -> InstalledSystem | None:
-    """The installed system that is mounted there; None when it is none."""
+    """Describe the system mounted at `place`. Return None if it is not an operating system."""
     release_file = place / "etc" / "os-release"
     if not release_file.is_file() and not (place / "usr/lib/os-release").is_file():
         return None
@@ -178,7 +179,7 @@ def _first_line(path: Path) -> str:
 
 
 def _pretty_name(place: Path) -> str:
-    # The file in /etc is often a link to an absolute path of the installed system.
+    # /etc/os-release is often an absolute symlink, which would resolve in the live system.
     for name in ("usr/lib/os-release", "etc/os-release"):
         lines = _lines(place / name)
         for line in lines:
@@ -196,28 +197,29 @@ def _lines(path: Path) -> list[str]:
 
 
 def make_boot_loader(place: Path = PLACE) -> list[str]:
-    """Kernel, initrd and GRUB on every ESP of the node anew; gives what was done, for people.
+    """Reinstall kernel, initrd and GRUB on every ESP of the node. Return messages for the user.
 
-    Raises SlipwayError when none of its ESPs is there.
+    Raises:
+        SlipwayError: None of the node's ESPs was found.
     """
     node = config.load(place / str(config.PATH).lstrip("/"))
     kernels = startable_kernels(place, node.boot.kernel_parameters)
-    said = []
+    messages = []
     for uuid in node.boot.esps:
         esp = find_esp(uuid)
         if esp is None:
-            said.append(f"{uuid} is missing")
+            messages.append(f"{uuid} is missing")
             continue
         parameters = node.boot.kernel_parameters
         changes = update_esp(esp, kernels, parameters, place, boot_sector=True)
-        said.append(f"{esp.disk}: {changes or 'no'} changes")
+        messages.append(f"{esp.disk}: {changes or 'no'} changes")
         if EFI.is_dir() and (warning := add_firmware_entry(esp)):
-            said.append(warning)
-    if not any("changes" in words for words in said):
+            messages.append(warning)
+    if not any("changes" in message for message in messages):
         raise SlipwayError("none of the node's EFI system partitions was found", where=str(place))
-    return said
+    return messages
 
 
 def set_root_password(password: str, place: Path = PLACE) -> None:
-    """Set root's password in the installed system."""
+    """Set the root password of the installed system."""
     set_password(place, "root", password, hashed=False)

@@ -1,4 +1,4 @@
-"""What has to be done to find and to mount installed systems. Pure."""
+"""Plan the actions that find and mount installed systems. Pure."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from typing import Any, Literal
 from agent.core.model import Model
 from installer.inventory.model import Inventory
 
-# File systems that a root can be on, beside ZFS.
+# The supported root file systems other than ZFS.
 ROOTS = ("ext4", "ext3", "xfs", "btrfs")
-# How each file system leaves its journal alone: `ro` does not say that.
+# The mount options that prevent journal replay, which `ro` alone does not.
 UNTOUCHED = {
     "ext3": ("noload",),
     "ext4": ("noload",),
@@ -19,21 +19,24 @@ UNTOUCHED = {
     "btrfs": ("rescue=nologreplay",),
     "zfs": (),
 }
-# Where a root file system begins, by subvolume: ours and Debian's, openSUSE's, Fedora's, none.
+# The Btrfs subvolumes that may hold a root: Slipway's and Debian's, openSUSE's, Fedora's, and the
+# top level.
 SUBVOLUMES = ("@", "@rootfs", "@/.snapshots/1/snapshot", "root", "")
-# The kernel's file systems that a shell in an installed system expects.
+# The kernel file systems that a shell in an installed system needs.
 SYSTEM_FOLDERS = ("dev", "proc", "sys", "run")
 
 
 class AssembleArrays(Model):
-    """Start every md array that is whole enough."""
+    """Assemble every md array that has enough members to start."""
 
     kind: Literal["assemble-arrays"] = "assemble-arrays"
 
 
 class ActivateVolumes(Model):
-    """Make the logical volumes of every volume group usable, for reading alone. device: one of
-    those whose group may be written to.
+    """Activate the logical volumes of all volume groups read-only.
+
+    Attributes:
+        device: If given, activate this logical volume's group read-write instead.
     """
 
     kind: Literal["activate-volumes"] = "activate-volumes"
@@ -41,8 +44,11 @@ class ActivateVolumes(Model):
 
 
 class ImportPool(Model):
-    """Import a ZFS pool without mounting anything of it. device: one that is part of it;
-    writable: nothing on its disks changes otherwise.
+    """Import a ZFS pool without mounting its datasets.
+
+    Attributes:
+        device: One of the pool's devices.
+        writable: Import the pool read-write. Otherwise its disks are not modified.
     """
 
     kind: Literal["import-pool"] = "import-pool"
@@ -52,7 +58,7 @@ class ImportPool(Model):
 
 
 class MountRoot(Model):
-    """Mount a root file system. filesystem: "zfs" for a dataset, which device then names."""
+    """Mount a root file system. For ZFS, `device` is the name of a dataset."""
 
     kind: Literal["mount-root"] = "mount-root"
     device: str
@@ -61,14 +67,14 @@ class MountRoot(Model):
 
 
 class MountRest(Model):
-    """Mount what the root's fstab says, and its pool's other datasets."""
+    """Mount the entries of the system's fstab and the other datasets of its pool."""
 
     kind: Literal["mount-rest"] = "mount-rest"
     pool: str = ""
 
 
 class BindFolder(Model):
-    """Show one of the live system's folders in the installed system."""
+    """Bind-mount a directory of the live system into the installed system."""
 
     kind: Literal["bind-folder"] = "bind-folder"
     folder: str
@@ -79,7 +85,7 @@ Action = AssembleArrays | ActivateVolumes | ImportPool | MountRoot | MountRest |
 
 @dataclass(frozen=True)
 class Candidate:
-    """Something that may be a root file system. storage: what it is on, for people."""
+    """A possible root file system. `storage` describes its storage to the user."""
 
     device: str
     filesystem: str
@@ -89,10 +95,12 @@ class Candidate:
 
 
 class InstalledSystem(Model):
-    """An installed system that the rescue found.
+    """An installed system that rescue mode found.
 
-    options: those that mount its root; place: where it is mounted, empty if it is not; slipway:
-    it is a node.
+    Attributes:
+        options: The mount options of its root file system.
+        place: Its mount point, or "" if it is not mounted.
+        slipway: The system is a Slipway node.
     """
 
     name: str
@@ -104,7 +112,7 @@ class InstalledSystem(Model):
 
 
 def plan_search(inventory: Inventory) -> Iterator[Action]:
-    """What makes everything on the disks visible, without changing any of it."""
+    """Plan the actions that make all arrays, volumes and pools readable without writing."""
     kinds = {content.kind for disk in inventory.disks for content in disk.contents}
     if "linux_raid_member" in kinds:
         yield AssembleArrays()
@@ -123,10 +131,12 @@ def plan_search(inventory: Inventory) -> Iterator[Action]:
 def candidates(
     lsblk: Sequence[Mapping[str, Any]], datasets: Sequence[tuple[str, str]], altroot: str
 ) -> Iterator[Candidate]:
-    """What may be a root file system.
+    """Yield the possible root file systems.
 
-    lsblk: its rows with path, type, fstype and mountpoints; datasets: name and mount point, as
-    they are with this altroot.
+    Args:
+        lsblk: Rows with the columns path, type, fstype and mountpoints.
+        datasets: The name and mount point of each ZFS file system.
+        altroot: The alternate root that the pools were imported with.
     """
     seen = set()
     for row in lsblk:
@@ -139,13 +149,13 @@ def candidates(
             yield Candidate(
                 row["path"], row["fstype"], storage, options, on_lvm=row["type"] == "lvm"
             )
-    for name, place in datasets:
-        if place == altroot:
+    for name, mount_point in datasets:
+        if mount_point == altroot:
             yield Candidate(name, "zfs", "zfs")
 
 
 def plan_mount(candidate: Candidate) -> Iterator[Action]:
-    """What mounts an installed system with all that belongs to it."""
+    """Plan the actions that mount an installed system with all its file systems."""
     pool = candidate.device.partition("/")[0] if candidate.filesystem == "zfs" else ""
     if pool:
         yield ImportPool(name=pool, device="", writable=True)
@@ -158,7 +168,7 @@ def plan_mount(candidate: Candidate) -> Iterator[Action]:
 
 
 def plan_inspection(candidate: Candidate) -> MountRoot:
-    """The root alone. Nothing is written: a journal that is read back would be."""
+    """Plan a read-only mount of the root alone, without replaying its journal."""
     root = _root(candidate)
     return root.model_copy(update={"options": (*root.options, "ro", *UNTOUCHED[root.filesystem])})
 

@@ -1,1 +1,1 @@
-"""The installation as a dialogue: choices of people, and what front ends are told about it."""
+"""The interactive installation: the draft answer, its state, and the front end protocol."""

@@ -1,4 +1,4 @@
-"""The draft as an answer file for the next machine. Pure."""
+"""Convert the draft to an answer file for installing another server. Pure."""
 
 from __future__ import annotations
 
@@ -15,19 +15,19 @@ COMMENTS = (
 
 
 def answer_file(draft: Document, inventory: Inventory) -> str:
-    """The text of an answer file with these choices.
+    """Return the draft as the text of an answer file.
 
-    Disks get their short names ("sda") in place of this machine's serial numbers.
+    Disks are listed by kernel name ("sda") instead of this server's serial numbers.
     """
     names = value_at(draft, ("disk-setup", "disk-list")) or []
-    shown = with_value(
+    portable = with_value(
         draft, ("disk-setup", "disk-list"), [_short_name(name, inventory) for name in names]
     )
     document = tomlkit.document()
     for comment in COMMENTS:
         document.add(tomlkit.comment(comment))
     document.add(tomlkit.nl())
-    for key, value in shown.items():
+    for key, value in portable.items():
         document.add(key, tomlkit.item(value))
     return tomlkit.dumps(document)
 

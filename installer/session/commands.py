@@ -1,4 +1,4 @@
-"""What each command of a front end does to the session."""
+"""Execute the commands that front ends send to the session."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ Result = dict[str, Any]
 
 
 def carry_out(session: Session, client: int, command: Command) -> Result:
-    """Do what one command asks for; gives what its reply tells. Raises SlipwayError."""
+    """Execute one command and return the result for its reply. Raises SlipwayError."""
     match command:
         case Attach():
             session.attach(client, command.name, command.console)
@@ -60,11 +60,11 @@ def carry_out(session: Session, client: int, command: Command) -> Result:
         case Probe():
             session.probe()
         case _:
-            return _tell(session, client, command)
+            return _run_with_result(session, client, command)
     return {}
 
 
-def _tell(session: Session, client: int, command: Command) -> Result:
+def _run_with_result(session: Session, client: int, command: Command) -> Result:
     match command:
         case ImportKeys():
             return _import_keys(session, client, command)
@@ -105,7 +105,7 @@ def _leave(session: Session, command: Leave) -> None:
         try:
             rescue.let_go(session)
         except SlipwayError as error:
-            # What is still in use ends with the machine.
+            # The reboot or power-off releases whatever is still in use.
             log.warning("%s", error)
     session.order(command)
 
@@ -113,8 +113,8 @@ def _leave(session: Session, command: Leave) -> None:
 def _import_keys(session: Session, client: int, command: ImportKeys) -> Result:
     path = ("global", "root-ssh-keys")
     added = session.machine.public_keys(command.source)
-    known = value_at(session.draft, path) or []
-    session.set(client, Set(path=path, value=list(dict.fromkeys([*known, *added]))))
+    existing = value_at(session.draft, path) or []
+    session.set(client, Set(path=path, value=list(dict.fromkeys([*existing, *added]))))
     return {"keys": len(added)}
 
 

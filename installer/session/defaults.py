@@ -1,4 +1,4 @@
-"""What the choices are before anybody has chosen: offered from the machine itself. Pure."""
+"""Default settings for the draft, derived from the server's inventory. Pure."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from installer.plan.network.interfaces import best_linked, candidates, name_nics
 from installer.plan.storage.layout import stable_link
 from installer.session.draft import Document
 
-# A domain that is nobody's (RFC 8375 is for homes, RFC 9476's .alt never resolves).
+# A reserved domain that nobody can register (RFC 8375). RFC 9476's .alt would never resolve.
 DOMAIN = "home.arpa"
 
 
 def first_draft(inventory: Inventory) -> Document:
-    """The draft that a session begins with."""
+    """Return the draft that a session starts with."""
     name = f"node1.{_domain(inventory)}"
     return {
         "global": {
@@ -30,7 +30,7 @@ def first_draft(inventory: Inventory) -> Document:
 
 
 def offered_network(inventory: Inventory) -> Document:
-    """The first lease as static addresses, or an empty form for static addresses."""
+    """Return a static [network] table, filled in from the first DHCP lease if there is one."""
     lease = next((x for x in inventory.leases if x.gateway), None) or next(
         iter(inventory.leases), None
     )
@@ -42,26 +42,26 @@ def offered_network(inventory: Inventory) -> Document:
 
 
 def network_of(lease: Lease) -> Document:
-    """What DHCP offered, as it would be typed in."""
+    """Convert a DHCP lease to a static [network] table."""
     table: Document = {
         "source": "from-answer",
         "cidr": [lease.address],
         "gateway": [lease.gateway] if lease.gateway else [],
         "dns": list(lease.dns),
     }
-    carrier = lease.interface
+    interface = lease.interface
     if lease.bond_ports:
-        carrier = "bond0"
-        bond = {"name": carrier, "mode": lease.bond_mode, "interfaces": list(lease.bond_ports)}
+        interface = "bond0"
+        bond = {"name": interface, "mode": lease.bond_mode, "interfaces": list(lease.bond_ports)}
         table["bonds"] = [bond]
     if lease.vlan:
-        table["vlans"] = [{"name": f"vlan{lease.vlan}", "id": lease.vlan, "interface": carrier}]
-        carrier = f"vlan{lease.vlan}"
-    return table | {"interface": carrier}
+        table["vlans"] = [{"name": f"vlan{lease.vlan}", "id": lease.vlan, "interface": interface}]
+        interface = f"vlan{lease.vlan}"
+    return table | {"interface": interface}
 
 
 def usable_disks(inventory: Inventory) -> list[Disk]:
-    """The disks that a node can be installed on, in their order."""
+    """Return the disks that a node can be installed on, sorted by name."""
     disks = inventory.disks
     return sorted((x for x in disks if not why_unusable(x, machine=disks)), key=name_order)
 
@@ -69,11 +69,11 @@ def usable_disks(inventory: Inventory) -> list[Disk]:
 def _disks(inventory: Inventory) -> Document:
     usable = usable_disks(inventory)
     empty = [disk for disk in usable if not (disk.contents or disk.holders or is_portable(disk))]
-    # Only one that is empty is taken without asking.
+    # Only an empty disk is preselected.
     chosen = {"disk-list": [stable_link(empty[0])]} if empty else {}
     return {"filesystem": "ext4", **chosen}
 
 
 def _domain(inventory: Inventory) -> str:
     words = (lease.domain.split() for lease in inventory.leases)
-    return next((found[0] for found in words if found), DOMAIN)
+    return next((domains[0] for domains in words if domains), DOMAIN)

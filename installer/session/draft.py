@@ -1,7 +1,7 @@
-"""The draft: an answer file in the making, as data. Pure.
+"""The draft: an incomplete answer file, held as plain data. Pure.
 
-It has the answer file's own keys, so that the schema says what is wrong with it and saving it is
-writing it down. Values that are not valid yet stay in it as they were typed.
+The draft uses the answer file's keys, so the answer schema validates it and it can be saved without
+conversion. Invalid values stay in the draft as the user typed them.
 """
 
 from __future__ import annotations
@@ -21,15 +21,15 @@ from installer.answers.problems import Problem
 from installer.answers.schema import Answer
 
 Document = dict[str, Any]
-# What front ends see in place of a secret.
+# Front ends receive this placeholder instead of a secret.
 HIDDEN = "********"
-# Consent comes from a person who types it in, at the time; a saved answer does not carry it.
+# The user consents to erasing by typing the confirmation. A saved answer file omits these keys.
 CONSENT = {"wipe": "selected", "rename_old_storage": True}
 DISK_SETUP: TypeAdapter[DiskSetup] = TypeAdapter(DiskSetup)
 
 
 def with_value(document: Document, path: Sequence[str], value: object) -> Document:
-    """A copy with one key set, in tables that are made where needed; None removes the key."""
+    """Return a copy with one key set, creating parent tables as needed. None removes the key."""
     key, *rest = path
     copy = dict(document)
     if rest:
@@ -43,7 +43,7 @@ def with_value(document: Document, path: Sequence[str], value: object) -> Docume
 
 
 def with_main_console(document: Document, parameter: str) -> Document:
-    """A copy that requests this console= parameter for the node, unless it requests a console."""
+    """Return a copy with this console= kernel parameter added, unless one is already set."""
     path = ("system", "kernel-parameters")
     words = value_at(document, path) or []
     if not isinstance(words, list) or any(str(word).startswith("console=") for word in words):
@@ -52,27 +52,27 @@ def with_main_console(document: Document, parameter: str) -> Document:
 
 
 def value_at(document: Document, path: Sequence[str | int]) -> Any:
-    """What stands at this path, None when nothing does."""
-    found: Any = document
+    """Return the value at this path, or None if there is none."""
+    value: Any = document
     for key in path:
         if isinstance(key, int):
-            found = found[key] if isinstance(found, list) and key < len(found) else None
+            value = value[key] if isinstance(value, list) and key < len(value) else None
         else:
-            found = found.get(key) if isinstance(found, dict) else None
-    return found
+            value = value.get(key) if isinstance(value, dict) else None
+    return value
 
 
 def check(document: Document) -> tuple[Answer | None, tuple[Problem, ...]]:
-    """The answer if the draft is a valid one, and what is wrong with it if not."""
+    """Validate the draft. Return the answer if it is valid, otherwise None and the problems."""
     try:
         return Answer.model_validate_json(json.dumps(document), strict=True), ()
     except ValidationError as error:
-        found = (explain(one, document, allowed()) for one in error.errors(include_url=False))
-        return None, tuple(dict.fromkeys(found))
+        problems = (explain(detail, document, allowed()) for detail in error.errors(include_url=False))
+        return None, tuple(dict.fromkeys(problems))
 
 
 def disk_setup(document: Document) -> DiskSetup | None:
-    """The draft's [disk-setup] if it is valid by itself."""
+    """Return the draft's [disk-setup] table if that table alone is valid."""
     try:
         return DISK_SETUP.validate_json(json.dumps(document.get("disk-setup", {})), strict=True)
     except ValidationError:
@@ -80,9 +80,9 @@ def disk_setup(document: Document) -> DiskSetup | None:
 
 
 def masked(document: Document) -> Document:
-    """The draft as front ends see it: secrets hidden."""
-    shown: Document = _masked(document, ())
-    return shown
+    """Return a copy of the draft with its secrets masked, for front ends."""
+    copy: Document = _masked(document, ())
+    return copy
 
 
 def _masked(value: Any, path: tuple[str | int, ...]) -> Any:
@@ -96,7 +96,7 @@ def _masked(value: Any, path: tuple[str | int, ...]) -> Any:
 
 
 def document_of(answer: Answer) -> Document:
-    """The draft that an answer would have come from. Its secrets are in it."""
+    """Convert an answer to a draft. The draft contains the secrets in clear text."""
     document: Document = _plain(answer.model_dump(by_alias=True, exclude_unset=True))
     return document
 

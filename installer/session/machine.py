@@ -1,4 +1,4 @@
-"""What a session does to the machine that it runs on, each by one well-known tool."""
+"""The session's side effects on the live system."""
 
 from __future__ import annotations
 
@@ -25,26 +25,26 @@ from installer.session.protocol import Access
 SYS = Path("/sys")
 NETWORK_STATE = Path("/run/NetworkManager/devices")
 KEYBOARD = Path("/etc/default/keyboard")
-# Without letters that look like others.
+# Characters that are easily confused (l, o, 0, 1) are left out.
 PASSWORD_LETTERS = "abcdefghijkmnpqrstuvwxyz23456789"
 PASSWORD_LENGTH = 12
 STICK_FILESYSTEMS = ("vfat", "exfat", "ext4")
 KEY_SERVERS = {"gh": "https://github.com/{}.keys", "gl": "https://gitlab.com/{}.keys"}
 KEYS_BYTES = 1 << 16
 REPLY_BYTES = 4096
-# Emergencies only: what else the kernel says is in its log.
+# Only emergency messages reach the console. The others remain in the kernel log.
 KERNEL_LEVEL = "1"
 REBOOT = {"reboot": ["systemctl", "reboot"], "power-off": ["systemctl", "poweroff"]}
 
 
 class Machine:
-    """This machine, in the live system. Every method may raise SlipwayError."""
+    """The server that the live system runs on. Every method may raise SlipwayError."""
 
     def probe(self) -> Inventory:
         return probe()
 
     def fingerprint(self) -> object:
-        """Something that changes when cables, leases or disks do; cheap to read."""
+        """Return a cheap value that changes when link states, DHCP leases or disks change."""
         carriers = [
             (path.parent.name, _read(path)) for path in sorted(SYS.glob("class/net/*/carrier"))
         ]
@@ -52,41 +52,41 @@ class Machine:
         return carriers, leases, sorted(path.name for path in SYS.glob("class/block/*"))
 
     def keep_consoles_quiet(self) -> None:
-        """Neither the kernel nor systemd writes over a front end."""
+        """Stop the kernel and systemd from writing over a front end."""
         run(["dmesg", "--console-level", KERNEL_LEVEL])
         with calls(SERVICE):
             system_bus().get(SERVICE)[f"{SERVICE}.Manager"].SetShowStatus("no")
 
     def set_keyboard(self, code: str) -> None:
-        """Use this layout on the machine's own keyboard, at once."""
+        """Apply this layout to the local keyboard immediately."""
         KEYBOARD.write_text(render("node/etc/default/keyboard", keyboard=xkb_keyboard(code)))
         run(["setupcon", "--keyboard-only", "--force"], timeout=30)
 
     def hash_password(self, password: str) -> str:
-        """The crypt(3) hash of a password (SHA-512)."""
+        """Return the SHA-512 crypt(3) hash of a password."""
         return run(["openssl", "passwd", "-6", "-stdin"], input=f"{password}\n").stdout.strip()
 
     def open_ssh(self) -> Access:
-        """Let people in over SSH, as root with a password made for this session."""
+        """Start sshd and give root a random password for this session."""
         password = "".join(secrets.choice(PASSWORD_LETTERS) for _ in range(PASSWORD_LENGTH))
         run(["chpasswd"], input=f"root:{password}\n")
         Systemd().bring_up(("ssh.service",))
         return Access(user="root", password=password)
 
     def public_keys(self, source: str) -> list[str]:
-        """The public SSH keys of a person at GitHub or GitLab: "gh:NAME" or "gl:NAME"."""
+        """Download a user's public SSH keys from GitHub ("gh:NAME") or GitLab ("gl:NAME")."""
         kind, _, name = source.partition(":")
         if kind not in KEY_SERVERS or not name.replace("-", "").replace("_", "").isalnum():
             raise SlipwayError("expected gh:NAME or gl:NAME", where=source)
         server = Server(KEY_SERVERS[kind].format(name))
-        reply = _ask(server, "GET", KEYS_BYTES, None)
+        reply = _fetch(server, "GET", KEYS_BYTES, None)
         keys = reply.decode(errors="replace").splitlines()
         if not keys:
             raise SlipwayError("this person has no public keys there", where=source)
         return keys
 
     def sticks(self) -> list[str]:
-        """Partitions of USB sticks that a file can be saved to."""
+        """List the USB drive partitions that a file can be saved to."""
         inventory = probe()
         return [
             content.device
@@ -97,32 +97,30 @@ class Machine:
         ]
 
     def save(self, device: str, name: str, content: bytes) -> None:
-        """Write a file to the top folder of a stick's partition. One of this name that says
-        something else gets another name.
-        """
+        """Write a file to the top directory of a USB drive partition, as `write_and_keep` does."""
         if device not in self.sticks():
             raise SlipwayError("is not a USB stick with a file system", where=device)
         with _mounted(device) as folder:
             write_and_keep(folder / name, content)
 
     def send(self, url: str, document: dict[str, object]) -> None:
-        """POST a document to a web server."""
-        _ask(Server(url), "POST", REPLY_BYTES, document)
+        """POST a JSON document to a web server."""
+        _fetch(Server(url), "POST", REPLY_BYTES, document)
 
     def leave(self, mode: str) -> None:
-        """Restart the machine or switch it off."""
+        """Reboot or power off the server."""
         run(REBOOT[mode])
 
 
 def write_and_keep(path: Path, content: bytes) -> None:
-    """Write a file; what had its name stays beside it. Raises OSError."""
+    """Write a file. An existing file with other content is renamed first. Raises OSError."""
     if path.exists() and path.read_bytes() != content:
         names = (path.with_name(f"{path.stem}-{number}{path.suffix}") for number in count(1))
         path.rename(next(name for name in names if not name.exists()))
     path.write_bytes(content)
 
 
-def _ask(server: Server, method: str, limit: int, document: object) -> bytes:
+def _fetch(server: Server, method: str, limit: int, document: object) -> bytes:
     try:
         reply = request(server, method, limit, document=document)
         check_status(reply, server)
@@ -134,7 +132,7 @@ def _ask(server: Server, method: str, limit: int, document: object) -> bytes:
 
 
 def _read(path: Path) -> str:
-    # The carrier of a link that is down cannot be read.
+    # Reading the carrier file fails while the interface is down.
     try:
         return path.read_text().strip()
     except OSError:

@@ -1,4 +1,4 @@
-"""What would happen now: the draft against the machine. Pure."""
+"""Preview the installation that the draft would perform on this server. Pure."""
 
 from __future__ import annotations
 
@@ -20,15 +20,24 @@ from installer.report.events import LOOK, MEDIUM
 from installer.session.draft import CONSENT, Document, check, disk_setup, value_at
 from installer.session.protocol import FieldProblem, PlanView, Step
 
-# How long steps take compared with each other, measured on a machine with one SSD; the rest is
-# done in a moment.
+# Relative durations of the steps, measured on a server with one SSD. Unlisted steps are short.
 UNPACK_WEIGHT, STEP_WEIGHT = 60, 1
 MEDIUM_WEIGHT, LOOK_WEIGHT = 10, 2
 
 
 @dataclass(frozen=True)
 class Outlook:
-    """What front ends see of a draft, and the plan and answer that would be carried out."""
+    """The result of validating and planning a draft.
+
+    Attributes:
+        answer: The answer to install, if the draft is valid.
+        plan: The plan to execute, if planning succeeded.
+        problems: The draft's validation errors.
+        disks: The planned use of every disk.
+        disks_problem: Why the disks cannot be planned.
+        view: The plan as front ends display it.
+        plan_problem: Why a valid draft cannot be planned.
+    """
 
     answer: Answer | None = None
     plan: Plan | None = None
@@ -40,12 +49,12 @@ class Outlook:
 
 
 def look_ahead(draft: Document, inventory: Inventory) -> Outlook:
-    """Check the draft and plan with it. Whoever starts the plan gives consent to erase."""
+    """Validate and plan the draft, assuming the consent to erase that starting it requires."""
     answer, problems = check(draft)
     disks, disks_problem = _plan_disks(draft, inventory)
     if answer is None:
-        shown = tuple(_shown(problem, draft) for problem in problems)
-        return Outlook(problems=shown, disks=disks, disks_problem=disks_problem)
+        errors = tuple(_to_field_problem(problem, draft) for problem in problems)
+        return Outlook(problems=errors, disks=disks, disks_problem=disks_problem)
     answer = answer.model_copy(update=CONSENT)
     try:
         plan = make_plan(answer, inventory)
@@ -65,22 +74,22 @@ def _plan_disks(draft: Document, inventory: Inventory) -> tuple[tuple[PlannedDis
         return (), str(error)
 
 
-def _shown(problem: Problem, draft: Document) -> FieldProblem:
+def _to_field_problem(problem: Problem, draft: Document) -> FieldProblem:
     given = value_at(draft, problem.path) not in (None, "", [])
     return FieldProblem(path=problem.path, message=problem.message, given=given)
 
 
 def view_of(plan: Plan, address: str) -> PlanView:
-    """The plan as a person reads it before starting it."""
+    """Return the plan as the user reviews it before starting the installation."""
     return PlanView(
         digest=hashlib.sha256(plan.model_dump_json().encode()).hexdigest(),
         text=plan_text(plan),
-        erased=tuple(_erased(plan)),
+        erased=tuple(_describe_erased_disks(plan)),
         address=address,
     )
 
 
-def _erased(plan: Plan) -> Iterator[str]:
+def _describe_erased_disks(plan: Plan) -> Iterator[str]:
     for disk in plan.disks:
         if disk.use != "untouched":
             contents = ", ".join(dict.fromkeys(content.kind for content in disk.contents))
@@ -89,14 +98,14 @@ def _erased(plan: Plan) -> Iterator[str]:
 
 
 def node_address(answer: Answer, inventory: Inventory) -> str:
-    """Where the node's web page will be."""
+    """Return the URL of the installed node's web UI."""
     network = plan_network(answer.network, answer.global_.fqdn, inventory)
     first = next(iter(network.addresses), network.fqdn).partition("/")[0]
     return f"{web_url(first)}/"
 
 
 def steps_of(plan: Plan) -> tuple[Step, ...]:
-    """The steps of an installation, for a bar that shows how far it is."""
+    """Return the installation's steps with their weights, for the progress bar."""
     return (
         Step(text=LOOK, weight=LOOK_WEIGHT),
         Step(text=MEDIUM, weight=MEDIUM_WEIGHT),

@@ -1,7 +1,7 @@
-"""What front ends and the engine say to each other: lines of JSON over the engine's socket.
+"""The protocol between front ends and the engine: JSON lines over the engine's socket.
 
-A front end sends commands. It is sent a reply to each, and from its first command on the state
-whenever that changes. docs/interfaces.md describes the forms.
+A front end sends commands and receives a reply to each. After its first command it also receives
+every change of the state. docs/interfaces.md describes the messages.
 """
 
 from __future__ import annotations
@@ -14,16 +14,21 @@ from agent.core.model import Model
 from installer.plan.model import PlannedDisk
 from installer.rescue.plan import InstalledSystem
 
-# What a person types to have disks erased, in every language.
+# The word that the user types to confirm erasing the disks. It is not translated.
 CONFIRMATION = "erase"
-# looking: for an answer; choosing: a person makes the answer; rescue: of installed systems.
+# "looking": searching for an answer file. "choosing": the user is editing the draft. "rescue": the
+# user is repairing an installed system. "leaving": rebooting or powering off.
 Stage = Literal["looking", "choosing", "installing", "failed", "installed", "rescue", "leaving"]
 Language = Literal["en", "de"]
 
 
 class Attach(Model):
-    """The first word of a front end. console: the device that it draws on, which the engine then
-    writes no lines to; empty for none."""
+    """Register a front end. This is its first command.
+
+    Attributes:
+        name: Identifies this front end to the users of the others.
+        console: The device that it draws on, if any. The engine stops writing log lines there.
+    """
 
     command: Literal["attach"] = "attach"
     name: str = Field(max_length=64)
@@ -31,7 +36,11 @@ class Attach(Model):
 
 
 class Set(Model):
-    """Change one key of the draft; None removes it. version: of the state that the person saw."""
+    """Set one key of the draft, or remove it if the value is None.
+
+    Attributes:
+        version: The version of the state that the user was looking at.
+    """
 
     command: Literal["set"] = "set"
     path: tuple[str, ...] = Field(min_length=1, max_length=8)
@@ -40,7 +49,7 @@ class Set(Model):
 
 
 class SetPassword(Model):
-    """Set root's password; the draft gets its hash."""
+    """Set the root password. The draft stores only its hash."""
 
     command: Literal["set-password"] = "set-password"
     password: SecretStr
@@ -54,20 +63,25 @@ class SetLanguage(Model):
 
 
 class Probe(Model):
-    """Look at the machine again."""
+    """Detect the server's hardware again."""
 
     command: Literal["probe"] = "probe"
 
 
 class ImportKeys(Model):
-    """Add a person's public SSH keys: "gh:NAME" or "gl:NAME"."""
+    """Add a user's public SSH keys from GitHub ("gh:NAME") or GitLab ("gl:NAME")."""
 
     command: Literal["import-keys"] = "import-keys"
     source: str = Field(max_length=100)
 
 
 class Start(Model):
-    """Install what the plan with this digest says. confirmation: the word that was typed."""
+    """Start the installation.
+
+    Attributes:
+        confirmation: The word that the user typed.
+        digest: Identifies the plan that the user reviewed.
+    """
 
     command: Literal["start"] = "start"
     confirmation: str
@@ -75,22 +89,23 @@ class Start(Model):
 
 
 class Retry(Model):
-    """Go on after a failure: with the step that failed, or from the beginning."""
+    """Retry a failed installation, from the failed step or from the beginning."""
 
     command: Literal["retry"] = "retry"
     begin: Literal["failed", "beginning"] = "failed"
 
 
 class Choose(Model):
-    """Leave a failure or the rescue, and change the choices."""
+    """Return from a failure or from rescue mode to editing the draft."""
 
     command: Literal["choose"] = "choose"
 
 
 class AnswerFile(Model):
-    """Give the choices as an answer file; saved to this partition of a USB stick, if one is given.
+    """Return the draft as an answer file, in the reply's `text`.
 
-    The reply has `text`.
+    Attributes:
+        device: If given, the file is also saved to this USB drive partition.
     """
 
     command: Literal["answer-file"] = "answer-file"
@@ -98,13 +113,13 @@ class AnswerFile(Model):
 
 
 class Sticks(Model):
-    """Give the partitions of USB sticks that files can be saved to, as `sticks` in the reply."""
+    """List the USB drive partitions that files can be saved to, in the reply's `sticks`."""
 
     command: Literal["sticks"] = "sticks"
 
 
 class SendLog(Model):
-    """Send the log: POST it to an address, or save it to this partition of a USB stick."""
+    """POST the log to a URL, or save it to a USB drive partition."""
 
     command: Literal["send-log"] = "send-log"
     url: str = ""
@@ -112,14 +127,18 @@ class SendLog(Model):
 
 
 class Leave(Model):
-    """End the session: restart the machine or switch it off."""
+    """End the session by rebooting or powering off the server."""
 
     command: Literal["leave"] = "leave"
     mode: Literal["reboot", "power-off"]
 
 
 class Rescue(Model):
-    """Find installed systems, mount one, repair one. system: its number in the state's list."""
+    """Find, mount, repair or unmount an installed system.
+
+    Attributes:
+        system: The system's index in the state's `systems`.
+    """
 
     command: Literal["rescue"] = "rescue"
     action: Literal["find", "mount", "boot-loader", "password", "release"]
@@ -148,14 +167,14 @@ COMMAND: TypeAdapter[Command] = TypeAdapter(Command)
 
 
 class Request(Model):
-    """One line from a front end. id: comes back with the reply."""
+    """One line from a front end. The reply repeats its `id`."""
 
     id: int = 0
     command: Command
 
 
 class Reply(Model):
-    """The answer to one command: result, or what was wrong."""
+    """The response to one command: a result or an error."""
 
     id: int
     result: dict[str, Any] = {}
@@ -163,7 +182,11 @@ class Reply(Model):
 
 
 class FieldProblem(Model):
-    """What is wrong at one place of the draft. given: a value is there, it is not just missing."""
+    """A validation error in the draft.
+
+    Attributes:
+        given: The value is present but invalid, rather than missing.
+    """
 
     path: tuple[str | int, ...]
     message: str
@@ -171,7 +194,12 @@ class FieldProblem(Model):
 
 
 class Change(Model):
-    """The last change of the draft, and who made it. over: it replaced one not seen yet."""
+    """The latest change to the draft.
+
+    Attributes:
+        by: The name of the front end that made the change.
+        over: The change overwrote another that its user had not seen yet.
+    """
 
     path: tuple[str, ...]
     by: str
@@ -179,7 +207,12 @@ class Change(Model):
 
 
 class PlanView(Model):
-    """The plan that would be carried out now. erased: the disks that lose what they hold."""
+    """The current plan, prepared for display.
+
+    Attributes:
+        erased: One line for each disk that will be erased.
+        address: The URL of the installed node's web UI.
+    """
 
     digest: str
     text: str
@@ -188,14 +221,14 @@ class PlanView(Model):
 
 
 class Step(Model):
-    """One step of an installation and its share of the whole, as a number of units."""
+    """One installation step and its relative weight in the progress bar."""
 
     text: str
     weight: int
 
 
 class Failure(Model):
-    """Why the installation ended. retry: the failed step can be done again."""
+    """Why the installation failed. `retry` is true if the failed step can be retried."""
 
     message: str
     where: str = ""
@@ -205,17 +238,24 @@ class Failure(Model):
 
 
 class Access(Model):
-    """How to come in over SSH."""
+    """The SSH credentials of the live system."""
 
     user: str
     password: str
 
 
 class State(Model):
-    """All that front ends show. version: grows with every change of the draft; checked: the one
-    that problems and plan belong to.
+    """The session state that front ends display.
 
-    disks: what would happen to every disk; disks_problem, plan_problem: why there is no plan.
+    Attributes:
+        version: Increases with every change to the draft.
+        checked: The draft version that `problems` and `plan` belong to.
+        attended: The installer is waiting for, or driven by, a user.
+        disks: The planned use of every disk.
+        disks_problem: Why the disks cannot be planned.
+        plan_problem: Why a valid draft cannot be planned.
+        busy: Describes a running rescue operation.
+        found: The search for installed systems has finished.
     """
 
     version: int = 0

@@ -1,4 +1,4 @@
-"""The rescue's commands of a session."""
+"""Execute a session's rescue commands."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 def carry_out(session: Session, command: Rescue) -> dict[str, Any]:
-    """Do what a person asks for; gives what there is to say. Raises SlipwayError."""
+    """Execute a rescue command and return the result for its reply. Raises SlipwayError."""
     if session.state.stage not in ("choosing", "failed", "rescue"):
         raise SlipwayError("this is not the time for a rescue")
     match command.action:
@@ -24,10 +24,10 @@ def carry_out(session: Session, command: Rescue) -> dict[str, Any]:
         case "mount":
             return _mount(session, command.system)
         case "boot-loader":
-            _mounted(session)
+            _require_mounted(session)
             return {"said": "; ".join(execute.make_boot_loader())}
         case "password":
-            return _password(session, command.password.get_secret_value())
+            return _set_password(session, command.password.get_secret_value())
     let_go(session)
     return {}
 
@@ -38,10 +38,10 @@ def _find(session: Session) -> dict[str, Any]:
         execute.release()
         for action in plan_search(session.probe()):
             execute.execute(action)
-        place = str(execute.PLACE)
+        mount_point = str(execute.PLACE)
         found = list(
             execute.installed_systems(
-                candidates(execute.block_devices(), execute.datasets(), place)
+                candidates(execute.block_devices(), execute.datasets(), mount_point)
             )
         )
         session.update(systems=tuple(system for _candidate, system in found), found=True)
@@ -57,37 +57,37 @@ def _mount(session: Session, number: int) -> dict[str, Any]:
     if any(system.place for system in systems):
         raise SlipwayError("another system is mounted: unmount it first")
     system = systems[number]
-    place = str(execute.PLACE)
-    found = candidates(execute.block_devices(), execute.datasets(), place)
-    candidate = next((x for x in found if _is(x, system)), None)
+    mount_point = str(execute.PLACE)
+    roots = candidates(execute.block_devices(), execute.datasets(), mount_point)
+    candidate = next((x for x in roots if _matches(x, system)), None)
     if candidate is None:
         raise SlipwayError("is gone: look for installed systems again", where=system.device)
     for action in plan_mount(candidate):
         execute.execute(action)
-    mounted = system.model_copy(update={"place": place})
+    mounted = system.model_copy(update={"place": mount_point})
     session.update(systems=(*systems[:number], mounted, *systems[number + 1 :]))
     return {}
 
 
-def _is(candidate: Candidate, system: InstalledSystem) -> bool:
+def _matches(candidate: Candidate, system: InstalledSystem) -> bool:
     return (candidate.device, ",".join(candidate.options)) == (system.device, system.options)
 
 
-def _mounted(session: Session) -> InstalledSystem:
+def _require_mounted(session: Session) -> InstalledSystem:
     for system in session.state.systems:
         if system.place:
             return system
     raise SlipwayError("mount a system first")
 
 
-def _password(session: Session, password: str) -> dict[str, Any]:
-    system = _mounted(session)
+def _set_password(session: Session, password: str) -> dict[str, Any]:
+    system = _require_mounted(session)
     check_password(password)
     execute.set_root_password(password)
     return {"said": f"the password of root is set in {system.name}"}
 
 
 def let_go(session: Session) -> None:
-    """Nothing of an installed system is in use any more. Raises SlipwayError."""
+    """Unmount the installed system and deactivate its storage. Raises SlipwayError."""
     execute.release_disks()
     session.update(systems=(), found=False)

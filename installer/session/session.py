@@ -38,7 +38,7 @@ from installer.session.protocol import (
 )
 
 LOOK_SECONDS = 1.0
-# What the engine itself is asked to do, one after the other.
+# A request that the engine executes. Orders are queued and run one at a time.
 Order = Start | Retry | Leave
 
 log = logging.getLogger("installer")
@@ -57,60 +57,60 @@ class Session:
         self._state = State()
         self._lock = threading.RLock()
         self._changed = threading.Condition(self._lock)
-        self._names: dict[int, tuple[str, str]] = {}
+        self._front_ends: dict[int, tuple[str, str]] = {}
         self._versions: dict[tuple[str, ...], int] = {}
-        self._offered: object = None
+        self._default_network: object = None
 
     @property
     def state(self) -> State:
-        """What front ends are told now."""
+        """The state that front ends currently see."""
         return self._state
 
-    # What front ends ask for.
+    # Front ends call the following methods.
 
     def answer(self, client: int, line: bytes) -> bytes:
-        """Carry out one command. Never raises: what goes wrong is in the reply."""
+        """Execute one command line and return the reply line. Errors are returned, never raised."""
         number = 0
         try:
-            asked = json.loads(line)
-            number = asked["id"] if isinstance(asked.get("id"), int) else 0
-            request = Request(id=number, command=COMMAND.validate_python(asked.get("command")))
+            message = json.loads(line)
+            number = message["id"] if isinstance(message.get("id"), int) else 0
+            request = Request(id=number, command=COMMAND.validate_python(message.get("command")))
             reply = Reply(id=number, result=commands.carry_out(self, client, request.command))
         except SlipwayError as error:
             reply = Reply(id=number, error=str(error))
         except (ValueError, AttributeError, TypeError) as error:
-            reply = Reply(id=number, error=_misunderstood(error))
+            reply = Reply(id=number, error=_describe_invalid_command(error))
         except Exception as error:
             log.exception("a command failed")
             reply = Reply(id=number, error=f"a defect of the installer: {error!r}")
         return reply.model_dump_json().encode()
 
     def attach(self, client: int, name: str, console: str) -> None:
-        """This front end has this name, and draws on this console."""
+        """Record a front end's name and the console that it draws on."""
         with self._lock:
-            self._names[client] = name, console
+            self._front_ends[client] = name, console
 
     def gone(self, client: int) -> None:
-        """This front end has ended; the session has not."""
+        """Remove a front end that has disconnected. The session continues."""
         with self._lock:
-            self._names.pop(client, None)
+            self._front_ends.pop(client, None)
 
     def consoles(self) -> frozenset[str]:
-        """The consoles that front ends draw on."""
+        """Return the consoles that front ends draw on."""
         with self._lock:
-            names = {console for _, console in self._names.values() if console}
-        # The kernel knows whichever screen is in front as tty0.
+            names = {console for _, console in self._front_ends.values() if console}
+        # The kernel's tty0 is whichever virtual terminal is in the foreground.
         screens = {"tty0"} if any(name[3:].isdigit() for name in names) else set()
         return frozenset(names | screens)
 
     def set(self, client: int, command: Set) -> None:
-        """Change the draft."""
+        """Set one key of the draft and publish the change."""
         with self._lock:
             if self._state.stage != "choosing":
                 raise SlipwayError("nothing can be changed now")
             version = self._state.version + 1
             over = self._versions.get(command.path, 0) > command.version > 0
-            by = self._names.get(client, ("", ""))[0]
+            by = self._front_ends.get(client, ("", ""))[0]
             self._versions[command.path] = version
             self.draft = with_value(self.draft, command.path, command.value)
             if serial := self._find_serial_console(client):
@@ -125,22 +125,22 @@ class Session:
             self._changed.notify_all()
 
     def _find_serial_console(self, client: int) -> str | None:
-        """The kernel parameter of the serial console that this front end is on."""
-        own = f"console={self._names.get(client, ('', ''))[1]}"
-        if self.inventory is None or not own.startswith(SERIAL_CONSOLE):
+        """Return the kernel parameter of this front end's serial console, if it is on one."""
+        parameter = f"console={self._front_ends.get(client, ('', ''))[1]}"
+        if self.inventory is None or not parameter.startswith(SERIAL_CONSOLE):
             return None
-        return next((x for x in self.inventory.consoles if x.partition(",")[0] == own), None)
+        return next((x for x in self.inventory.consoles if x.partition(",")[0] == parameter), None)
 
     def order(self, order: Order) -> None:
-        """Ask the engine for something. Raises SlipwayError when it is not the time for it."""
+        """Queue an order for the engine. Raises SlipwayError if the stage does not allow it."""
         with self._lock:
-            self._check(order)
+            self._check_order(order)
             self.orders.put(order)
-            # Whoever comes next finds that it has been asked for already.
+            # Changing the stage now rejects the same order from a second front end.
             stage: Stage = "leaving" if isinstance(order, Leave) else "installing"
             self.update(stage=stage, failure=None)
 
-    def _check(self, order: Order) -> None:
+    def _check_order(self, order: Order) -> None:
         state = self._state
         if not state.attended:
             raise SlipwayError("the installer does not ask anybody")
@@ -156,87 +156,87 @@ class Session:
             if order.digest != state.plan.digest:
                 raise SlipwayError("the plan has changed meanwhile: read it again")
 
-    # What the engine tells.
+    # The engine calls the following methods.
 
     def update(self, **values: object) -> None:
-        """Change the state and tell everybody."""
+        """Update the state and publish it to all front ends."""
         with self._lock:
             self._state = self._state.model_copy(update=values)
             self._publish("state", self._state.model_dump_json())
 
     def choose(self, draft: Document | None = None) -> None:
-        """From now on people choose. draft: what they begin with, their last or a first one."""
+        """Let users edit the settings, starting from `draft` or else from the current draft."""
         with self._lock:
             self.draft = draft or self.draft
             self.update(stage="choosing", attended=True, failure=None, draft=masked(self.draft))
             self._changed.notify_all()
 
     def fail(self, failure: Failure) -> None:
-        """The installation has ended; people decide how to go on."""
+        """Publish a failed installation, so that the user can decide how to continue."""
         self.update(stage="failed", failure=failure)
 
     def probe(self) -> Inventory:
-        """Look at the machine and tell what is new. Raises SlipwayError."""
+        """Detect the hardware and publish the inventory if it changed. Raises SlipwayError."""
         inventory = self.machine.probe()
         with self._lock:
             if inventory == self.inventory:
                 return inventory
             self.inventory = inventory
             self._publish("inventory", inventory.model_dump_json())
-            self._offer(inventory)
+            self._update_defaults(inventory)
             self._changed.notify_all()
         return inventory
 
-    def _offer(self, inventory: Inventory) -> None:
-        """Choices that nobody has touched follow what the machine offers."""
+    def _update_defaults(self, inventory: Inventory) -> None:
+        """Create the default draft, or update its network table if no user has edited that."""
         if not self.draft:
             self.draft = first_draft(inventory)
-        elif self.draft.get("network") == self._offered:
+        elif self.draft.get("network") == self._default_network:
             self.draft = with_value(self.draft, ("network",), offered_network(inventory))
         else:
             return
-        self._offered = self.draft["network"]
+        self._default_network = self.draft["network"]
         self.update(version=self._state.version + 1, draft=masked(self.draft))
 
     def watch(self) -> None:
-        """Begin to follow the machine and to think ahead, in the background."""
-        for work in (self._follow, self._think):
+        """Start the threads that watch the hardware and replan after every change."""
+        for work in (self._watch_hardware, self._replan_on_change):
             threading.Thread(target=work, daemon=True).start()
 
-    def _follow(self) -> None:
-        """Probe whenever something was plugged in, pulled out, or got a lease."""
-        seen: object = None
+    def _watch_hardware(self) -> None:
+        """Probe the hardware whenever a cable, a disk or a DHCP lease changes."""
+        previous: object = None
         pause = threading.Event()
         while True:
             try:
-                found = self.machine.fingerprint()
-                if found != seen and self._state.stage in ("choosing", "failed", "rescue"):
+                current = self.machine.fingerprint()
+                if current != previous and self._state.stage in ("choosing", "failed", "rescue"):
                     self.probe()
-                    seen = found
+                    previous = current
             except (SlipwayError, OSError) as error:
                 log.warning("the machine cannot be looked at: %s", error)
             pause.wait(LOOK_SECONDS)
 
-    def _think(self) -> None:
-        """Plan with every new draft or inventory."""
-        thought: tuple[Document, Inventory] | None = None
+    def _replan_on_change(self) -> None:
+        """Replan whenever the draft or the inventory changes."""
+        planned: tuple[Document, Inventory] | None = None
         while True:
             with self._changed:
-                while not self._is_new(thought):
+                while not self._needs_planning(planned):
                     self._changed.wait()
                 draft, inventory = self.draft, self.inventory
             if inventory:
-                thought = draft, inventory
+                planned = draft, inventory
                 self.tell_outlook(draft, inventory)
 
-    def _is_new(self, thought: tuple[Document, Inventory] | None) -> bool:
+    def _needs_planning(self, planned: tuple[Document, Inventory] | None) -> bool:
         if self._state.stage != "choosing" or not self.draft or not self.inventory:
             return False
-        # The very same objects: a draft is never changed, but replaced.
-        return thought is None or (thought[0] is not self.draft or thought[1] is not self.inventory)
+        # Comparing identity is enough, because a draft is replaced and never modified.
+        return planned is None or (planned[0] is not self.draft or planned[1] is not self.inventory)
 
     def tell_outlook(self, draft: Document, inventory: Inventory) -> None:
-        """Plan with this draft and machine, and tell it unless they have changed meanwhile."""
+        """Plan the draft and publish the result, unless draft or inventory changed meanwhile."""
         outlook = look_ahead(draft, inventory)
         with self._lock:
             if (draft, inventory) != (self.draft, self.inventory):
@@ -252,7 +252,7 @@ class Session:
             )
 
 
-def _misunderstood(error: Exception) -> str:
+def _describe_invalid_command(error: Exception) -> str:
     if isinstance(error, ValidationError):
         first = error.errors(include_input=False, include_url=False)[0]
         place = ".".join(map(str, first["loc"]))
@@ -261,7 +261,7 @@ def _misunderstood(error: Exception) -> str:
 
 
 def command_line(number: int, command: Command) -> bytes:
-    """One command as a front end sends it. Secrets are in it."""
+    """Encode a command as a front end sends it, with its secrets in clear text."""
     content = command.model_dump(mode="json")
     for name, value in command:
         if hasattr(value, "get_secret_value"):

@@ -1,1 +1,1 @@
-"""The console front end: pages as data, drawn by urwid or asked line by line."""
+"""The console front end. Pages are data, rendered by urwid or as line-by-line prompts."""

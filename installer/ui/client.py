@@ -1,4 +1,4 @@
-"""The connection of a front end to the engine; nothing here waits."""
+"""A front end's non-blocking connection to the engine."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ CHUNK_BYTES = 1 << 16
 
 
 class Connection:
-    """Lines to and from the engine's socket."""
+    """Sends and receives lines on the engine's socket."""
 
     def __init__(self, path: Path = SOCKET) -> None:
-        """Connect. Raises OSError while nobody listens there."""
+        """Connect to the socket. Raises OSError if the engine is not listening."""
         self._socket = socket.socket(socket.AF_UNIX)
         try:
             self._socket.connect(str(path))
@@ -33,14 +33,14 @@ class Connection:
         return self._socket.fileno()
 
     def send(self, line: bytes) -> None:
-        """Send a line, as far as the engine takes it now; the rest goes with the next call."""
+        """Send as much as the socket accepts now. The next call sends the remainder."""
         self._unsent += line
         with suppress(BlockingIOError, BrokenPipeError, ConnectionResetError):
             while self._unsent:
                 self._unsent = self._unsent[self._socket.send(self._unsent) :]
 
     def receive(self) -> Iterator[bytes]:
-        """The complete lines that have come. `ended` is set when no more can come."""
+        """Yield the complete lines received. Set `ended` when the connection has closed."""
         self.send(b"")
         try:
             while data := self._socket.recv(CHUNK_BYTES):
@@ -54,8 +54,10 @@ class Connection:
         yield from lines
 
     def keep(self) -> None:
-        """Stay connected when this program becomes another one, such as a shell: as long as that
-        is there, the engine writes nothing to the console."""
+        """Keep the connection open across exec, for example into a shell.
+
+        The engine does not write to the console while the connection is open.
+        """
         os.set_inheritable(self._socket.fileno(), True)
 
     def close(self) -> None:

@@ -1,6 +1,6 @@
-"""One front end's part of the session: lines from the engine in, pages and commands out.
+"""A front end's controller: it turns engine messages into pages and input into commands.
 
-Nothing here waits or draws; urwid and the line mode are around it.
+This module neither blocks nor draws. The urwid front end and the line mode do that.
 """
 
 from __future__ import annotations
@@ -21,8 +21,13 @@ from installer.ui.view import View
 
 
 class Dialogue:
-    """What is shown, and what keys lead to. send: a line to the engine; do: what the front end
-    does itself."""
+    """Tracks what one front end displays, and applies the effects of user input.
+
+    Args:
+        send: Sends a line to the engine.
+        do: Performs an action in the front end itself.
+        name: Identifies this front end to the users of the others.
+    """
 
     def __init__(self, send: Callable[[bytes], None], do: Callable[[Do], None], name: str) -> None:
         self.view = View()
@@ -32,59 +37,59 @@ class Dialogue:
         self._number = 0
         self._waiting: dict[int, str] = {}
         self._home = "hardware"
-        # A problem with the last command, until something else is done.
+        # The error of the last command. The next input clears it.
         self.error = ""
 
     @property
     def pending(self) -> bool:
-        """Whether commands are on their way, so that the state is older than what was typed."""
+        """Whether commands await a reply, in which case the state lags behind the input."""
         return bool(self._waiting)
 
     @property
     def judged(self) -> bool:
-        """Whether what the state says about the choices is about all that was typed."""
+        """Whether the engine has validated everything that the user typed."""
         state = self.view.state
-        # Only while people choose the engine checks anything.
+        # The engine validates the draft only in the "choosing" stage.
         checked = state.stage != "choosing" or state.checked >= state.version
         return checked and not self.pending
 
     def page(self) -> Page:
-        """The page to show now."""
+        """Return the page to display."""
         return page_of(self.view)
 
     def connected(self, console: str) -> None:
-        """A new connection: everything comes once more."""
+        """Attach to a new connection, on which the engine resends all events."""
         self._waiting.clear()
         self.view = replace(self.view, progress=Progress())
         self.apply((Attach(name=self.name, console=console),))
 
     def receive(self, line: bytes) -> None:
-        """One line from the engine."""
-        told = json.loads(line)
-        if "phase" in told:
-            event = Event.model_validate(told)
+        """Process one line from the engine."""
+        message = json.loads(line)
+        if "phase" in message:
+            event = Event.model_validate(message)
             self.view = replace(self.view, progress=self.view.progress.after(event))
-        elif "state" in told:
-            self._take(State.model_validate(told["state"]))
-        elif "inventory" in told:
-            inventory = Inventory.model_validate(told["inventory"])
+        elif "state" in message:
+            self._on_state(State.model_validate(message["state"]))
+        elif "inventory" in message:
+            inventory = Inventory.model_validate(message["inventory"])
             self.view = replace(self.view, inventory=inventory)
         else:
-            self._answered(Reply.model_validate(told))
+            self._on_reply(Reply.model_validate(message))
 
-    def _take(self, state: State) -> None:
+    def _on_state(self, state: State) -> None:
         if state.stage != self.view.state.stage and self.view.page in ASIDE:
             self.view = replace(self.view, page=self._home)
         set_language(state.language)
         self.view = replace(self.view, state=state)
 
-    def _answered(self, reply: Reply) -> None:
+    def _on_reply(self, reply: Reply) -> None:
         command = self._waiting.pop(reply.id, "")
         self.view = replace(self.view, replies={**self.view.replies, command: reply})
         self.error = reply.error
 
     def apply(self, effects: Effects) -> None:
-        """Do what a key led to."""
+        """Apply the effects of a key press."""
         self.error = ""
         for effect in effects:
             match effect:
@@ -95,19 +100,19 @@ class Dialogue:
                 case Do():
                     self._do(effect)
                 case _:
-                    self._command(effect)
+                    self._send_command(effect)
 
     def _go(self, page: str) -> None:
         if page in ASIDE:
             if self.view.page in CHOICES:
                 self._home = self.view.page
-            # What was said at an earlier visit is not news.
+            # Discard the replies from an earlier visit to the page.
             kept = {k: v for k, v in self.view.replies.items() if k in ("sticks", "answer-file")}
             kept = kept if page == "qr" or self.view.page == "qr" else {}
             self.view = replace(self.view, replies=kept)
         self.view = replace(self.view, page=page or self._home)
 
-    def _command(self, command: Command) -> None:
+    def _send_command(self, command: Command) -> None:
         self._number += 1
         self._waiting[self._number] = command.command
         replies = {k: v for k, v in self.view.replies.items() if k != command.command}
@@ -115,7 +120,7 @@ class Dialogue:
         self._send(command_line(self._number, command))
 
     def notice(self) -> str:
-        """Who else has just changed something; nothing when it was this front end."""
+        """Return which other front end last changed which key, or "" if this one did."""
         changed = self.view.state.changed
         if changed is None or changed.by in ("", self.name) or self.view.state.stage != "choosing":
             return ""

@@ -1,4 +1,4 @@
-"""Pictures made of characters: disks before and after. Pure."""
+"""Text diagrams of the disks before and after the installation. Pure."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from installer.plan.show import size_text
 from installer.plan.storage_actions import Partition
 from installer.ui.text import _
 
-# As wide as "BIOS 1007 KiB", where half of the line is enough for that.
+# The minimum width of a partition, if the line has room. It fits "BIOS 1007 KiB".
 NARROWEST = 13
 
 
 def draw_disks(disks: Sequence[PlannedDisk], width: int, *, ascii: bool) -> Iterator[str]:
-    """Each disk as it is and as it will be, in lines of this width."""
+    """Draw the current and the planned layout of each disk, in lines of this width."""
     for disk in disks:
         fate = _("left alone") if disk.use == "untouched" else _("ALL OF IT IS ERASED")
         yield f"{disk.path}  {size_text(disk.size_bytes)}: {fate}"[:width]
@@ -47,11 +47,11 @@ def _row(label: str, parts: Sequence[tuple[str, int]], width: int, ascii: bool) 
 
 
 def shares(sizes: Sequence[int], width: int) -> list[int]:
-    """The width divided by sizes; every part stays wide enough to be read."""
-    least = min(NARROWEST, width // (2 * max(len(sizes), 1)))
-    spare = width - least * len(sizes)
+    """Divide the width in proportion to the sizes, keeping every part readable."""
+    minimum = min(NARROWEST, width // (2 * max(len(sizes), 1)))
+    spare = width - minimum * len(sizes)
     total = sum(sizes) or 1
-    found = [least + spare * size // total for size in sizes]
-    if found:
-        found[found.index(max(found))] += width - sum(found)
-    return found
+    widths = [minimum + spare * size // total for size in sizes]
+    if widths:
+        widths[widths.index(max(widths))] += width - sum(widths)
+    return widths

@@ -1,4 +1,4 @@
-"""urwid's loop around the dialogue: keys and the engine's lines in, pages out."""
+"""The full-screen front end: urwid's main loop around the dialogue."""
 
 from __future__ import annotations
 
@@ -17,21 +17,21 @@ from installer.ui.screen import PALETTE, Screen
 from installer.ui.terminal import Terminal
 from installer.ui.text import _
 
-# How often a connection that was lost is tried again.
+# The interval between attempts to reconnect.
 RETRY_SECONDS = 1.0
 
 
 class FrontEnd:
-    """One terminal's part of the session. It may end at any time; the session goes on."""
+    """The full-screen front end on one terminal. The session continues if it exits."""
 
     def __init__(self, connect: Connect, terminal: Terminal) -> None:
         self._connect = connect
         self._terminal = terminal
         self._connection: Connection | None = None
         self._watched: object = None
-        self._then: Do | None = None
+        self._exit_action: Do | None = None
         self.dialogue = Dialogue(self._send, self._do, terminal.name)
-        self._size((terminal.columns, terminal.rows))
+        self._resize((terminal.columns, terminal.rows))
         self.screen = Screen(self.dialogue)
         self._loop = urwid.MainLoop(
             self.screen.widget,
@@ -43,17 +43,17 @@ class FrontEnd:
         )
 
     def run(self) -> Do | None:
-        """Until a person wants something else, which is given, or the terminal is gone."""
+        """Run until the user requests a shell or the terminal closes. Return the request."""
         self._loop.screen.set_terminal_properties(colors=16)
         self._try_connect()
         self.screen.refresh()
         self._loop.run()
         if self._connection:
-            if self._then:
+            if self._exit_action:
                 self._connection.keep()
             else:
                 self._connection.close()
-        return self._then
+        return self._exit_action
 
     def _try_connect(self, *_arguments: object) -> None:
         try:
@@ -64,10 +64,10 @@ class FrontEnd:
             self.screen.refresh()
             return
         self.dialogue.error = ""
-        self._watched = self._loop.watch_file(self._connection.fileno(), self._hear)
+        self._watched = self._loop.watch_file(self._connection.fileno(), self._receive)
         self.dialogue.connected(self._terminal.console)
 
-    def _hear(self) -> None:
+    def _receive(self) -> None:
         connection = self._connection
         if connection is None:
             return
@@ -84,29 +84,29 @@ class FrontEnd:
         if self._connection:
             self._connection.send(line)
 
-    def _do(self, wanted: Do) -> None:
-        if wanted.what == "show-log":
+    def _do(self, action: Do) -> None:
+        if action.what == "show-log":
             self.screen.show_log()
         else:
-            self._then = wanted
+            self._exit_action = action
             raise urwid.ExitMainLoop
 
     def _filter(self, keys: list[str], _raw: list[int]) -> list[str]:
-        return list(self._meant(keys))
+        return list(self._handle_screen_keys(keys))
 
-    def _meant(self, keys: list[str]) -> Iterator[str]:
+    def _handle_screen_keys(self, keys: list[str]) -> Iterator[str]:
         for key in keys:
             if key == "window resize":
-                self._size(self._loop.screen.get_cols_rows())
+                self._resize(self._loop.screen.get_cols_rows())
             elif key == "ctrl l":
-                # Something else has written to this terminal.
+                # Redraw, because another program may have written to this terminal.
                 self._loop.screen.clear()
             else:
                 yield key
                 continue
             self.screen.refresh()
 
-    def _size(self, size: tuple[int, int]) -> None:
+    def _resize(self, size: tuple[int, int]) -> None:
         ascii = self._terminal.ascii
         self.dialogue.view = replace(self.dialogue.view, width=size[0], height=size[1], ascii=ascii)
 
@@ -115,17 +115,17 @@ class FrontEnd:
 
 
 def shell(place: str = "") -> None:
-    """Become a shell, of the live system or of an installed one that is mounted at place.
+    """Replace this process with a shell, chrooted into `place` if that is given.
 
-    The program that started this one starts a new front end after it; nothing is lost, because
-    this one holds nothing.
+    When the shell exits, the parent (getty) starts a new front end. Nothing is lost, because the
+    engine holds all state.
     """
     sys.stdout.write(_("exit leads back to the installer") + "\r\n")
     sys.stdout.flush()
-    words = ["/bin/bash", "--login"]
+    argv = ["/bin/bash", "--login"]
     if place:
-        words = ["chroot", place, *words]
+        argv = ["chroot", place, *argv]
         os.chdir(place)
     else:
         os.chdir(Path.home())
-    os.execvp(words[0], words)
+    os.execvp(argv[0], argv)

@@ -1,4 +1,4 @@
-"""The console program: one terminal's front end, or a shell."""
+"""The console program: it runs a front end or a shell on one terminal."""
 
 from __future__ import annotations
 
@@ -18,19 +18,22 @@ from installer.ui.plain import Plain
 from installer.ui.terminal import Terminal, this_terminal
 from installer.ui.waiting import Waiting
 
-# The boot menu's entry for a shell says this.
+# The boot menu's shell entry sets this kernel parameter.
 SHELL = "slipway.shell"
 CONNECT_SECONDS = 120.0
 RETRY_SECONDS = 0.5
 
 
 def main(*, plain: bool, login: bool, path: Path = SOCKET) -> int:
-    """Show the session on this terminal.
+    """Run a front end on this terminal.
 
-    login: this is what a console starts in place of a login; it is silent as long as the
-    installation needs nobody, and becomes a shell where the installer does not run at all.
+    Args:
+        plain: Use the line mode.
+        login: The program replaces the login prompt. It stays silent during an unattended
+            installation, and starts a shell if the installer is not running.
+        path: The engine's socket.
     """
-    # With its terminal the front end ends, also where whoever started it ignores that (nohup).
+    # Exit when the terminal closes, even if the parent ignores SIGHUP (nohup).
     signal.signal(signal.SIGHUP, signal.SIG_DFL)
     if login and SHELL in COMMAND_LINE.read_text().split():
         shell()
@@ -43,35 +46,35 @@ def main(*, plain: bool, login: bool, path: Path = SOCKET) -> int:
     if login and terminal.console:
         Waiting(connection).until_needed(sys.stdin.fileno())
         if connection.ended:
-            # The machine restarts, or the engine does; the next front end waits again.
+            # The server or the engine is restarting. The next front end will wait again.
             return 0
-    place, wanted = _show(connection, terminal, path, plain or terminal.plain)
-    if wanted and wanted.what == "shell":
-        shell(place)
+    mount_point, action = _run_front_end(connection, terminal, path, plain or terminal.plain)
+    if action and action.what == "shell":
+        shell(mount_point)
     return 0
 
 
-def _show(
+def _run_front_end(
     connection: Connection, terminal: Terminal, path: Path, plain: bool
 ) -> tuple[str, Do | None]:
-    """What a person wants at the end, and where an installed system is mounted then."""
+    """Run the front end. Return the rescued system's mount point and the user's exit action."""
     if plain:
         front = Plain(connection, terminal)
-        wanted = front.run()
+        action = front.run()
         connection.keep()
         dialogue = front.dialogue
     else:
         connection.close()
         screen = FrontEnd(lambda: Connection(path), terminal)
-        wanted = screen.run()
+        action = screen.run()
         dialogue = screen.dialogue
     state = dialogue.view.state
     systems = state.systems if state.stage == "rescue" else ()
-    return next((system.place for system in systems if system.place), ""), wanted
+    return next((system.place for system in systems if system.place), ""), action
 
 
 def connect(path: Path, seconds: float) -> Connection | None:
-    """A connection to the engine, as soon as there is one; None after so many seconds."""
+    """Connect to the engine, retrying for up to `seconds`. Return None on timeout."""
     end = time.monotonic() + seconds
     while True:
         try:

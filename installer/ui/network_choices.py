@@ -1,4 +1,4 @@
-"""The network page's choices, and the [network] table that they stand for. Pure, both ways."""
+"""Convert between the network page's settings and the [network] table. Pure."""
 
 from __future__ import annotations
 
@@ -12,8 +12,14 @@ REPLACED = ("source", "cidr", "gateway", "dns", "interface", "filter", "bonds", 
 
 @dataclass(frozen=True)
 class NetworkChoices:
-    """source: as in the answer file; nics: more than one, or a mode, make a bond; vlan: the tag
-    of the management network as typed, empty for none."""
+    """The settings on the network page.
+
+    Attributes:
+        source: The answer file's network.source.
+        nics: The selected NICs.
+        mode: The bond mode, or "" for no bond.
+        vlan: The management network's VLAN tag as typed, or "" for none.
+    """
 
     source: str = "from-answer"
     nics: tuple[str, ...] = ()
@@ -25,7 +31,7 @@ class NetworkChoices:
 
 
 def from_table(table: Table) -> NetworkChoices:
-    """The choices that this table stands for."""
+    """Convert a [network] table to the page's settings."""
     bond = next(iter(table.get("bonds") or ()), None)
     vlan = next(iter(table.get("vlans") or ()), None)
     interface = table.get("interface")
@@ -39,14 +45,14 @@ def from_table(table: Table) -> NetworkChoices:
         nics=nics,
         mode=bond.get("mode", DEFAULT_MODE) if bond else "",
         vlan=str(vlan.get("id", "")) if vlan else "",
-        cidr=_many(table.get("cidr")),
-        gateway=_many(table.get("gateway")),
-        dns=_many(table.get("dns")),
+        cidr=_as_tuple(table.get("cidr")),
+        gateway=_as_tuple(table.get("gateway")),
+        dns=_as_tuple(table.get("dns")),
     )
 
 
 def to_table(choices: NetworkChoices, kept: Table) -> Table:
-    """The table for these choices. kept: the table before, whose other keys stay."""
+    """Convert the settings to a [network] table, preserving unrelated keys of `kept`."""
     table = {key: value for key, value in kept.items() if key not in REPLACED}
     table["source"] = choices.source
     if choices.source == "from-answer":
@@ -61,13 +67,13 @@ def to_table(choices: NetworkChoices, kept: Table) -> Table:
         table["bonds"], carrier = [bond], BOND
     if choices.vlan and carrier:
         vlan = int(choices.vlan) if choices.vlan.isdigit() else choices.vlan
-        # Names of links have at most 15 characters.
+        # Interface names are limited to 15 characters.
         name = f"vlan{choices.vlan}"[:15]
         table["vlans"], carrier = [{"name": name, "id": vlan, "interface": carrier}], name
     return table | ({"interface": carrier} if carrier else {})
 
 
-def _many(value: object) -> tuple[str, ...]:
+def _as_tuple(value: object) -> tuple[str, ...]:
     if isinstance(value, str):
         return (value,)
     return tuple(map(str, value)) if isinstance(value, (list, tuple)) else ()

@@ -1,6 +1,6 @@
-"""A page of the dialogue as data: what it says, what can be filled in, what each key leads to.
+"""The data model of a page: its text, its fields and the effects of its keys.
 
-Pages are made anew from the state at every change; urwid and the line mode draw the same ones.
+Pages are rebuilt from the state after every change. urwid and the line mode render the same pages.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ class Go:
 
 @dataclass(frozen=True)
 class Remember:
-    """Keep something in this front end only, such as a password that was typed once."""
+    """Store a value in this front end only, such as a password that is not yet confirmed."""
 
     name: str
     value: str
@@ -29,7 +29,7 @@ class Remember:
 
 @dataclass(frozen=True)
 class Do:
-    """Something that the front end does itself."""
+    """An action that the front end performs without the engine."""
 
     what: Literal["shell", "show-log"]
 
@@ -40,7 +40,7 @@ Effects = Sequence[Effect]
 
 @dataclass(frozen=True)
 class Option:
-    """One of several values, and the words for it. note: more words, on a line of their own."""
+    """A selectable value and its label. `note` is shown on an extra line."""
 
     value: str
     label: str
@@ -49,7 +49,7 @@ class Option:
 
 @dataclass(frozen=True)
 class Text:
-    """A line to type in. normal: the typed text as the state would give it back."""
+    """A text input field. `normal` converts typed text to the form that the state returns."""
 
     name: str
     label: str
@@ -62,7 +62,7 @@ class Text:
 
 @dataclass(frozen=True)
 class Choice:
-    """One of several values."""
+    """A field for selecting one option."""
 
     name: str
     label: str
@@ -74,7 +74,7 @@ class Choice:
 
 @dataclass(frozen=True)
 class Many:
-    """Any number of several values."""
+    """A field for selecting any number of options."""
 
     name: str
     label: str
@@ -86,7 +86,7 @@ class Many:
 
 @dataclass(frozen=True)
 class Button:
-    """Something that happens when it is pressed."""
+    """A button. `press` lists its effects."""
 
     name: str
     label: str
@@ -95,7 +95,7 @@ class Button:
 
 @dataclass(frozen=True)
 class Drawing:
-    """Lines that keep their form. long: a person scrolls through them."""
+    """Preformatted lines. They can be scrolled if `long` is set."""
 
     name: str
     lines: tuple[str, ...]
@@ -104,7 +104,7 @@ class Drawing:
 
 @dataclass(frozen=True)
 class Bar:
-    """How much of something is done, 0 to 1."""
+    """A progress bar. `done` ranges from 0 to 1."""
 
     name: str
     done: float
@@ -115,10 +115,14 @@ Field = Text | Choice | Many | Button | Drawing | Bar
 
 @dataclass(frozen=True)
 class Page:
-    """One page.
+    """One page of the installer.
 
-    lines: paragraphs above the fields; warning: a paragraph that must be seen; next, back: what
-    the keys do, empty when there is no such way; blocked: why there is no way on yet.
+    Attributes:
+        lines: The paragraphs above the fields.
+        warning: A highlighted paragraph.
+        next: The effects of the Next key. Empty if there is no next page.
+        back: The effects of the Back key. Empty if there is no previous page.
+        blocked: Why the user cannot continue yet.
     """
 
     name: str

@@ -1,4 +1,4 @@
-"""Countries, their time zones and keyboards, from the time zone database; offline."""
+"""Countries with their time zones and keyboard layouts, from the local time zone database."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from functools import cache
 from pathlib import Path
 from zoneinfo import TZPATH
 
-# The answer file's keyboard for a country, where it is not the country's own code.
+# The keyboard layouts whose code in the answer file differs from the country code.
 KEYBOARDS = {
     "at": "de",
     "au": "en-us",
@@ -24,7 +24,7 @@ KEYBOARDS = {
 
 @cache
 def _rows(name: str) -> tuple[tuple[str, ...], ...]:
-    """The rows of a table of the time zone database; none without one."""
+    """Read a table of the time zone database. The result is empty if the table is missing."""
     for folder in TZPATH:
         path = Path(folder, name)
         if path.is_file():
@@ -34,17 +34,17 @@ def _rows(name: str) -> tuple[tuple[str, ...], ...]:
 
 
 def country_names() -> dict[str, str]:
-    """Name of each country by its ISO code in lower case, in the order of names."""
+    """Return the country names by lower-case ISO code, sorted by name."""
     named = {row[0].lower(): row[1] for row in _rows("iso3166.tab")}
     return dict(sorted(named.items(), key=lambda item: item[1]))
 
 
 def zones_of(country: str) -> list[str]:
-    """The time zones of a country; the one where most people live comes first."""
+    """Return a country's time zones, starting with the most populous."""
     return [row[2] for row in _rows("zone.tab") if row[0] == country.upper()]
 
 
 def keyboard_of(country: str, known: tuple[str, ...]) -> str:
-    """The keyboard that is usual in a country, of those that are known."""
+    """Return the country's usual keyboard layout if it is in `known`, otherwise "en-us"."""
     code = KEYBOARDS.get(country, country)
     return code if code in known else "en-us"

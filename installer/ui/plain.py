@@ -1,4 +1,4 @@
-"""The dialogue line by line: for terminals without a cursor that moves, and for screen readers."""
+"""The line-mode front end, for terminals without cursor movement and for screen readers."""
 
 from __future__ import annotations
 
@@ -14,61 +14,61 @@ from installer.ui.terminal import Terminal
 from installer.ui.text import _
 
 CHUNK_BYTES = 4096
-# How often a changed state is looked for while nothing is typed.
+# The polling interval while there is no input.
 WAIT_SECONDS = 0.2
-# Lists that are longer are answered with the value itself.
+# Longer option lists are not printed. The user types the value instead.
 LISTED = 30
 
 
 class Moved(Exception):
-    """Another page is shown now: by a key, or because the session has moved on."""
+    """The current page has changed, through user input or a change of the session's stage."""
 
 
 class Ended(Exception):
-    """The terminal is gone, or a person wants something else."""
+    """The terminal or the connection has closed, or the user has requested a shell."""
 
 
 class Plain:
-    """Asks one question after the other."""
+    """The line-mode front end. It prompts for one field at a time."""
 
     def __init__(self, connection: Connection, terminal: Terminal) -> None:
         self._connection = connection
         self._typed = b""
-        self._then: Do | None = None
-        self._told = 0
+        self._exit_action: Do | None = None
+        self._printed_lines = 0
         self.dialogue = Dialogue(connection.send, self._do, terminal.name)
         self.dialogue.connected(terminal.console)
 
     def run(self) -> Do | None:
-        """Until a person wants something else, which is given, or the terminal is gone."""
+        """Run until the user requests a shell or the terminal closes. Return the request."""
         try:
             while True:
                 try:
-                    self._page(self.dialogue.page())
+                    self._run_page(self.dialogue.page())
                 except Moved:
                     continue
         except Ended:
-            return self._then
+            return self._exit_action
 
-    def _page(self, page: Page) -> None:
-        """Show one page and ask for all of its fields."""
-        self._say("", f"=== {page.title} ===", *page.lines)
+    def _run_page(self, page: Page) -> None:
+        """Print one page and prompt for each of its fields."""
+        self._print("", f"=== {page.title} ===", *page.lines)
         if page.warning:
-            self._say(*page.warning.splitlines())
+            self._print(*page.warning.splitlines())
         if page.name in ("installing", "looking", "leaving"):
-            self._follow(page)
+            self._follow_log(page)
         for name in [field.name for field in page.fields]:
-            # Made anew with every answer, so that each field is what it is now.
+            # Every input rebuilds the page, so fetch the field's current version.
             field = next((x for x in self.dialogue.page().fields if x.name == name), None)
             if field:
                 self._ask(page, field)
-        self._ways(page)
+        self._prompt_navigation(page)
 
-    def _follow(self, page: Page) -> None:
+    def _follow_log(self, page: Page) -> None:
         while True:
             log = self.dialogue.view.progress.log
-            self._say(*log[min(self._told, len(log)) :])
-            self._told = len(log)
+            self._print(*log[min(self._printed_lines, len(log)) :])
+            self._printed_lines = len(log)
             self._wait(page)
 
     def _ask(self, page: Page, field: Field) -> None:
@@ -80,9 +80,9 @@ class Plain:
             case Many():
                 self._ask_many(page, field)
             case Drawing():
-                self._say(*field.lines)
+                self._print(*field.lines)
             case Bar():
-                self._say(f"{int(100 * field.done)} %")
+                self._print(f"{int(100 * field.done)} %")
             case Button():
                 if self._read(page, f"{field.label}? [y/N] ").lower() in ("y", "j"):
                     self._apply(page, field.press)
@@ -96,38 +96,38 @@ class Plain:
             self._apply(page, field.change("" if typed == "-" else typed))
             if not (problem := self._problem(field.name)):
                 return
-            self._say(f"! {problem}")
+            self._print(f"! {problem}")
 
     def _ask_choice(self, page: Page, field: Choice) -> None:
         values = [option.value for option in field.options]
         if len(values) <= LISTED:
-            self._say(*(f"  {n}. {x.label}" for n, x in enumerate(field.options, 1)))
+            self._print(*(f"  {n}. {x.label}" for n, x in enumerate(field.options, 1)))
         shown = str(values.index(field.value) + 1) if field.value in values else field.value
         shown = shown if len(values) <= LISTED else field.value
         while typed := self._read(page, f"{field.label} [{shown}]: "):
-            value = _chosen(typed, values)
+            value = _parse_option(typed, values)
             if value is not None:
                 self._apply(page, field.change(value))
                 return
-            self._say(f"! {_('one of the list, please')}")
+            self._print(f"! {_('one of the list, please')}")
 
     def _ask_many(self, page: Page, field: Many) -> None:
         values = [option.value for option in field.options]
         for number, option in enumerate(field.options, 1):
             mark = "x" if option.value in field.values else " "
-            self._say(f"  {number}. [{mark}] {option.label}", *([option.note] * bool(option.note)))
+            self._print(f"  {number}. [{mark}] {option.label}", *([option.note] * bool(option.note)))
         while typed := self._read(page, f"{field.label} ({_('numbers')}): "):
-            chosen = [_chosen(word, values) for word in typed.replace(",", " ").split()]
+            chosen = [_parse_option(word, values) for word in typed.replace(",", " ").split()]
             if None not in chosen:
                 self._apply(page, field.change(tuple(x for x in chosen if x is not None)))
                 return
-            self._say(f"! {_('numbers of the list, please')}")
+            self._print(f"! {_('numbers of the list, please')}")
 
-    def _ways(self, page: Page) -> None:
-        """The end of a page: on, back, or again."""
+    def _prompt_navigation(self, page: Page) -> None:
+        """Prompt for the next page, the previous page, or a repeat of this one."""
         page = self.dialogue.page()
         if page.blocked:
-            self._say(f"! {page.blocked}")
+            self._print(f"! {page.blocked}")
         keys = [_("r again"), _("? help"), _("m menu")]
         keys = [
             *([_("Enter next")] if page.next else []),
@@ -138,11 +138,11 @@ class Plain:
             case "" if page.next and not page.blocked:
                 self.dialogue.apply(page.next)
             case "?":
-                self._say(page.help)
+                self._print(page.help)
         raise Moved
 
     def _read(self, page: Page, prompt: str) -> str:
-        """A line that is typed. b, ? and m work at every question."""
+        """Read one line. The commands b, m, r and ? work at every prompt."""
         while True:
             self._write(prompt)
             while b"\n" not in self._typed:
@@ -150,7 +150,7 @@ class Plain:
             line, _end, self._typed = self._typed.partition(b"\n")
             typed = line.decode(errors="replace").strip()
             if typed == "?":
-                self._say(page.help)
+                self._print(page.help)
             elif typed == "b" and page.back:
                 self.dialogue.apply(page.back)
                 raise Moved
@@ -163,17 +163,17 @@ class Plain:
                 return typed
 
     def _apply(self, page: Page, effects: Effects) -> None:
-        """Do what was answered, and wait until the engine has heard and checked it."""
+        """Apply the effects of an input, and wait until the engine has validated it."""
         self.dialogue.apply(effects)
         while not self.dialogue.judged:
             self._wait(None)
         if self.dialogue.error:
-            self._say(f"! {self.dialogue.error}")
+            self._print(f"! {self.dialogue.error}")
         if self.dialogue.page().name != page.name:
             raise Moved
 
     def _wait(self, page: Page | None) -> None:
-        """Wait for a key or for news. Raises Moved when they lead to another page than this."""
+        """Wait for input or an engine message. Raises Moved if `page` is no longer current."""
         sources = [sys.stdin, self._connection]
         ready, _w, _x = select.select(sources, [], [], WAIT_SECONDS)
         if self._connection in ready:
@@ -193,14 +193,14 @@ class Plain:
         field = next((x for x in self.dialogue.page().fields if x.name == name), None)
         return getattr(field, "problem", "") if field else ""
 
-    def _do(self, wanted: Do) -> None:
-        if wanted.what == "show-log":
-            self._say(*self.dialogue.view.progress.log)
+    def _do(self, action: Do) -> None:
+        if action.what == "show-log":
+            self._print(*self.dialogue.view.progress.log)
         else:
-            self._then = wanted
+            self._exit_action = action
             raise Ended
 
-    def _say(self, *lines: str) -> None:
+    def _print(self, *lines: str) -> None:
         self._write("".join(f"{line}\n" for line in lines))
 
     def _write(self, text: str) -> None:
@@ -208,8 +208,8 @@ class Plain:
         sys.stdout.flush()
 
 
-def _chosen(typed: str, values: Sequence[str]) -> str | None:
-    """A value by its number or by itself."""
+def _parse_option(typed: str, values: Sequence[str]) -> str | None:
+    """Return the value that the user selected by number or by name, or None."""
     if typed.isdigit() and 1 <= int(typed) <= len(values):
         return values[int(typed) - 1]
     return typed if typed in values else None

@@ -1,4 +1,4 @@
-"""What is drawn in front of a page: a list to choose from, a text to read."""
+"""Popups over a page: an option list and a text viewer."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ WIDTH, MARGIN = 70, 4
 
 
 class ListPopup:
-    """The options of a choice. Typing keeps those that have the typed text in them."""
+    """The options of a choice field. Typing filters the list."""
 
     def __init__(self, field: Choice, chosen: Callable[[Effects], None]) -> None:
         self._field = field
@@ -27,14 +27,14 @@ class ListPopup:
         self._fill()
 
     def _fill(self) -> None:
-        wanted = self._search.edit_text.lower()
-        options = [x for x in self._field.options if wanted in f"{x.value} {x.label}".lower()]
+        query = self._search.edit_text.lower()
+        options = [x for x in self._field.options if query in f"{x.value} {x.label}".lower()]
         rows = [
             urwid.AttrMap(Pressed(x.label, self._press(x.value)), "popup", "focus") for x in options
         ]
         nothing = urwid.AttrMap(urwid.Text(_("Nothing has these letters.")), "popup")
         self._walker[:] = rows or [nothing]
-        if options and not wanted:
+        if options and not query:
             values = [x.value for x in options]
             self._walker.set_focus(
                 values.index(self._field.value) if self._field.value in values else 0
@@ -44,10 +44,10 @@ class ListPopup:
         return lambda: self._chosen(self._field.change(value))
 
     def refresh(self, _log: Sequence[str]) -> None:
-        """Lists stay as they are."""
+        """Do nothing, because an option list does not show the log."""
 
     def over(self, below: urwid.Widget, view: View) -> urwid.Widget:
-        """The list in front of a page."""
+        """Return the list as an overlay on a page."""
         frame = urwid.Frame(self._list, header=urwid.AttrMap(self._search, "popup"))
         rows = min(len(self._field.options) + 3, view.height - MARGIN)
         columns = min(WIDTH, view.width - MARGIN)
@@ -55,24 +55,24 @@ class ListPopup:
 
 
 class _TypedList(urwid.ListBox):  # type: ignore[misc]
-    """A list whose other keys go to the search."""
+    """A list that forwards typed characters to the search field."""
 
     def __init__(self, walker: urwid.ListWalker, search: urwid.Edit) -> None:
         super().__init__(walker)
         self._search = search
 
     def keypress(self, size: tuple[int, int], key: str) -> str | None:
-        # The space bar chooses, unless words are being typed.
+        # The space bar selects an option, unless a search is being typed.
         typed = len(key) == 1 and (key != " " or self._search.edit_text)
         if typed or key == "backspace":
             self._search.keypress((WIDTH,), key)
             return None
-        left: str | None = super().keypress(size, key)
-        return left
+        unhandled: str | None = super().keypress(size, key)
+        return unhandled
 
 
 class TextPopup:
-    """A text to read; Esc closes it. log: it is the log, and follows it."""
+    """A text viewer that Esc closes. With `log`, it follows the installer's log."""
 
     def __init__(self, text: str, title: str, *, log: bool = False) -> None:
         self._title = title
@@ -88,12 +88,12 @@ class TextPopup:
             self._walker.set_focus(len(self._walker) - 1)
 
     def refresh(self, log: Sequence[str]) -> None:
-        """Follow the log."""
+        """Show new log lines, if this popup shows the log."""
         if self._log and len(log) != self._length:
             self._show(log)
 
     def over(self, below: urwid.Widget, view: View) -> urwid.Widget:
-        """The text in front of a page."""
+        """Return the text as an overlay on a page."""
         columns = view.width - 2 if self._log else min(WIDTH, view.width - MARGIN)
         needed = sum(x.base_widget.rows((columns - 2,)) for x in self._walker) + 2
         rows = view.height - 3 if self._log else min(needed, view.height - MARGIN)
@@ -110,7 +110,7 @@ def _overlay(
 
 
 def frame_lines(ascii: bool) -> dict[str, str]:
-    """The characters of frames; ASCII where single lines may be missing."""
+    """Return urwid's border arguments: ASCII for terminals that may lack box characters."""
     if not ascii:
         return {}
     corners = dict.fromkeys(("tlcorner", "trcorner", "blcorner", "brcorner"), "+")

@@ -1,4 +1,4 @@
-"""How far an installation is, from its events. Pure."""
+"""Compute the installation's progress from its events. Pure."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ LOG_LINES = 500
 
 @dataclass(frozen=True)
 class Stage:
-    """A step that has ended. seconds: how long it took."""
+    """A finished step and its duration."""
 
     text: str
     seconds: float
@@ -23,7 +23,7 @@ class Stage:
 
 @dataclass(frozen=True)
 class Progress:
-    """All events so far, folded. part: how much of the current step is done, 0 to 1."""
+    """A summary of all events so far. `part` is the current step's progress, from 0 to 1."""
 
     current: str = ""
     part: float = 0.0
@@ -31,7 +31,7 @@ class Progress:
     log: tuple[str, ...] = ()
 
     def after(self, event: Event) -> Progress:
-        """The progress with one more event."""
+        """Return the progress after one more event."""
         log = (*self.log, event_line(event))[-LOG_LINES:] if event.phase != "start" else self.log
         if event.path == (INSTALLATION,) and event.phase == "start":
             return Progress(log=log)
@@ -50,10 +50,10 @@ class Progress:
         return replace(self, log=log)
 
     def done(self, steps: Sequence[Step]) -> float:
-        """How much of these steps is done, 0 to 1, by their weights.
+        """Return the weighted progress through these steps, from 0 to 1.
 
-        Steps come in their order: what is before the current one has been done, in this run or
-        in one before it that failed later.
+        Steps run in order, so all steps before the current one are complete, either in this run or
+        in an earlier run that failed later.
         """
         total = sum(step.weight for step in steps)
         if not total:

@@ -1,17 +1,17 @@
-"""A QR code as lines of characters. Pure."""
+"""Render a QR code as text. Pure."""
 
 from __future__ import annotations
 
 import qrcode
 
-# Blanks around the code that readers need (ISO 18004), in modules.
+# The quiet zone that scanners need around the code (ISO 18004), in modules.
 BORDER = 2
 
 
 def qr_lines(text: str, *, ascii: bool) -> list[str]:
-    """The code of this text, dark on light, light being what is printed.
+    """Render the text as a QR code. Printed characters form the light modules.
 
-    With half blocks a character is two modules high; in ASCII a module is two characters wide.
+    With half blocks, a character is two modules high. In ASCII, a module is two characters wide.
     """
     if not text:
         return []

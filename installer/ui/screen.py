@@ -1,4 +1,4 @@
-"""The dialogue drawn with urwid: one page at a time, lists and help in front of it."""
+"""Render the dialogue with urwid: one page at a time, with popups over it."""
 
 from __future__ import annotations
 
@@ -33,8 +33,8 @@ from installer.ui.widgets import (
     same_kind,
 )
 
-# Name, foreground, background, and how it looks without colours. No colour stands alone: problems
-# begin with "!", what has the focus is inverse or has the cursor.
+# Name, foreground, background and monochrome style. Colour is never the only cue: errors start with
+# "!", and the focused field is inverted or has the cursor.
 PALETTE = [
     ("title", "white", "dark blue", "standout"),
     ("keys", "black", "light gray", "standout"),
@@ -47,22 +47,22 @@ PALETTE = [
     ("drawing", "default", "default", "default"),
     ("bar", "light green", "default", "default"),
 ]
-# Nothing can be asked for there: no choices yet, or no more.
+# These pages have no menu, because the session accepts no commands yet, or no longer does.
 WITHOUT_MENU = ("looking", "leaving")
-# Rows of a long text, of what else a page with one needs.
+# The rows that a page needs around a scrolling text, and that text's minimum height.
 AROUND_ROWS = 13
 LEAST_ROWS = 4
 
 
 class Screen:
-    """Widgets for the dialogue's page, kept while they are the same field."""
+    """The widgets of the current page. A field keeps its widget when the page is rebuilt."""
 
     def __init__(self, dialogue: Dialogue) -> None:
         self._dialogue = dialogue
         self._widgets: dict[tuple[str, str], FieldWidget] = {}
         self._page: Page | None = None
-        # The page that F9 was pressed on before it was known whether it is complete.
-        self._hurried = ""
+        # The page on which F9 was pressed before the engine had validated its input.
+        self._pending_next = ""
         self._walker = urwid.SimpleFocusListWalker([])
         self._body = urwid.ListBox(self._walker)
         self._title = urwid.Text("", wrap="clip")
@@ -75,11 +75,11 @@ class Screen:
         self.widget = urwid.WidgetPlaceholder(self._frame)
 
     def refresh(self) -> None:
-        """Show what the dialogue says now."""
-        if self._hurried and self._dialogue.judged:
-            if self._hurried == self._dialogue.page().name:
+        """Update the widgets from the dialogue's current page."""
+        if self._pending_next and self._dialogue.judged:
+            if self._pending_next == self._dialogue.page().name:
                 self._next()
-            self._hurried = ""
+            self._pending_next = ""
         page = self._dialogue.page()
         if self._page is None or page.name != self._page.name:
             self._widgets.clear()
@@ -96,11 +96,11 @@ class Screen:
             self._popup.refresh(self._dialogue.view.progress.log)
 
     def _status_text(self, page: Page) -> list[tuple[str, str] | str]:
-        wrong = self._dialogue.error or page.blocked
+        error = self._dialogue.error or page.blocked
         notice = self._dialogue.notice()
         texts: list[tuple[str, str] | str] = [" "]
-        if wrong:
-            texts.append(("problem", f"! {' '.join(wrong.split())}  "))
+        if error:
+            texts.append(("problem", f"! {' '.join(error.split())}  "))
         if notice:
             texts.append(f"{_('changed by')} {notice}")
         return texts
@@ -124,31 +124,31 @@ class Screen:
         if rows:
             rows.append(urwid.Divider())
         rows += [self._widget(field).widget for field in page.fields]
-        rows += self._ways(page)
-        if [id(x) for x in rows if isinstance(x, urwid.Pile)] != self._shown() or begin:
+        rows += self._navigation_buttons(page)
+        if [id(x) for x in rows if isinstance(x, urwid.Pile)] != self._field_widget_ids() or begin:
             focused = self._walker.get_focus()[0] if self._walker and not begin else None
             self._walker[:] = rows
-            # Fields come and go; the one with the focus keeps it.
+            # Keep the focus on the same field when others appear or disappear.
             known = [number for number, row in enumerate(rows) if row is focused]
-            self._walker.set_focus(known[0] if known else _first(rows))
+            self._walker.set_focus(known[0] if known else _first_selectable(rows))
             return
-        # The same fields: only texts between them may differ.
+        # The fields are unchanged, so update only the text between them.
         for number, row in enumerate(rows):
             if not isinstance(row, urwid.Pile):
                 self._walker[number] = row
 
-    def _shown(self) -> list[int]:
+    def _field_widget_ids(self) -> list[int]:
         return [id(x) for x in self._walker if isinstance(x, urwid.Pile)]
 
     def _widget(self, field: Field) -> FieldWidget:
         key = self._page.name if self._page else "", field.name
-        known = self._widgets.get(key)
-        if known and same_kind(known, field):
-            known.update(field, pending=self._dialogue.pending)  # type: ignore[attr-defined]
-            return known
-        made = self._make(field)
-        self._widgets[key] = made
-        return made
+        existing = self._widgets.get(key)
+        if existing and same_kind(existing, field):
+            existing.update(field, pending=self._dialogue.pending)  # type: ignore[attr-defined]
+            return existing
+        widget = self._make(field)
+        self._widgets[key] = widget
+        return widget
 
     def _make(self, field: Field) -> FieldWidget:
         view = self._dialogue.view
@@ -166,18 +166,18 @@ class Screen:
             case Bar():
                 return BarWidget(field, self.apply, ascii=view.ascii)
 
-    def _ways(self, page: Page) -> list[urwid.Widget]:
-        """The buttons at the end of a page on the way."""
-        ways = []
+    def _navigation_buttons(self, page: Page) -> list[urwid.Widget]:
+        """Return the Next and Back buttons at the end of a page."""
+        buttons = []
         if page.next and page.name != "installing":
             button = Button("next", page.next_label or _("Next"), (Go(_NEXT),))
-            ways.append(self._widget(button).widget)
+            buttons.append(self._widget(button).widget)
         if page.back and page.name not in ("menu", "save", "send-log"):
-            ways.append(self._widget(Button("way-back", _("Back"), page.back)).widget)
-        return ways
+            buttons.append(self._widget(Button("way-back", _("Back"), page.back)).widget)
+        return buttons
 
     def apply(self, effects: Effects) -> None:
-        """Do what a key led to, and show it."""
+        """Apply the effects of a key press and redraw."""
         for effect in effects:
             if effect == Go(_NEXT):
                 self._next()
@@ -187,13 +187,13 @@ class Screen:
 
     def _next(self) -> None:
         page = self._dialogue.page()
-        # The engine may not have checked yet what was typed just before the key.
-        self._hurried = page.name if page.blocked and not self._dialogue.judged else ""
+        # The engine may not have validated the most recent input yet.
+        self._pending_next = page.name if page.blocked and not self._dialogue.judged else ""
         if page.next and not page.blocked:
             self._dialogue.apply(page.next)
 
     def key(self, key: str) -> bool:
-        """A key that no field wanted. Whether it has a meaning."""
+        """Handle a key that no field consumed. Return whether the key has a function."""
         if self._popup and key in ("esc", "f1", "f4", "f8", "f10"):
             self.close_popup()
             return True
@@ -218,7 +218,7 @@ class Screen:
         self._open(TextPopup("\n".join(log) or _("The log is empty."), _("Log"), log=True))
 
     def _move(self, step: int) -> None:
-        """To the next or previous field."""
+        """Move the focus to the next or previous field."""
         number = self._walker.get_focus()[1] or 0
         for _turn in range(len(self._walker)):
             number = (number + step) % len(self._walker)
@@ -227,9 +227,9 @@ class Screen:
                 return
 
     def _open_list(self, field: Choice) -> None:
-        self._open(ListPopup(field, self._chosen))
+        self._open(ListPopup(field, self._on_selected))
 
-    def _chosen(self, effects: Effects) -> None:
+    def _on_selected(self, effects: Effects) -> None:
         self.close_popup()
         self.apply(effects)
 
@@ -242,9 +242,9 @@ class Screen:
         self.widget.original_widget = self._frame
 
 
-# The page's own next, as far as it is not blocked.
+# A pseudo page name that triggers the page's `next` effects, unless the page is blocked.
 _NEXT = "\x00next"
 
 
-def _first(rows: list[urwid.Widget]) -> int:
+def _first_selectable(rows: list[urwid.Widget]) -> int:
     return next((number for number, row in enumerate(rows) if row.selectable()), 0)

@@ -1,4 +1,4 @@
-"""The disks page's choices, and the [disk-setup] table that they stand for. Pure, both ways."""
+"""Convert between the disk page's settings and the [disk-setup] table. Pure."""
 
 from __future__ import annotations
 
@@ -10,7 +10,14 @@ Table = dict[str, Any]
 
 @dataclass(frozen=True)
 class Layout:
-    """filesystem and raid as the answer file has them; table: of the options; disks: at least."""
+    """A storage layout that the disk page offers.
+
+    Attributes:
+        filesystem: The answer file's disk-setup.filesystem.
+        table: The subtable of [disk-setup] that holds the layout's options.
+        raid: The RAID level, as in the answer file.
+        disks: The minimum number of disks.
+    """
 
     filesystem: str
     table: str
@@ -32,7 +39,7 @@ LAYOUTS = {
     "btrfs-raid1": Layout("btrfs", "btrfs", "raid1", 2),
     "btrfs-raid10": Layout("btrfs", "btrfs", "raid10", 4),
 }
-# The options that people are asked for; numbers, except for compress.
+# The options that the page offers. All except "compress" are numbers.
 OPTIONS = {
     "lvm": ("hdsize", "swapsize", "maxroot", "maxvz"),
     "zfs": ("hdsize", "compress"),
@@ -42,7 +49,13 @@ OPTIONS = {
 
 @dataclass(frozen=True)
 class StorageChoices:
-    """layout: a key of LAYOUTS; disks: as in disk-list; options: what was typed, by key."""
+    """The settings on the disk page.
+
+    Attributes:
+        layout: A key of `LAYOUTS`.
+        disks: The entries of disk-list.
+        options: The typed text of each option.
+    """
 
     layout: str = "ext4"
     disks: tuple[str, ...] = ()
@@ -54,7 +67,7 @@ class StorageChoices:
 
 
 def from_table(table: Table) -> StorageChoices:
-    """The choices that this table stands for."""
+    """Convert a [disk-setup] table to the page's settings."""
     filesystem = table.get("filesystem", "ext4")
     key = {"zfs": "zfs", "btrfs": "btrfs"}.get(filesystem, "lvm")
     options: Table = table.get(key) or {}
@@ -68,7 +81,7 @@ def from_table(table: Table) -> StorageChoices:
 
 
 def to_table(choices: StorageChoices, kept: Table) -> Table:
-    """The table for these choices. kept: the table before, whose other keys stay."""
+    """Convert the settings to a [disk-setup] table, preserving unrelated keys of `kept`."""
     layout = LAYOUTS[choices.layout]
     replaced = ("lvm", "zfs", "btrfs", "disk-list", "filesystem", "filter", "select")
     table = {key: value for key, value in kept.items() if key not in replaced}
@@ -83,7 +96,7 @@ def to_table(choices: StorageChoices, kept: Table) -> Table:
 
 
 def _number(text: str) -> float | str:
-    """A number if it is one; anything else is left for the schema to refuse."""
+    """Parse a number. Other text is returned unchanged, for the schema to reject."""
     try:
         return float(text)
     except ValueError:

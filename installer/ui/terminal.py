@@ -1,4 +1,4 @@
-"""The terminal that a front end is on: its name, its size, what it can draw."""
+"""Detect the name, size and capabilities of a front end's terminal."""
 
 from __future__ import annotations
 
@@ -11,16 +11,23 @@ from pathlib import Path
 
 from agent.core.consoles import ACTIVE
 
-# What a terminal that tells no size is taken for: a fresh serial line says 0 by 0.
+# The default size for a terminal that reports none. A new serial console reports 0 by 0.
 COLUMNS, ROWS = 80, 24
 SCREEN = re.compile(r"tty\d+")
-# Terminals that cannot move their cursor.
+# These terminal types cannot move the cursor.
 PLAIN = frozenset({"", "dumb", "unknown", "network", "dialup"})
 
 
 @dataclass(frozen=True)
 class Terminal:
-    """name: for other people; console: the device if it is one that the kernel writes to."""
+    """The terminal that a front end runs on.
+
+    Attributes:
+        name: Identifies the terminal to other users.
+        console: The device name, if the terminal is a kernel console.
+        ascii: The terminal may lack box-drawing characters.
+        plain: The terminal needs the line mode.
+    """
 
     name: str
     console: str = ""
@@ -31,7 +38,7 @@ class Terminal:
 
 
 def this_terminal() -> Terminal:
-    """The terminal of standard input. A size that it does not have is set."""
+    """Detect the terminal on standard input. Set a default size if it has none."""
     if not sys.stdin.isatty():
         return Terminal("ssh" if "SSH_CONNECTION" in os.environ else "pipe", plain=True)
     descriptor = sys.stdin.fileno()
@@ -43,14 +50,14 @@ def this_terminal() -> Terminal:
     if "SSH_CONNECTION" in os.environ:
         client = os.environ["SSH_CONNECTION"].split()[0]
         return Terminal(f"SSH {client}", "", columns, rows, False, _is_plain())
-    # A screen has a font with single lines; what is behind a serial line is not known.
+    # A virtual terminal's font has box-drawing characters. A serial terminal's may not.
     ascii = not SCREEN.fullmatch(name) and not name.startswith("pts/")
     console = name if name in kernel_consoles() else ""
     return Terminal(name, console, columns, rows, ascii, _is_plain())
 
 
 def kernel_consoles(active: Path = ACTIVE) -> frozenset[str]:
-    """The consoles that the kernel writes to; tty0 is the screen, whose first one is tty1."""
+    """List the kernel's consoles. tty0 is reported as tty1, the first virtual terminal."""
     try:
         names = active.read_text().split()
     except OSError:

@@ -1,4 +1,4 @@
-"""Texts in the language of the session, through gettext."""
+"""Translate the front end's texts with gettext."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ LANGUAGES = {"en": "English", "de": "Deutsch"}
 
 
 class _Texts:
-    """The translations in use; English needs none."""
+    """Holds the active translations. English needs none."""
 
     def __init__(self) -> None:
         self.translations = gettext.NullTranslations()
@@ -21,10 +21,10 @@ _texts = _Texts()
 
 
 def set_language(language: str, folder: Path = LOCALE) -> None:
-    """Texts come in this language from now on; in English where there is no translation."""
+    """Switch to this language. Texts without a translation stay in English."""
     _texts.translations = gettext.translation(DOMAIN, folder, [language], fallback=True)
 
 
 def _(text: str) -> str:
-    """The text in the language of the session."""
+    """Translate a text into the session's language."""
     return _texts.translations.gettext(text)

@@ -1,4 +1,4 @@
-"""What a front end knows: the engine's state, its events so far, and what it keeps for itself."""
+"""A front end's data: the engine's state, the events so far, and its own local values."""
 
 from __future__ import annotations
 
@@ -14,7 +14,14 @@ from installer.ui.progress import Progress
 
 @dataclass(frozen=True)
 class View:
-    """width, height: of the terminal in characters; replies: the last one to each command."""
+    """All the data that pages are built from.
+
+    Attributes:
+        memory: Values that are stored only in this front end.
+        replies: The latest reply to each command.
+        width: The terminal's width in characters.
+        height: The terminal's height in characters.
+    """
 
     state: State = State()
     inventory: Inventory | None = None
@@ -30,22 +37,22 @@ class View:
         return replace(self, memory={**self.memory, name: value})
 
     def at(self, *path: str) -> Any:
-        """What the draft has at this path."""
+        """Return the draft's value at this path."""
         return value_at(self.state.draft, path)
 
     def text_at(self, *path: str) -> str:
-        """The same as text to edit; nothing for a secret, which stays hidden."""
+        """Return the draft's value at this path as editable text, or "" for a secret."""
         value = self.at(*path)
         if isinstance(value, list):
             return ", ".join(map(str, value))
         return "" if value in (None, HIDDEN) else str(value)
 
     def set(self, path: Sequence[str], value: object) -> Set:
-        """The command that changes the draft there."""
+        """Return the command that sets the draft's value at this path."""
         return Set(path=tuple(path), value=value, version=self.state.version)
 
     def problem(self, *path: str) -> str:
-        """What is wrong at this path or below it; a value that is only missing is not wrong."""
+        """Return the first error at or below this path. Missing values are not reported."""
         for problem in self.state.problems:
             if problem.given and problem.path[: len(path)] == path:
                 return problem.message
@@ -53,10 +60,10 @@ class View:
 
 
 def listed(text: str) -> list[str]:
-    """The words of a line that may have commas and blanks between them."""
+    """Split a line at commas and spaces."""
     return text.replace(",", " ").split()
 
 
 def joined(text: str) -> str:
-    """The same words as they are shown."""
+    """Normalize a list separated by commas or spaces to its displayed form."""
     return ", ".join(listed(text))

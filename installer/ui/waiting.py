@@ -1,4 +1,4 @@
-"""Waiting until the installation needs a person: then a console shows its front end."""
+"""Keep a console's front end hidden until the installation needs a user."""
 
 from __future__ import annotations
 
@@ -13,17 +13,18 @@ CHUNK_BYTES = 1024
 
 
 class Waiting:
-    """Follows the session and says nothing. The engine writes its lines to the console."""
+    """Follows the session silently, while the engine writes its log lines to the console."""
 
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
-        self._dialogue = Dialogue(connection.send, _nothing, "")
+        self._dialogue = Dialogue(connection.send, _ignore_action, "")
         self._dialogue.connected("")
 
     def until_needed(self, terminal: int) -> None:
-        """Wait until people have to choose, or one presses Enter here; or the engine has ended.
+        """Wait until the session needs a user, Enter is pressed, or the engine exits.
 
-        terminal: the file descriptor that keys come from.
+        Args:
+            terminal: The file descriptor to read keys from.
         """
         while not self._dialogue.view.state.attended and not self._connection.ended:
             ready, _w, _x = select.select([self._connection, terminal], [], [])
@@ -34,5 +35,5 @@ class Waiting:
                     self._dialogue.receive(line)
 
 
-def _nothing(_wanted: Do) -> None:
-    """There are no buttons."""
+def _ignore_action(_wanted: Do) -> None:
+    """Ignore a local action. No page is displayed, so none can occur."""

@@ -1,4 +1,4 @@
-"""The fields of a page as urwid widgets that stay while the page is made anew."""
+"""The urwid widgets for a page's fields. They persist when the page is rebuilt."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ LABEL_COLUMNS = 24
 
 
 class Pressed(urwid.SelectableIcon):  # type: ignore[misc]
-    """A line that something happens on when Enter or the space bar is pressed."""
+    """A line that calls `press` when Enter or the space bar is pressed on it."""
 
     def __init__(self, text: str, press: Callable[[], None]) -> None:
         super().__init__(text, cursor_position=0)
@@ -27,19 +27,19 @@ class Pressed(urwid.SelectableIcon):  # type: ignore[misc]
 
 
 class FieldWidget:
-    """A field that is on the screen. refresh: is it the same field, with other contents?"""
+    """The base class of field widgets. It shows a field's error below the field."""
 
     def __init__(self, apply: Apply) -> None:
         self._apply = apply
         self._problem = urwid.Text("")
         self.widget: urwid.Widget = urwid.Pile([])
 
-    def _complain(self, problem: str) -> None:
+    def _set_problem(self, problem: str) -> None:
         self._problem.set_text(("problem", f"  ! {problem}") if problem else "")
 
     def _frame(self, widgets: list[urwid.Widget], problem: str) -> None:
-        """Show these widgets, and below them what is wrong, if anything is."""
-        self._complain(problem)
+        """Show these widgets, followed by the error if there is one."""
+        self._set_problem(problem)
         shown = [*widgets, self._problem] if problem else widgets
         if not isinstance(self.widget, urwid.Pile):
             raise TypeError("a field has a pile of widgets")
@@ -48,13 +48,13 @@ class FieldWidget:
 
 
 class TextWidget(FieldWidget):
-    """A line to type in."""
+    """A text input field."""
 
     def __init__(self, field: Text, apply: Apply) -> None:
         super().__init__(apply)
         self._field = field
         self._edit = urwid.Edit("", field.value, mask="*" if field.secret else None)
-        urwid.connect_signal(self._edit, "postchange", self._typed)
+        urwid.connect_signal(self._edit, "postchange", self._on_edit)
         self._label = urwid.Text("")
         # The brackets show where a field is on terminals without colours.
         self._line = urwid.Columns(
@@ -66,27 +66,27 @@ class TextWidget(FieldWidget):
             ],
             focus_column=2,
         )
-        self._quiet = False
+        self._updating = False
         self.update(field, pending=False)
 
     def update(self, field: Text, *, pending: bool) -> None:
-        """Show the field's value, unless what was typed here is the same or newer."""
+        """Show the field's value, unless the typed text is equivalent or newer."""
         self._field = field
         self._label.set_text(field.label)
         if not pending and field.normal(self._edit.edit_text) != field.value:
-            self._quiet = True
+            self._updating = True
             self._edit.set_edit_text(field.value)
             self._edit.set_edit_pos(len(field.value))
-            self._quiet = False
+            self._updating = False
         self._frame([self._line], field.problem)
 
-    def _typed(self, _edit: urwid.Edit, _old: str) -> None:
-        if not self._quiet:
+    def _on_edit(self, _edit: urwid.Edit, _old: str) -> None:
+        if not self._updating:
             self._apply(self._field.change(self._edit.edit_text))
 
 
 class ChoiceWidget(FieldWidget):
-    """The chosen value; pressing it opens the list."""
+    """Shows the selected option, and opens the option list when pressed."""
 
     def __init__(self, field: Choice, apply: Apply, open_list: Callable[[Choice], None]) -> None:
         super().__init__(apply)
@@ -103,7 +103,7 @@ class ChoiceWidget(FieldWidget):
 
 
 class ManyWidget(FieldWidget):
-    """A box for each value."""
+    """A check box for each option."""
 
     def __init__(self, field: Many, apply: Apply) -> None:
         super().__init__(apply)
@@ -146,7 +146,7 @@ class ManyWidget(FieldWidget):
 
 
 class ButtonWidget(FieldWidget):
-    """Something to press."""
+    """A button that applies its field's effects."""
 
     def __init__(self, field: Button, apply: Apply) -> None:
         super().__init__(apply)
@@ -162,7 +162,7 @@ class ButtonWidget(FieldWidget):
 
 
 class Line(urwid.Text):  # type: ignore[misc]
-    """A line that a person can move to, so that a long text can be scrolled."""
+    """A selectable line of text, which makes a long text scrollable."""
 
     _selectable = True
 
@@ -171,7 +171,7 @@ class Line(urwid.Text):  # type: ignore[misc]
 
 
 class DrawingWidget(FieldWidget):
-    """Lines that keep their form; a long drawing scrolls in a part of the screen."""
+    """Preformatted lines. Long content scrolls within a part of the screen."""
 
     def __init__(self, field: Drawing, apply: Apply, rows: int) -> None:
         super().__init__(apply)
@@ -196,7 +196,7 @@ class DrawingWidget(FieldWidget):
 
 
 class BarWidget(FieldWidget):
-    """One bar; its number says the same as its length."""
+    """A progress bar with its percentage."""
 
     def __init__(self, field: Bar, apply: Apply, *, ascii: bool) -> None:
         super().__init__(apply)
@@ -217,7 +217,7 @@ def _label(text: str) -> str:
 
 
 def same_kind(widget: FieldWidget, field: Field) -> bool:
-    """Whether this widget can show that field."""
+    """Return whether the widget can display this type of field."""
     kinds = {
         Text: TextWidget,
         Choice: ChoiceWidget,

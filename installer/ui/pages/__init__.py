@@ -1,4 +1,4 @@
-"""The pages, each a pure function of the view, and which one is shown."""
+"""The installer's pages. Each page is a pure function of the view."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from installer.ui.pages.summary import summary_page
 from installer.ui.view import View
 
 Maker = Callable[[View], Page]
-# The way through the choices.
+# The settings pages, in order.
 CHOICES: dict[str, Maker] = {
     "hardware": hardware_page,
     "disks": disks_page,
@@ -31,7 +31,7 @@ CHOICES: dict[str, Maker] = {
     "cluster": cluster_page,
     "summary": summary_page,
 }
-# What a stage of the session shows; the choices otherwise.
+# The page for each stage of the session. The "choosing" stage shows the settings pages.
 STAGES: dict[str, Maker] = {
     "looking": looking_page,
     "installing": installing_page,
@@ -40,7 +40,7 @@ STAGES: dict[str, Maker] = {
     "rescue": rescue_page,
     "leaving": leaving_page,
 }
-# Pages beside the way, which lead back to it.
+# The menu and its subpages, which return to the page that they were opened from.
 ASIDE: dict[str, Maker] = {
     "menu": menu_page,
     "save": save_page,
@@ -50,16 +50,16 @@ ASIDE: dict[str, Maker] = {
 
 
 def page_of(view: View) -> Page:
-    """The page to show."""
+    """Return the page to display for this view."""
     if view.page in ASIDE and view.state.stage not in ("looking", "leaving"):
         return ASIDE[view.page](view)
     if view.state.stage in STAGES:
         return STAGES[view.state.stage](view)
     name = view.page if view.page in CHOICES else "hardware"
-    return _on_the_way(name, view)
+    return _settings_page(name, view)
 
 
-def _on_the_way(name: str, view: View) -> Page:
+def _settings_page(name: str, view: View) -> Page:
     names = list(CHOICES)
     number = names.index(name)
     page = CHOICES[name](view)

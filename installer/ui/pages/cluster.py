@@ -1,4 +1,4 @@
-"""Whether the node stays alone, founds a cluster, or joins one."""
+"""The cluster page: run standalone, create a cluster, or join one."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def cluster_page(view: View) -> Page:
             "for it and which works once. The token is long: over SSH it can be pasted."
         ),
         fields=tuple(_fields(view, mode)),
-        # Whether this installer can do it is only known when everything else is there, too.
+        # The planner can check the cluster settings only when all other settings are complete.
         warning=view.state.plan_problem if mode != "none" else "",
         blocked=_blocked(view, mode),
     )

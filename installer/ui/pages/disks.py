@@ -1,4 +1,4 @@
-"""Disks and layout: what is there, what is to be, and the options of the layout."""
+"""The disk page: disk selection, storage layout and layout options."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ BTRFS_COMPRESSIONS = ("", "off", "zlib", "lzo", "zstd")
 
 
 def layout_names() -> dict[str, str]:
-    """What each layout is, in words."""
+    """Return the translated label of each storage layout."""
     return {
         "ext4": _("LVM with thin pool, ext4, one disk"),
         "xfs": _("LVM with thin pool, XFS, one disk"),
@@ -80,7 +80,7 @@ def _fields(view: View, choices: StorageChoices, change: Callable[..., Effects])
         _("Layout"),
         choices.layout,
         tuple(Option(name, names[name]) for name in LAYOUTS),
-        lambda value: change(layout=value, disks=_fitting(choices, value), options={}),
+        lambda value: change(layout=value, disks=_disks_for_layout(choices, value), options={}),
     )
     if view.inventory:
         yield _disk_field(view.inventory, choices, view, change)
@@ -90,10 +90,10 @@ def _fields(view: View, choices: StorageChoices, change: Callable[..., Effects])
     yield Drawing("drawing", tuple(lines) + tuple(_unusable(view.inventory)))
 
 
-def _fitting(choices: StorageChoices, layout: str) -> tuple[str, ...]:
-    """A layout for one disk keeps the first one."""
-    wanted = LAYOUTS[layout]
-    return choices.disks if wanted.raid else choices.disks[:1]
+def _disks_for_layout(choices: StorageChoices, layout: str) -> tuple[str, ...]:
+    """Return the selected disks, or only the first for a single-disk layout."""
+    target = LAYOUTS[layout]
+    return choices.disks if target.raid else choices.disks[:1]
 
 
 def _disk_field(
@@ -103,12 +103,12 @@ def _disk_field(
     named = {
         stable_link(disk): name for name in choices.disks for disk in disks if is_named(disk, name)
     }
-    one = not LAYOUTS[choices.layout].raid
+    single_disk = not LAYOUTS[choices.layout].raid
 
     def choose(values: tuple[str, ...]) -> Effects:
-        # Of a layout for one disk the newest choice stays.
+        # In a single-disk layout, the latest selection replaces the previous one.
         added = tuple(value for value in values if value not in named)
-        return change(disks=(added or values)[:1] if one else values)
+        return change(disks=(added or values)[:1] if single_disk else values)
 
     return Many(
         "disks",
@@ -127,7 +127,7 @@ def _option(disk: Disk) -> Option:
 
 
 def contents_text(disk: Disk) -> str:
-    """What a disk holds now, in a few words."""
+    """Summarize a disk's current contents."""
     kinds = dict.fromkeys(
         f'{content.kind} "{content.label}"' if content.label else content.kind
         for content in disk.contents

@@ -1,4 +1,4 @@
-"""Pages around the installation: before an answer is looked for, after success, after failure."""
+"""The status pages: starting, installed, failed and shutting down."""
 
 from __future__ import annotations
 
@@ -60,12 +60,12 @@ def failure_page(view: View) -> Page:
             "step; starting over erases the disks once more. Changing the choices leads to the "
             "first page, with all choices kept."
         ),
-        lines=tuple(_what(failure)),
-        fields=tuple(_ways(failure)),
+        lines=tuple(_describe_failure(failure)),
+        fields=tuple(_failure_buttons(failure)),
     )
 
 
-def _what(failure: Failure) -> Iterator[str]:
+def _describe_failure(failure: Failure) -> Iterator[str]:
     yield _("What: {text}").format(text=failure.message)
     if failure.step:
         yield _("During: {text}").format(text=failure.step)
@@ -76,7 +76,7 @@ def _what(failure: Failure) -> Iterator[str]:
     yield _("The log is in {path}").format(path=LOG)
 
 
-def _ways(failure: Failure) -> Iterator[Field]:
+def _failure_buttons(failure: Failure) -> Iterator[Field]:
     if failure.retry:
         yield Button("retry", _("Try the failed step again"), (Retry(),))
         yield Button("over", _("Start over"), (Retry(begin="beginning"),))

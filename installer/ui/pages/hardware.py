@@ -1,4 +1,4 @@
-"""The first page: what the machine is, and what is wrong with it for a hypervisor."""
+"""The first page: the detected hardware, and warnings about running a hypervisor on it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from installer.ui.page import Choice, Drawing, Option, Page
 from installer.ui.text import LANGUAGES, _
 from installer.ui.view import View
 
-# Less than this leaves no room for guests beside the node itself.
+# With less RAM, the node itself leaves none for guests.
 RECOMMENDED_MIB = 2000
 
 
@@ -23,7 +23,7 @@ def hardware_page(view: View) -> Page:
         tuple(Option(code, name) for code, name in LANGUAGES.items()),
         lambda value: (SetLanguage.model_validate({"language": value}),),
     )
-    found = Drawing("machine", tuple(_machine(view.inventory)))
+    overview = Drawing("machine", tuple(_describe_hardware(view.inventory)))
     warnings = Drawing("warnings", tuple(_warnings(view.inventory)))
     return Page(
         "hardware",
@@ -36,12 +36,12 @@ def hardware_page(view: View) -> Page:
             "and over SSH at the same time: all show the same choices."
         ),
         lines=(_("This machine is going to be a node. Nothing is written before the last page."),),
-        fields=(language, found, warnings) if warnings.lines else (language, found),
+        fields=(language, overview, warnings) if warnings.lines else (language, overview),
         blocked="" if view.inventory else _("the machine is being looked at"),
     )
 
 
-def _machine(inventory: Inventory | None) -> Iterator[str]:
+def _describe_hardware(inventory: Inventory | None) -> Iterator[str]:
     if inventory is None:
         return
     dmi = inventory.dmi
@@ -71,7 +71,7 @@ def _nic(nic: NetworkInterface) -> str:
 
 
 def link_text(nic: NetworkInterface) -> str:
-    """Whether the link is up, and how fast."""
+    """Describe a NIC's link state and speed."""
     if nic.link_up is None:
         return _("link unknown")
     speed = f", {nic.speed_mbit} Mbit/s" if nic.link_up and nic.speed_mbit else ""

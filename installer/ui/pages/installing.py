@@ -1,4 +1,4 @@
-"""Progress: one bar, what happens now, seconds of each step, the log on a key."""
+"""The progress page: a progress bar, the current step, and the durations of finished steps."""
 
 from __future__ import annotations
 
@@ -6,15 +6,15 @@ from installer.ui.page import Bar, Do, Drawing, Page
 from installer.ui.text import _
 from installer.ui.view import View
 
-# Lines around the steps: title, bar, current step, key line.
+# The rows needed around the step list: title, bar, current step and key hints.
 AROUND = 11
 
 
 def installing_page(view: View) -> Page:
-    progress, room = view.progress, max(4, view.height - AROUND)
-    shown = [
+    progress, rows = view.progress, max(4, view.height - AROUND)
+    finished = [
         f"{stage.seconds:7.1f} s  {stage.text}" + ("" if stage.success else f"  {_('FAILED')}")
-        for stage in progress.stages[-room:]
+        for stage in progress.stages[-rows:]
     ]
     return Page(
         "installing",
@@ -26,7 +26,7 @@ def installing_page(view: View) -> Page:
         lines=(progress.current or _("preparing"),),
         fields=(
             Bar("bar", progress.done(view.state.steps)),
-            Drawing("stages", tuple(shown)),
+            Drawing("stages", tuple(finished)),
         ),
         next=(Do("show-log"),),
         next_label=_("Log"),

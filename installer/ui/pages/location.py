@@ -1,4 +1,4 @@
-"""Country, keyboard and time zone: one choice leads to the other two."""
+"""The location page. Selecting a country also sets the keyboard layout and time zone."""
 
 from __future__ import annotations
 

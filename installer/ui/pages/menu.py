@@ -1,4 +1,4 @@
-"""What is beside the way: shell, answer file, log, rescue, restart."""
+"""The menu: shell, log, answer file, rescue mode, reboot and power-off."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ def menu_page(view: View) -> Page:
             "A shell ends with exit, and this page comes back. The rescue looks for installed "
             "systems, and changes nothing before you ask for it."
         ),
-        lines=tuple(_access(view)),
-        fields=tuple(_ways(view)),
+        lines=tuple(_ssh_lines(view)),
+        fields=tuple(_buttons(view)),
         back=(HOME,),
     )
 
 
-def _access(view: View) -> Iterator[str]:
+def _ssh_lines(view: View) -> Iterator[str]:
     access = view.state.access
     leases = view.inventory.leases if view.inventory else ()
     if access:
@@ -35,7 +35,7 @@ def _access(view: View) -> Iterator[str]:
             yield f"SSH: {access.user}@{address}  {_('password')}: {access.password}"
 
 
-def _ways(view: View) -> Iterator[Field]:
+def _buttons(view: View) -> Iterator[Field]:
     stage = view.state.stage
     yield Button("shell", _("Shell"), (Do("shell"),))
     yield Button("log", _("Show the log"), (Do("show-log"),))

@@ -1,4 +1,4 @@
-"""Name and network: links with their state, a bond, a VLAN, addresses."""
+"""The network page: FQDN, NICs with their link state, bond, VLAN and IP addresses."""
 
 from __future__ import annotations
 
@@ -87,8 +87,8 @@ def _address_fields(
         proposed = from_table(network_of(lease))
         if proposed != replace(choices, nics=proposed.nics):
             label = _("Take what DHCP offers: {address}").format(address=lease.address)
-            taken = view.set(("network",), network_of(lease))
-            yield Button("offer", label, (taken,))
+            command = view.set(("network",), network_of(lease))
+            yield Button("offer", label, (command,))
     labels = {
         "cidr": _("Address/prefix"),
         "gateway": _("Gateway"),

@@ -1,4 +1,4 @@
-"""The rescue: installed systems, and what can be done about them."""
+"""The rescue page: the installed systems and their repair actions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How root logs in: the password, typed twice, and SSH keys; and where mail goes."""
+"""The root account page: password, SSH keys and the email address for notifications."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def _fields(view: View) -> Iterator[Field]:
         "password",
         _("Password"),
         first,
-        lambda text: _typed(text, second, "password", text),
+        lambda text: _on_password_input(text, second, "password", text),
         _problem(first, second)[0],
         secret=True,
         normal=str,
@@ -44,7 +44,7 @@ def _fields(view: View) -> Iterator[Field]:
         "repeat",
         _("Once more"),
         second,
-        lambda text: _typed(text, first, "repeat", text),
+        lambda text: _on_password_input(text, first, "repeat", text),
         _problem(first, second)[1],
         secret=True,
         normal=str,
@@ -73,7 +73,7 @@ def _key_fields(view: View, known: list[str]) -> Iterator[Field]:
     is_key = bool(SSH_KEY.search(typed))
     is_source = typed[:3] in ("gh:", "gl:")
     problem = "" if not typed or is_key or is_source else _("this does not look like an SSH key")
-    if is_source and not _online(view):
+    if is_source and not _is_online(view):
         is_source, problem = False, _("the machine is not online: no link has a gateway")
     reply = view.replies.get("import-keys")
     yield Text(
@@ -90,8 +90,8 @@ def _key_fields(view: View, known: list[str]) -> Iterator[Field]:
         yield Button("import", _("Fetch the keys"), (ImportKeys(source=typed),))
 
 
-def _online(view: View) -> bool:
-    """Whether DHCP has given a way to other networks."""
+def _is_online(view: View) -> bool:
+    """Return whether a DHCP lease provides a gateway."""
     return any(lease.gateway for lease in (view.inventory.leases if view.inventory else ()))
 
 
@@ -101,8 +101,8 @@ def _key_label(key: str) -> str:
     return f"{kind} ...{data[-SHOWN_KEY:]} {comment}".strip()
 
 
-def _typed(text: str, other: str, name: str, value: str) -> Effects:
-    """The password is set as soon as both fields agree."""
+def _on_password_input(text: str, other: str, name: str, value: str) -> Effects:
+    """Store the typed text, and set the password as soon as both fields match."""
     remembered = Remember(name, value)
     if text == other and is_password(text):
         return (remembered, SetPassword.model_validate({"password": text}))
@@ -120,8 +120,8 @@ def _problem(first: str, second: str) -> tuple[str, str]:
 
 def _blocked(view: View) -> str:
     first, second = view.memory.get("password", ""), view.memory.get("repeat", "")
-    wrong = [text for text in _problem(first, second) if text]
+    errors = [text for text in _problem(first, second) if text]
     is_set = view.at("global", "root-password-hashed") or view.at("global", "root-password")
-    if not wrong and not is_set:
+    if not errors and not is_set:
         return _("root needs a password")
-    return (wrong or [view.problem("global", "mailto")])[0]
+    return (errors or [view.problem("global", "mailto")])[0]

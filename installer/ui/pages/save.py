@@ -1,4 +1,4 @@
-"""Taking something along: the choices as an answer file, the log; to a stick, a server, a phone."""
+"""The pages that export the answer file or the log to a USB drive, a server or a QR code."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from installer.ui.text import _
 from installer.ui.view import View
 
 HOME = Go("")
-# Lines around the picture: title, way back, status, keys.
+# The rows needed around the QR code: title, Back button, status and key hints.
 AROUND = 4
 
 
@@ -26,7 +26,7 @@ def save_page(view: View) -> Page:
             "the installation medium, and that machine is installed without questions: change the "
             "name and the address in it first."
         ),
-        lines=tuple(_said(view, "answer-file", _("Saved as {name}.").format(name=FILE_NAME))),
+        lines=tuple(_result_lines(view, "answer-file", _("Saved as {name}.").format(name=FILE_NAME))),
         fields=tuple(_save_fields(view)),
         back=(HOME,),
     )
@@ -45,19 +45,19 @@ def _save_fields(view: View) -> Iterator[Field]:
 
 
 def qr_page(view: View) -> Page:
-    # Without comments the picture fits a screen of 160x50, as a virtual terminal often has.
+    # Without comments, the code fits 160x50 characters, a common size of virtual terminals.
     content = [line for line in _text(view).splitlines() if line and not line.startswith("#")]
     lines = qr_lines("\n".join(content), ascii=view.ascii)
     wide, high = max(map(len, lines), default=0), len(lines)
     fits = wide <= view.width and high + AROUND <= view.height
-    said = _("This terminal has {width}x{height} characters, the code needs {wide}x{high}.").format(
+    too_small = _("This terminal has {width}x{height} characters, the code needs {wide}x{high}.").format(
         width=view.width, height=view.height, wide=wide, high=high + AROUND
     )
     return Page(
         "qr",
         _("Answer file"),
         help=_("A telephone reads the answer file from the picture. Enlarge the terminal for it."),
-        lines=() if fits else (said,),
+        lines=() if fits else (too_small,),
         fields=(Drawing("qr", tuple(lines)),) if fits else (),
         back=(Go("save"),),
     )
@@ -86,7 +86,7 @@ def log_page(view: View) -> Page:
             "The log goes to a stick, or as JSON with the field log to a web server (POST). "
             "Passwords of the choices are not in it."
         ),
-        lines=tuple(_said(view, "send-log", _("The log was sent."))),
+        lines=tuple(_result_lines(view, "send-log", _("The log was sent."))),
         fields=tuple(fields),
         back=(HOME,),
     )
@@ -102,7 +102,7 @@ def _text(view: View) -> str:
     return str(reply.result.get("text", "")) if reply else ""
 
 
-def _said(view: View, command: str, success: str) -> Iterator[str]:
+def _result_lines(view: View, command: str, success: str) -> Iterator[str]:
     reply = view.replies.get(command)
     if reply:
         yield reply.error or success

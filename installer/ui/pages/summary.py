@@ -1,4 +1,4 @@
-"""The last page before anything is written: the plan, what is erased, and the word to type."""
+"""The last page before any disk is written: the plan, the erased disks and the confirmation."""
 
 from __future__ import annotations
 
