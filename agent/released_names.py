@@ -240,6 +240,10 @@ NAMES = {
     "installer.session.protocol": {
         "FoundSystem": ("installer.rescue.plan", "InstalledSystem"),
     },
+    "installer.session.session": {
+        "Order": ("installer.session.shared_state", "Order"),
+        "command_line": ("installer.session.protocol", "command_line"),
+    },
 }
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from agent.core.errors import SlipwayError
 from installer.answers.places import FILE_NAME
@@ -30,9 +30,7 @@ from installer.session.protocol import (
     Start,
     Sticks,
 )
-
-if TYPE_CHECKING:
-    from installer.session.session import Session
+from installer.session.shared_state import SharedState
 
 LOG_BYTES = 1 << 20
 LOG_NAME = "slipway-installer.log"
@@ -40,7 +38,7 @@ log = logging.getLogger("installer")
 Result = dict[str, Any]
 
 
-def carry_out(session: Session, client: int, command: Command) -> Result:
+def carry_out(session: SharedState, client: int, command: Command) -> Result:
     """Execute one command and return the result for its reply. Raises SlipwayError."""
     match command:
         case Attach():
@@ -64,7 +62,7 @@ def carry_out(session: Session, client: int, command: Command) -> Result:
     return {}
 
 
-def _run_with_result(session: Session, client: int, command: Command) -> Result:
+def _run_with_result(session: SharedState, client: int, command: Command) -> Result:
     match command:
         case ImportKeys():
             return _import_keys(session, client, command)
@@ -79,20 +77,20 @@ def _run_with_result(session: Session, client: int, command: Command) -> Result:
     raise SlipwayError(f"the command {command.command} is not known here")
 
 
-def _set(session: Session, client: int, command: Set) -> None:
+def _set(session: SharedState, client: int, command: Set) -> None:
     session.set(client, command)
     if command.path == ("global", "keyboard"):
         session.machine.set_keyboard(str(command.value))
 
 
-def _set_password(session: Session, client: int, command: SetPassword) -> None:
+def _set_password(session: SharedState, client: int, command: SetPassword) -> None:
     password = command.password.get_secret_value()
     check_password(password)
     hashed = session.machine.hash_password(password)
     session.set(client, Set(path=("global", "root-password-hashed"), value=hashed))
 
 
-def _choose(session: Session) -> None:
+def _choose(session: SharedState) -> None:
     if session.state.stage not in ("failed", "rescue"):
         raise SlipwayError("nothing can be changed now")
     if session.state.stage == "rescue":
@@ -100,7 +98,7 @@ def _choose(session: Session) -> None:
     session.choose()
 
 
-def _leave(session: Session, command: Leave) -> None:
+def _leave(session: SharedState, command: Leave) -> None:
     if session.state.stage == "rescue":
         try:
             rescue.let_go(session)
@@ -110,7 +108,7 @@ def _leave(session: Session, command: Leave) -> None:
     session.order(command)
 
 
-def _import_keys(session: Session, client: int, command: ImportKeys) -> Result:
+def _import_keys(session: SharedState, client: int, command: ImportKeys) -> Result:
     path = ("global", "root-ssh-keys")
     added = session.machine.public_keys(command.source)
     existing = value_at(session.draft, path) or []
@@ -118,7 +116,7 @@ def _import_keys(session: Session, client: int, command: ImportKeys) -> Result:
     return {"keys": len(added)}
 
 
-def _answer_file(session: Session, command: AnswerFile) -> Result:
+def _answer_file(session: SharedState, command: AnswerFile) -> Result:
     if session.inventory is None:
         raise SlipwayError("there are no choices yet")
     text = answer_file(session.draft, session.inventory)
@@ -127,7 +125,7 @@ def _answer_file(session: Session, command: AnswerFile) -> Result:
     return {"text": text}
 
 
-def _send_log(session: Session, command: SendLog) -> Result:
+def _send_log(session: SharedState, command: SendLog) -> Result:
     try:
         text = LOG.read_bytes()[-LOG_BYTES:].decode(errors="replace")
     except OSError as error:

@@ -6,6 +6,7 @@ every change of the state. docs/interfaces.md describes the messages.
 
 from __future__ import annotations
 
+import json
 from typing import Annotated, Any, Literal
 
 from pydantic import Field, SecretStr, TypeAdapter
@@ -277,3 +278,12 @@ class State(Model):
     busy: str = ""
     systems: tuple[InstalledSystem, ...] = ()
     found: bool = False
+
+
+def command_line(number: int, command: Command) -> bytes:
+    """Encode a command as a front end sends it, with its secrets in clear text."""
+    content = command.model_dump(mode="json")
+    for name, value in command:
+        if hasattr(value, "get_secret_value"):
+            content[name] = value.get_secret_value()
+    return json.dumps({"id": number, "command": content}).encode() + b"\n"

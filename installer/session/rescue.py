@@ -2,19 +2,17 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from agent.core.errors import SlipwayError
 from installer.answers.system import check_password
 from installer.rescue import execute
 from installer.rescue.plan import Candidate, InstalledSystem, candidates, plan_mount, plan_search
 from installer.session.protocol import Rescue
-
-if TYPE_CHECKING:
-    from installer.session.session import Session
+from installer.session.shared_state import SharedState
 
 
-def carry_out(session: Session, command: Rescue) -> dict[str, Any]:
+def carry_out(session: SharedState, command: Rescue) -> dict[str, Any]:
     """Execute a rescue command and return the result for its reply. Raises SlipwayError."""
     if session.state.stage not in ("choosing", "failed", "rescue"):
         raise SlipwayError("this is not the time for a rescue")
@@ -32,7 +30,7 @@ def carry_out(session: Session, command: Rescue) -> dict[str, Any]:
     return {}
 
 
-def _find(session: Session) -> dict[str, Any]:
+def _find(session: SharedState) -> dict[str, Any]:
     session.update(stage="rescue", busy="looking for installed systems ...", found=False)
     try:
         execute.release()
@@ -50,7 +48,7 @@ def _find(session: Session) -> dict[str, Any]:
     return {}
 
 
-def _mount(session: Session, number: int) -> dict[str, Any]:
+def _mount(session: SharedState, number: int) -> dict[str, Any]:
     systems = session.state.systems
     if number >= len(systems):
         raise SlipwayError("there is no such system: look for them again")
@@ -73,21 +71,21 @@ def _matches(candidate: Candidate, system: InstalledSystem) -> bool:
     return (candidate.device, ",".join(candidate.options)) == (system.device, system.options)
 
 
-def _require_mounted(session: Session) -> InstalledSystem:
+def _require_mounted(session: SharedState) -> InstalledSystem:
     for system in session.state.systems:
         if system.place:
             return system
     raise SlipwayError("mount a system first")
 
 
-def _set_password(session: Session, password: str) -> dict[str, Any]:
+def _set_password(session: SharedState, password: str) -> dict[str, Any]:
     system = _require_mounted(session)
     check_password(password)
     execute.set_root_password(password)
     return {"said": f"the password of root is set in {system.name}"}
 
 
-def let_go(session: Session) -> None:
+def let_go(session: SharedState) -> None:
     """Unmount the installed system and deactivate its storage. Raises SlipwayError."""
     execute.release_disks()
     session.update(systems=(), found=False)

@@ -11,8 +11,7 @@ from dataclasses import replace
 
 from installer.inventory.model import Inventory
 from installer.report.events import Event
-from installer.session.protocol import Attach, Command, Reply, State
-from installer.session.session import command_line
+from installer.session.protocol import Attach, Command, Reply, State, command_line
 from installer.ui.page import Do, Effects, Go, Page, Remember
 from installer.ui.pages import ASIDE, CHOICES, page_of
 from installer.ui.progress import Progress

@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from installer.session.protocol import Command, Reply
-from installer.session.session import Session, command_line
+from installer.session.protocol import Command, Reply, command_line
+from installer.session.session import Session
 from installer.ui.dialogue import Dialogue
 from installer.ui.page import Do
 from tests.unit.installer.session.machines import FakeMachine

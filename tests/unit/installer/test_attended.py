@@ -20,8 +20,17 @@ from installer.plan.model import Action
 from installer.report.document import NodeIdentity
 from installer.report.events import Report
 from installer.session.outlook import steps_of
-from installer.session.protocol import Choose, Command, Leave, Retry, SetPassword, Stage, Start
-from installer.session.session import Session, command_line
+from installer.session.protocol import (
+    Choose,
+    Command,
+    Leave,
+    Retry,
+    SetPassword,
+    Stage,
+    Start,
+    command_line,
+)
+from installer.session.session import Session
 from tests.unit.installer.answers.files import MINIMAL, load
 from tests.unit.installer.plan.network.machines import STATIC
 from tests.unit.installer.session.machines import PASSWORD, FakeMachine

@@ -1,0 +1,175 @@
+"""The draft and the state that any number of front ends change concurrently.
+
+Commands arrive on many threads. A lock serializes their changes, and slow work runs outside it.
+The last write wins: every change gets a version and is published to all front ends.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from queue import SimpleQueue
+
+from agent.core.errors import SlipwayError
+from installer.inventory.model import SERIAL_CONSOLE, Inventory
+from installer.session.defaults import first_draft, offered_network
+from installer.session.draft import Document, masked, with_main_console, with_value
+from installer.session.machine import Machine
+from installer.session.outlook import Outlook
+from installer.session.protocol import (
+    CONFIRMATION,
+    Change,
+    Failure,
+    Leave,
+    Retry,
+    Set,
+    Stage,
+    Start,
+    State,
+)
+
+# A request that the engine executes. Orders are queued and run one at a time.
+Order = Start | Retry | Leave
+
+
+class SharedState:
+    """The data of a session, which commands and the engine modify.
+
+    Args:
+        machine: The server that is being installed.
+        publish: Sends a topic and its JSON text to all front ends.
+    """
+
+    def __init__(self, machine: Machine, publish: Callable[[str, str], None]) -> None:
+        self.machine = machine
+        self.orders: SimpleQueue[Order] = SimpleQueue()
+        self.inventory: Inventory | None = None
+        self.outlook = Outlook()
+        self.draft: Document = {}
+        self._publish = publish
+        self._state = State()
+        self._lock = threading.RLock()
+        self._changed = threading.Condition(self._lock)
+        self._front_ends: dict[int, tuple[str, str]] = {}
+        self._versions: dict[tuple[str, ...], int] = {}
+        self._default_network: object = None
+
+    @property
+    def state(self) -> State:
+        """The state that front ends currently see."""
+        return self._state
+
+    # Front ends call the following methods.
+
+    def attach(self, client: int, name: str, console: str) -> None:
+        """Record a front end's name and the console that it draws on."""
+        with self._lock:
+            self._front_ends[client] = name, console
+
+    def gone(self, client: int) -> None:
+        """Remove a front end that has disconnected. The session continues."""
+        with self._lock:
+            self._front_ends.pop(client, None)
+
+    def consoles(self) -> frozenset[str]:
+        """Return the consoles that front ends draw on."""
+        with self._lock:
+            names = {console for _, console in self._front_ends.values() if console}
+        # The kernel's tty0 is whichever virtual terminal is in the foreground.
+        screens = {"tty0"} if any(name[3:].isdigit() for name in names) else set()
+        return frozenset(names | screens)
+
+    def set(self, client: int, command: Set) -> None:
+        """Set one key of the draft and publish the change."""
+        with self._lock:
+            if self._state.stage != "choosing":
+                raise SlipwayError("nothing can be changed now")
+            version = self._state.version + 1
+            over = self._versions.get(command.path, 0) > command.version > 0
+            by = self._front_ends.get(client, ("", ""))[0]
+            self._versions[command.path] = version
+            self.draft = with_value(self.draft, command.path, command.value)
+            if serial := self._find_serial_console(client):
+                self.draft = with_main_console(self.draft, serial)
+            self.update(
+                version=version,
+                draft=masked(self.draft),
+                changed=Change(path=command.path, by=by, over=over),
+                plan=None,
+                plan_problem="",
+            )
+            self._changed.notify_all()
+
+    def _find_serial_console(self, client: int) -> str | None:
+        """Return the kernel parameter of this front end's serial console, if it is on one."""
+        parameter = f"console={self._front_ends.get(client, ('', ''))[1]}"
+        if self.inventory is None or not parameter.startswith(SERIAL_CONSOLE):
+            return None
+        return next((x for x in self.inventory.consoles if x.partition(",")[0] == parameter), None)
+
+    def order(self, order: Order) -> None:
+        """Queue an order for the engine. Raises SlipwayError if the stage does not allow it."""
+        with self._lock:
+            self._check_order(order)
+            self.orders.put(order)
+            # Changing the stage now rejects the same order from a second front end.
+            stage: Stage = "leaving" if isinstance(order, Leave) else "installing"
+            self.update(stage=stage, failure=None)
+
+    def _check_order(self, order: Order) -> None:
+        state = self._state
+        if not state.attended:
+            raise SlipwayError("the installer does not ask anybody")
+        if isinstance(order, Retry) and not (state.stage == "failed" and state.failure):
+            raise SlipwayError("there is nothing to try again")
+        if isinstance(order, Leave) and state.stage in ("installing", "leaving"):
+            raise SlipwayError("the installation is going on")
+        if isinstance(order, Start):
+            if state.stage != "choosing" or state.plan is None:
+                raise SlipwayError(state.plan_problem or "there is no plan yet")
+            if order.confirmation != CONFIRMATION:
+                raise SlipwayError(f'to start, type "{CONFIRMATION}"')
+            if order.digest != state.plan.digest:
+                raise SlipwayError("the plan has changed meanwhile: read it again")
+
+    # The engine calls the following methods.
+
+    def update(self, **values: object) -> None:
+        """Update the state and publish it to all front ends."""
+        with self._lock:
+            self._state = self._state.model_copy(update=values)
+            self._publish("state", self._state.model_dump_json())
+
+    def choose(self, draft: Document | None = None) -> None:
+        """Let users edit the settings, starting from `draft` or else from the current draft."""
+        with self._lock:
+            self.draft = draft or self.draft
+            self.update(stage="choosing", attended=True, failure=None, draft=masked(self.draft))
+            self._changed.notify_all()
+
+    def fail(self, failure: Failure) -> None:
+        """Publish a failed installation, so that the user can decide how to continue."""
+        self.update(stage="failed", failure=failure)
+
+    def probe(self) -> Inventory:
+        """Detect the hardware and publish the inventory if it changed. Raises SlipwayError."""
+        inventory = self.machine.probe()
+        with self._lock:
+            if inventory == self.inventory:
+                return inventory
+            self.inventory = inventory
+            self._publish("inventory", inventory.model_dump_json())
+            self._update_defaults(inventory)
+            self._changed.notify_all()
+        return inventory
+
+    def _update_defaults(self, inventory: Inventory) -> None:
+        """Create the default draft, or update its network table if no user has edited that."""
+        if not self.draft:
+            self.draft = first_draft(inventory)
+        elif self.draft.get("network") == self._default_network:
+            self.draft = with_value(self.draft, ("network",), offered_network(inventory))
+        else:
+            return
+        self._default_network = self.draft["network"]
+        self.update(version=self._state.version + 1, draft=masked(self.draft))
