@@ -82,14 +82,16 @@ class Attended:
                 self._session.fail(failure_of(failure, self._engine))
             else:
                 self._session.update(stage="installed", address=self._address())
-        self._engine.report.message(f"a person asks for: {order.mode}")
+        self._engine.report.message(f"the user requested: {order.mode}")
         self._session.machine.leave(order.mode)
 
     def _install(self, order: Start | Retry) -> SlipwayError | None:
         if isinstance(order, Start):
             self._answer, self._plan = self._session.outlook.answer, self._session.outlook.plan
         if self._answer is None:
-            raise SlipwayError("there is no answer to install", hint="change the choices")
+            raise SlipwayError(
+                "there are no settings to install with", hint='Select "Change the settings".'
+            )
         return self._engine.install(
             self._answer,
             MediumCheck(medium.load()),

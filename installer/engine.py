@@ -26,7 +26,15 @@ from installer.plan.model import AddUser, Plan, UnpackImage
 from installer.plan.planner import make_plan, secrets_of
 from installer.plan.show import plan_text
 from installer.report.document import node_document, read_system
-from installer.report.events import INSTALLATION, LOG, LOOK, MEDIUM, Progress, Report
+from installer.report.events import (
+    FIRST_BOOT_STEP,
+    INSTALLATION,
+    LOG,
+    LOOK,
+    MEDIUM,
+    Progress,
+    Report,
+)
 from installer.report.webhooks import webhooks
 from installer.validate import validate_now
 
@@ -163,8 +171,8 @@ class Engine:
         self._report_plan(plan)
         if confirmed and plan != confirmed:
             raise SlipwayError(
-                "the machine is not what it was when the plan was confirmed",
-                hint="nothing was changed; look at the plan again",
+                "the hardware or network has changed since the plan was confirmed",
+                hint="No disk was changed. Review the plan and confirm it again.",
             )
         check_accounts(action for action in plan.actions if isinstance(action, AddUser))
         self.report.message("plan made")
@@ -202,7 +210,7 @@ class Engine:
     def _load_program(self, answer: Answer) -> bytes:
         if answer.first_boot is None:
             return b""
-        with self.report.step("get the program of the first boot"):
+        with self.report.step(FIRST_BOOT_STEP):
             return load_program(answer.first_boot, self.report.message)
 
 
@@ -216,9 +224,9 @@ def explained(error: Exception) -> SlipwayError:
     """Convert an exception to an error for the user. Log the traceback of an unexpected one."""
     if isinstance(error, SlipwayError):
         return error
-    logging.getLogger("installer").error("not foreseen", exc_info=error)
-    hint = f"the log {LOG} holds what a bug report needs"
-    return SlipwayError(f"a defect of the installer: {error!r}", hint=hint)
+    logging.getLogger("installer").error("unexpected error", exc_info=error)
+    hint = f"Report this bug and attach the log {LOG}."
+    return SlipwayError(f"internal installer error: {error!r}", hint=hint)
 
 
 def needs_links(answer: Answer) -> bool:

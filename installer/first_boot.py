@@ -40,7 +40,7 @@ def load_program(
         where, content = str(server), _fetch(server, report, patience)
     program = plain_script(content)
     if program != content:
-        report(f"{where}: line ends or the encoding of Windows are mended")
+        report(f"{where}: converted Windows line endings or encoding")
     check_program(program, where)
     return program
 
@@ -51,7 +51,7 @@ def _read(path: Path) -> bytes:
             return stream.read(MAXIMUM_PROGRAM_BYTES + 1)
     except OSError as error:
         raise SlipwayError(
-            f"the program for the first boot cannot be read: {error.strerror}",
+            f"the first-boot program cannot be read: {error.strerror}",
             where=str(path),
             hint="Prepare the ISO with --first-boot.",
         ) from error
@@ -70,7 +70,7 @@ def _fetch(server: Server, report: Callable[[str], None], patience: Patience) ->
         return persist(ask, retrying, patience).content
     except WebError as error:
         raise SlipwayError(
-            f"the program for the first boot cannot be fetched: {error.message}",
+            f"the first-boot program cannot be downloaded: {error.message}",
             where=str(server),
             hint=error.hint,
         ) from None

@@ -46,7 +46,7 @@ def _report_to_server(report: Report) -> Iterator[None]:
     try:
         server = event_server(COMMAND_LINE.read_text(errors="replace"))
     except SlipwayError as error:
-        report.message(f"warning: events are not told to a server: {error}")
+        report.message(f"warning: events are not sent to the event server: {error}")
         server = None
     if server is None:
         yield
@@ -69,7 +69,7 @@ def _report_to_clients(
         server = EventServer(answering=session)
     except OSError as error:
         report.message(
-            f"warning: nobody can follow the installation at {SOCKET}: {error.strerror}"
+            f"warning: front ends cannot connect: cannot listen on {SOCKET}: {error.strerror}"
         )
         yield
         return

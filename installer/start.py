@@ -51,16 +51,16 @@ def _run(report: Report, session: Session, unattended: bool) -> int:
                 session.machine.leave(answer.global_.reboot_mode)
                 return 0
         else:
-            report.message("no answer was found: nothing was touched")
-    except StartFromDisk as told:
-        report.message(f"{told}: restarting; nothing was touched")
+            report.message("no answer file was found; no disk was changed")
+    except StartFromDisk as reason:
+        report.message(f"{reason}: rebooting; no disk was changed")
         session.machine.leave("reboot")
         return 0
     except Exception as error:
         failure = explained(error)
         report.failure(failure)
     if failure and answer and answer.global_.reboot_on_error:
-        report.message("the answer says reboot-on-error: restarting")
+        report.message("rebooting because reboot-on-error is set")
         session.machine.leave("reboot")
         return 1
     if unattended:

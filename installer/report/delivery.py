@@ -47,7 +47,7 @@ class Delivery:
         self._thread.join(seconds)
         if self._thread.is_alive():
             self._abandoned = True
-            return f"{self._name}: {self._problem or 'no answer yet'}; given up"
+            return f"{self._name}: {self._problem or 'no response'}; delivery abandoned"
         return f"{self._name}: {self._problem}" if self._problem else ""
 
     def _deliver(self) -> None:
@@ -64,7 +64,7 @@ class Delivery:
             return error.message
         except Exception:
             log.exception("%s", self._name)
-            return "a defect of the installer; the log has the details"
+            return "internal installer error; see the log for details"
         return ""
 
     def _post(self, document: Mapping[str, object]) -> None:

@@ -31,6 +31,7 @@ LOG = Path("/run/slipway/installer.log")
 # event paths, which other programs read.
 INSTALLATION = "installation"
 LOOK, MEDIUM = "look at the machine and plan", "check the installation medium"
+FIRST_BOOT_STEP = "get the program of the first boot"
 
 log = logging.getLogger("installer")
 
@@ -112,4 +113,4 @@ class Report:
             try:
                 listener(event)
             except Exception:
-                log.exception("an event could not be told")
+                log.exception("an event listener failed")

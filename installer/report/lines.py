@@ -6,21 +6,33 @@ import logging
 from collections.abc import Callable, Collection
 
 from agent.core.consoles import Consoles
-from installer.report.events import Event
+from installer.report.events import FIRST_BOOT_STEP, LOOK, Event
+
+# Other programs read the step names in event paths, so these are reworded only for display.
+_STEP_LABELS = {
+    LOOK: "detect the hardware and plan the installation",
+    FIRST_BOOT_STEP: "load the first-boot program",
+}
+
+
+def format_step(name: str) -> str:
+    """Return the text that users see for a step of an event path."""
+    return _STEP_LABELS.get(name, name)
 
 
 def event_line(event: Event) -> str:
     """Format an event as one line of text."""
+    step = format_step(event.path[-1]) if event.path else ""
     match event.phase:
         case "start":
-            return f"{event.path[-1]} ..."
+            return f"{step} ..."
         case "progress":
             percent = 100 * event.done_bytes // max(event.total_bytes, 1)
             done, total = event.done_bytes / 1e6, event.total_bytes / 1e6
-            return f"{event.path[-1]}: {done:.0f} of {total:.0f} MB, {percent} %"
+            return f"{step}: {done:.0f} of {total:.0f} MB, {percent} %"
         case "finish":
             ended = "done in" if event.result == "success" else "failed after"
-            return f"{event.path[-1]}: {ended} {event.seconds:.1f} s"
+            return f"{step}: {ended} {event.seconds:.1f} s"
         case "failure":
             return f"failed: {event.text}"
         case "message":

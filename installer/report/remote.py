@@ -27,8 +27,8 @@ def event_server(command_line: str) -> Server | None:
         return None
     if not url.startswith("https://") and INSECURE not in command_line.split():
         raise SlipwayError(
-            f"{NAME} is not an https:// address",
-            hint=f"Use https, or add {INSECURE} to tell them in the clear.",
+            f"{NAME} is not an https:// URL",
+            hint=f"Use https, or add {INSECURE} to send events unencrypted.",
         )
     token = parameter(command_line, f"{NAME}-token")
     fingerprint = parameter(command_line, f"{NAME}-fingerprint").replace(":", "").lower()

@@ -149,7 +149,7 @@ def _build_or_empty(describe: Callable[[], Document]) -> Document:
     try:
         return describe()
     except Exception:
-        log.exception("a part of what webhooks are told is missing")
+        log.exception("cannot build part of the webhook payload")
         return {}
 
 

@@ -9,8 +9,8 @@ from installer.plan.disk_match import is_named
 from installer.session.draft import Document, value_at, with_value
 
 COMMENTS = (
-    "Made by Slipway's console installer. For another machine change global.fqdn and network.cidr.",
-    'Disks that carry data are refused, unless you add at the top: wipe = "selected"',
+    "Created by the Slipway installer. For another server, change global.fqdn and network.cidr.",
+    'Disks that contain data are rejected. To ERASE them, add at the top: wipe = "selected"',
 )
 
 

@@ -74,7 +74,7 @@ def _run_with_result(session: SharedState, client: int, command: Command) -> Res
             return _send_log(session, command)
         case Rescue():
             return rescue.carry_out(session, command)
-    raise SlipwayError(f"the command {command.command} is not known here")
+    raise SlipwayError(f"unknown command: {command.command}")
 
 
 def _set(session: SharedState, client: int, command: Set) -> None:
@@ -92,7 +92,7 @@ def _set_password(session: SharedState, client: int, command: SetPassword) -> No
 
 def _choose(session: SharedState) -> None:
     if session.state.stage not in ("failed", "rescue"):
-        raise SlipwayError("nothing can be changed now")
+        raise SlipwayError("the settings cannot be changed at this stage")
     if session.state.stage == "rescue":
         rescue.let_go(session)
     session.choose()
@@ -118,7 +118,7 @@ def _import_keys(session: SharedState, client: int, command: ImportKeys) -> Resu
 
 def _answer_file(session: SharedState, command: AnswerFile) -> Result:
     if session.inventory is None:
-        raise SlipwayError("there are no choices yet")
+        raise SlipwayError("there are no settings to save: hardware detection has not finished")
     text = answer_file(session.draft, session.inventory)
     if command.device:
         session.machine.save(command.device, FILE_NAME, text.encode())
@@ -137,5 +137,5 @@ def _send_log(session: SharedState, command: SendLog) -> Result:
     elif command.url:
         session.machine.send(command.url, {"log": text})
     else:
-        raise SlipwayError("expected an address or a USB stick")
+        raise SlipwayError("enter a URL or select a USB drive")
     return {"bytes": len(text)}

@@ -67,7 +67,9 @@ def check(document: Document) -> tuple[Answer | None, tuple[Problem, ...]]:
     try:
         return Answer.model_validate_json(json.dumps(document), strict=True), ()
     except ValidationError as error:
-        problems = (explain(detail, document, allowed()) for detail in error.errors(include_url=False))
+        problems = (
+            explain(detail, document, allowed()) for detail in error.errors(include_url=False)
+        )
         return None, tuple(dict.fromkeys(problems))
 
 

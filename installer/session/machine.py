@@ -82,7 +82,7 @@ class Machine:
         reply = _fetch(server, "GET", KEYS_BYTES, None)
         keys = reply.decode(errors="replace").splitlines()
         if not keys:
-            raise SlipwayError("this person has no public keys there", where=source)
+            raise SlipwayError("this account has no public SSH keys", where=source)
         return keys
 
     def sticks(self) -> list[str]:
@@ -99,7 +99,9 @@ class Machine:
     def save(self, device: str, name: str, content: bytes) -> None:
         """Write a file to the top directory of a USB drive partition, as `write_and_keep` does."""
         if device not in self.sticks():
-            raise SlipwayError("is not a USB stick with a file system", where=device)
+            raise SlipwayError(
+                "is not a USB drive with a FAT, exFAT or ext4 file system", where=device
+            )
         with _mounted(device) as folder:
             write_and_keep(folder / name, content)
 

@@ -15,7 +15,7 @@ from installer.session.shared_state import SharedState
 def carry_out(session: SharedState, command: Rescue) -> dict[str, Any]:
     """Execute a rescue command and return the result for its reply. Raises SlipwayError."""
     if session.state.stage not in ("choosing", "failed", "rescue"):
-        raise SlipwayError("this is not the time for a rescue")
+        raise SlipwayError("rescue mode is not available at this stage")
     match command.action:
         case "find":
             return _find(session)
@@ -31,7 +31,7 @@ def carry_out(session: SharedState, command: Rescue) -> dict[str, Any]:
 
 
 def _find(session: SharedState) -> dict[str, Any]:
-    session.update(stage="rescue", busy="looking for installed systems ...", found=False)
+    session.update(stage="rescue", busy="scanning for installed systems ...", found=False)
     try:
         execute.release()
         for action in plan_search(session.probe()):
@@ -51,7 +51,7 @@ def _find(session: SharedState) -> dict[str, Any]:
 def _mount(session: SharedState, number: int) -> dict[str, Any]:
     systems = session.state.systems
     if number >= len(systems):
-        raise SlipwayError("there is no such system: look for them again")
+        raise SlipwayError("the system is not in the list: scan for installed systems again")
     if any(system.place for system in systems):
         raise SlipwayError("another system is mounted: unmount it first")
     system = systems[number]
@@ -59,7 +59,9 @@ def _mount(session: SharedState, number: int) -> dict[str, Any]:
     roots = candidates(execute.block_devices(), execute.datasets(), mount_point)
     candidate = next((x for x in roots if _matches(x, system)), None)
     if candidate is None:
-        raise SlipwayError("is gone: look for installed systems again", where=system.device)
+        raise SlipwayError(
+            "the device no longer exists: scan for installed systems again", where=system.device
+        )
     for action in plan_mount(candidate):
         execute.execute(action)
     mounted = system.model_copy(update={"place": mount_point})
@@ -82,7 +84,7 @@ def _set_password(session: SharedState, password: str) -> dict[str, Any]:
     system = _require_mounted(session)
     check_password(password)
     execute.set_root_password(password)
-    return {"said": f"the password of root is set in {system.name}"}
+    return {"said": f"the root password was changed in {system.name}"}
 
 
 def let_go(session: SharedState) -> None:

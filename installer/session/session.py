@@ -38,7 +38,7 @@ class Session(SharedState):
             reply = Reply(id=number, error=_describe_invalid_command(error))
         except Exception as error:
             log.exception("a command failed")
-            reply = Reply(id=number, error=f"a defect of the installer: {error!r}")
+            reply = Reply(id=number, error=f"internal installer error: {error!r}")
         return reply.model_dump_json().encode()
 
     def watch(self) -> None:
@@ -57,7 +57,7 @@ class Session(SharedState):
                     self.probe()
                     previous = current
             except (SlipwayError, OSError) as error:
-                log.warning("the machine cannot be looked at: %s", error)
+                log.warning("hardware detection failed: %s", error)
             pause.wait(LOOK_SECONDS)
 
     def _replan_on_change(self) -> None:
@@ -99,5 +99,5 @@ def _describe_invalid_command(error: Exception) -> str:
     if isinstance(error, ValidationError):
         first = error.errors(include_input=False, include_url=False)[0]
         place = ".".join(map(str, first["loc"]))
-        return f"this is no command: {place}: {first['msg']}"
-    return "this is no command"
+        return f"invalid command: {place}: {first['msg']}"
+    return "invalid command"

@@ -83,7 +83,7 @@ class SharedState:
         """Set one key of the draft and publish the change."""
         with self._lock:
             if self._state.stage != "choosing":
-                raise SlipwayError("nothing can be changed now")
+                raise SlipwayError("the settings cannot be changed at this stage")
             version = self._state.version + 1
             over = self._versions.get(command.path, 0) > command.version > 0
             by = self._front_ends.get(client, ("", ""))[0]
@@ -119,18 +119,18 @@ class SharedState:
     def _check_order(self, order: Order) -> None:
         state = self._state
         if not state.attended:
-            raise SlipwayError("the installer does not ask anybody")
+            raise SlipwayError("the installer is running unattended and accepts no orders")
         if isinstance(order, Retry) and not (state.stage == "failed" and state.failure):
-            raise SlipwayError("there is nothing to try again")
+            raise SlipwayError("there is no failed installation to retry")
         if isinstance(order, Leave) and state.stage in ("installing", "leaving"):
-            raise SlipwayError("the installation is going on")
+            raise SlipwayError("an installation or a shutdown is in progress")
         if isinstance(order, Start):
             if state.stage != "choosing" or state.plan is None:
                 raise SlipwayError(state.plan_problem or "there is no plan yet")
             if order.confirmation != CONFIRMATION:
                 raise SlipwayError(f'to start, type "{CONFIRMATION}"')
             if order.digest != state.plan.digest:
-                raise SlipwayError("the plan has changed meanwhile: read it again")
+                raise SlipwayError("the plan has changed: review it and confirm again")
 
     # The engine calls the following methods.
 

@@ -16,13 +16,13 @@ NARROWEST = 13
 def draw_disks(disks: Sequence[PlannedDisk], width: int, *, ascii: bool) -> Iterator[str]:
     """Draw the current and the planned layout of each disk, in lines of this width."""
     for disk in disks:
-        fate = _("left alone") if disk.use == "untouched" else _("ALL OF IT IS ERASED")
+        fate = _("not modified") if disk.use == "untouched" else _("ALL DATA WILL BE ERASED")
         yield f"{disk.path}  {size_text(disk.size_bytes)}: {fate}"[:width]
         before = [(_content_label(disk), 1)] if disk.contents else [(_("empty"), 1)]
         yield from _row(_("now"), before, width, ascii)
         if disk.use != "untouched":
             after = [_part(part, disk.logical_sector_bytes) for part in disk.partitions]
-            yield from _row(_("then"), after, width, ascii)
+            yield from _row(_("after"), after, width, ascii)
 
 
 def _content_label(disk: PlannedDisk) -> str:

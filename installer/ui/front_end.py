@@ -59,7 +59,7 @@ class FrontEnd:
         try:
             self._connection = self._connect()
         except OSError:
-            self.dialogue.error = _("The installer does not answer; trying again.")
+            self.dialogue.error = _("The installer is not responding. Reconnecting ...")
             self._loop.set_alarm_in(RETRY_SECONDS, self._try_connect)
             self.screen.refresh()
             return
@@ -120,7 +120,7 @@ def shell(place: str = "") -> None:
     When the shell exits, the parent (getty) starts a new front end. Nothing is lost, because the
     engine holds all state.
     """
-    sys.stdout.write(_("exit leads back to the installer") + "\r\n")
+    sys.stdout.write(_("Type exit to return to the installer.") + "\r\n")
     sys.stdout.flush()
     argv = ["/bin/bash", "--login"]
     if place:

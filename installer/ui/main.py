@@ -42,7 +42,11 @@ def main(*, plain: bool, login: bool, path: Path = SOCKET) -> int:
     if connection is None:
         if login:
             shell()
-        raise SlipwayError("the installer does not run", where=str(path))
+        raise SlipwayError(
+            "the installer is not running",
+            where=str(path),
+            hint="Run: systemctl status slipway-installer",
+        )
     if login and terminal.console:
         Waiting(connection).until_needed(sys.stdin.fileno())
         if connection.ended:

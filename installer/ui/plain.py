@@ -109,26 +109,28 @@ class Plain:
             if value is not None:
                 self._apply(page, field.change(value))
                 return
-            self._print(f"! {_('one of the list, please')}")
+            self._print(f"! {_('enter a number or a value from the list')}")
 
     def _ask_many(self, page: Page, field: Many) -> None:
         values = [option.value for option in field.options]
         for number, option in enumerate(field.options, 1):
             mark = "x" if option.value in field.values else " "
-            self._print(f"  {number}. [{mark}] {option.label}", *([option.note] * bool(option.note)))
+            self._print(
+                f"  {number}. [{mark}] {option.label}", *([option.note] * bool(option.note))
+            )
         while typed := self._read(page, f"{field.label} ({_('numbers')}): "):
             chosen = [_parse_option(word, values) for word in typed.replace(",", " ").split()]
             if None not in chosen:
                 self._apply(page, field.change(tuple(x for x in chosen if x is not None)))
                 return
-            self._print(f"! {_('numbers of the list, please')}")
+            self._print(f"! {_('enter numbers from the list')}")
 
     def _prompt_navigation(self, page: Page) -> None:
         """Prompt for the next page, the previous page, or a repeat of this one."""
         page = self.dialogue.page()
         if page.blocked:
             self._print(f"! {page.blocked}")
-        keys = [_("r again"), _("? help"), _("m menu")]
+        keys = [_("r repeat"), _("? help"), _("m menu")]
         keys = [
             *([_("Enter next")] if page.next else []),
             *([_("b back")] if page.back else []),

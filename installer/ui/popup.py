@@ -32,7 +32,7 @@ class ListPopup:
         rows = [
             urwid.AttrMap(Pressed(x.label, self._press(x.value)), "popup", "focus") for x in options
         ]
-        nothing = urwid.AttrMap(urwid.Text(_("Nothing has these letters.")), "popup")
+        nothing = urwid.AttrMap(urwid.Text(_("No matches.")), "popup")
         self._walker[:] = rows or [nothing]
         if options and not query:
             values = [x.value for x in options]

@@ -95,7 +95,7 @@ def refusal(live: Live, text: str, folder: Path) -> str:
 def test_without_an_answer_nothing_happens(installer: Installer) -> None:
     start = installer.start(part_of_this_commit().firmware)
     assert "no answer file: a volume labelled SLIPWAY not found" in start.greeting
-    assert "no answer was found: nothing was touched" in start.greeting
+    assert "no answer file was found; no disk was changed" in start.greeting
     assert FAILED not in start.greeting
     assert start.writes == 0
 

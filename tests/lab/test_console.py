@@ -89,7 +89,7 @@ def network(person: Person) -> None:
     """The node's name, on the page that already has what DHCP offers."""
     person.wait_for("10.0.2.15/24")
     person.wait_for("link up")
-    person.replace("Name with domain", NAME)
+    person.replace("Hostname (FQDN)", NAME)
     person.wait_for(f"[{NAME} ")
 
 
@@ -102,7 +102,7 @@ def confirm(person: Person) -> None:
 
 def finish(person: Person, live: Live, folder: Path) -> None:
     """Restart, and wait until the node is ready."""
-    person.push("Restart")
+    person.push("Reboot")
     live.machine.wait_for_reset(REBOOT_LIMIT)
     live.machine.stop()
     with live.node.boot(folder / "boot") as machine:
@@ -119,7 +119,7 @@ def shell(person: Person) -> None:
     """From any page to a shell on this terminal."""
     person.press("f10")
     person.push("< Shell >")
-    person.wait_for("exit leads back")
+    person.wait_for("Type exit to return")
 
 
 def test_a_node_by_hand_on_the_serial_line(lvm: Live, folder: Path) -> None:
@@ -143,9 +143,9 @@ def test_a_node_by_hand_on_the_serial_line(lvm: Live, folder: Path) -> None:
     for page in PAGES[1:5]:
         next_page(ssh, page)
     # What one terminal changes, the others show.
-    ssh.replace("Name with domain", "other.lab.example.org")
+    ssh.replace("Hostname (FQDN)", "other.lab.example.org")
     serial.wait_for("Plan for other.lab.example.org")
-    ssh.replace("Name with domain", NAME)
+    ssh.replace("Hostname (FQDN)", NAME)
     serial.wait_for(f"Plan for {NAME}")
     confirm(serial)
     ssh.wait_for("Installing")
@@ -169,7 +169,7 @@ def test_a_node_by_hand_on_the_serial_line(lvm: Live, folder: Path) -> None:
     screen.photograph("8-installing")
     machine.slow_down("vda", 0)
     machine.serial.send("exit\n")
-    serial.wait_for("The node is installed", INSTALL_LIMIT)
+    serial.wait_for("The node was installed", INSTALL_LIMIT)
     serial.wait_for("https://10.0.2.15:9090/")
     screen.photograph("9-done")
     finish(serial, lvm, folder)
@@ -179,7 +179,7 @@ def try_keys(person: Person, typed: str, shown: str) -> None:
     """Type into the field for that until the keyboard is the one that was chosen."""
 
     def seen() -> bool | None:
-        person.replace("Try the keyboard", typed)
+        person.replace("Test the keyboard", typed)
         return f"[{shown}" in person.settled().line or None
 
     until(seen, KEYBOARD_LIMIT, f"the keyboard that makes {shown!r} of {typed!r}", where="screen")
@@ -195,18 +195,18 @@ def test_a_zfs_mirror_by_hand_on_the_screen(zfs: Live, folder: Path) -> None:
     aside(screen)
     machine.serial.run(f"mount --bind /bin/false {TOOL}", 60)
     confirm(screen)
-    screen.wait_for("It did not work", INSTALL_LIMIT)
-    screen.wait_for("During: unpack node.squashfs")
+    screen.wait_for("Installation failed", INSTALL_LIMIT)
+    screen.wait_for("Step: unpack node.squashfs")
     screen.photograph("9-failed")
     screen.press("f4")
     screen.wait_for("Esc closes")
     screen.photograph("9-log")
     screen.press("esc")
     machine.serial.run(f"umount {TOOL}", 60)
-    screen.push("Try the failed step again")
+    screen.push("Retry the failed step")
     screen.wait_for(UNPACKING, INSTALL_LIMIT)
     screen.photograph("8-installing")
-    screen.wait_for("The node is installed", INSTALL_LIMIT)
+    screen.wait_for("The node was installed", INSTALL_LIMIT)
     screen.photograph("9-done")
     finish(screen, zfs, folder)
 
@@ -224,7 +224,7 @@ def choices(screen: AtScreen, zfs: Live) -> None:
     screen.choose("Layout", "ZFS mirror")
     screen.go_to("vdb", "down")
     screen.press("space")
-    screen.wait_for("/dev/vdb  40 GiB: ALL OF IT IS ERASED")
+    screen.wait_for("/dev/vdb  40 GiB: ALL DATA WILL BE ERASED")
     screen.photograph("2-disks")
     next_page(screen, "3/7")
     screen.choose("Country", "austria")
@@ -254,16 +254,16 @@ def choices(screen: AtScreen, zfs: Live) -> None:
 def aside(screen: AtScreen) -> None:
     """The menu and what it leads to, and back to the page that it was opened on."""
     screen.press("f10")
-    screen.wait_for("Switch off")
+    screen.wait_for("Power off")
     screen.photograph("menu")
-    screen.push("Save the choices")
-    screen.push("Show the text")
+    screen.push("Save the settings")
+    screen.push("Show the file")
     screen.wait_for(NAME)
     screen.photograph("answer-file")
     screen.push("Show as a QR code")
-    screen.wait_for_end("Show the text")
+    screen.wait_for_end("Show the file")
     screen.photograph("answer-file-qr")
     screen.press("f8")
-    screen.wait_for("Show the text")
+    screen.wait_for("Show the file")
     screen.press("f8")
     screen.wait_for("7/7")

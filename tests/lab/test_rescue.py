@@ -53,7 +53,7 @@ def choose_rescue(serial: AtSerialLine, screen: AtScreen) -> None:
     """In the boot menu, with the machine's own keyboard."""
     serial.wait_for("rescue an installed system", MENU_LIMIT)
     screen.press(RESCUE_KEY)
-    serial.wait_for("Look for installed systems", START_LIMIT)
+    serial.wait_for("Scan for installed systems", START_LIMIT)
 
 
 def mend(start: Start, iso: Path) -> None:
@@ -64,24 +64,24 @@ def mend(start: Start, iso: Path) -> None:
         serial, screen = AtSerialLine(machine), AtScreen(machine)
         choose_rescue(serial, screen)
         screen.photograph("rescue")
-        serial.push("Look for installed systems")
+        serial.push("Scan for installed systems")
         serial.wait_for(f"Mount {HOST}", FIND_LIMIT)
         # Looking writes nothing: no journal, no label, no super block.
         assert machine.writes() == 0
         serial.push(f"Mount {HOST}")
         serial.wait_for(f"Shell in {HOST}")
         serial.push(f"Shell in {HOST}")
-        serial.wait_for("exit leads back")
+        serial.wait_for("Type exit to return")
         damage(machine, start)
         machine.serial.send("clear; exit\n")
-        serial.push("Make the boot loader again")
+        serial.push("Reinstall the boot loader")
         serial.wait_for("changes", COMMAND_LIMIT)
         screen.photograph("rescue-boot-loader")
-        serial.go_to("New password of root")
+        serial.go_to("New root password")
         serial.press(PASSWORD)
         serial.push("Set the password")
-        serial.wait_for("the password of root is set", COMMAND_LIMIT)
-        serial.push("Restart")
+        serial.wait_for("the root password was changed", COMMAND_LIMIT)
+        serial.push("Reboot")
         machine.wait_for_reset(REBOOT_LIMIT)
 
 

@@ -16,9 +16,9 @@ def cluster_page(view: View) -> Page:
         "cluster",
         _("Cluster"),
         help=_(
-            "A node can stay alone and join a cluster later. The first node of a cluster creates "
-            "it and gives it a name. Every other node joins with a token, which a member makes "
-            "for it and which works once. The token is long: over SSH it can be pasted."
+            "A standalone node can join a cluster later. The first node creates the cluster and "
+            "names it. Every other node joins with a single-use join token, which you create on a "
+            "cluster member. The token is long, so connect over SSH to paste it."
         ),
         fields=tuple(_fields(view, mode)),
         # The planner can check the cluster settings only when all other settings are complete.
@@ -33,7 +33,7 @@ def _fields(view: View, mode: str) -> Iterator[Field]:
         _("Cluster"),
         mode,
         (
-            Option("none", _("none: the node stays alone")),
+            Option("none", _("none (standalone node)")),
             Option("create", _("create a new cluster")),
             Option("join", _("join a cluster with a token")),
         ),
@@ -42,7 +42,7 @@ def _fields(view: View, mode: str) -> Iterator[Field]:
     if mode == "create":
         yield Text(
             "name",
-            _("Name"),
+            _("Cluster name"),
             view.text_at("cluster", "name"),
             lambda text: (view.set(("cluster", "name"), text.strip() or None),),
             view.problem("cluster", "name"),
@@ -51,7 +51,7 @@ def _fields(view: View, mode: str) -> Iterator[Field]:
         known = view.at("cluster", "token") == HIDDEN
         yield Text(
             "token",
-            _("Token (is set; type to replace)") if known else _("Token"),
+            _("Join token (set)") if known else _("Join token"),
             view.memory.get("token", ""),
             lambda text: (view.set(("cluster", "token"), text.strip() or None),),
             view.problem("cluster", "token"),
@@ -66,7 +66,7 @@ def _choose(view: View, mode: str) -> Effects:
 
 def _blocked(view: View, mode: str) -> str:
     if mode == "create" and not view.at("cluster", "name"):
-        return _("the cluster needs a name")
+        return _("enter a cluster name")
     if mode == "join" and not view.at("cluster", "token"):
-        return _("a token is needed")
+        return _("enter a join token")
     return view.problem("cluster")

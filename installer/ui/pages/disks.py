@@ -27,7 +27,7 @@ def layout_names() -> dict[str, str]:
     return {
         "ext4": _("LVM with thin pool, ext4, one disk"),
         "xfs": _("LVM with thin pool, XFS, one disk"),
-        "md-raid1": _("LVM with thin pool, ext4, on an md mirror"),
+        "md-raid1": _("LVM with thin pool, ext4, software RAID 1"),
         "zfs-raid0": _("ZFS, one disk, or striped without redundancy"),
         "zfs-raid1": _("ZFS mirror"),
         "zfs-raid10": _("ZFS, striped mirrors (RAID 10)"),
@@ -42,10 +42,10 @@ def layout_names() -> dict[str, str]:
 
 def option_labels() -> dict[str, str]:
     return {
-        "hdsize": _("Use of each disk, GiB"),
-        "swapsize": _("Swap, GiB"),
-        "maxroot": _("Root at most, GiB"),
-        "maxvz": _("Thin pool at most, GiB"),
+        "hdsize": _("Size per disk (GiB)"),
+        "swapsize": _("Swap size (GiB)"),
+        "maxroot": _("Max. root size (GiB)"),
+        "maxvz": _("Max. thin pool (GiB)"),
         "compress": _("Compression"),
     }
 
@@ -62,11 +62,11 @@ def disks_page(view: View) -> Page:
         "disks",
         _("Disks and layout"),
         help=_(
-            "All that is on the disks with a cross is erased, once you have typed the word on the "
-            "last page. Every disk that the node starts from gets a boot partition of its own, so "
-            "a mirror starts from either disk. A thin pool or ZFS holds the guests. Fields that "
-            "are left empty get a size that fits the disk. The drawing below shows each disk as "
-            "it is now, and as it will be."
+            "All data on the selected disks is erased after you confirm on the last page. Every "
+            "boot disk gets its own boot partition, so a mirror can boot from either disk. Guests "
+            "are stored in an LVM thin pool, in ZFS or in Btrfs. Leave a size empty to use a "
+            "default that fits the disk. The diagram shows each disk before and after the "
+            "installation."
         ),
         fields=tuple(_fields(view, choices, change)),
         blocked=_blocked(view, choices),
@@ -169,5 +169,5 @@ def _unusable(inventory: Inventory | None) -> Iterator[str]:
 def _blocked(view: View, choices: StorageChoices) -> str:
     wanted = LAYOUTS[choices.layout].disks
     if len(choices.disks) < wanted:
-        return _("choose {wanted} or more disks").format(wanted=wanted)
+        return _("select {wanted} or more disks").format(wanted=wanted)
     return view.state.disks_problem or view.problem("disk-setup")

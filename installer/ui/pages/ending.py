@@ -15,28 +15,33 @@ def looking_page(view: View) -> Page:
     return Page(
         "looking",
         _("Starting"),
-        help=_("The installer looks for an answer file. Without one it will ask you."),
-        lines=(_("Looking for an answer file ..."),),
+        help=_(
+            "The installer is searching for an answer file. If it finds none, it prompts you for "
+            "the settings."
+        ),
+        lines=(_("Searching for an answer file ..."),),
         fields=(Drawing("log", view.progress.log[-10:]),),
     )
 
 
 def installed_page(view: View) -> Page:
     seconds = sum(stage.seconds for stage in view.progress.stages)
-    lines = [_("The node is installed, in {seconds:.0f} seconds.").format(seconds=seconds)]
+    lines = [_("The node was installed in {seconds:.0f} seconds.").format(seconds=seconds)]
     if view.state.address:
-        lines.append(_("After the restart open this address, and log in as root:"))
+        lines.append(_("After the reboot, open the web UI and log in as root:"))
         lines.append(view.state.address)
-    lines.append(_("Take the medium out, or leave the disk first in the boot order."))
+    lines.append(_("Remove the installation medium, or put the disk first in the boot order."))
     return Page(
         "installed",
-        _("Done"),
-        help=_("The node restarts and makes itself ready; its console says when it is."),
+        _("Installation complete"),
+        help=_(
+            "After the reboot, the node completes its setup. Its console shows when it is ready."
+        ),
         lines=tuple(lines),
         fields=(
-            Button("reboot", _("Restart"), (Leave(mode="reboot"),)),
-            Button("power-off", _("Switch off"), (Leave(mode="power-off"),)),
-            Button("save", _("Save the choices as an answer file"), (Go("save"),)),
+            Button("reboot", _("Reboot"), (Leave(mode="reboot"),)),
+            Button("power-off", _("Power off"), (Leave(mode="power-off"),)),
+            Button("save", _("Save the settings as an answer file"), (Go("save"),)),
         ),
     )
 
@@ -44,9 +49,9 @@ def installed_page(view: View) -> Page:
 def leaving_page(view: View) -> Page:
     return Page(
         "leaving",
-        _("Goodbye"),
-        help=_("The machine restarts or is switched off."),
-        lines=(_("The machine restarts or is switched off ..."),),
+        _("Shutting down"),
+        help=_("The server is rebooting or powering off."),
+        lines=(_("The server is rebooting or powering off ..."),),
     )
 
 
@@ -54,11 +59,11 @@ def failure_page(view: View) -> Page:
     failure = view.state.failure or Failure(message=_("unknown"))
     return Page(
         "failed",
-        _("It did not work"),
+        _("Installation failed"),
         help=_(
-            "The installation has ended at the step that is shown. Trying again goes on with that "
-            "step; starting over erases the disks once more. Changing the choices leads to the "
-            "first page, with all choices kept."
+            "The installation stopped at the step shown. Retrying continues with that step. "
+            "Starting over erases the disks again. Changing the settings returns to the first page "
+            "and keeps your entries."
         ),
         lines=tuple(_describe_failure(failure)),
         fields=tuple(_failure_buttons(failure)),
@@ -66,22 +71,22 @@ def failure_page(view: View) -> Page:
 
 
 def _describe_failure(failure: Failure) -> Iterator[str]:
-    yield _("What: {text}").format(text=failure.message)
+    yield _("Error: {text}").format(text=failure.message)
     if failure.step:
-        yield _("During: {text}").format(text=failure.step)
+        yield _("Step: {text}").format(text=failure.step)
     if failure.where:
-        yield _("Where: {text}").format(text=failure.where)
+        yield _("Location: {text}").format(text=failure.where)
     if failure.hint:
-        yield _("What to do: {text}").format(text=failure.hint)
-    yield _("The log is in {path}").format(path=LOG)
+        yield _("Hint: {text}").format(text=failure.hint)
+    yield _("Log file: {path}").format(path=LOG)
 
 
 def _failure_buttons(failure: Failure) -> Iterator[Field]:
     if failure.retry:
-        yield Button("retry", _("Try the failed step again"), (Retry(),))
+        yield Button("retry", _("Retry the failed step"), (Retry(),))
         yield Button("over", _("Start over"), (Retry(begin="beginning"),))
-    yield Button("choose", _("Change the choices"), (Choose(), Go("hardware")))
+    yield Button("choose", _("Change the settings"), (Choose(), Go("hardware")))
     yield Button("log", _("Show the log"), (Do("show-log"),))
     yield Button("send", _("Send the log"), (Go("send-log"),))
     yield Button("shell", _("Shell"), (Do("shell"),))
-    yield Button("reboot", _("Restart"), (Leave(mode="reboot"),))
+    yield Button("reboot", _("Reboot"), (Leave(mode="reboot"),))

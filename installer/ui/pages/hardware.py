@@ -29,15 +29,15 @@ def hardware_page(view: View) -> Page:
         "hardware",
         _("Hardware"),
         help=_(
-            "Slipway installs Debian with KVM, LXC and a cluster on this machine. Nothing is "
-            "written to any disk before the last page, where you type a word. The arrow keys and "
-            "Tab move, Enter chooses, F8 or Esc goes back, F10 opens the menu with a shell, the "
-            "rescue and the answer file. You can go on here, on another screen, on a serial line "
-            "and over SSH at the same time: all show the same choices."
+            "Slipway installs Debian with KVM, LXC and the cluster software on this server. No "
+            "disk is modified until you confirm on the last page. Use the arrow keys or Tab to "
+            "move, Enter to select, and F8 or Esc to go back. F10 opens the menu, which offers a "
+            "shell, rescue mode and the answer file. All screens, serial consoles and SSH sessions "
+            "show the same settings and can be used at the same time."
         ),
-        lines=(_("This machine is going to be a node. Nothing is written before the last page."),),
+        lines=(_("This server will become a node. No disk is modified until you confirm."),),
         fields=(language, overview, warnings) if warnings.lines else (language, overview),
-        blocked="" if view.inventory else _("the machine is being looked at"),
+        blocked="" if view.inventory else _("hardware detection is still running"),
     )
 
 
@@ -46,12 +46,12 @@ def _describe_hardware(inventory: Inventory | None) -> Iterator[str]:
         return
     dmi = inventory.dmi
     model = " ".join(filter(None, (dmi.get("sys_vendor", ""), dmi.get("product_name", ""))))
-    secure = {True: _("on"), False: _("off"), None: _("not there")}
+    secure = {True: _("on"), False: _("off"), None: _("not available")}
     rows = [
-        (_("Machine"), model or _("unknown")),
-        (_("Processor"), f"{inventory.cpu_model}, {inventory.cpu_threads} {_('threads')}"),
+        (_("Model"), model or _("unknown")),
+        (_("CPU"), f"{inventory.cpu_model}, {inventory.cpu_threads} {_('threads')}"),
         (_("Virtualization"), _("yes") if inventory.cpu_virtualization else _("NO")),
-        (_("Memory"), f"{inventory.memory_mib} MiB"),
+        (_("RAM"), f"{inventory.memory_mib} MiB"),
         (_("Firmware"), inventory.firmware.mode.upper()),
         ("Secure Boot", secure[inventory.firmware.secure_boot]),
         (_("Disks"), _disks(inventory)),
@@ -82,11 +82,11 @@ def _warnings(inventory: Inventory | None) -> Iterator[str]:
     if inventory is None:
         return
     if not inventory.cpu_virtualization:
-        yield _("! The processor offers no virtualization: virtual machines will be slow.")
-        yield _("  Look in the firmware's setup for VT-x, AMD-V or SVM.")
+        yield _("! Hardware virtualization is not available. VMs will be slow.")
+        yield _("  Enable VT-x, AMD-V or SVM in the firmware setup.")
     if inventory.memory_mib < RECOMMENDED_MIB:
-        yield _("! There is little memory: guests will find none beside the node itself.")
+        yield _("! This server has too little RAM to run guests.")
     if not any(nic.link_up for nic in inventory.interfaces):
-        yield _("! No network link is up: look at cables and switches.")
+        yield _("! No network link is up. Check the cables and switches.")
     if all(why_unusable(disk, machine=inventory.disks) for disk in inventory.disks):
-        yield _("! No disk can be used. The page about disks says why.")
+        yield _("! No disk can be used. The next page shows why.")

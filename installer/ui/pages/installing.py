@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from installer.report.lines import format_step
 from installer.ui.page import Bar, Do, Drawing, Page
 from installer.ui.text import _
 from installer.ui.view import View
@@ -13,17 +14,18 @@ AROUND = 11
 def installing_page(view: View) -> Page:
     progress, rows = view.progress, max(4, view.height - AROUND)
     finished = [
-        f"{stage.seconds:7.1f} s  {stage.text}" + ("" if stage.success else f"  {_('FAILED')}")
+        f"{stage.seconds:7.1f} s  {format_step(stage.text)}"
+        + ("" if stage.success else f"  {_('FAILED')}")
         for stage in progress.stages[-rows:]
     ]
     return Page(
         "installing",
         _("Installing"),
         help=_(
-            "The installation goes on by itself, whether this screen is there or not. F4 shows "
-            "and hides the log. There is no way back from here: the disks are being written."
+            "The installation continues even if this terminal disconnects. F4 shows or hides the "
+            "log. You cannot go back, because the disks are being written."
         ),
-        lines=(progress.current or _("preparing"),),
+        lines=(format_step(progress.current) or _("preparing"),),
         fields=(
             Bar("bar", progress.done(view.state.steps)),
             Drawing("stages", tuple(finished)),

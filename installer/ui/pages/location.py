@@ -51,9 +51,10 @@ def location_page(view: View) -> Page:
         "location",
         _("Country, keyboard, time zone"),
         help=_(
-            "The country offers a keyboard and a time zone; both can be changed. The keyboard of "
-            "this machine changes at once: try it in the last field. A serial line or SSH has the "
-            "keyboard of the machine at its other end. In a list, typing looks for a word."
+            "Selecting a country sets the keyboard layout and time zone. You can change both. The "
+            "layout applies immediately to this server's keyboard, and you can test it in the last "
+            "field. Serial consoles and SSH sessions use the client's layout. Type in a list to "
+            "filter it."
         ),
         fields=(
             Choice(
@@ -82,7 +83,7 @@ def location_page(view: View) -> Page:
             ),
             Text(
                 "try",
-                _("Try the keyboard"),
+                _("Test the keyboard"),
                 view.memory.get("try", ""),
                 lambda text: (Remember("try", text),),
                 normal=str,

@@ -17,8 +17,8 @@ def menu_page(view: View) -> Page:
         "menu",
         _("Menu"),
         help=_(
-            "A shell ends with exit, and this page comes back. The rescue looks for installed "
-            "systems, and changes nothing before you ask for it."
+            "Type exit in the shell to return to the installer. Rescue mode scans for installed "
+            "systems and changes nothing until you mount one."
         ),
         lines=tuple(_ssh_lines(view)),
         fields=tuple(_buttons(view)),
@@ -30,7 +30,7 @@ def _ssh_lines(view: View) -> Iterator[str]:
     access = view.state.access
     leases = view.inventory.leases if view.inventory else ()
     if access:
-        where = [lease.address.partition("/")[0] for lease in leases] or [_("(no address yet)")]
+        where = [lease.address.partition("/")[0] for lease in leases] or [_("(no IP address yet)")]
         for address in where:
             yield f"SSH: {access.user}@{address}  {_('password')}: {access.password}"
 
@@ -41,11 +41,11 @@ def _buttons(view: View) -> Iterator[Field]:
     yield Button("log", _("Show the log"), (Do("show-log"),))
     yield Button("send", _("Send the log"), (Sticks(), Go("send-log")))
     if stage in ("choosing", "failed", "installed"):
-        yield Button("save", _("Save the choices as an answer file"), (Sticks(), Go("save")))
+        yield Button("save", _("Save the settings as an answer file"), (Sticks(), Go("save")))
     if stage in ("choosing", "failed"):
         yield Button("rescue", _("Rescue an installed system"), (Rescue(action="find"), HOME))
-        yield Button("probe", _("Look at the machine again"), (Probe(), HOME))
+        yield Button("probe", _("Rescan the hardware"), (Probe(), HOME))
     if stage != "installing":
-        yield Button("reboot", _("Restart"), (Leave(mode="reboot"),))
-        yield Button("power-off", _("Switch off"), (Leave(mode="power-off"),))
+        yield Button("reboot", _("Reboot"), (Leave(mode="reboot"),))
+        yield Button("power-off", _("Power off"), (Leave(mode="power-off"),))
     yield Button("back", _("Back"), (HOME,))

@@ -26,13 +26,14 @@ def network_page(view: View) -> Page:
 
     return Page(
         "network",
-        _("Name and network"),
+        _("Hostname and network"),
         help=_(
-            "The node's address is on the bridge vmbr0, which guests can use too. With more than "
-            "one link they become a bond: active-backup needs nothing of the switch, 802.3ad "
-            "needs LACP there. A VLAN tag puts the node's address into a tagged network. Several "
-            "addresses, name servers or gateways are separated by commas; IPv6 is welcome. Links "
-            "are watched: plug a cable in and see which one changes."
+            "The node's IP address is assigned to the bridge vmbr0, which guests can also use. "
+            "Selecting several interfaces creates a bond: active-backup works with any switch, and "
+            "802.3ad requires LACP on the switch. A VLAN tag puts the IP address on a tagged VLAN. "
+            "Separate multiple IP addresses, gateways or DNS servers with commas. IPv6 is "
+            "supported. Link states update live, so you can plug in a cable to identify an "
+            "interface."
         ),
         fields=tuple(_fields(view, choices, change)),
         blocked=view.problem("global", "fqdn") or _blocked(view, choices),
@@ -42,36 +43,36 @@ def network_page(view: View) -> Page:
 def _fields(view: View, choices: NetworkChoices, change: Callable[..., Effects]) -> Iterator[Field]:
     yield Text(
         "fqdn",
-        _("Name with domain"),
+        _("Hostname (FQDN)"),
         view.text_at("global", "fqdn"),
         lambda text: (view.set(("global", "fqdn"), text.strip()),),
         view.problem("global", "fqdn"),
     )
     yield Many(
         "nics",
-        _("Links"),
+        _("Network interfaces"),
         choices.nics,
         tuple(_option(nic, view.inventory) for nic in _nics(view)),
         lambda values: change(nics=values, mode=_mode(values, choices.mode)),
         view.problem("network", "interface") or view.problem("network", "bonds"),
     )
     if choices.mode:
-        yield _choice("mode", _("Bond"), choices.mode, get_args(BondMode), change)
+        yield _choice("mode", _("Bond mode"), choices.mode, get_args(BondMode), change)
     yield Text(
         "vlan",
-        _("VLAN tag, if any"),
+        _("VLAN tag (optional)"),
         choices.vlan,
         lambda text: change(vlan=text.strip()),
         view.problem("network", "vlans"),
     )
     yield Choice(
         "source",
-        _("Addresses"),
+        _("IP configuration"),
         choices.source,
         (
-            Option("from-answer", _("as given here")),
-            Option("from-dhcp", _("what DHCP offers now, for good")),
-            Option("dhcp", _("from DHCP at each start")),
+            Option("from-answer", _("static")),
+            Option("from-dhcp", _("static, from the current DHCP lease")),
+            Option("dhcp", _("DHCP at every boot")),
         ),
         lambda value: change(source=value),
     )
@@ -86,13 +87,13 @@ def _address_fields(
     for lease in offered[:1]:
         proposed = from_table(network_of(lease))
         if proposed != replace(choices, nics=proposed.nics):
-            label = _("Take what DHCP offers: {address}").format(address=lease.address)
+            label = _("Use the DHCP lease: {address}").format(address=lease.address)
             command = view.set(("network",), network_of(lease))
             yield Button("offer", label, (command,))
     labels = {
-        "cidr": _("Address/prefix"),
+        "cidr": _("IP address (CIDR)"),
         "gateway": _("Gateway"),
-        "dns": _("Name servers"),
+        "dns": _("DNS servers"),
     }
     for name, label in labels.items():
         yield _addresses(name, label, view, choices, change)
@@ -136,7 +137,7 @@ def _option(nic: NetworkInterface, inventory: Inventory | None) -> Option:
 
 def _blocked(view: View, choices: NetworkChoices) -> str:
     if not choices.nics:
-        return _("choose a link")
+        return _("select a network interface")
     if choices.source == "from-answer" and not choices.cidr:
-        return _("the node needs an address, like 192.0.2.10/24")
+        return _("enter an IP address, such as 192.0.2.10/24")
     return view.problem("network")

@@ -14,11 +14,11 @@ from installer.ui.view import View
 def rescue_page(view: View) -> Page:
     return Page(
         "rescue",
-        _("Rescue"),
+        _("Rescue mode"),
         help=_(
-            "Installed systems are looked for on LVM, md, ZFS, btrfs and plain partitions. One is "
-            "mounted at a time, with everything that belongs to it. In its shell you are root of "
-            "the installed system; exit leads back here."
+            "Rescue mode scans LVM, software RAID, ZFS, Btrfs and plain partitions for installed "
+            "systems. You can mount one system at a time, with all its file systems. Its shell "
+            "runs as root in the installed system. Type exit to return here."
         ),
         lines=tuple(_lines(view)),
         fields=tuple(_fields(view)),
@@ -42,24 +42,24 @@ def _fields(view: View) -> Iterator[Field]:
     if mounted:
         yield from _mounted(view, mounted)
     else:
-        yield Button("find", _("Look for installed systems"), (Rescue(action="find"),))
+        yield Button("find", _("Scan for installed systems"), (Rescue(action="find"),))
         for number, system in enumerate(view.state.systems):
             label = _("Mount {name} on {device} ({storage})").format(
                 name=system.name, device=system.device, storage=system.storage
             )
             yield Button(f"mount-{number}", label, (Rescue(action="mount", system=number),))
-    yield Button("choose", _("Leave the rescue, install"), (Choose(), Go("hardware")))
-    yield Button("reboot", _("Restart"), (Leave(mode="reboot"),))
+    yield Button("choose", _("Leave rescue mode and install"), (Choose(), Go("hardware")))
+    yield Button("reboot", _("Reboot"), (Leave(mode="reboot"),))
 
 
 def _mounted(view: View, system: InstalledSystem) -> Iterator[Field]:
     yield Button("shell", _("Shell in {name}").format(name=system.name), (Do("shell"),))
     if system.slipway:
-        yield Button("boot", _("Make the boot loader again"), (Rescue(action="boot-loader"),))
+        yield Button("boot", _("Reinstall the boot loader"), (Rescue(action="boot-loader"),))
     typed = view.memory.get("new-password", "")
     yield Text(
         "new-password",
-        _("New password of root"),
+        _("New root password"),
         typed,
         lambda text: (Remember("new-password", text),),
         secret=True,

@@ -17,12 +17,12 @@ SHOWN_KEY = 24
 def root_page(view: View) -> Page:
     return Page(
         "root",
-        _("Password and SSH keys of root"),
+        _("Root password and SSH keys"),
         help=_(
-            "The password of root opens the console, SSH and the web page of the node. It has 8 "
-            "characters or more and is typed twice. Public SSH keys are pasted one at a time, or "
-            "fetched when the machine is online: gh:NAME from GitHub, gl:NAME from GitLab. Mail "
-            "about failing disks and guests goes to the address."
+            "You log in to the node's console, SSH and web UI with the root password. It must have "
+            "at least 8 characters. Paste public SSH keys one at a time. If the server is online, "
+            "you can also import them: enter gh:NAME for GitHub or gl:NAME for GitLab. "
+            "Notifications about failing disks and guests are sent to the email address."
         ),
         fields=tuple(_fields(view)),
         blocked=_blocked(view),
@@ -42,7 +42,7 @@ def _fields(view: View) -> Iterator[Field]:
     )
     yield Text(
         "repeat",
-        _("Once more"),
+        _("Confirm password"),
         second,
         lambda text: _on_password_input(text, first, "repeat", text),
         _problem(first, second)[1],
@@ -51,7 +51,7 @@ def _fields(view: View) -> Iterator[Field]:
     )
     yield Text(
         "mailto",
-        _("Mail address"),
+        _("Email address"),
         view.text_at("global", "mailto"),
         lambda text: (view.set(("global", "mailto"), text.strip()),),
         view.problem("global", "mailto"),
@@ -72,9 +72,11 @@ def _key_fields(view: View, known: list[str]) -> Iterator[Field]:
     typed = view.memory.get("key", "").strip()
     is_key = bool(SSH_KEY.search(typed))
     is_source = typed[:3] in ("gh:", "gl:")
-    problem = "" if not typed or is_key or is_source else _("this does not look like an SSH key")
+    problem = (
+        "" if not typed or is_key or is_source else _("enter a public SSH key, gh:NAME or gl:NAME")
+    )
     if is_source and not _is_online(view):
-        is_source, problem = False, _("the machine is not online: no link has a gateway")
+        is_source, problem = False, _("the server is not online: DHCP provided no gateway")
     reply = view.replies.get("import-keys")
     yield Text(
         "key",
@@ -87,7 +89,7 @@ def _key_fields(view: View, known: list[str]) -> Iterator[Field]:
         added = view.set(KEYS, list(dict.fromkeys([*known, typed])))
         yield Button("add", _("Add this key"), (added, Remember("key", "")))
     if is_source:
-        yield Button("import", _("Fetch the keys"), (ImportKeys(source=typed),))
+        yield Button("import", _("Import the keys"), (ImportKeys(source=typed),))
 
 
 def _is_online(view: View) -> bool:
@@ -114,7 +116,7 @@ def _problem(first: str, second: str) -> tuple[str, str]:
         missing = MINIMUM_PASSWORD - len(first)
         return _("{missing} more characters are needed").format(missing=missing), ""
     if first != second and (second or first):
-        return "", _("the two are not the same")
+        return "", _("the passwords do not match")
     return "", ""
 
 
@@ -123,5 +125,5 @@ def _blocked(view: View) -> str:
     errors = [text for text in _problem(first, second) if text]
     is_set = view.at("global", "root-password-hashed") or view.at("global", "root-password")
     if not errors and not is_set:
-        return _("root needs a password")
+        return _("enter a root password")
     return (errors or [view.problem("global", "mailto")])[0]

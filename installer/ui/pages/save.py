@@ -21,12 +21,14 @@ def save_page(view: View) -> Page:
         "save",
         _("Answer file"),
         help=_(
-            "The answer file holds all choices, with a hash of the password. On a stick whose "
-            "file system has the label SLIPWAY it is found by itself when a machine starts from "
-            "the installation medium, and that machine is installed without questions: change the "
-            "name and the address in it first."
+            "The answer file contains all settings, including a hash of the root password. "
+            "Warning: a server that boots the installer and finds this file on a USB drive "
+            "labelled SLIPWAY is installed without confirmation. Change the FQDN and the IP "
+            "address in the file before you reuse it."
         ),
-        lines=tuple(_result_lines(view, "answer-file", _("Saved as {name}.").format(name=FILE_NAME))),
+        lines=tuple(
+            _result_lines(view, "answer-file", _("Saved as {name}.").format(name=FILE_NAME))
+        ),
         fields=tuple(_save_fields(view)),
         back=(HOME,),
     )
@@ -34,10 +36,10 @@ def save_page(view: View) -> Page:
 
 def _save_fields(view: View) -> Iterator[Field]:
     for device in _sticks(view):
-        label = _("Save to the stick {device}").format(device=device)
+        label = _("Save to the USB drive {device}").format(device=device)
         yield Button(device, label, (AnswerFile(device=device),))
-    yield Button("sticks", _("Look for USB sticks"), (Sticks(),))
-    yield Button("text", _("Show the text"), (AnswerFile(),))
+    yield Button("sticks", _("Scan for USB drives"), (Sticks(),))
+    yield Button("text", _("Show the file"), (AnswerFile(),))
     if text := _text(view):
         yield Button("qr", _("Show as a QR code"), (Go("qr"),))
         yield Drawing("answer", tuple(text.splitlines()), long=True)
@@ -50,13 +52,16 @@ def qr_page(view: View) -> Page:
     lines = qr_lines("\n".join(content), ascii=view.ascii)
     wide, high = max(map(len, lines), default=0), len(lines)
     fits = wide <= view.width and high + AROUND <= view.height
-    too_small = _("This terminal has {width}x{height} characters, the code needs {wide}x{high}.").format(
-        width=view.width, height=view.height, wide=wide, high=high + AROUND
-    )
+    too_small = _(
+        "This terminal has {width}x{height} characters, but the QR code needs {wide}x{high}."
+    ).format(width=view.width, height=view.height, wide=wide, high=high + AROUND)
     return Page(
         "qr",
         _("Answer file"),
-        help=_("A telephone reads the answer file from the picture. Enlarge the terminal for it."),
+        help=_(
+            "Scan the QR code with a phone to copy the answer file. Enlarge the terminal if the "
+            "code does not fit."
+        ),
         lines=() if fits else (too_small,),
         fields=(Drawing("qr", tuple(lines)),) if fits else (),
         back=(Go("save"),),
@@ -68,23 +73,23 @@ def log_page(view: View) -> Page:
     fields: list[Field] = [
         Button(
             device,
-            _("Save to the stick {device}").format(device=device),
+            _("Save to the USB drive {device}").format(device=device),
             (SendLog(device=device),),
         )
         for device in _sticks(view)
     ]
     fields += [
-        Button("sticks", _("Look for USB sticks"), (Sticks(),)),
-        Text("url", _("Web address"), url, lambda text: (Remember("log-url", text.strip()),)),
-        Button("send", _("Send to this address"), (SendLog(url=url),)),
+        Button("sticks", _("Scan for USB drives"), (Sticks(),)),
+        Text("url", _("URL"), url, lambda text: (Remember("log-url", text.strip()),)),
+        Button("send", _("Send to this URL"), (SendLog(url=url),)),
         Button("back", _("Back"), (HOME,)),
     ]
     return Page(
         "send-log",
         _("Send the log"),
         help=_(
-            "The log goes to a stick, or as JSON with the field log to a web server (POST). "
-            "Passwords of the choices are not in it."
+            "Save the log to a USB drive, or POST it to a web server as JSON with the field log. "
+            "Passwords from the settings are masked."
         ),
         lines=tuple(_result_lines(view, "send-log", _("The log was sent."))),
         fields=tuple(fields),
@@ -108,4 +113,4 @@ def _result_lines(view: View, command: str, success: str) -> Iterator[str]:
         yield reply.error or success
     sticks = view.replies.get("sticks")
     if sticks and not _sticks(view):
-        yield _("No USB stick with a file system was found.")
+        yield _("No USB drive with a FAT, exFAT or ext4 file system was found.")

@@ -19,15 +19,15 @@ def summary_page(view: View) -> Page:
         fields: tuple[Field, ...] = (_save(),)
     else:
         lines, blocked = (), ""
-        warning = "\n".join((_("These disks are ERASED:"), *plan.erased))
+        warning = "\n".join((_("Warning: all data on these disks will be ERASED:"), *plan.erased))
         fields = tuple(_fields(view, plan))
     return Page(
         "summary",
         _("Summary"),
         help=_(
-            "This is all that will be done; nothing has been done yet. The disks in the list lose "
-            "everything that is on them. Type the word to show that you have read it, and press "
-            "the button. Going back changes nothing."
+            "This page lists every action of the installation. Nothing has been changed yet. All "
+            "data on the listed disks will be erased. To start, type the confirmation word and "
+            "select Install now. You can still go back safely."
         ),
         lines=lines,
         warning=warning,
@@ -44,7 +44,7 @@ def _fields(view: View, plan: PlanView) -> Iterator[Field]:
     expected = _('type "{word}"').format(word=CONFIRMATION)
     yield Text(
         "confirmation",
-        _('Type "{word}" to go on').format(word=CONFIRMATION),
+        _('Type "{word}" to confirm').format(word=CONFIRMATION),
         typed,
         lambda text: (Remember("confirmation", text.strip()),),
         expected if unfinished else (reply.error if reply else ""),
@@ -59,12 +59,12 @@ def _missing(view: View) -> Iterator[str]:
     if view.state.plan_problem:
         yield view.state.plan_problem
     elif view.state.problems:
-        yield _("Something is missing:")
+        yield _("These settings are missing or invalid:")
         for problem in view.state.problems:
             yield f"{key_text(problem.path)}: {problem.message}"
     else:
-        yield _("The plan is being made ...")
+        yield _("Planning the installation ...")
 
 
 def _save() -> Button:
-    return Button("save", _("Save the choices as an answer file"), (Sticks(), Go("save")))
+    return Button("save", _("Save the settings as an answer file"), (Sticks(), Go("save")))

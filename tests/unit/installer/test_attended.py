@@ -171,7 +171,7 @@ def test_another_machine_than_the_one_that_was_confirmed(play: Play) -> None:
     play.ask(Start(confirmation="erase", digest=digest))
     play.wait_for("failed")
     assert play.session.state.failure
-    assert "not what it was" in play.session.state.failure.message
+    assert "has changed since the plan" in play.session.state.failure.message
     assert play.did == []
 
 

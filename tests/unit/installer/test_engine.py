@@ -139,7 +139,7 @@ def test_a_defect_is_a_failure_too(run: Run) -> None:
     assert start.run(unattended=True) == 1
     failures = [event.text for event in run.events if event.phase == "failure"]
     assert len(failures) == 1
-    assert "a defect of the installer: ZeroDivisionError" in failures[0]
+    assert "internal installer error: ZeroDivisionError" in failures[0]
 
 
 def test_an_account_of_the_node_is_refused_before_anything_is_done(run: Run) -> None:
@@ -154,7 +154,7 @@ def test_a_program_that_is_not_there_is_an_error_before_anything_is_done(run: Ru
     with serving(reply(404)) as server:
         run.tables = {"first-boot": {"source": "from-url", **hook(server)}}
         assert start.run(unattended=True) == 1
-    assert "the program for the first boot cannot be fetched: HTTP status 404" in run.texts()[2]
+    assert "the first-boot program cannot be downloaded: HTTP status 404" in run.texts()[2]
 
 
 def test_nobody_can_follow_where_the_socket_cannot_be(
@@ -168,7 +168,7 @@ def test_nobody_can_follow_where_the_socket_cannot_be(
     monkeypatch.setattr(reporting, "EventServer", no_socket)
     assert start.run(unattended=True) == 0
     assert run.left == ["reboot"]
-    assert "nobody can follow the installation" in caplog.text
+    assert "front ends cannot connect" in caplog.text
 
 
 @pytest.mark.parametrize(

@@ -67,7 +67,7 @@ def test_a_script_that_windows_saved_starts(saved: bytes, tmp_path: Path, told: 
     file = tmp_path / "first-boot"
     file.write_bytes(saved)
     assert load_program(FirstBoot(source="from-iso"), told.append, file) == SCRIPT.encode()
-    assert told == [f"{file}: line ends or the encoding of Windows are mended"]
+    assert told == [f"{file}: converted Windows line endings or encoding"]
     assert read_program(file) == SCRIPT.encode()
 
 

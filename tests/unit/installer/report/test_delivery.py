@@ -95,7 +95,7 @@ def test_a_server_that_is_down_is_given_up_at_the_limit() -> None:
     with socket.socket() as unused:
         unused.bind(("127.0.0.1", 0))
         delivery = refused(unused.getsockname()[1])
-        assert delivery.close(0) == "[webhook]: Connection refused; given up"
+        assert delivery.close(0) == "[webhook]: Connection refused; delivery abandoned"
 
 
 def test_what_is_given_up_is_not_delivered_later() -> None:
@@ -114,7 +114,7 @@ def test_a_server_that_never_answers_is_given_up_at_the_limit(release: threading
     with serving(stall(release)) as server:
         delivery = plain(server.port)
         delivery.send({"event": "success"})
-        assert delivery.close(0.2) == "[webhook]: no answer yet; given up"
+        assert delivery.close(0.2) == "[webhook]: no response; delivery abandoned"
         release.set()
 
 
@@ -179,5 +179,5 @@ def test_a_document_that_cannot_be_sent_is_a_problem_and_no_more() -> None:
     with serving(reply(200)) as server:
         delivery = plain(server.port)
         delivery.send({"event": object()})
-        assert "a defect of the installer" in delivery.close(AMPLE)
+        assert "internal installer error" in delivery.close(AMPLE)
     assert server.asked == []

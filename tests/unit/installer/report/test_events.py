@@ -80,7 +80,7 @@ def test_a_listener_that_fails_keeps_nothing_up(
     with Report([broken, events.append]).step("unpack"):
         pass
     assert [event.phase for event in events] == ["start", "finish"]
-    assert "an event could not be told" in caplog.text
+    assert "an event listener failed" in caplog.text
 
 
 def test_the_json_form_is_the_whole_event(report: Report, events: list[Event]) -> None:

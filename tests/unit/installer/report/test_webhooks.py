@@ -176,8 +176,8 @@ def test_servers_that_are_down_fail_nothing(log_path: Path, told: list[Event], c
             hooks.succeeded(lambda: NODE)
             until(both_were_tried, 300, "a try of each", where="webhooks", interval=0.01)
     assert [event.text for event in told] == [
-        "warning: [webhook]: Connection refused; given up",
-        "warning: [post-installation-webhook]: Connection refused; given up",
+        "warning: [webhook]: Connection refused; delivery abandoned",
+        "warning: [post-installation-webhook]: Connection refused; delivery abandoned",
     ]
 
 

@@ -148,13 +148,13 @@ def test_find_mount_repair_and_leave(hall: Hall) -> None:
     assert "mount a system first" in ask(hall, "boot-loader")
     assert not ask(hall, "find")
     assert hall.session.state.stage == "rescue" and len(hall.session.state.systems) == 1
-    assert "no such system" in ask(hall, "mount", system=4)
+    assert "is not in the list" in ask(hall, "mount", system=4)
     assert not ask(hall, "mount", system=0)
     assert hall.session.state.systems[0].place == "/rescue"
     assert "unmount it first" in ask(hall, "mount", system=0)
     assert "3 changes" in ask(hall, "boot-loader")
     assert "8 or more" in ask(hall, "password", password="short")
-    assert "is set" in ask(hall, "password", password="correct horse")
+    assert "password was changed" in ask(hall, "password", password="correct horse")
     assert not ask(hall, "release")
     assert hall.state()["systems"] == []
     assert hall.machine.done[-1] == "end"

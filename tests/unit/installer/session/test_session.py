@@ -165,7 +165,7 @@ def test_keyboard_keys_and_log(hall: Hall) -> None:
 )
 def test_nonsense_is_refused(hall: Hall, line: bytes) -> None:
     reply = json.loads(hall.session.answer(1, line))
-    assert reply["error"].startswith("this is no command")
+    assert reply["error"].startswith("invalid command")
 
 
 def test_a_secret_of_a_refused_command_is_not_repeated(hall: Hall) -> None:
@@ -179,7 +179,7 @@ def test_a_defect_is_told_and_ends_nothing(hall: Hall, monkeypatch: pytest.Monke
 
     monkeypatch.setattr(type(hall.machine), "sticks", broken)
     reply = json.loads(hall.session.answer(1, b'{"id":3,"command":{"command":"sticks"}}\n'))
-    assert reply["id"] == 3 and "a defect of the installer" in reply["error"]
+    assert reply["id"] == 3 and "internal installer error" in reply["error"]
 
 
 def test_nobody_ends_what_needs_nobody() -> None:

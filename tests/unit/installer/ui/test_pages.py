@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from installer.report.events import INSTALLATION, LOOK, Report
 from installer.session.protocol import (
     Access,
     Choose,
@@ -64,7 +65,7 @@ def test_hardware_explains_what_is_wrong(hall: Hall) -> None:
     )
     hall.session.probe()
     words = shown(hall.enter("tty1").page())
-    for text in ("VT-x", "little memory", "No network link", "No disk can be used", "link DOWN"):
+    for text in ("VT-x", "too little RAM", "No network link", "No disk can be used", "link DOWN"):
         assert text in words
     hall.machine.found = inventory()
     hall.session.probe()
@@ -79,7 +80,7 @@ def test_disks_are_drawn_before_and_after(hall: Hall) -> None:
         x.note for x in field(page, Many, "disks").options
     )
     lines = field(page, Drawing, "drawing").lines
-    assert lines[0].startswith("/dev/sda  32 GiB: ALL OF IT IS ERASED")
+    assert lines[0].startswith("/dev/sda  32 GiB: ALL DATA WILL BE ERASED")
     assert "EFI" in lines[2] and "LVM 31.5 GiB" in lines[2]
     assert {len(line) for line in lines[1:3]} == {person.view.width - 6}
     assert 'ext4 "precious"' in lines[-1]
@@ -129,11 +130,11 @@ def test_a_country_offers_keyboard_and_time_zone(hall: Hall) -> None:
 def test_the_password_is_typed_twice(hall: Hall) -> None:
     person = hall.enter("tty1")
     person.apply((Go("root"),))
-    assert person.page().blocked == "root needs a password"
+    assert person.page().blocked == "enter a root password"
     person.apply(field(person.page(), Text, "password").change("short"))
     assert "3 more" in field(person.page(), Text, "password").problem
     person.apply(field(person.page(), Text, "password").change(PASSWORD))
-    assert "not the same" in field(person.page(), Text, "repeat").problem
+    assert "do not match" in field(person.page(), Text, "repeat").problem
     person.apply(field(person.page(), Text, "repeat").change(PASSWORD))
     assert not person.page().blocked
     assert all(PASSWORD not in text for text in hall.told.values())
@@ -206,12 +207,12 @@ def test_a_cluster_that_cannot_be_planned_is_refused_in_the_planners_words(hall:
     person.apply(field(person.page(), Text, "repeat").change(PASSWORD))
     person.apply((Go("cluster"),))
     person.apply(field(person.page(), Choice, "mode").change("join"))
-    assert person.page().blocked == "a token is needed"
+    assert person.page().blocked == "enter a join token"
     person.apply(field(person.page(), Text, "token").change("not-a-token"))
     assert hall.session.draft["cluster"] == {"mode": "join", "token": "not-a-token"}
     assert "not-a-token" not in hall.told["state"]
     person.apply(field(person.page(), Choice, "mode").change("create"))
-    assert person.page().blocked == "the cluster needs a name"
+    assert person.page().blocked == "enter a cluster name"
     person.apply(field(person.page(), Text, "name").change("no spaces please"))
     assert field(person.page(), Text, "name").problem
     person.apply(field(person.page(), Text, "name").change("rack7"))
@@ -343,3 +344,14 @@ def test_what_others_change_is_told(hall: Hall) -> None:
     assert field(other.page(), Text, "fqdn").value == "new.example.com"
     hall.session.update(stage="installed")
     assert not other.notice()
+
+
+def test_steps_are_displayed_with_their_labels(hall):
+    person = hall.enter("tty1")
+    hall.session.update(stage="installing")
+    report = Report([lambda event: person.receive(event.model_dump_json().encode())])
+    label = "detect the hardware and plan the installation"
+    with report.step(INSTALLATION), report.step(LOOK):
+        assert person.page().lines == (label,)
+    assert label in shown(person.page())
+    assert person.view.progress.log[0].startswith(f"{label}: done in")

@@ -47,7 +47,7 @@ def test_a_problem_is_told_in_words(hall: Hall) -> None:
     for _page in range(3):
         screen.refresh()
         screen.key("f9")
-    assert "! root needs a password" in drawn(screen)
+    assert "! enter a root password" in drawn(screen)
     # There is no way on, and one back.
     screen.key("f9")
     assert "4/7" in drawn(screen)
@@ -69,7 +69,7 @@ def test_a_list_is_searched_by_typing(hall: Hall) -> None:
     assert "Europe/Vienna" in drawn(screen)
     for key in ("enter", *"zzz"):
         screen.widget.keypress(SIZE, key)
-    assert "Nothing has these letters." in drawn(screen)
+    assert "No matches." in drawn(screen)
     for key in ("backspace",) * 3:
         screen.widget.keypress(SIZE, key)
     assert "Belgium" in drawn(screen)

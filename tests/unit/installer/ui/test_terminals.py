@@ -96,7 +96,7 @@ def test_an_installation_from_the_first_key_to_the_last(engine: Engine) -> None:
                 person.wait_until(lambda: "%" in person.text(), "the bar")
         engine.session.update(stage="installed", address="https://192.0.2.10:9090/")
         person.wait_for("https://192.0.2.10:9090/")
-        person.go_to("Switch off")
+        person.go_to("Power off")
         person.press("enter")
         person.wait_until(lambda: not engine.session.orders.empty(), "the order")
         assert engine.session.orders.get().command == "leave"
@@ -127,11 +127,11 @@ def test_two_terminals_show_the_same(engine: Engine) -> None:
             for page in ("2/7", "3/7", "4/7"):
                 person.press("f9")
                 person.wait_for(page)
-        one.go_to("Mail address")
+        one.go_to("Email address")
         one.press(*["backspace"] * 30, "ops@example.com")
         other.wait_for("ops@example.com")
         other.wait_for("changed by")
-        other.go_to("Mail address")
+        other.go_to("Email address")
         other.press(".at")
         one.wait_for("ops@example.com.at")
 
@@ -158,11 +158,11 @@ def test_the_program_goes_on_when_the_engine_starts_again(engine: Engine) -> Non
             assert isinstance(server, EventServer)
             server.close(seconds=0)
         engine.path.unlink()
-        person.wait_for("does not answer")
+        person.wait_for("is not responding")
         again = EventServer(engine.path, engine.session)
         engine.session.update(stage="leaving")
         again.publish("state", engine.session.state.model_dump_json())
-        person.wait_for("Goodbye")
+        person.wait_for("Shutting down")
         again.close(seconds=0)
 
 
@@ -174,10 +174,10 @@ def test_line_by_line_on_a_dumb_terminal(engine: Engine) -> None:
             "m menu)": "",
             "Layout [1]:": "",
             "Disks (": "2",
-            "Use of each disk": "",
+            "Size per disk": "",
             "Swap": "",
-            "Root at most": "",
-            "Thin pool": "",
+            "Max. root size": "",
+            "Max. thin pool": "",
         }
         for question, typed in answers.items():
             person.wait_for(question)
@@ -185,7 +185,7 @@ def test_line_by_line_on_a_dumb_terminal(engine: Engine) -> None:
         person.wait_until(
             lambda: "SER-SDB" in str(engine.session.draft["disk-setup"]), "the other disk"
         )
-        person.wait_for("/dev/sdb  32 GiB: ALL OF IT IS ERASED")
+        person.wait_for("/dev/sdb  32 GiB: ALL DATA WILL BE ERASED")
         assert b"\x1b" not in person.raw
         person.press("b", "enter")
         person.wait_for("1/7")
@@ -210,7 +210,7 @@ def test_a_shell_keeps_the_console(
             person.press("f10")
             person.go_to("< Shell >")
         person.press("enter")
-        person.wait_for("exit leads back")
+        person.wait_for("Type exit to return")
         person.press("echo $((6 * 7))", "enter")
         person.wait_for("42")
         assert len(attached) == 1 and attached[0] not in gone
@@ -232,7 +232,7 @@ def test_keys_do_not_wait_for_the_engine(engine: Engine, monkeypatch: pytest.Mon
         person.wait_for("Search")
         person.press("swiss g", "enter")
         person.wait_until(lambda: "Swiss German" in person.text(), "the choice")
-        person.go_to("Try the keyboard")
+        person.go_to("Test the keyboard")
         person.press("abc")
         person.wait_for("[abc")
         person.press("f9")
@@ -258,7 +258,7 @@ def test_the_next_page_comes_when_what_was_typed_is_checked(
         for page in ("6/7", "5/7"):
             person.press("f8")
             person.wait_for(page)
-        person.go_to("Name with domain")
+        person.go_to("Hostname (FQDN)")
         person.press(*["backspace"] * 30, "x")
         person.wait_for('"x" is given')
         monkeypatch.setattr("installer.session.session.look_ahead", slowly)
