@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from installer.session.draft import HIDDEN
-from installer.ui.page import Choice, Effects, Field, Option, Page, Text
+from installer.ui.page import Choice, Effects, Field, Option, Page, Remember, Text
 from installer.ui.text import _
 from installer.ui.view import View
 
@@ -53,7 +53,11 @@ def _fields(view: View, mode: str) -> Iterator[Field]:
             "token",
             _("Join token (set)") if known else _("Join token"),
             view.memory.get("token", ""),
-            lambda text: (view.set(("cluster", "token"), text.strip() or None),),
+            # The state masks the token, so the field needs a local copy to keep its text.
+            lambda text: (
+                Remember("token", text),
+                view.set(("cluster", "token"), text.strip() or None),
+            ),
             view.problem("cluster", "token"),
             secret=True,
             normal=str,
@@ -61,7 +65,8 @@ def _fields(view: View, mode: str) -> Iterator[Field]:
 
 
 def _choose(view: View, mode: str) -> Effects:
-    return (view.set(("cluster",), None if mode == "none" else {"mode": mode}),)
+    table = None if mode == "none" else {"mode": mode}
+    return (Remember("token", ""), view.set(("cluster",), table))
 
 
 def _blocked(view: View, mode: str) -> str:

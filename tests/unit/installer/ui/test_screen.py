@@ -6,7 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from installer.session.protocol import Stage, State
+from installer.session.protocol import Set, Stage, State
+from installer.ui.page import Go
 from installer.ui.screen import Screen
 from tests.unit.installer.hall import Hall
 
@@ -75,3 +76,17 @@ def test_a_list_is_searched_by_typing(hall: Hall) -> None:
     assert "Belgium" in drawn(screen)
     screen.key("esc")
     assert "Search" not in drawn(screen)
+
+
+def test_a_join_token_can_arrive_one_character_at_a_time(hall):
+    """On a serial console, the engine replies between the characters of a pasted token."""
+    person = hall.enter("ttyS0")
+    hall.ask(Set(path=("cluster",), value={"mode": "join"}))
+    screen = Screen(person)
+    screen.apply((Go("cluster"),))
+    screen.key("tab")
+    for key in "a-long-token":
+        drawn(screen)
+        screen.widget.keypress(SIZE, key)
+    assert hall.session.draft["cluster"]["token"] == "a-long-token"
+    assert "a-long-token" not in drawn(screen)
