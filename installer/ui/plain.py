@@ -6,11 +6,12 @@ import os
 import select
 import sys
 from collections.abc import Sequence
+from contextlib import nullcontext
 
 from installer.ui.client import Connection
 from installer.ui.dialogue import Dialogue
 from installer.ui.page import Bar, Button, Choice, Do, Drawing, Effects, Field, Go, Many, Page, Text
-from installer.ui.terminal import Terminal
+from installer.ui.terminal import Terminal, without_echo
 from installer.ui.text import _
 
 CHUNK_BYTES = 4096
@@ -90,7 +91,8 @@ class Plain:
     def _ask_text(self, page: Page, field: Text) -> None:
         shown = "" if field.secret else f" [{field.value}]"
         while True:
-            typed = self._read(page, f"{field.label}{shown}: ")
+            with without_echo() if field.secret else nullcontext():
+                typed = self._read(page, f"{field.label}{shown}: ")
             if not typed:
                 return
             self._apply(page, field.change("" if typed == "-" else typed))

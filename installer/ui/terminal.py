@@ -6,6 +6,8 @@ import os
 import re
 import sys
 import termios
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -63,6 +65,25 @@ def kernel_consoles(active: Path = ACTIVE) -> frozenset[str]:
     except OSError:
         return frozenset()
     return frozenset("tty1" if name == "tty0" else name for name in names)
+
+
+@contextmanager
+def without_echo() -> Iterator[None]:
+    """Hide what the user types during the block, except for the newline."""
+    if not sys.stdin.isatty():
+        yield
+        return
+    original = termios.tcgetattr(sys.stdin)
+    input_flags, output_flags, control_flags, local_flags, *rest = original
+    local_flags = local_flags & ~termios.ECHO | termios.ECHONL
+    hidden = [input_flags, output_flags, control_flags, local_flags, *rest]
+    termios.tcsetattr(sys.stdin, termios.TCSANOW, hidden)
+    try:
+        yield
+    finally:
+        # This fails if the terminal has been disconnected.
+        with suppress(termios.error):
+            termios.tcsetattr(sys.stdin, termios.TCSANOW, original)
 
 
 def _is_plain() -> bool:

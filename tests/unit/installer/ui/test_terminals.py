@@ -14,6 +14,7 @@ from installer.inventory.model import Inventory
 from installer.plan.model import Plan
 from installer.report.events import INSTALLATION, Event, Report
 from installer.report.server import EventServer
+from installer.rescue.plan import InstalledSystem
 from installer.session.draft import Document
 from installer.session.outlook import Outlook, look_ahead, steps_of
 from installer.session.protocol import Start
@@ -189,6 +190,20 @@ def test_line_by_line_on_a_dumb_terminal(engine: Engine) -> None:
         assert b"\x1b" not in person.raw
         person.press("b", "enter")
         person.wait_for("1/7")
+
+
+def test_the_line_mode_does_not_echo_a_password(engine):
+    system = InstalledSystem(name="node1", device="/dev/sda3", storage="ext4", place="/rescue")
+    engine.session.update(stage="rescue", systems=(system,))
+    with terminal(engine.path, "dumb") as person:
+        person.wait_for("Shell in node1? [y/N]")
+        person.press("enter")
+        person.wait_for("New root password:")
+        person.press(PASSWORD, "enter")
+        person.wait_for("Unmount node1? [y/N]")
+        person.press("no")
+        person.wait_for("[y/N] no")
+        assert PASSWORD.encode() not in person.raw
 
 
 @pytest.mark.parametrize("kind", ["vt220", "dumb"])
