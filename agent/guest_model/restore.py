@@ -71,8 +71,12 @@ def confine(vm: Vm) -> Vm:
         loader.set("readonly", "yes")
     for source in root.findall("devices/interface[@type='direct']/source[@mode='passthrough']"):
         source.set("mode", "bridge")
-    for tag in CHARACTER_DEVICES:
-        remove(root, f"devices/{tag}[@type='unix']", "source")
+    for device in root.findall("devices/*[@type='unix']"):
+        if device.tag in CHARACTER_DEVICES:
+            remove(device, ".", "source")
+            # libvirt chooses a path only for a virtio channel.
+            if device.tag != "channel" or attribute(device, "target", "type") != "virtio":
+                device.set("type", "pty")
     for element in root.findall("devices/graphics") + root.findall("devices/graphics/listen"):
         element.attrib.pop("socket", None)
     return Vm(serialize(root))

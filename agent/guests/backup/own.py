@@ -68,6 +68,10 @@ def definition(name: str) -> tuple[str, bool]:
 
 def read_stored(name: str, xml: str) -> Vm:
     """Return the definition of the VM's next start, with secrets. xml: from `definition`."""
+    copy = copy_of(key("vm", name))
+    # libvirt has only the running state of an HA-managed VM, with this node's CPU model.
+    if copy.exists() and name not in hypervisor.persistent():
+        return Vm(copy.read_text())
     return Vm(hypervisor.read_definition(name, stored=True) or xml)
 
 

@@ -12,6 +12,7 @@ from typing import assert_never
 from pydantic import TypeAdapter, ValidationError
 
 from agent.core import formats
+from agent.core.bounded import read_bounded
 from agent.core.command import run
 from agent.guests.containers.model import (
     CONFIGURATION,
@@ -29,6 +30,7 @@ from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 
 INTERFACES = Path("/sys/class/net")
 RESOLVER = Path("/etc/resolv.conf")
+MAX_RECORD_BYTES = 1 << 20
 _OBJECT = TypeAdapter(dict[str, object])
 # The block of addresses that LXC's own tools take network cards from.
 MAC_PREFIX = "00:16:3e"
@@ -189,9 +191,9 @@ def record_in(folder: Path) -> Record:
     """The record of a container, or of its backup. Raises SlipwayError."""
     path = folder / RECORD
     try:
-        data = _OBJECT.validate_json(path.read_bytes())
+        data = _OBJECT.validate_json(read_bounded(path, MAX_RECORD_BYTES))
         return Record.model_validate(formats.opened(data, path))
-    except (ValidationError, OSError) as error:
+    except ValidationError as error:
         raise ContainerError(f"the container's record is damaged: {error}", where=str(path)) from (
             error
         )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import stat
+import tarfile
 from contextlib import contextmanager
 
 import pytest
@@ -149,3 +150,27 @@ def test_backup_and_clone_name_the_subvolumes_that_they_lack(root, tmp_path, cap
         "warning: mail: not in the backup: btrfs subvolume /machines",
         "warning: post: left out of the clone: btrfs subvolume /machines",
     ]
+
+
+@pytest.mark.parametrize("kind", [tarfile.SYMTYPE, tarfile.LNKTYPE, tarfile.REGTYPE])
+def test_an_archive_cannot_change_a_neighbouring_container(root, tmp_path, kind):
+    """All containers share one range of ids, so permissions do not separate them."""
+    (root / "letter").write_text("mine")
+    run(["chown", "--recursive", f"{FIRST_ID}:{FIRST_ID}", root])
+    before, new, outside = describe_tree(root), root.with_name("container-new"), f"../{root.name}"
+    members = {
+        tarfile.SYMTYPE: [("out", kind, outside), ("out/letter", tarfile.REGTYPE, "")],
+        tarfile.LNKTYPE: [("out", kind, f"{outside}/letter")],
+        tarfile.REGTYPE: [(f"{outside}/letter", kind, "")],
+    }
+    with tarfile.open(tmp_path / "root.tar", "w") as archive:
+        for name, member_kind, target in members[kind]:
+            member = tarfile.TarInfo(name)
+            member.type, member.linkname = member_kind, target
+            archive.addfile(member)
+    run(["zstd", tmp_path / "root.tar"])
+    run(["btrfs", "subvolume", "create", new])
+    (FOLDER / "new").mkdir()
+    with pytest.raises(CommandFailed):
+        perform(guest.restore(tmp_path / "root.tar.zst", new))
+    assert describe_tree(root) == before

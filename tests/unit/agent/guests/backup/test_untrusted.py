@@ -35,6 +35,7 @@ DEVICES = f"""
 <filesystem><source dir='{OUTSIDE}'/><target dir='root'/></filesystem>
 <serial type='file'><source path='{OUTSIDE}'/></serial>
 <serial type='pty'><log file='{OUTSIDE}'/></serial>
+<serial type='unix'><source mode='bind' path='/run/libvirt/qemu/outside'/></serial>
 <channel type='unix'><source mode='connect' path='/run/libvirt/qemu/outside'/>
 <target type='virtio' name='a'/></channel>
 <interface type='bridge'><source bridge='vmbr0'/><rom file='{OUTSIDE}'/></interface>

@@ -197,7 +197,7 @@ def test_a_lun_is_restored_as_a_disk_of_its_own(tmp_path):
         made = back_up("db", tmp_path)
     finally:
         run(["losetup", "--detach", device])
-    assert (made / "sda.copy.data").read_bytes() == data.read_bytes()
+    run(["cmp", made / "sda.copy.data", data])
     work.restore("db", tmp_path, None, "copy", show=False)
     assert device not in read_vm("copy").xml
     run(["qemu-img", "compare", "-f", "qcow2", "-F", "raw", IMAGES / "copy-sda.qcow2", data])
