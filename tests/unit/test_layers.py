@@ -6,6 +6,7 @@ import ast
 import re
 from collections.abc import Iterator
 from functools import cache
+from graphlib import TopologicalSorter
 
 import pytest
 
@@ -111,3 +112,13 @@ def test_no_room_knows_one_below_it(imports: list[tuple[str, str]]) -> None:
         if order.index(_room(known)) > order.index(_room(module))
     ]
     assert wrong == []
+
+
+def test_the_installer_has_no_import_cycles(imports: list[tuple[str, str]]) -> None:
+    """Imports that only the type checker sees count too."""
+    graph = TopologicalSorter()
+    for module, known in imports:
+        if module.startswith("installer."):
+            graph.add(module, known)
+    # This raises CycleError, which names the modules.
+    assert list(graph.static_order())
