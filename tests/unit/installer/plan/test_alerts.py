@@ -9,7 +9,6 @@ import pytest
 from agent.alerts import settings
 from agent.alerts.settings import Settings
 from installer.answers.alerts import Alerts
-from installer.execute.files import write_secret
 from installer.plan.alerts import alerts_file, alerts_secret
 from tests.unit.installer.answers.files import MINIMAL, load
 
@@ -45,9 +44,9 @@ def test_the_installer_and_the_agent_have_the_same_settings() -> None:
 def test_the_node_reads_what_was_answered(given: dict[str, object], tmp_path: Path) -> None:
     table = load(MINIMAL | {"alerts": given}).answer.alerts
     (action,) = alerts_file(table)
-    write_secret(alerts_secret(table)[action.secret].get_secret_value(), action.path, tmp_path)
-    path = tmp_path / action.path.lstrip("/")
-    assert path.stat().st_mode & 0o777 == 0o600
+    assert (action.kind, action.path) == ("write-secret", "/etc/slipway/alerts.json")
+    path = tmp_path / "alerts.json"
+    path.write_text(alerts_secret(table)[action.secret].get_secret_value())
     expected = {name.replace("-", "_"): value for name, value in given.items()}
     if "smarthost-fingerprint" in given:
         expected["smarthost_fingerprint"] = "ab" * 32

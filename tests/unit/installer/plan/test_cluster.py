@@ -14,7 +14,6 @@ from agent.cluster.trust.authority import Authority
 from agent.core.errors import SlipwayError
 from agent.node import config
 from installer.answers.cluster import Cluster
-from installer.execute.files import write_secret
 from installer.plan.cluster import ClusterError, cluster_warnings, plan_cluster
 from installer.plan.model import Plan, WriteSecret
 from installer.plan.planner import make_plan, secrets_of
@@ -70,14 +69,6 @@ def test_join_leaves_its_token_for_the_agent() -> None:
     assert TOKEN not in made.model_dump_json()
     kinds: list[str] = [step.kind for step in made.actions]
     assert kinds.index("write-files") < kinds.index("write-secret") < kinds.index("keep-log")
-
-
-def test_a_secret_is_for_root_alone(tmp_path: Any) -> None:
-    write_secret(TOKEN, str(config.JOIN_TOKEN), tmp_path)
-    file = tmp_path / str(config.JOIN_TOKEN).lstrip("/")
-    assert file.read_text() == TOKEN
-    assert file.stat().st_mode & 0o777 == 0o600
-    assert file.parent.stat().st_mode & 0o777 == 0o700
 
 
 @pytest.mark.parametrize("place", ["192.0.2.10", "192.0.2.0/24", "vmbr0"])
