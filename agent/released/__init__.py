@@ -1,1 +1,1 @@
-"""Adapters for released signatures. Only the aliases in agent.released_names refer to them."""
+"""Aliases for released names, and adapters for released signatures."""

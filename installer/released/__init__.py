@@ -1,1 +1,1 @@
-"""Adapters for released signatures. Only the aliases in agent.released_names refer to them."""
+"""Adapters for released signatures. Only the aliases in agent.released.aliases refer to them."""

@@ -72,7 +72,7 @@ def test_current_code_imports_no_adapter(imports: list[tuple[str, str]]) -> None
 
 def _is_adapter(module: str) -> bool:
     """Adapters for released signatures may import anything, so the table does not list them."""
-    return module.split(".")[1:2] == ["released"]
+    return module.split(".")[1:2] in (["released"], ["released_names"])
 
 
 def _allows(rule: str, module: str) -> bool:

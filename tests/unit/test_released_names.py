@@ -72,7 +72,7 @@ def test_a_module_that_was_renamed_twice_has_the_names_of_both_versions(tmp_path
     monkeypatch.syspath_prepend(tmp_path)
     monkeypatch.setitem(released_names.MODULES, "first", "second")
     monkeypatch.setitem(released_names.MODULES, "second", "third")
-    aliases = {"see": ("third", "look"), "look": ("third", "read")}
+    aliases = {"see": "third.look", "look": "read"}
     monkeypatch.setitem(released_names.NAMES, "third", aliases)
     try:
         first, second = map(importlib.import_module, ("first", "second"))
