@@ -17,7 +17,7 @@ from tests.lab import iso
 pytestmark = pytest.mark.lab
 
 CACHE = Path(os.environ["SLIPWAY_CACHE"])
-# How each kind of image or archive is unpacked: "$1" into the new folder "$2". "$3" is a node's tree.
+# How each kind of image is unpacked: "$1" into the new folder "$2". "$3" is a node's tree.
 UNPACK = {
     "*.squashfs": 'unsquashfs -quiet -no-progress -no-xattrs -dest "$2" "$1"',
     "initrd.img": '"$3/usr/bin/unmkinitramfs" "$1" "$2"',
