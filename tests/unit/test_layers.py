@@ -13,6 +13,7 @@ import pytest
 from tests.places import TOP
 
 PROGRAMS = ("agent", "installer", "image")
+IMPORT_HOOK = "agent.released_names"
 PAGE = TOP / "docs/architecture.md"
 
 
@@ -62,7 +63,7 @@ def _imports(module: str) -> Iterator[str]:
 @pytest.fixture(scope="module")
 def imports() -> list[tuple[str, str]]:
     """Each module with one that it imports."""
-    current = [module for module in FILES if not _is_adapter(module)]
+    current = [module for module in FILES if not _is_adapter(module) and module != IMPORT_HOOK]
     return [(module, known) for module in current for known in _imports(module)]
 
 
@@ -72,7 +73,7 @@ def test_current_code_imports_no_adapter(imports: list[tuple[str, str]]) -> None
 
 def _is_adapter(module: str) -> bool:
     """Adapters for released signatures may import anything, so the table does not list them."""
-    return module.split(".")[1:2] in (["released"], ["released_names"])
+    return module.split(".")[1:2] == ["released"]
 
 
 def _allows(rule: str, module: str) -> bool:
