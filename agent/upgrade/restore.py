@@ -52,15 +52,14 @@ def plan_restore(old: Path, root: Path) -> list[str]:
     """Return the paths to roll back, relative to a root, each after its directory."""
     before, after = read_conffiles(old), read_conffiles(root)
     paths = {*list_owned(old), *list_owned(root)} - before.keys() - after.keys()
-    # Elsewhere the administrator may have replaced a package's directory with a link.
-    paths = {x for x in paths if x.startswith(REINSTALLABLE) or not _is_replaced(old, root, x)}
     paths.update(path for tree in (old, root) for top in GENERATED for path in _walk(tree, top))
     paths.update(
         path
         for path in before.keys() | after.keys()
         if before.get(path) != after.get(path) and _read_digest(root / path) == after.get(path)
     )
-    return sorted(path for path in paths if not path.startswith(LOADERS))
+    changed = (x for x in paths if _identify(old, x) != _identify(root, x))
+    return sorted(x for x in changed if not x.startswith(LOADERS) and not _is_moved(old, root, x))
 
 
 def list_owned(root: Path) -> Iterator[str]:
@@ -150,9 +149,6 @@ def _keep(target: Path, kept: Path | None) -> None:
 
 def _is_same(source: Path, target: Path) -> bool:
     one, other = source.lstat(), target.lstat()
-    # A snapshot has the same inodes, and no program can set their change time.
-    if (one.st_ino, one.st_ctime_ns) == (other.st_ino, other.st_ctime_ns):
-        return True
     if any(getattr(one, x) != getattr(other, x) for x in ("st_mode", "st_uid", "st_gid")):
         return False
     if source.is_symlink():
@@ -160,8 +156,19 @@ def _is_same(source: Path, target: Path) -> bool:
     return one.st_mtime_ns == other.st_mtime_ns and filecmp.cmp(source, target, shallow=False)
 
 
-def _is_replaced(old: Path, root: Path, path: str) -> bool:
-    return {_read_type(old / path), _read_type(root / path)} == {stat.S_IFDIR, stat.S_IFLNK}
+def _identify(root: Path, path: str) -> tuple[int, int] | None:
+    """A snapshot has the same inodes as its origin, and no program can set their change time."""
+    try:
+        found = os.lstat(f"{root}/{path}")
+    except (FileNotFoundError, NotADirectoryError):
+        return None
+    return found.st_ino, found.st_ctime_ns
+
+
+def _is_moved(old: Path, root: Path, path: str) -> bool:
+    """Whether the administrator has replaced a package's directory with a link, or the reverse."""
+    kinds = {_read_type(old / path), _read_type(root / path)}
+    return kinds == {stat.S_IFDIR, stat.S_IFLNK} and not path.startswith(REINSTALLABLE)
 
 
 def _is_inside(root: Path, path: str) -> bool:
@@ -175,8 +182,9 @@ def _is_inside(root: Path, path: str) -> bool:
 def _walk(root: Path, top: str) -> Iterator[str]:
     yield top
     if _read_type(root / top) == stat.S_IFDIR:
-        for name in os.listdir(root / top):
-            yield from _walk(root, f"{top}/{name}")
+        for folder, folders, files in os.walk(root / top):
+            relative = os.path.relpath(folder, root)
+            yield from (f"{relative}/{name}" for name in (*folders, *files))
 
 
 def _read_type(path: Path) -> int:
