@@ -34,7 +34,7 @@ else:
     package.make_package(top, stack, folder)
 node.write_image = lambda *_: None
 node.squashfs_arguments = lambda *_: ["true"]
-node.make_node(load(stack), packages, package.package_file(folder), folder, print)
+node.make_node(load(stack), packages, next(folder.glob("slipway_*.deb")), folder, print)
 """
 
 
@@ -76,7 +76,7 @@ def _source(version: str, folder: Path) -> Iterator[Path]:
     if run([*git, "cat-file", "-e", commit], cwd=TOP, check=False).status != 0:
         pytest.skip(f"the checkout has no commit {commit}")
     packed = subprocess.run(
-        [*git, "archive", commit], cwd=TOP, check=True, capture_output=True
+        [*git, "-c", "tar.umask=022", "archive", commit], cwd=TOP, check=True, capture_output=True
     ).stdout
     source = folder / "source"
     source.mkdir(parents=True, exist_ok=True)

@@ -9,7 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
 from agent.core.template import TEMPLATES
 from agent.node.stack import load
 from agent.upgrade.restore import list_owned
@@ -29,6 +28,14 @@ STATE = {
 }
 # Older releases wrote into these files of Debian's what drop-ins say now. They stay for a rollback.
 EDITED = {"etc/default/pacemaker", "etc/default/pcsd"}
+# What the image of a release had and later ones lack, among it the mirror that it was built from.
+LEFT = {
+    "0.1.0": {
+        "etc/apt/sources.list.d/0000sources.list",
+        "etc/mailname",
+        "usr/lib/firmware/ctefx.bin",
+    }
+}
 
 
 @pytest.fixture(scope="module")
@@ -81,4 +88,5 @@ def test_an_upgraded_node_equals_a_fresh_one(old: str, built: Path) -> None:
             run_inside(upgraded, ["dpkg", "--install", *(f"/tmp/{name}" for name in debs)])
         names = list_files(before, changed, built / "layer") - STATE - EDITED
         different = {x for x in names if describe(upgraded / x) != describe(fresh / x)}
-        assert different == set(), run(["diff", "-r", fresh / "etc", upgraded / "etc"], check=False)
+        # Images are built without documentation.
+        assert {x for x in different if not x.startswith("usr/share/doc/")} == LEFT.get(old, set())
