@@ -263,6 +263,8 @@ def test_a_restore_on_another_node_keeps_the_state(guest: Guest) -> None:
     source.run(["virsh", "undefine", "win", "--nvram", "--tpm"])
     wait_for_owner(target, "win", "")
     target.run(["slipway", "backup", "restore", "win", "--from", f"{NAS}/backups"])
+    # A restore omits files that the VM would write on the node, and the test reads this one.
+    target.run(["virt-xml", "win", "--edit", "--serial", f"log.file={LOGS}/win.log"])
     guest.forget_consoles()
     target.run(["virsh", "start", "win"])
     wait_running(target, "win")
