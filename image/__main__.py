@@ -26,13 +26,13 @@ NEW_KEY = """Created a new site key, {path}. Back up its directory.
 def build(options: argparse.Namespace) -> int:
     """Build the ISO into out/."""
     from agent.node import stack
-    from image import refresh
-    from image.build import Build, release_epoch
-    from image.cache import Cache
-    from image.progress import Progress
+    from image.core.cache import Cache
+    from image.core.progress import Progress
+    from image.core.site_keys import SiteKeys
+    from image.pipeline import refresh
+    from image.pipeline.build import Build, release_epoch
+    from image.pipeline.steps import Steps
     from image.serve.out import OUT
-    from image.site_keys import SiteKeys
-    from image.steps import Steps
 
     cache = Path(os.environ["SLIPWAY_CACHE"])
     stack_file = TOP / "image/stacks/kvm-ha.toml"
@@ -56,7 +56,7 @@ def build(options: argparse.Namespace) -> int:
 
 def make_parser(prog: str = PROG) -> argparse.ArgumentParser:
     """The whole command line."""
-    from image import inspect_iso, prepare
+    from image.media import inspect_iso, prepare
     from image.serve import cli as serve
 
     parser = argparse.ArgumentParser(prog=prog)

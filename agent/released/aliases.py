@@ -62,7 +62,34 @@ MODULES = {
     "agent.systemd": "agent.node.systemd",
     "agent.templates": "agent.guests.templates",
     "agent.webhook": "agent.first_boot.webhook",
+    "image.administrator_package": "image.admin.admin_deb",
+    "image.build": "image.pipeline.build",
+    "image.cache": "image.core.cache",
+    "image.changelog": "image.core.changelog",
+    "image.code": "image.core.code_digest",
+    "image.deb": "image.packaging.deb",
+    "image.debian_template": "image.rootfs.debian_template",
+    "image.finished_iso": "image.media.iso_reader",
+    "image.inspect_iso": "image.media.inspect_iso",
+    "image.iso": "image.media.iso",
+    "image.live": "image.rootfs.live",
+    "image.manual": "image.packaging.manpages",
+    "image.mark": "image.media.iso_id",
+    "image.metapackage": "image.packaging.metapackage",
+    "image.netboot": "image.media.netboot",
     "image.netboot_scripts": "image.serve.netboot_scripts",
+    "image.new_mark": "image.media.iso_id_rewrite",
+    "image.node": "image.rootfs.node",
+    "image.package": "image.packaging.agent_deb",
+    "image.packages": "image.rootfs.base",
+    "image.prepare": "image.media.prepare",
+    "image.progress": "image.core.progress",
+    "image.release": "image.packaging.repository",
+    "image.site_keys": "image.core.site_keys",
+    "image.steps": "image.pipeline.steps",
+    "image.tree": "image.core.chroot",
+    "image.wheel": "image.admin.wheel",
+    "image.zfs": "image.rootfs.zfs",
     "installer.answers.hosts": "agent.core.values",
     "installer.command_line": "installer.core.command_line",
     "installer.download": "installer.core.download",
@@ -186,15 +213,19 @@ NAMES = {
     "agent.storages.users": {
         "is_on": "agent.released.guest_model.is_on",
     },
-    "image.debian_template": {
+    "image.media.netboot": {
+        "link_tree": "image.core.hard_links.link_tree",
+        "place": "link_or_copy",
+        "place_tree": "image.core.hard_links.link_tree",
+    },
+    "image.packaging.agent_deb": {
+        "path_in": "package_file",
+    },
+    "image.rootfs.debian_template": {
         "release": "debian_version",
     },
-    "image.netboot": {
-        "place": "link_or_copy",
-        "place_tree": "link_tree",
-    },
-    "image.package": {
-        "path_in": "package_file",
+    "image.rootfs.zfs": {
+        "place_modules": "add_modules",
     },
     "image.serve.machines": {
         "absorb": "merge",
@@ -208,9 +239,6 @@ NAMES = {
     },
     "image.serve.states": {
         "after": "next_standing",
-    },
-    "image.zfs": {
-        "place_modules": "add_modules",
     },
     "installer.report.lines": {
         "line": "event_line",

@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from agent.core.command import Result, run
-from image.package import LIBRARY
-from image.tree import run_inside, system_mounts
+from image.core.chroot import run_inside, system_mounts
+from image.packaging.agent_deb import LIBRARY
 from tests.cluster.laboratory import Laboratory
 from tests.cluster.node import Node
 from tests.cluster.tree import template

@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from agent.core.command import run
-from image.cache import Cache, Step
-from image.site_keys import SiteKeys
+from image.core.cache import Cache, Step
+from image.core.site_keys import SiteKeys
 from tests.cluster.tree import CACHE, TOP, layers
 
 # The releases from which nodes can be upgraded, as docs/upgrade.md promises.

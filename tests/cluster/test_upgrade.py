@@ -11,10 +11,10 @@ import pytest
 
 from agent.core.command import run
 from agent.upgrade.releases import REPOSITORY, on_medium
-from image import package, release
-from image.metapackage import Metapackage, make_metapackage
-from image.site_keys import SiteKeys
-from image.version import compose_version, read_source_date
+from image.core.site_keys import SiteKeys
+from image.core.version import compose_version, read_source_date
+from image.packaging import agent_deb, repository
+from image.packaging.metapackage import Metapackage, make_metapackage
 from tests.cluster import replicas
 from tests.cluster.busy import UNITS, all_are_home, busy_members
 from tests.cluster.guests import Shell
@@ -48,11 +48,11 @@ def publish_build(folder: Path, number: int) -> str:
     """
     keys, made = SiteKeys(Path(os.environ["SLIPWAY_KEYS"])), folder / f"build{number}"
     version = compose_version(read_source_date(TOP), number, keys.read_date())
-    package.make_packages(TOP, TOP / "image/stacks/kvm-ha.toml", keys, made, version, layers()[1])
+    agent_deb.make_packages(TOP, TOP / "image/stacks/kvm-ha.toml", keys, made, version, layers()[1])
     make_metapackage(Metapackage(FIXED, str(number), "has security updates"), ["libc6"], TOP, made)
     debs = sorted(made.glob("*.deb"))
-    release.make_release(release.derive_name(debs), debs, keys, made, "trixie")
-    release.publish_release(made, folder / REPOSITORY)
+    repository.make_release(repository.derive_name(debs), debs, keys, made, "trixie")
+    repository.publish_release(made, folder / REPOSITORY)
     return version
 
 
@@ -119,7 +119,7 @@ def test_the_cluster_is_upgraded_and_its_guests_run_on(
     assert first.run(["slipway", "--version"]).stdout == f"slipway {old}\n"
     debs = [builds / f"build1/{FIXED}_1_all.deb"]
     # 0.1.0 has no upgrade command.
-    debs += [package.package_file(builds / "build1")] if old == "0.1.0" else []
+    debs += [agent_deb.package_file(builds / "build1")] if old == "0.1.0" else []
     for node in members:
         place = node.root / "etc/systemd/system/slipway-agent.service.d/laboratory.conf"
         place.parent.mkdir()

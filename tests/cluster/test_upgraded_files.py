@@ -12,9 +12,10 @@ import pytest
 from agent.core.template import TEMPLATES
 from agent.node.stack import load
 from agent.upgrade.restore import list_owned
-from image import node, package
-from image.site_keys import SiteKeys
-from image.tree import overlay, run_inside, system_mounts
+from image.core.chroot import overlay, run_inside, system_mounts
+from image.core.site_keys import SiteKeys
+from image.packaging import agent_deb
+from image.rootfs import node
 from tests.cluster.released import released_layer
 from tests.cluster.tree import CACHE, TOP, layers
 
@@ -44,10 +45,10 @@ def built() -> Iterator[Path]:
     folder, packages = CACHE.parent / "lab-files", layers()[1]
     shutil.rmtree(folder, ignore_errors=True)
     keys = SiteKeys(Path(os.environ["SLIPWAY_KEYS"]))
-    package.make_packages(TOP, STACK, keys, folder, debian=packages)
+    agent_deb.make_packages(TOP, STACK, keys, folder, debian=packages)
     with pytest.MonkeyPatch.context() as patched:
         patched.setattr(node, "write_image", lambda *_: None)
-        node.make_node(load(STACK), packages, package.package_file(folder), folder, print)
+        node.make_node(load(STACK), packages, agent_deb.package_file(folder), folder, print)
     yield folder
     shutil.rmtree(folder)
 

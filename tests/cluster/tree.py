@@ -11,7 +11,7 @@ from pathlib import Path
 
 from agent.core.command import run
 from agent.core.template import TEMPLATES
-from image.package import LIBRARY, NODE_TEMPLATES, copy_agent, render_package
+from image.packaging.agent_deb import LIBRARY, NODE_TEMPLATES, copy_agent, render_package
 
 TOP = Path(__file__).resolve().parents[2]
 CACHE = Path(os.environ.get("SLIPWAY_CACHE", "/var/cache/slipway")) / "steps"

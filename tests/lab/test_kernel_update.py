@@ -12,11 +12,11 @@ import pytest
 
 from agent.core.command import run
 from agent.core.files import write_atomically
-from image.cache import Cache, Step
-from image.packages import ZFS_VERSION
-from image.site_keys import SiteKeys
-from image.tree import ARCHIVES, apt_install, kernel_version, overlay, system_mounts
-from image.zfs import Compiled, make_zfs_modules, make_zfs_packages, modules_package
+from image.core.cache import Cache, Step
+from image.core.chroot import ARCHIVES, apt_install, kernel_version, overlay, system_mounts
+from image.core.site_keys import SiteKeys
+from image.rootfs.base import ZFS_VERSION
+from image.rootfs.zfs import Compiled, make_zfs_modules, make_zfs_packages, modules_package
 from tests.lab.cells import install_cell
 from tests.lab.conftest import empty_folder
 from tests.lab.install import LOGIN_LIMIT, InstalledNode, power_off, wait_until_ready

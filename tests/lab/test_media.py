@@ -13,7 +13,7 @@ from typing import Literal
 
 import pytest
 
-from image.prepare import Wanted, prepare
+from image.media.prepare import Wanted, prepare
 from tests.lab.accelerator import own_time
 from tests.lab.answers import answer, as_toml
 from tests.lab.arguments import Accelerator

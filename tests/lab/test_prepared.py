@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from image.prepare import Wanted, prepare
+from image.media.prepare import Wanted, prepare
 from tests.lab.answers import FQDN, PASSWORD, answer, as_toml
 from tests.lab.arguments import Accelerator
 from tests.lab.conftest import LAYOUT

@@ -12,9 +12,9 @@ import pytest
 
 from agent.upgrade.old_system import REPLACED
 from agent.upgrade.releases import REPOSITORY
-from image.deb import MAINTAINER, make_deb
-from image.release import make_release
-from image.site_keys import SiteKeys
+from image.core.site_keys import SiteKeys
+from image.packaging.deb import MAINTAINER, make_deb
+from image.packaging.repository import make_release
 from tests.lab.accelerator import own_time
 from tests.lab.answers import answer
 from tests.lab.arguments import Accelerator

@@ -18,10 +18,10 @@ from agent.core.errors import CommandTimeout
 from agent.upgrade.model import NODE, Progress
 from agent.upgrade.releases import REPOSITORY
 from agent.upgrade.work import OWN
-from image.deb import MAINTAINER, make_deb
-from image.package import package_file
-from image.release import make_release
-from image.site_keys import SiteKeys
+from image.core.site_keys import SiteKeys
+from image.packaging.agent_deb import package_file
+from image.packaging.deb import MAINTAINER, make_deb
+from image.packaging.repository import make_release
 from tests.cluster.released import released_iso
 from tests.lab import writers
 from tests.lab.accelerator import own_time

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from agent.core.command import run
-from image.site_keys import SiteKeys
+from image.core.site_keys import SiteKeys
 from tests.lab.answers import ADDRESS, answer
 from tests.lab.arguments import FIRMWARE, Accelerator
 from tests.lab.install import LOGIN_LIMIT, install, node_spec, wait_until_ready

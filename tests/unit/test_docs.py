@@ -12,7 +12,7 @@ import pytest
 from agent.__main__ import make_parser as slipway
 from image import administrator
 from image.__main__ import make_parser as image
-from image.manual import commands_of
+from image.packaging.manpages import commands_of
 from installer.__main__ import make_parser as installer
 from tests.lab.__main__ import make_parser as lab
 from tests.places import TOP

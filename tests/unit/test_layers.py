@@ -115,11 +115,12 @@ def test_no_room_knows_one_below_it(imports: list[tuple[str, str]]) -> None:
     assert wrong == []
 
 
-def test_the_installer_has_no_import_cycles(imports: list[tuple[str, str]]) -> None:
+@pytest.mark.parametrize("program", ["installer", "image"])
+def test_there_are_no_import_cycles(imports: list[tuple[str, str]], program: str) -> None:
     """Imports that only the type checker sees count too."""
     graph = TopologicalSorter()
     for module, known in imports:
-        if module.startswith("installer."):
+        if module.startswith(f"{program}."):
             graph.add(module, known)
     # This raises CycleError, which names the modules.
     assert list(graph.static_order())

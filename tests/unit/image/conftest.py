@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from agent.core import command
-from image.finished_iso import FinishedIso, read_iso
-from image.iso import Contents, make_iso
+from image.media.iso import Contents, make_iso
+from image.media.iso_reader import FinishedIso, read_iso
 from tests.unit.installer.answers.files import MINIMAL_TOML
 
 EPOCH = 1767225600

@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from agent.core.command import Argument, Result, run
-from image.cache import Cache, Step, file_sha256
-from image.tree import mmdebstrap_arguments, overlay, run_inside, system_mounts
+from image.core.cache import Cache, Step, file_sha256
+from image.core.chroot import mmdebstrap_arguments, overlay, run_inside, system_mounts
 
 CACHE = Path(os.environ["SLIPWAY_CACHE"])
 # What build.sh's own tree is.

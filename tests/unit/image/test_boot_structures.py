@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from agent.core.command import run
-from image.finished_iso import MARKER, FinishedIso, read_iso
-from image.prepare import Wanted, copy_arguments, prepare
+from image.media.iso_reader import MARKER, FinishedIso, read_iso
+from image.media.prepare import Wanted, copy_arguments, prepare
 from tests.unit.image.conftest import EPOCH
 from tests.unit.installer.answers.files import MINIMAL_TOML
 

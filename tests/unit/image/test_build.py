@@ -6,8 +6,8 @@ import json
 from pathlib import Path
 
 from agent.core.command import run
-from image.build import MANIFEST, is_published, publish
-from image.node import remove_idle_profiles
+from image.pipeline.build import MANIFEST, is_published, publish
+from image.rootfs.node import remove_idle_profiles
 
 
 def make_files(folder: Path) -> list[Path]:

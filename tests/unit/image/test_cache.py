@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from image.cache import KEPT, Cache, Step, content_id, digest_of
+from image.core.cache import KEPT, Cache, Step, content_id, digest_of
 
 
 def nothing(_: str) -> None:

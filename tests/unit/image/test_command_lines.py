@@ -8,10 +8,11 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from agent.node import stack
-from image.build import release_epoch
-from image.iso import Contents, esp_size_kib, xorriso_arguments
-from image.packages import mmdebstrap_arguments, package_names
-from image.tree import squashfs_arguments
+from image.core.chroot import squashfs_arguments
+from image.core.debian_archive import package_names
+from image.media.iso import Contents, esp_size_kib, xorriso_arguments
+from image.pipeline.build import release_epoch
+from image.rootfs.base import mmdebstrap_arguments
 from tests.places import TOP
 
 

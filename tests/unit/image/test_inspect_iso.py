@@ -10,9 +10,9 @@ from pydantic import SecretStr
 from agent import __version__
 from agent.core.command import run
 from image.__main__ import main
-from image.finished_iso import FinishedIso
-from image.inspect_iso import sizes
-from image.prepare import Wanted, copy_arguments, prepare
+from image.media.inspect_iso import sizes
+from image.media.iso_reader import FinishedIso
+from image.media.prepare import Wanted, copy_arguments, prepare
 from installer.answers.places import Preparation
 from tests.unit.installer.answers.files import MINIMAL_TOML
 

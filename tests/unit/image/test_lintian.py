@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from agent.core.command import run
-from image.administrator_package import make_administrator_package
-from image.package import make_packages
-from image.site_keys import SiteKeys
-from image.wheel import make_wheel, wheel_file
+from image.admin.admin_deb import make_administrator_package
+from image.admin.wheel import make_wheel, wheel_file
+from image.core.site_keys import SiteKeys
+from image.packaging.agent_deb import make_packages
 from tests.places import TOP
 
 # Warnings are not shown.

@@ -7,8 +7,9 @@ from pathlib import Path
 import pytest
 
 from agent.core.command import run
-from image import netboot
-from image.netboot import LIVE_IMAGES, link_tree, make_netboot
+from image.core.hard_links import link_tree
+from image.media import netboot
+from image.media.netboot import LIVE_IMAGES, make_netboot
 from image.serve.front import fill_tftp
 from image.serve.netboot_scripts import LIVE_SUMS, tree_of
 from installer.core.medium import FILE_NAMES

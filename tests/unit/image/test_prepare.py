@@ -12,8 +12,8 @@ from pydantic import SecretStr
 from agent.core.command import run
 from agent.core.errors import SlipwayError
 from image.__main__ import main
-from image.finished_iso import MARKER, FinishedIso, read_iso
-from image.prepare import SAME, Wanted, prepare
+from image.media.iso_reader import MARKER, FinishedIso, read_iso
+from image.media.prepare import SAME, Wanted, prepare
 from installer.answers import prepared
 from installer.answers.places import Preparation
 from tests.unit.installer.answers.files import MINIMAL_TOML
@@ -200,7 +200,7 @@ def test_a_copy_that_does_not_start_is_refused(
     built: FinishedIso, answer: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lost = ("-boot_image", "any", "discard")
-    monkeypatch.setattr("image.prepare.SAME", (*SAME, *lost))
+    monkeypatch.setattr("image.media.prepare.SAME", (*SAME, *lost))
     assert "what makes the ISO start" in refused(built.path, Wanted(answer), tmp_path / "new.iso")
 
 

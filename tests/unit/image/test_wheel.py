@@ -13,8 +13,8 @@ from zipfile import ZipFile
 import pytest
 
 from agent.core.command import Result, run
-from image.finished_iso import FinishedIso
-from image.wheel import make_wheel, wheel_file
+from image.admin.wheel import make_wheel, wheel_file
+from image.media.iso_reader import FinishedIso
 from tests.places import TOP
 from tests.serve import process
 from tests.serve.process import ANSWER

@@ -11,7 +11,7 @@ import pytest
 from agent.core.command import run
 from agent.core.errors import SlipwayError
 from agent.node.config import FIRST_BOOT, FIRST_BOOT_UNIT
-from image.prepare import read_program
+from image.media.prepare import read_program
 from installer.answers.hooks import FirstBoot
 from installer.answers.plain_text import plain_script
 from installer.answers.prepared import MAXIMUM_PROGRAM_BYTES

@@ -36,9 +36,9 @@ from agent.storages import images, registry
 from agent.storages.model import Nfs, Smb
 from agent.upgrade import old_system
 from agent.upgrade.roots import BtrfsRoot, LvmRoot, ZfsRoot
-from image.deb import MAINTAINER
-from image.manual import write_pages
-from image.package import render_package
+from image.packaging.agent_deb import render_package
+from image.packaging.deb import MAINTAINER
+from image.packaging.manpages import write_pages
 from image.serve import certificate, front
 from image.serve import netboot_scripts as scripts
 from image.serve.site import Dhcp, Server

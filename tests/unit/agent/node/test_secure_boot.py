@@ -6,7 +6,7 @@ from pathlib import Path
 
 from agent.core.command import run
 from agent.node.secure_boot import takes_modules
-from image.site_keys import SiteKeys
+from image.core.site_keys import SiteKeys
 
 # As Linux 6.12 lists it, with the name and the key's digest of each certificate.
 KEYS = """\

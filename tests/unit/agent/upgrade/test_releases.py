@@ -17,9 +17,9 @@ from agent.core.errors import CommandFailed, SlipwayError
 from agent.upgrade import checks
 from agent.upgrade import installed as packages
 from agent.upgrade import look, releases
-from image.metapackage import Metapackage, make_metapackage
-from image.release import make_release, publish_release
-from image.site_keys import SiteKeys
+from image.core.site_keys import SiteKeys
+from image.packaging.metapackage import Metapackage, make_metapackage
+from image.packaging.repository import make_release, publish_release
 from tests.lab.web_server import served
 from tests.places import TOP
 from tests.unit.agent.own_node import mount, own_folders

@@ -14,7 +14,7 @@ from agent.core import template
 from agent.core.errors import SlipwayError
 from agent.node import config, template_logins
 from agent.storages import registry
-from image import prepare
+from image.media import prepare
 from installer.__main__ import main
 from installer.core import clock
 from installer.plan import planner

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from agent.core.command import run
-from image.live import compile_texts
+from image.rootfs.live import compile_texts
 from installer.ui.text import LANGUAGES, _, set_language
 from tests.places import TOP
 from tests.unit.installer.hall import Hall

@@ -1,0 +1,1 @@
+"""The workstation's `slipway` command and its packages: the wheel and `slipway-admin`."""

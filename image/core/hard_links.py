@@ -1,0 +1,26 @@
+"""Publish large files as hard links, so that they take no extra space."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from pathlib import Path
+
+from agent.core.command import run
+
+
+def link_or_copy(source: Path, target: Path) -> None:
+    """Hard-link a file to another place, or copy it where that is another file system."""
+    target.parent.mkdir(parents=True, exist_ok=True)
+    try:
+        os.link(source.resolve(), target)
+    except OSError:
+        run(["cp", "--dereference", "--reflink=auto", source, target])
+
+
+def link_tree(source: Path, target: Path) -> None:
+    """Replace the tree at `target` by links to all files of another."""
+    shutil.rmtree(target, ignore_errors=True)
+    for path in source.rglob("*"):
+        if path.is_file():
+            link_or_copy(path, target / path.relative_to(source))

@@ -1,0 +1,107 @@
+"""A release: all packages of a node, as one build has them, in a repository that the site signs.
+
+REPOSITORY/releases.json lists them; each has a folder of its own, which never changes:
+
+NAME/pool/*.deb, NAME/dists/NAME/{InRelease,main/binary-amd64/Packages{,.xz}}
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+from collections.abc import Sequence
+from datetime import UTC, datetime
+from email.utils import format_datetime
+from pathlib import Path
+from typing import Any
+
+from agent import __version__
+from agent.core.command import run
+from agent.core.errors import SlipwayError
+from agent.core.files import write_atomically
+from agent.upgrade.releases import DEBIAN_SUITE, INDEX, NODE, REPOSITORY
+from image.core.cache import content_id, file_sha256
+from image.core.hard_links import link_or_copy
+from image.core.site_keys import SiteKeys
+
+ABOUT = "release.json"
+PACKAGES = "main/binary-amd64/Packages"
+BUILD = re.compile(rf"^Package: {NODE}\n(?:.+\n)*?Version: [\d.]+\+(\d+)$", re.MULTILINE)
+
+
+def derive_name(debs: Sequence[Path]) -> str:
+    """Return the name of the release that consists of these packages, such as 0.3.0-3f9a1c04."""
+    return f"{__version__}-{content_id({deb.name: file_sha256(deb) for deb in debs})[:8]}"
+
+
+def make_release(
+    name: str, debs: Sequence[Path], keys: SiteKeys, folder: Path, debian: str = ""
+) -> None:
+    """Make folder/repository, with the release of this name alone.
+
+    debian: the Debian release that its packages come from, such as trixie.
+    """
+    repository = folder / REPOSITORY
+    release = repository / name
+    for deb in debs:
+        link_or_copy(deb, release / "pool" / deb.name)
+    suite = release / "dists" / name
+    index = suite / PACKAGES
+    index.parent.mkdir(parents=True)
+    index.write_text(run(["apt-ftparchive", "packages", "pool"], cwd=release).stdout)
+    # apt takes the first from media, and the second from web servers.
+    run(["xz", "--keep", index])
+    # Of the newest package: the same packages make the same release, whenever it is built.
+    date = datetime.fromtimestamp(max(deb.stat().st_mtime for deb in debs), UTC)
+    told = {"Origin": "Slipway", "Suite": name, "Codename": name, "Components": "main"}
+    told |= {"Architectures": "amd64", "Date": format_datetime(date, usegmt=True)}
+    told |= {DEBIAN_SUITE: debian} if debian else {}
+    lines = "".join(f"{key}: {value}\n" for key, value in told.items())
+    sums = run(["apt-ftparchive", "release", "."], cwd=suite).stdout.partition("\nSHA256:")[2]
+    plain = folder / "Release"
+    sha256_lines = sums.partition("\nSHA512:")[0].rstrip()
+    plain.write_text(f"{lines}SHA256:{sha256_lines}\n")
+    (suite / "InRelease").write_text(keys.sign(plain))
+    plain.unlink()
+    build = int(found[1]) if (found := BUILD.search(index.read_text())) else 0
+    about = {"name": name, "version": __version__, "build": build, "date": date.isoformat()}
+    (release / ABOUT).write_text(json.dumps(about) + "\n")
+    write_index(repository)
+
+
+def write_index(repository: Path) -> None:
+    """List the releases that there are, the oldest first."""
+    found = [json.loads(path.read_text()) for path in repository.glob(f"*/{ABOUT}")]
+    found.sort(key=_rank_release)
+    write_atomically(repository / INDEX, json.dumps({"releases": found}, indent=2) + "\n")
+
+
+def _rank_release(about: dict[str, Any]) -> tuple[object, ...]:
+    """Order releases as apt orders their packages. Those of 0.2.0 have no build number."""
+    version = [int(number) for number in about["version"].split(".")]
+    return version, about.get("build", 0), about["date"], about["name"]
+
+
+def publish_release(made: Path, repository: Path) -> None:
+    """Put a release beside those that were published before. made: what `make_release` filled.
+
+    Raises SlipwayError if a release with the same name and other packages is there.
+    """
+    (release,) = (path.parent for path in (made / REPOSITORY).glob(f"*/{ABOUT}"))
+    target = repository / release.name
+    if not target.exists():
+        new = target.with_name(f"{target.name}.new")
+        shutil.rmtree(new, ignore_errors=True)
+        for path in release.rglob("*"):
+            if path.is_file():
+                link_or_copy(path, new / path.relative_to(release))
+        new.rename(target)
+    index = f"dists/{release.name}/{PACKAGES}"
+    if (target / index).read_bytes() != (release / index).read_bytes():
+        raise SlipwayError(
+            "a release of this name was published with other packages",
+            where=str(target),
+            hint="Move that directory away, then build again.",
+        )
+    write_index(repository)

@@ -1,0 +1,1 @@
+"""The build: its steps, their inputs, and the order in which they run."""

@@ -1,0 +1,42 @@
+"""`build --refresh`: have the build use Debian's newest packages.
+
+The cache identifies a package tree by the names of its packages. A refresh that finds newer
+versions stores their digest, which is one more input of the trees from then on.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from agent.core.files import write_atomically
+from agent.node.stack import Stack
+from image.core import debian_archive
+from image.core.cache import Cache, content_id
+from image.core.debian_archive import package_names
+from image.rootfs import debian_template, live, zfs
+
+DIGEST = "packages/refreshed"
+
+
+def read_digest(cache: Cache) -> str:
+    """Return the digest that the last refresh stored; it is empty before the first one."""
+    path = cache.root / DIGEST
+    return path.read_text() if path.exists() else ""
+
+
+def list_packages(stack: Stack) -> list[str]:
+    """Return the packages that the build installs by name in any of its trees."""
+    return [*package_names(stack), *zfs.TOOLS, *live.PACKAGES, *debian_template.PACKAGES]
+
+
+def refresh_packages(cache: Cache, root: Path, apt: Path, names: list[str]) -> list[str]:
+    """Return the packages that have changed since a tree was built, and store their digest.
+
+    If nothing has changed, the tree stays in use. Raises CommandFailed.
+    """
+    built = debian_archive.select_built(root, apt, names)
+    newest = debian_archive.select_newest(apt, names)
+    changed = sorted({name for name, _ in built.items() ^ newest.items()})
+    if changed:
+        write_atomically(cache.root / DIGEST, content_id(newest))
+    return changed

@@ -1,0 +1,87 @@
+"""A step is made anew when the code that it runs has changed, and for no other change."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from agent.node import stack
+from image.core.code_digest import digest_of_code
+from image.core.site_keys import SiteKeys
+from image.pipeline.steps import Steps
+from tests.places import TOP
+
+STACK = TOP / "image/stacks/kvm-ha.toml"
+
+
+def id_of_packages(top: Path, apt: Path) -> str:
+    (apt / "sources.list").write_text("deb http://example.org/debian trixie main\n")
+    return Steps(top, apt, SiteKeys(apt), STACK, stack.load(STACK), 0).packages().id
+
+
+@pytest.mark.parametrize(
+    ("file", "old", "new", "matters"),
+    [
+        ("image/core/chroot.py", "DPKG_OPTIONS = (", 'DPKG_OPTIONS = ("force-all",', True),
+        ("image/rootfs/zfs.py", 'SOURCE = "zfs-dkms"', 'SOURCE = "zfs"', True),
+        ("agent/core/command.py", '"LC_ALL": "C.UTF-8"', '"LC_ALL": "POSIX"', True),
+        (
+            "image/core/debian_archive.py",
+            '"""All packages of a node, sorted."""',
+            '"""Sorted."""',
+            False,
+        ),
+        ("image/rootfs/base.py", "# No service may start", "# Nothing may start", False),
+        ("agent/core/template.py", "the template cannot be", "no template can be", False),
+        ("image/rootfs/zfs.py", 'ARCHIVED = "archives"', 'ARCHIVED = "files"', False),
+        ("image/media/iso.py", "def make_iso(", "def make_image(", False),
+    ],
+)
+def test_packages(tmp_path: Path, file: str, old: str, new: str, *, matters: bool) -> None:
+    for folder in ("agent", "image"):
+        shutil.copytree(TOP / folder, tmp_path / folder, ignore=shutil.ignore_patterns("*.pyc"))
+    text = (tmp_path / file).read_text()
+    assert text.count(old) == 1
+    (tmp_path / file).write_text(text.replace(old, new))
+    assert (id_of_packages(tmp_path, tmp_path) != id_of_packages(TOP, tmp_path)) == matters
+
+
+STEP = """
+from image import words
+def make(folder):
+    from image.tools import pack as write
+    write(folder, words.FIRST)
+"""
+TOOLS = """
+def pack(folder, word):
+    (folder / word).write_text(END)
+END = "."
+"""
+
+
+def make(_folder: Path) -> None:
+    """Stands for the function of the same name in the text above."""
+
+
+def digest(folder: Path, **modules: str) -> str:
+    for name, text in modules.items():
+        path = folder / "image" / f"{name}.py"
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+    make.__module__ = "image.step"
+    return digest_of_code(make, folder)
+
+
+def test_imports_inside_of_functions_count(tmp_path: Path) -> None:
+    before = digest(tmp_path / "1", step=STEP, tools=TOOLS, words='FIRST = "a"')
+    assert digest(tmp_path / "2", step=STEP, tools=TOOLS, words='FIRST = "b"') != before
+    longer = TOOLS.replace('"."', '"!"')
+    assert digest(tmp_path / "3", step=STEP, tools=longer, words='FIRST = "a"') != before
+
+
+def test_a_move_changes_nothing(tmp_path: Path) -> None:
+    before = digest(tmp_path / "1", step=STEP, tools=TOOLS, words='FIRST = "a"')
+    step = STEP.replace("image.tools", "image.files")
+    assert digest(tmp_path / "2", step=step, files=TOOLS, words='FIRST = "a"') == before
