@@ -1,4 +1,4 @@
-"""The node's program: rooms with one purpose each, see docs/architecture.md."""
+"""The node's agent and the `slipway` command. docs/architecture.md lists its packages."""
 
 from agent import released_names
 

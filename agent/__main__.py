@@ -11,8 +11,8 @@ from collections.abc import Sequence
 from agent import __version__
 from agent.core.errors import SlipwayError
 
-# The module of each command; it has add_parser(subparsers) that adds this one. Commands that only
-# units and hooks run have no `help`, so that no list shows them.
+# Each command's module, which provides add_parser(subparsers). Commands that only units and hooks
+# run have no `help`, which hides them from the lists of commands.
 COMMANDS = {
     "status": "agent.commands.status",
     "overview": "agent.commands.overview",

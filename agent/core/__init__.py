@@ -1,1 +1,1 @@
-"""What the builder, the installer and the agent share: errors, commands, templates."""
+"""Errors, processes, files and templates, shared by the builder, the installer and the agent."""

@@ -1,8 +1,7 @@
-"""The only place that starts programs: a typed `run` over `sh`.
+"""Run external programs. This is the only module that imports `sh`, which a test enforces.
 
-sh's defaults suit a person at a terminal, not a program: output to a pseudo terminal, error
-text cut at its start, strict decoding, an open standard input. They are set right here once, and
-a lint rule keeps `import sh` out of every other file.
+sh's defaults suit interactive use: output goes to a pseudo terminal, error text is truncated,
+decoding is strict, and standard input stays open. `run` overrides all of them.
 """
 
 from __future__ import annotations
@@ -23,18 +22,18 @@ import sh
 from agent.core.errors import CommandFailed, CommandTimeout, ToolMissing
 
 log = logging.getLogger(__name__)
-# sh logs what it writes to a program's standard input: secrets, here.
+# sh would log a program's standard input, which carries secrets.
 logging.getLogger("sh").setLevel(logging.WARNING)
 
 Argument = str | Path
-# Tools see this environment and nothing else; messages are in English, so that they can be read.
+# Programs get only this environment. Their messages are in English, so they can be parsed.
 ENVIRONMENT = {
     "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
     "LC_ALL": "C.UTF-8",
     "HOME": "/root",
     "DEBIAN_FRONTEND": "noninteractive",
 }
-# How much of a failed tool's last words an error carries.
+# An error includes this much of the end of a failed program's output.
 ERROR_CHARACTERS = 2000
 ERROR_LINES = 40
 # See the module's docstring; 64 KiB reads make capturing as fast as subprocess does it.
@@ -45,14 +44,14 @@ QUIRKS: dict[str, object] = {
     "_return_cmd": True,
     "_out_bufsize": 65536,
 }
-# Who starts it waits for it. Not True: sh would have the program ignore the end of its terminal.
+# The caller waits for the program. With True instead of 1, sh would make it ignore SIGHUP.
 BACKGROUND: dict[str, object] = {"_bg": 1, "_bg_exc": False}
 _exported: ContextVar[Mapping[str, str]] = ContextVar("exported")
 
 
 @dataclass(frozen=True)
 class Result:
-    """What a tool answered. `status` is its exit status, output is decoded as UTF-8."""
+    """A finished program's exit status and its output, decoded as UTF-8."""
 
     argv: tuple[str, ...]
     status: int
@@ -85,35 +84,37 @@ def run(
     cwd: Path | None = None,
     on_line: Callable[[str], None] | None = None,
 ) -> Result:
-    """Run one program to its end.
+    """Run a program and wait until it exits.
 
-    argv: the program and its arguments; never a shell string. Secrets go through `input`,
-        which is not logged, because arguments are seen by every user of the machine.
-    check: raise CommandFailed unless the status is 0.
-    env: added to the clean environment that every tool gets.
-    timeout: seconds after which the program is killed and CommandTimeout raised.
-    on_line: called with each line of standard output and standard error as it comes; standard
-        output is then not kept in the result.
-    Raises ToolMissing, CommandFailed, CommandTimeout.
+    Args:
+        argv: The program and its arguments, never a shell string. Every local user can see them, so
+            pass secrets through `input`, which is not logged.
+        check: Raise CommandFailed unless the exit status is 0.
+        env: Variables to add to the clean environment that every program gets.
+        timeout: Seconds after which the program is killed and CommandTimeout is raised.
+        on_line: Receives each line of standard output and standard error as it arrives. The result
+            then contains no standard output.
+
+    Raises ToolMissing, CommandFailed or CommandTimeout.
     """
     words = tuple(os.fspath(word) for word in argv)
     log.debug("run: %s", shlex.join(words))
     tail: deque[str] = deque(maxlen=ERROR_LINES)
 
-    def hear(line: str) -> None:
+    def collect(line: str) -> None:
         tail.append(line)
         if on_line:
             on_line(line.rstrip("\n"))
 
-    listening: dict[str, object] = {"_out": hear, "_err": hear, "_out_bufsize": 1}
-    with open(os.devnull, "rb") as nothing:
+    streaming: dict[str, object] = {"_out": collect, "_err": collect, "_out_bufsize": 1}
+    with open(os.devnull, "rb") as devnull:
         try:
             done = sh.Command(words[0])(
                 *words[1:],
-                _in=nothing if input is None else input,
+                _in=devnull if input is None else input,
                 _env={**ENVIRONMENT, **_exported.get({}), **(env or {})},
                 _cwd=os.fspath(cwd) if cwd else None,
-                **(QUIRKS | listening if on_line else QUIRKS),
+                **(QUIRKS | streaming if on_line else QUIRKS),
                 **(BACKGROUND if timeout else {}),
             )
             if timeout:
@@ -126,29 +127,29 @@ def run(
             done = error
     result = Result(words, done.exit_code, _text(done.stdout), _text(done.stderr))
     if check and result.status != 0:
-        said = "".join(tail) if on_line else (result.stderr.strip() or result.stdout)
-        raise CommandFailed(words, result.status, said.strip()[-ERROR_CHARACTERS:])
+        output = "".join(tail) if on_line else (result.stderr.strip() or result.stdout)
+        raise CommandFailed(words, result.status, output.strip()[-ERROR_CHARACTERS:])
     return result
 
 
 def _wait(program: sh.RunningCommand, seconds: float) -> None:
-    """Wait for its end, or kill it. With sh's own limit each takes a tenth of a second more.
+    """Wait for the program, or kill it after the timeout. sh's own timeout adds 0.1 s per call.
 
-    Raises TimeoutError, sh.ErrorReturnCode.
+    Raises TimeoutError or sh.ErrorReturnCode.
     """
-    late = Event()
+    timed_out = Event()
 
-    def end() -> None:
-        late.set()
+    def kill() -> None:
+        timed_out.set()
         with suppress(ProcessLookupError):
             program.kill()
 
-    timer = Timer(seconds, end)
+    timer = Timer(seconds, kill)
     timer.start()
     try:
         program.wait()
     except sh.ErrorReturnCode as error:
-        if late.is_set():
+        if timed_out.is_set():
             raise TimeoutError from error
         raise
     finally:

@@ -1,8 +1,7 @@
-"""Planned commands: run one after the other, taken back after a failure, or only printed.
+"""Plans of commands, which can be run, undone after a failure, or printed for a dry run.
 
-What destroys carries the identity of what it may touch, and proves it in the moment before it runs
-(`destroy`). What makes something fails where there is one already, and is taken back only if this
-run has made it (`make`).
+A destructive command (`destroy`) verifies the identity of its object immediately before it runs. A
+creating command (`make`) fails if its object exists, and is undone only if this run created it.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ from agent.core.errors import CommandFailed
 from agent.core.files import FileBefore
 from agent.core.proofs import NotProven, Proof
 
-# Stands in plans for a word that no other run has: a tag or a property of what is made.
+# A placeholder for the run's unique id, with which a plan tags the objects that it creates.
 THIS_RUN = "THIS-RUN"
 # For `Command.warnings`: the tool is silent unless something is wrong.
 EVERY_LINE = r"(.+)"
@@ -30,18 +29,23 @@ MAX_WARNINGS = 20
 
 @dataclass(frozen=True)
 class Command:
-    """One program to run. undo: what takes its effect back; input: its standard input, without
-    secrets, because it is shown; about_input: the same for a person, where it is not text;
-    env: added to its environment; may_fail: its status does not matter.
+    """One step of a plan: a program, its preconditions, and how to undo it.
 
-    proofs: hold right before it runs, or it does not. makes: it makes what undo removes, and fails
-    where there is such a thing; so it is only taken back when it ended well, or mine holds: the
-    proof that it is of this run. writes: a file that it writes, which has its old text afterwards
-    if it is taken back. reached: holds when all is as it should be after a failure: somebody else
-    has done the same. final: it gives up what the commands before it have replaced, so these are
-    not taken back any more. guard: wraps the call, and may refuse it or reject its result.
-    warnings: a regular expression; where it matches the start of a line of standard error, its
-    first group is printed although the command succeeded.
+    Attributes:
+        undo: The command line that reverts this step if the plan fails.
+        input: Standard input. It is shown in dry runs, so it must not contain secrets.
+        about_input: A description to show instead of binary input.
+        env: Additional environment variables.
+        may_fail: Ignore the exit status.
+        proofs: Preconditions, checked immediately before the step runs.
+        makes: The step creates something, and fails if it exists. Undo it only if it succeeded.
+        mine: If given, undo only if this check shows that this run created the object.
+        writes: A file that the step writes. Undo restores its previous content.
+        reached: If the step fails but this check holds, treat it as successful.
+        final: Commit point. Once this step has begun, neither it nor earlier steps are undone.
+        guard: Wraps the call, and may refuse it or reject its result.
+        warnings: A regular expression. If it matches the start of a line of standard error, its
+            first group is printed even though the step succeeded.
     """
 
     argv: tuple[str, ...]
@@ -60,7 +64,7 @@ class Command:
     warnings: str = ""
 
     def __str__(self) -> str:
-        """The command as a person would type it into a shell."""
+        """Format the step as a shell command."""
         settings = [f"{name}={shlex.quote(value)}" for name, value in self.env.items()]
         line = " ".join([*map(str, self.proofs), *settings, shlex.join(self.argv)])
         line = f"{line} || true" if self.may_fail else line
@@ -73,17 +77,17 @@ class Command:
 
 
 def command(*argv: Argument, undo: Sequence[Argument] = ()) -> Command:
-    """A command without input. undo: does no harm when the command did nothing."""
+    """Plan a command without input. `undo` must be harmless if the command had no effect."""
     return Command(_words(argv), _words(undo))
 
 
 def make(*argv: Argument, undo: Sequence[Argument], mine: Proof | None = None) -> Command:
-    """A command that makes something, and fails where there is one. undo: removes it."""
+    """Plan a command that creates something and fails if it exists. `undo` deletes it."""
     return Command(_words(argv), _words(undo), makes=True, mine=mine)
 
 
 def destroy(*argv: Argument, proofs: Sequence[Proof]) -> Command:
-    """A command that removes, empties or overwrites something. proofs: that it is the right one."""
+    """Plan a command that deletes, erases or overwrites the object that `proofs` identify."""
     return Command(_words(argv), proofs=tuple(proofs))
 
 
@@ -92,17 +96,17 @@ def _words(argv: Iterable[Argument]) -> tuple[str, ...]:
 
 
 def remove_tree(path: str | Path) -> tuple[str | Path, ...]:
-    """The words that remove a folder with all in it, but nothing of other file systems."""
+    """Return the command line that deletes a directory tree without entering other file systems."""
     return "rm", "--recursive", "--force", "--one-file-system", path
 
 
 def make_folder(path: Path, mode: str = "0755") -> Command:
-    """Make a folder that must not be there; taken back with all that was put into it."""
+    """Plan to create a new directory. Undo deletes it with its contents."""
     return make("mkdir", f"--mode={mode}", path, undo=remove_tree(path))
 
 
 def write_file(path: Path, text: str, mode: str = "0640") -> Command:
-    """Write a file of the node."""
+    """Plan to write a file. Undo restores its previous content."""
     argv = ("install", f"--mode={mode}", "/dev/stdin", str(path))
     return Command(argv, input=text, writes=str(path))
 
@@ -113,27 +117,29 @@ def perform(
     *,
     undo: bool | Callable[[], bool] = True,
 ) -> None:
-    """Run all of them. After a failure, or Ctrl-C, those that ran are taken back, last first.
+    """Run a plan. After a failure or Ctrl-C, undo the steps that have begun, in reverse order.
 
-    undo: whether they are; a function is asked after the failure.
-    Raises CommandFailed, ToolMissing of the one that failed, NotProven.
+    `undo` can disable that; a function is evaluated after the failure. Raises CommandFailed,
+    ToolMissing or NotProven.
     """
-    this = f"slipway-{secrets.token_hex(6)}"
-    begun: list[_Begun] = []
+    run_id = f"slipway-{secrets.token_hex(6)}"
+    started: list[_StartedStep] = []
     try:
         for each in commands:
-            now = _of_run(each, this)
-            _prove(now, runner)
-            # Before it runs: one that fails may have done a part.
-            begun.append(_Begun(now, FileBefore.read(now.writes) if now.writes and undo else None))
-            _run(now, runner)
-            begun[-1].ended = True
+            step = _with_run_id(each, run_id)
+            _check_preconditions(step, runner)
+            # Recorded first, because a step that fails may have had a partial effect.
+            started.append(
+                _StartedStep(step, FileBefore.read(step.writes) if step.writes and undo else None)
+            )
+            _run(step, runner)
+            started[-1].succeeded = True
     except BaseException:
         wanted = undo() if callable(undo) else undo
-        for one in reversed(begun if wanted else []):
+        for one in reversed(started if wanted else []):
             if one.command.final:
                 break
-            one.take_back(runner)
+            one.undo(runner)
         raise
 
 
@@ -165,22 +171,26 @@ def warn(text: str) -> None:
     print(f"warning: {printable}", file=sys.stderr, flush=True)
 
 
-def _prove(each: Command, runner: Callable[..., object]) -> None:
+def _check_preconditions(each: Command, runner: Callable[..., object]) -> None:
     for one in each.proofs:
         if problem := one.problem(runner):
             where = shlex.join(each.argv)
-            raise NotProven(one.otherwise or "this is not what it was", where=where, hint=problem)
+            raise NotProven(
+                one.otherwise or "the object has changed since the plan was made",
+                where=where,
+                hint=problem,
+            )
 
 
-def _of_run(each: Command, this: str) -> Command:
-    """The command with the run's word in the place of THIS_RUN."""
+def _with_run_id(each: Command, run_id: str) -> Command:
+    """Return the command with THIS_RUN replaced by the run's unique id."""
 
     def words(argv: tuple[str, ...]) -> tuple[str, ...]:
-        return tuple(word.replace(THIS_RUN, this) for word in argv)
+        return tuple(word.replace(THIS_RUN, run_id) for word in argv)
 
     def proof(one: Proof) -> Proof:
         return replace(
-            one, argv=words(one.argv), says=one.says and one.says.replace(THIS_RUN, this)
+            one, argv=words(one.argv), says=one.says and one.says.replace(THIS_RUN, run_id)
         )
 
     return replace(
@@ -193,15 +203,15 @@ def _of_run(each: Command, this: str) -> Command:
 
 
 @dataclass
-class _Begun:
-    """A command that has begun. file: what it writes over, as it was before."""
+class _StartedStep:
+    """A step that has begun. `file` is the previous state of the file that it writes."""
 
     command: Command
     file: FileBefore | None
-    ended: bool = False
+    succeeded: bool = False
 
-    def take_back(self, runner: Callable[..., object]) -> None:
-        """Take it back as far as this run has done it."""
+    def undo(self, runner: Callable[..., object]) -> None:
+        """Undo the part of the step that this run has done."""
         if self.file:
             self.file.restore()
         if self.command.undo and self._is_mine(runner):
@@ -210,23 +220,21 @@ class _Begun:
     def _is_mine(self, runner: Callable[..., object]) -> bool:
         if self.command.mine:
             return not self.command.mine.problem(runner)
-        return self.ended or not self.command.makes
+        return self.succeeded or not self.command.makes
 
 
 def explain(commands: Iterable[Command]) -> str:
-    """The commands as a person would type them."""
+    """Format a plan as shell commands."""
     return "\n".join(map(str, commands))
 
 
 def add_explain(parser: argparse.ArgumentParser) -> None:
-    """Add the option that has a command print what it would run."""
+    """Add the option for a dry run."""
     parser.add_argument("--explain", action="store_true", help="print the commands, run none")
 
 
 def execute(commands: Iterable[Command], *, explain: bool = False, undo: bool = False) -> None:
-    """Run the commands, or only print them. undo: what ran is taken back after a failure. Raises as
-    `perform`.
-    """
+    """Run a plan, or only print it if `explain` is set. `undo` and errors are as for `perform`."""
     if explain:
         for each in commands:
             print(each)

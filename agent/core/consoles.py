@@ -1,4 +1,4 @@
-"""Lines on every console of the kernel: the screen, and the serial lines."""
+"""Write text to every kernel console: the screen and the serial consoles."""
 
 from __future__ import annotations
 
@@ -13,32 +13,29 @@ BUSY_SECONDS = 2.0
 
 
 class Consoles:
-    """All consoles. One that fails is left out; one that is busy is waited for, but only once.
+    """A writer for all consoles. It skips one that fails, and waits only once for a busy one.
 
-    A console is busy whenever another program, such as a login prompt, writes to it. A serial
-    line with nobody behind it may be busy for ever, and must not hold up its writers.
+    A console is busy while another program, such as a login prompt, writes to it. An unconnected
+    serial port may be busy indefinitely, and must not block the writer.
     """
 
     def __init__(self, active: Path, devices: Path) -> None:
-        """active: the kernel's list of consoles; devices: where they are."""
+        """`active` is the kernel's list of consoles; `devices` is the directory of their nodes."""
         self._active = active
         self._devices = devices
         self._stuck: set[str] = set()
 
     def write(self, text: str, *, omit: Collection[str] = ()) -> None:
-        """Write the text, one or more lines, to every console that takes it.
-
-        omit: names of consoles that are used for something else now.
-        """
+        """Write one or more lines to every console, except those named in `omit`."""
         data = f"{text}\n".replace("\n", "\r\n").encode()
         for name in self._names():
             if name in omit:
                 continue
             try:
-                taken = self._write(name, data)
+                written = self._write(name, data)
             except OSError:
                 continue
-            if taken:
+            if written:
                 self._stuck.discard(name)
             else:
                 self._stuck.add(name)
@@ -58,7 +55,7 @@ class Consoles:
 
 
 def _write_all(console: int, data: bytes, seconds: float) -> bool:
-    """Whether the console has taken all of the data within this time."""
+    """Return whether the console accepted all of the data before the timeout."""
     end = time.monotonic() + seconds
     while data:
         try:

@@ -1,4 +1,4 @@
-"""Spans of time as people write them: 30m, 2h, 7d."""
+"""Durations on the command line: 30m, 2h, 7d."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ LONGEST = datetime.timedelta(days=365)
 
 
 def duration(text: str) -> datetime.timedelta:
-    """Minutes, hours or days, at most a year. Raises ArgumentTypeError, for command lines."""
+    """Parse minutes, hours or days, up to one year. Raises ArgumentTypeError."""
     match = re.fullmatch(r"([1-9][0-9]{0,5})([mhd])", text)
     span = datetime.timedelta(**{_UNITS[match[2]]: int(match[1])}) if match else None
     if span is None or span > LONGEST:

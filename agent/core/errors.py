@@ -1,7 +1,7 @@
-"""Errors that a person can act on.
+"""Errors that tell the user what failed, where, and what to do.
 
-Every error that Slipway raises on purpose is a SlipwayError: what happened, where, and what to
-do. The command line turns them into text; nothing below it prints or exits.
+Every error that Slipway raises on purpose is a SlipwayError. Only the command line prints errors
+and exits.
 """
 
 from __future__ import annotations
@@ -10,12 +10,14 @@ from agent.core.urls import mask_credentials
 
 
 class SlipwayError(Exception):
-    """Something went wrong that the user can understand and act on.
+    """An error that the user can understand and act on.
 
-    message: what happened, one sentence.
-    where: the file, device, address or step it happened at.
-    hint: what to do about it.
-    Credentials in web addresses are masked in all three, because errors end up in logs.
+    Attributes:
+        message: What failed, in one sentence.
+        where: The file, device, address or step concerned.
+        hint: What to do about it.
+
+    Credentials in URLs are masked in all three, because errors end up in logs.
     """
 
     def __init__(self, message: str, *, where: str | None = None, hint: str | None = None) -> None:
@@ -30,41 +32,41 @@ class SlipwayError(Exception):
 
 
 class Retry(SlipwayError):
-    """Not possible now; trying again may help."""
+    """The operation is not possible now, but a retry may succeed."""
 
 
 class WaitForOperator(SlipwayError):
-    """Only a person can remove the obstacle; the hint says how."""
+    """An operator must intervene; the hint says how."""
 
 
 class Fatal(SlipwayError):
-    """The node cannot become what its configuration says."""
+    """The node cannot reach its configured state."""
 
 
 class CommandFailed(SlipwayError):
-    """A tool ended with a status that was not expected. `output` is the end of what it said."""
+    """A program exited with an unexpected status. `output` is the end of its output."""
 
     def __init__(self, argv: tuple[str, ...], status: int, output: str) -> None:
         self.argv = argv
         self.status = status
         self.output = output
-        ended = f"was killed by signal {-status}" if status < 0 else f"ended with status {status}"
+        ended = f"was killed by signal {-status}" if status < 0 else f"exited with status {status}"
         super().__init__(f"{argv[0]} {ended}", where=" ".join(argv), hint=output or None)
 
 
 class CommandTimeout(SlipwayError):
-    """A tool did not end in the time given for it and was killed."""
+    """A program exceeded its timeout and was killed."""
 
     def __init__(self, argv: tuple[str, ...], seconds: float) -> None:
         self.argv = argv
         super().__init__(
-            f"{argv[0]} did not end within {seconds:g} seconds and was killed",
+            f"{argv[0]} timed out after {seconds:g} seconds and was killed",
             where=" ".join(argv),
         )
 
 
 class ToolMissing(SlipwayError):
-    """A program that is needed is not installed."""
+    """A required program is not installed."""
 
     def __init__(self, name: str) -> None:
         super().__init__(f"the program {name} was not found", hint=f"install {name} and try again")

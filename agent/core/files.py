@@ -1,4 +1,4 @@
-"""Writing of files so that a reader, or the machine after a power cut, sees all or nothing."""
+"""Atomic file writes: a reader, or the node after a power loss, sees the old or the new content."""
 
 from __future__ import annotations
 
@@ -14,11 +14,10 @@ def temporary_path(path: Path) -> Path:
 
 
 def write_atomically(path: Path, text: str | bytes, *, mode: int = 0o644) -> None:
-    """Replace the file's content in one step that survives a power cut.
+    """Replace a file's content atomically and durably, creating its directory if needed.
 
-    The text goes to a hidden file beside it, is forced to disk, and takes the file's place by a
-    rename; the folder is made if needed and forced to disk as well. Of two writers at the same
-    time, the later rename wins. Raises OSError.
+    The text is written to a hidden file, synced, and renamed; then the directory is synced. If two
+    writers race, the later rename wins. Raises OSError.
     """
     path.parent.mkdir(parents=True, exist_ok=True)
     new = temporary_path(path)
@@ -39,13 +38,13 @@ def write_atomically(path: Path, text: str | bytes, *, mode: int = 0o644) -> Non
 
 
 def _private(path: str, flags: int) -> int:
-    # Nobody else reads it before its mode is set.
+    # Other users must not read the file before its final mode is set.
     return os.open(path, flags, 0o600)
 
 
 @dataclass(frozen=True)
 class FileBefore:
-    """A file as it was before somebody wrote it. content: None where there was none."""
+    """A file's content and mode before a change. `content` is None if the file did not exist."""
 
     path: Path
     content: bytes | None
@@ -53,7 +52,6 @@ class FileBefore:
 
     @classmethod
     def read(cls, path: str) -> FileBefore:
-        """Remember it. Raises OSError."""
         file = Path(path)
         try:
             return cls(file, file.read_bytes(), os.stat(file).st_mode & 0o7777)
@@ -61,7 +59,7 @@ class FileBefore:
             return cls(file, None)
 
     def restore(self) -> None:
-        """Write it as it was, or remove it where it was not."""
+        """Restore the saved content, or delete the file if it did not exist before."""
         if self.content is None:
             self.path.unlink(missing_ok=True)
         else:

@@ -1,6 +1,6 @@
-"""The version of what Slipway stores: what a later release has written is never misread.
+"""Check the schema version of stored data, so that a later release's data is never misread.
 
-Version 1 is written without its number, because 0.1.0 refuses keys that it does not know.
+Version 1 is written without its number, because 0.1.0 rejects unknown keys.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ KEY, VERSION = "schema_version", 1
 
 
 def check(version: object, where: object) -> None:
-    """Raises SlipwayError for a version that this release cannot read."""
+    """Raise SlipwayError if this release cannot read the schema version."""
     if str(version).strip() != str(VERSION):
         raise SlipwayError(
             f"this is stored as version {str(version).strip()}, and Slipway {__version__} reads "
@@ -27,6 +27,6 @@ def check(version: object, where: object) -> None:
 
 
 def opened(data: Mapping[str, T], where: object) -> dict[str, T]:
-    """What is stored beside its version. Raises SlipwayError, as `check` does."""
+    """Check the schema version, and return the data without it. Raises SlipwayError."""
     check(data.get(KEY, VERSION), where)
     return {name: value for name, value in data.items() if name != KEY}

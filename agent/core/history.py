@@ -18,8 +18,12 @@ DAYS = 90
 
 
 class Event(Tolerant):
-    """time: seconds since 1970; kind: an alert's level, "over", or a command's "done" or "failed";
-    who: the user or service that ran the command.
+    """An entry of the event log.
+
+    Attributes:
+        time: Seconds since 1970.
+        kind: An alert's level, "over" for a resolved alert, or "done" or "failed" for a command.
+        who: The user or service that ran the command.
     """
 
     time: float
@@ -29,7 +33,7 @@ class Event(Tolerant):
 
 
 def note(event: Event, folder: Path = FOLDER) -> None:
-    """Remember it, and forget what is too old. Raises OSError."""
+    """Append an event, and delete files older than the retention period. Raises OSError."""
     folder.mkdir(mode=0o755, parents=True, exist_ok=True)
     with open(folder / _month(event.time), "a") as stream:
         stream.write(event.model_dump_json() + "\n")
@@ -39,7 +43,7 @@ def note(event: Event, folder: Path = FOLDER) -> None:
 
 
 def events(now: float, folder: Path = FOLDER) -> tuple[Event, ...]:
-    """All that are not too old, the oldest first. A line that was cut off is left out."""
+    """Return the events within the retention period, oldest first. Truncated lines are skipped."""
     found = []
     for path in sorted(folder.glob("[0-9]*")):
         for line in path.read_text(errors="replace").splitlines():

@@ -1,4 +1,4 @@
-"""One process at a time: locks that end with their holder, however that ends."""
+"""File locks, which the kernel releases when their holder exits or crashes."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from pathlib import Path
 
 @contextmanager
 def locked(path: Path, busy: Callable[[], object] | None = None) -> Iterator[None]:
-    """Hold the lock while the context lasts; wait for it where another process has it.
+    """Hold an exclusive lock for the duration of the block, waiting for it if necessary.
 
-    busy: called before the wait; where it raises an error, nobody waits. Raises OSError.
+    `busy` is called before waiting, and may raise to fail instead. Raises OSError.
     """
     path.parent.mkdir(parents=True, exist_ok=True)
     with path.open("w") as stream:

@@ -1,4 +1,4 @@
-"""What all data have in common that come from a file or go into one."""
+"""Base classes for data that is read from or written to files."""
 
 from __future__ import annotations
 
@@ -6,15 +6,15 @@ from pydantic import BaseModel, ConfigDict
 
 
 class Model(BaseModel):
-    """An immutable record; unknown keys are errors.
+    """An immutable record that rejects unknown keys.
 
-    pydantic prepares each kind when it is first used: programs know many and use few.
+    Each model's validator is built on first use, because a command imports many and uses few.
     """
 
     model_config = ConfigDict(frozen=True, extra="forbid", defer_build=True)
 
 
 class Tolerant(Model):
-    """The same from a member or a file of another version: what is not known is left out."""
+    """A record that ignores unknown keys, for data that another release may have written."""
 
     model_config = ConfigDict(extra="ignore")

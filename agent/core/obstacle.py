@@ -1,4 +1,4 @@
-"""Why something is not as it should be, and apart from that what helps."""
+"""A one-line description of a problem, with its remedy."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError
 
 
 class Obstacle(BaseModel):
-    """todo: what a person can do about it, often a command; empty when there is nothing."""
+    """A problem (`what`) and its remedy (`todo`), which is often a command and may be empty."""
 
     model_config = ConfigDict(frozen=True, extra="ignore")
 
@@ -20,11 +20,11 @@ class Obstacle(BaseModel):
 
 
 def obstacle_of(error: Exception) -> Obstacle:
-    """What an error says, each part in one line."""
+    """Describe an exception, with problem and remedy on one line each."""
     todo = ""
     match error:
         case CommandFailed():
-            # Its place is the whole command, its hint what the tool said.
+            # `where` is the whole command line and `hint` is the tool's output, not a remedy.
             what = ": ".join(filter(None, (error.message, error.output)))
         case CommandTimeout():
             what = error.message

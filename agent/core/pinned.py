@@ -1,4 +1,4 @@
-"""HTTPS to a server that is known by its certificate, and not by an authority."""
+"""HTTPS with a pinned server certificate instead of a certificate authority."""
 
 from __future__ import annotations
 
@@ -8,14 +8,13 @@ from requests.adapters import HTTPAdapter
 
 
 class PinnedAdapter(HTTPAdapter):
-    """Trusts the one certificate with this SHA-256; with none, what the system trusts."""
+    """Trusts only the certificate with the given SHA-256, or the system's CAs if there is none."""
 
     def __init__(self, fingerprint: str) -> None:
-        """fingerprint: hexadecimal, or empty. Requests to it need `verify=not fingerprint`."""
+        """`fingerprint` is hexadecimal or empty. Requests need `verify=not fingerprint`."""
         self._fingerprint = fingerprint or None
         super().__init__()
 
     def init_poolmanager(self, *arguments: Any, **options: Any) -> None:
-        """Called by the base class."""
         pinned = options | {"assert_fingerprint": self._fingerprint}
         super().init_poolmanager(*arguments, **pinned)  # type: ignore[no-untyped-call]

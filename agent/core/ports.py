@@ -1,4 +1,4 @@
-"""The ports on which nodes listen; docs/network.md has them for people."""
+"""The ports on which nodes listen. docs/network.md documents them."""
 
 from __future__ import annotations
 
@@ -6,19 +6,19 @@ NTP = 123
 WEB = 9090
 PCSD = 2224
 ENROLMENT = 2226
-# Where each member offers its templates to the others, and tells them how it is.
+# Each member serves its container templates and its status to the other members.
 TEMPLATES = 2227
 OVERVIEW = 2228
 LIBVIRT = 16514
 CSYNC2 = 30865
-# Of a quorum device's server.
+# The quorum device's server listens here.
 QNETD = 5403
 # Corosync's knet has a port for each of its eight links.
 COROSYNC = "5405-5412"
-# Memory and disks of machines that move, as libvirt chooses them for QEMU.
+# libvirt assigns these to QEMU for the memory and disks of migrating VMs.
 MIGRATION = "49152-49215"
 
 
 def endpoint(host: str, port: int = ENROLMENT) -> str:
-    """HOST:PORT as it stands in a URL; an IPv6 address in brackets."""
+    """Format HOST:PORT for a URL, with an IPv6 address in brackets."""
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

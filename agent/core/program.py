@@ -1,6 +1,6 @@
-"""How a program begins and ends on an administrator's computer, which may lack Python libraries.
+"""The entry point of programs on a workstation, where Python libraries may be missing.
 
-On nodes apt has seen to these.
+On nodes, the packages' dependencies guarantee the libraries.
 """
 
 from __future__ import annotations
@@ -13,15 +13,15 @@ from collections.abc import Callable
 from importlib import metadata
 from pathlib import Path
 
-# A checkout, or the installed Python package, which has an __init__.py there.
+# The checkout, or the installed Python package; only the latter contains __init__.py.
 TOP = Path(__file__).resolve().parents[2]
 COULD_NOT_RUN = 2
 
 
 def run_program(name: str, main: Callable[[], int]) -> int:
-    """Run a program and return its exit status; 2, and one sentence, when it lacks a library.
+    """Run `main` and return its exit status, or report a missing library and return 2.
 
-    name: what people call it by; main: it imports libraries no sooner than it is called.
+    `name` is the command that the user typed. `main` must import libraries only when it is called.
     """
     lacking = _too_old()
     if not lacking:
@@ -33,7 +33,7 @@ def run_program(name: str, main: Callable[[], int]) -> int:
             library = str(error.name).partition(".")[0]
             lacking = f"{library} is missing: {_remedy(library)}"
         except BrokenPipeError:
-            # Who reads has seen enough, as `head` has. At its end Python would write the rest.
+            # The reader, such as `head`, has exited. Python would flush again on exit.
             os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
             return 128 + signal.SIGPIPE
         except KeyboardInterrupt:
@@ -43,7 +43,7 @@ def run_program(name: str, main: Callable[[], int]) -> int:
 
 
 def _too_old() -> str:
-    """The first library that is older than pyproject.toml wants it."""
+    """Describe the first library that is older than pyproject.toml requires, if any."""
     project = TOP / "pyproject.toml"
     if not project.exists():
         return ""

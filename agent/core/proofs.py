@@ -1,4 +1,4 @@
-"""Proofs: what must be true in the moment before a command runs that cannot be taken back."""
+"""Preconditions, which are checked immediately before an irreversible command runs."""
 
 from __future__ import annotations
 
@@ -11,16 +11,18 @@ from agent.core.errors import SlipwayError
 
 
 class NotProven(SlipwayError):
-    """What a command would destroy is not what was planned. Nothing has happened to it."""
+    """The object of a destructive command is not the planned one. It was left unchanged."""
 
 
 @dataclass(frozen=True)
 class Proof:
-    """What must be true right before a command runs, or is taken back.
+    """A condition that must hold before a command runs or is undone.
 
-    argv: asks for it, and changes nothing. says: what the answer must contain, blanks and line ends
-    being the same; None: the question must fail, because there is no such thing. otherwise: what to
-    tell a person.
+    Attributes:
+        argv: A read-only query.
+        says: Text that its output must contain, with whitespace collapsed. None means that the
+            query must fail, because the object must not exist.
+        otherwise: The error message if the condition does not hold.
     """
 
     argv: tuple[str, ...]
@@ -28,30 +30,32 @@ class Proof:
     otherwise: str = ""
 
     def __str__(self) -> str:
-        """As a line of shell that a command can follow."""
-        question = shlex.join(self.argv)
+        """Format the check as a shell prefix for the command."""
+        query = shlex.join(self.argv)
         if self.says is None:
-            return f"! {question} >/dev/null 2>&1 &&"
-        return f"{question} | tr -s '[:space:]' ' ' | grep -qF {shlex.quote(self.says)} &&"
+            return f"! {query} >/dev/null 2>&1 &&"
+        return f"{query} | tr -s '[:space:]' ' ' | grep -qF {shlex.quote(self.says)} &&"
 
     def problem(self, runner: Callable[..., object]) -> str:
-        """What was found instead, or nothing."""
-        answer = runner(self.argv, check=False)
-        status, said = getattr(answer, "status", 0), getattr(answer, "stdout", "")
+        """Run the query, and describe the mismatch. Returns "" if the condition holds."""
+        result = runner(self.argv, check=False)
+        status, output = getattr(result, "status", 0), getattr(result, "stdout", "")
         if self.says is None:
-            # The first line names it.
-            name = said.strip().partition("\n")[0]
-            return f"{name or 'it'} is there" if status == 0 else ""
+            # The first line names the object.
+            name = output.strip().partition("\n")[0]
+            return f"{name or 'it'} exists" if status == 0 else ""
         if status != 0:
-            return "it is gone, or cannot be asked for"
-        return "" if self.says in " ".join(said.split()) else f"found: {said.strip() or 'nothing'}"
+            return "it no longer exists, or the query failed"
+        return (
+            "" if self.says in " ".join(output.split()) else f"found: {output.strip() or 'nothing'}"
+        )
 
 
 def absent(*argv: Argument, otherwise: str) -> Proof:
-    """There is no such thing: a question that must fail."""
+    """Require that an object does not exist: the query must fail."""
     return Proof(tuple(map(str, argv)), None, otherwise)
 
 
 def proof(*argv: Argument, says: str, otherwise: str = "") -> Proof:
-    """The answer to a question."""
+    """Require that a query's output contains the text `says`."""
     return Proof(tuple(map(str, argv)), says, otherwise)

@@ -1,4 +1,4 @@
-"""Rendering of `config-templates/`: every file that lands on a node comes from here."""
+"""Render `config-templates/`, the source of every file that Slipway puts on a node."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import jinja2
 from agent.core.errors import SlipwayError
 from agent.core.toml import format_toml
 
-# Beside the packages, in the checkout as on the node (/usr/lib/slipway).
+# The directory is beside the packages, both in the checkout and in /usr/lib/slipway.
 TEMPLATES = Path(__file__).resolve().parents[2] / "config-templates"
 
 
@@ -30,7 +30,7 @@ def render(name: str, /, **values: object) -> str:
 
 @cache
 def _environment() -> jinja2.Environment:
-    """One for all, as it keeps the templates that it has read."""
+    """Return the shared environment, which caches compiled templates."""
     environment = jinja2.Environment(
         loader=jinja2.FileSystemLoader(TEMPLATES),
         undefined=jinja2.StrictUndefined,
@@ -45,7 +45,7 @@ def _environment() -> jinja2.Environment:
 
 
 def roff(text: str) -> str:
-    """The text as it is, for a manual page: no word of it is a request of troff."""
+    """Escape text for a manual page, so that troff interprets none of it as a request."""
     escaped = text.replace("\\", "\\e").replace("-", "\\-")
     return "\n".join(
         f"\\&{line}" if line.startswith((".", "'")) else line for line in escaped.splitlines()
@@ -53,10 +53,10 @@ def roff(text: str) -> str:
 
 
 def render_tree(folder: str, target: Path, /, **values: object) -> list[Path]:
-    """Lay the tree config-templates/FOLDER over the tree `target`; gives the files written.
+    """Copy config-templates/FOLDER over `target`, and return the files that were written.
 
-    Names ending in .j2 are rendered, those in .link become links to what their text names, and all
-    others are copied. They keep their permissions.
+    A .j2 file is rendered, and a .link file becomes a symlink to the path that it contains. All
+    files keep their permissions.
     """
     written = []
     for source in sorted((TEMPLATES / folder).rglob("*")):

@@ -1,4 +1,4 @@
-"""Names and addresses as people write them, wherever they do. For pydantic: types of values."""
+"""Patterns, validators and pydantic field types for names, addresses and paths."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from typing import Annotated, TypeVar
 from pydantic import AfterValidator, Field
 from pydantic_core import PydanticCustomError
 
-# Of a node, and of a container: Corosync, Pacemaker and DNS all take a label of this form.
+# The name of a node or container. Corosync, Pacemaker and DNS all accept this form.
 NODE_NAME = r"[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?"
 CLUSTER_NAME = r"[A-Za-z0-9][A-Za-z0-9-]{0,14}"
 # Names of pools, storages and users end up in file names, units and LVM or ZFS names.
 PLAIN_NAME = r"[a-z][a-z0-9_-]{0,30}"
-# Words between slashes, none of which starts with a dot.
+# No component of a template's name starts with a dot.
 TEMPLATE_NAME = r"[A-Za-z0-9][A-Za-z0-9._+~:-]*(?:/[A-Za-z0-9][A-Za-z0-9._+~:-]*)*"
 DOMAIN_LABEL = re.compile(r"[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?")
 DOMAIN_LENGTH = 253
@@ -25,12 +25,12 @@ AbsolutePath = TypeVar("AbsolutePath", str, Path)
 
 
 def refuse(allowed: str) -> PydanticCustomError:
-    """The error of a value that cannot be: `allowed` says what can, a noun phrase."""
+    """Return the error for an invalid value. `allowed` is a noun phrase for the valid ones."""
     return PydanticCustomError("refused", "{allowed}", {"allowed": allowed})
 
 
 def parse_address(value: object) -> Address:
-    """An address that one host can have. Raises PydanticCustomError."""
+    """Parse a unicast IP address. Raises PydanticCustomError."""
     try:
         address = ip_address(value) if isinstance(value, str) else None
     except ValueError:
@@ -43,7 +43,7 @@ def parse_address(value: object) -> Address:
 
 
 def check_domain(name: str) -> str:
-    """A DNS name of one or more labels. Raises PydanticCustomError."""
+    """Validate a DNS name of one or more labels. Raises PydanticCustomError."""
     if len(name) > DOMAIN_LENGTH or not all(
         DOMAIN_LABEL.fullmatch(label) for label in name.split(".")
     ):
@@ -52,7 +52,7 @@ def check_domain(name: str) -> str:
 
 
 def check_host(value: str) -> str:
-    """Another machine, by address or name. Raises PydanticCustomError, which is a ValueError."""
+    """Validate an IP address or DNS name. Raises PydanticCustomError, a kind of ValueError."""
     for check in (parse_address, check_domain):
         try:
             check(value)
@@ -63,7 +63,7 @@ def check_host(value: str) -> str:
 
 
 def check_absolute(value: AbsolutePath) -> AbsolutePath:
-    """A path that begins at the root and does not go back. Raises PydanticCustomError."""
+    """Validate an absolute path without "..". Raises PydanticCustomError."""
     text = str(value)
     if not re.fullmatch(r"/[^\x00-\x1f]*", text) or ".." in text.split("/"):
         raise refuse("an absolute path")

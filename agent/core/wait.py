@@ -1,4 +1,4 @@
-"""Waiting for something to become true, and trying again what may succeed later."""
+"""Polling, and retries with exponential backoff."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from typing import TypeVar
 from agent.core.errors import Retry
 
 POLL_SECONDS = 0.25
-# A source of its own: waiting in a thread leaves the random numbers of others as they were.
+# A separate generator, so that retries in a thread do not disturb seeded random numbers.
 JITTER = random.SystemRandom()
 
 T = TypeVar("T")
@@ -22,30 +22,34 @@ E = TypeVar("E", bound=Exception)
 def look_until(
     good: Callable[[T], bool], look: Callable[[], T], seconds: float, pause: float | None = None
 ) -> T:
-    """Look again and again; gives the first that is good, or what is there when the time is over.
+    """Call `look` until `good` accepts its result or the timeout expires, and return the result.
 
-    pause: seconds between two looks, POLL_SECONDS by default; longer for a look that costs much.
+    `pause` is the polling interval in seconds, by default POLL_SECONDS.
     """
     end = time.monotonic() + seconds
     while True:
-        seen = look()
-        if good(seen) or time.monotonic() >= end:
-            return seen
+        result = look()
+        if good(result) or time.monotonic() >= end:
+            return result
         time.sleep(POLL_SECONDS if pause is None else pause)
 
 
 def wait_until(
     condition: Callable[[], bool], seconds: float, what: str, pause: float | None = None
 ) -> None:
-    """Return once the condition holds. Raises Retry, which says what was waited for."""
+    """Wait until the condition holds. After the timeout, raise Retry naming `what`."""
     if not look_until(bool, condition, seconds, pause):
         raise Retry(f"after {seconds:g} seconds still waiting for {what}")
 
 
 @dataclass(frozen=True)
 class Tries:
-    """How long to go on, in seconds. total: no try begins later; first and longest: the pauses
-    between tries, which double from one to the other; monotonic, sleep: the time.
+    """The timing of retries, in seconds.
+
+    Attributes:
+        first: The first delay. Each further delay doubles.
+        longest: The maximum delay.
+        total: No attempt begins later than this.
     """
 
     first: float
@@ -58,10 +62,11 @@ class Tries:
 def persist(
     attempt: Callable[[], T], passing: type[E], retrying: Callable[[E, float], None], tries: Tries
 ) -> T:
-    """Try until it succeeds. Raises the last error when the time is over, and every other at once.
+    """Call `attempt` until it succeeds. After the total time, raise its last error.
 
-    passing: errors after which another try may help; retrying: is told the error, and in how many
-    seconds the next try comes.
+    Args:
+        passing: The transient error class. Any other error is raised immediately.
+        retrying: Receives each transient error and the delay before the next attempt.
     """
     end = tries.monotonic() + tries.total
     pause = tries.first
@@ -69,7 +74,7 @@ def persist(
         try:
             return attempt()
         except passing as error:
-            # Jitter keeps a rack of machines from trying in step.
+            # Jitter prevents a rack of servers from retrying in lockstep.
             wait = pause * JITTER.uniform(0.5, 1)
             if tries.monotonic() + wait >= end:
                 raise

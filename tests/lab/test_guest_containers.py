@@ -39,7 +39,7 @@ def test_a_failed_create_leaves_nothing(host: Host) -> None:
     containers = Containers(host.ssh)
     before = containers.disks()
     failed = containers.create("small", "--disk", "64M", check=False)
-    assert failed.status == 1 and "ended with status" in failed.stderr
+    assert failed.status == 1 and "exited with status" in failed.stderr
     assert containers.disks() == before
 
 

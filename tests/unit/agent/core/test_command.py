@@ -60,7 +60,7 @@ def test_lines_are_heard_as_they_come_and_kept_for_the_error() -> None:
 
 
 def test_time_limit() -> None:
-    with pytest.raises(CommandTimeout, match="within 0.2 seconds"):
+    with pytest.raises(CommandTimeout, match="timed out after 0.2 seconds"):
         run(["sleep", "60"], timeout=0.2)
 
 

@@ -124,7 +124,7 @@ def test_nothing_is_destroyed_when_it_cannot_be_asked_for(tmp_path):
     kept = tmp_path / "kept"
     kept.touch()
     question = proof("cat", tmp_path / "gone", says="")
-    with pytest.raises(NotProven, match="cannot be asked for"):
+    with pytest.raises(NotProven, match="the query failed"):
         perform([destroy("rm", kept, proofs=[question])])
     assert kept.exists()
 

@@ -15,7 +15,9 @@ def test_the_page_lists_what_the_firewall_closes() -> None:
     section = PAGE.partition("\nBetween members of a ")[2].partition("\n| out of a node")[0]
     told = re.findall(r"^\| (UDP|TCP) ([0-9–]+) \|", section, re.MULTILINE)
     closed = {("TCP", str(each)) for each in firewall.TCP} | {("UDP", ports.COROSYNC)}
-    assert {(kind, numbers.replace("–", "-")) for kind, numbers in told} == closed
+    # chrony restricts this port to members.
+    restricted = closed | {("UDP", str(ports.NTP))}
+    assert {(kind, numbers.replace("–", "-")) for kind, numbers in told} == restricted
 
 
 def test_the_page_has_the_other_ports() -> None:

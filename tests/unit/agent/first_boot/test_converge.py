@@ -166,7 +166,7 @@ def test_classes_of_errors(path: Path, error: Exception, state: str, retried: bo
 def test_a_reason_is_one_line_with_what_to_do() -> None:
     assert describe(Retry("a\nb", where="x", hint="c")) == "x: a b - c"
     assert (
-        describe(CommandFailed(("tool", "x"), 1, "no\nbus")) == "tool ended with status 1: no bus"
+        describe(CommandFailed(("tool", "x"), 1, "no\nbus")) == "tool exited with status 1: no bus"
     )
     assert describe(OSError(28, "No space left")) == "No space left"
     assert describe(KeyError("x")) == "unexpected error: KeyError: 'x'"

@@ -57,7 +57,7 @@ def test_what_a_command_says_is_in_the_log(target: Path, caplog: pytest.LogCaptu
 
 
 def test_a_command_that_fails_is_an_error_with_its_words(target: Path) -> None:
-    with pytest.raises(CommandFailed, match="ended with status 3") as caught:
+    with pytest.raises(CommandFailed, match="exited with status 3") as caught:
         run_in_target(("sh", "-c", "echo no such service >&2; exit 3"), target)
     assert caught.value.output == "no such service"
     assert mounts(target) == [f"{target}/usr"]
