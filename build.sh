@@ -238,10 +238,7 @@ main() {
         enter python3 -m pytest -p tests.build --numprocesses auto --dist loadgroup --durations 40 \
             "${arguments[@]}"
         ;;
-    try)
-        enter python3 -m image build
-        enter python3 -m tests.lab try "${arguments[@]}"
-        ;;
+    try) enter python3 -m image try "${arguments[@]}" ;;
     serve) enter python3 -m image serve "${arguments[@]}" ;;
     bench) enter python3 -m tests.bench.serve ;;
     run) enter "${arguments[@]:?run needs a command}" ;;

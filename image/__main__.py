@@ -54,10 +54,20 @@ def build(options: argparse.Namespace) -> int:
     return 0
 
 
+def _try(options: argparse.Namespace) -> int:
+    from image.tryout.cli import check_options, run_tryout
+
+    check_options(options)
+    build(argparse.Namespace(verbose=False, refresh=False))
+    run_tryout(options)
+    return 0
+
+
 def make_parser(prog: str = PROG) -> argparse.ArgumentParser:
     """The whole command line."""
     from image.media import inspect_iso, prepare
     from image.serve import cli as serve
+    from image.tryout import cli as tryout
 
     parser = argparse.ArgumentParser(prog=prog)
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
@@ -67,6 +77,7 @@ def make_parser(prog: str = PROG) -> argparse.ArgumentParser:
         "--refresh", action="store_true", help="use Debian's newest packages, for a new release"
     )
     command.set_defaults(function=build)
+    tryout.add_parser(commands).set_defaults(function=_try)
     prepare.add_parser(commands)
     inspect_iso.add_parser(commands)
     serve.add_parser(commands)

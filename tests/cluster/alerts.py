@@ -6,10 +6,10 @@ from collections.abc import Sequence
 
 from agent.core.command import run
 from agent.health import certificates, look
+from image.tryout.wait import until
 from tests.cluster.laboratory import Laboratory
 from tests.cluster.node import Node
 from tests.lab.mail import LIMIT, Mailbox
-from tests.lab.wait import until
 
 UNITS = ("slipway-overview.socket", "slipway-watch.service", "slipway-mail.timer")
 

@@ -9,7 +9,7 @@ import pytest
 
 from tests.cluster.laboratory import Laboratory, laboratory, why_not_quorate
 from tests.cluster.node import Node
-from tests.lab.wait import repeated
+from tests.lab.background import repeated
 
 
 @pytest.fixture(scope="module")

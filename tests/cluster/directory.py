@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from agent.core.command import run
-from tests.lab.wait import until
+from image.tryout.wait import until
 
 BASE = "dc=example,dc=org"
 BIND_DN, BIND_PASSWORD = f"cn=node,{BASE}", "geheim of the node"

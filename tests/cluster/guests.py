@@ -15,10 +15,10 @@ from pathlib import Path
 from agent.core.command import Result, run
 from image.core.chroot import run_inside, system_mounts
 from image.packaging.agent_deb import LIBRARY
+from image.tryout.answers import PASSWORD
 from tests.cluster.laboratory import Laboratory
 from tests.cluster.node import Node
 from tests.cluster.tree import template
-from tests.lab.answers import PASSWORD
 from tests.lab.host import Host
 
 IMAGES = "/var/lib/libvirt/images"
@@ -30,7 +30,7 @@ LIMITS = "lxc.cgroup2."
 
 @dataclass(frozen=True)
 class Shell:
-    """Root's way into the node, see tests.lab.ssh.Login."""
+    """Root's way into the node, see image.tryout.ssh.Login."""
 
     node: Node
     patience: float = 1.0

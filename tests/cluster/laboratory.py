@@ -13,10 +13,10 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 from agent.core.command import Result, run
+from image.tryout.wait import until
 from tests.cluster.network import Switch, switch
 from tests.cluster.node import Node
 from tests.cluster.tree import CACHE, TOP, shared_tree
-from tests.lab.wait import until
 
 DRIVER = Path(__file__).with_name("drive.py")
 CREATE_SECONDS = 300.0

@@ -6,11 +6,11 @@ import json
 from collections.abc import Iterable
 from typing import Any
 
+from image.tryout.wait import until
 from tests.cluster.guests import Shell, start_libvirt
 from tests.cluster.laboratory import Laboratory, wait_online
 from tests.cluster.node import Node
 from tests.lab import writers
-from tests.lab.wait import until
 
 Members = tuple[Node, Node, Node]
 DOMAIN = """<domain type='qemu'>

@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
+from image.tryout.wait import until
 from tests.cluster.node import Node
-from tests.lab.wait import until
 
 SOCKET = "/var/lib/nas"
 

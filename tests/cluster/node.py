@@ -13,8 +13,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from agent.core.command import Result, run
+from image.tryout.wait import until
 from tests.cluster.network import Switch
-from tests.lab.wait import until
 
 START = Path(__file__).with_name("start_node.py")
 BOOT_SECONDS, OFF_SECONDS = 600.0, 600.0

@@ -5,9 +5,9 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
+from image.tryout.wait import until
 from tests.cluster.members import MOVED_SECONDS, define, domain, wait_for_owner
 from tests.cluster.node import Node
-from tests.lab.wait import until
 from tests.places import DATA
 
 # What nodes with ZFS have, and these lack.

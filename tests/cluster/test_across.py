@@ -13,6 +13,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from image.tryout.wait import until
 from tests.cluster.laboratory import Laboratory, record
 from tests.cluster.members import (
     ENABLE_SECONDS,
@@ -25,7 +26,6 @@ from tests.cluster.members import (
     wait_for_owner,
 )
 from tests.cluster.node import Node
-from tests.lab.wait import until
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

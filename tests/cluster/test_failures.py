@@ -8,6 +8,7 @@ import pytest
 
 from agent.cluster.trust.folder import Folder
 from agent.cluster.trust.token import Token
+from image.tryout.wait import until
 from tests.cluster.conftest import members, quorum_kept
 from tests.cluster.laboratory import (
     Laboratory,
@@ -20,7 +21,6 @@ from tests.cluster.laboratory import (
 )
 from tests.cluster.network import LINKS
 from tests.cluster.node import Node
-from tests.lab.wait import until
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

@@ -21,6 +21,7 @@ import pytest
 from agent.cluster import kit
 from agent.cluster.pacemaker.fencing import timeouts
 from agent.cluster.trust.token import Token
+from image.tryout.wait import until
 from tests.cluster import nas
 from tests.cluster.guests import Shell
 from tests.cluster.laboratory import (
@@ -46,7 +47,6 @@ from tests.lab.conftest import built_iso, guest_initrd
 from tests.lab.guests import FOLDER, LOGS, Guests
 from tests.lab.lease import SECTORS, Lease, watched
 from tests.lab.tiny_guest import COMMAND_LINE, LEASE
-from tests.lab.wait import until
 
 __all__ = ["built_iso", "guest_initrd"]
 pytestmark = pytest.mark.lab

@@ -17,6 +17,7 @@ import pytest
 
 from agent.cluster import kit
 from agent.core.command import run
+from image.tryout.wait import until
 from tests.cluster.guests import Shell
 from tests.cluster.laboratory import Laboratory, finish, wait_online
 from tests.cluster.members import (
@@ -32,7 +33,6 @@ from tests.cluster.members import (
 from tests.cluster.node import Node
 from tests.lab.guests import FOLDER, LOGS, Guests
 from tests.lab.tiny_guest import COMMAND_LINE, pack_initrd
-from tests.lab.wait import until
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

@@ -13,11 +13,11 @@ from typing import Any
 
 import pytest
 
+from image.tryout.wait import until
 from tests.cluster.conftest import quorum_kept
 from tests.cluster.laboratory import Laboratory, record, wait_online
 from tests.cluster.members import Members, define, domain, three_members
 from tests.cluster.node import Node
-from tests.lab.wait import until
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

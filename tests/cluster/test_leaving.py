@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from image.tryout.wait import until
 from tests.cluster.laboratory import Laboratory, configuration, wait_online
 from tests.cluster.node import Node
-from tests.lab.wait import until
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

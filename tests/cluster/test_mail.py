@@ -12,13 +12,13 @@ import pytest
 
 from agent.alerts import outbox
 from agent.commands.watch import SECONDS
+from image.tryout.wait import until
 from tests.cluster.alerts import end_certificates, mailbox_of, rounds, watch
 from tests.cluster.guests import start_libvirt
 from tests.cluster.laboratory import Laboratory, record
 from tests.cluster.members import said
 from tests.cluster.node import Node
 from tests.lab.mail import LIMIT, Mailbox
-from tests.lab.wait import until
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from image.tryout.wait import until
 from tests.cluster.busy import MOVING, STAYING, UNITS, all_are_home, busy_members
 from tests.cluster.guests import Shell
 from tests.cluster.laboratory import Laboratory, wait_online
@@ -13,7 +14,6 @@ from tests.cluster.members import MOVED_SECONDS, Members, running, said
 from tests.cluster.node import Node
 from tests.lab import writers
 from tests.lab.stack import install_again
-from tests.lab.wait import until
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

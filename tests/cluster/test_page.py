@@ -12,13 +12,13 @@ from dataclasses import dataclass
 import pytest
 from selenium.webdriver.common.keys import Keys
 
+from image.tryout.wait import until
 from tests.cluster.cockpit import PHONE, Cockpit, browsing
 from tests.cluster.conftest import quorum_kept
 from tests.cluster.laboratory import Laboratory, record, wait_online
 from tests.cluster.members import Members, define, domain, three_hosts, wait_for_owner
 from tests.cluster.person import cable, open_page
 from tests.cluster.tree import TOP
-from tests.lab.wait import until
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

@@ -7,9 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from image.tryout.wait import until
 from tests.cluster.laboratory import leader, wait_online, why_not_quorate
 from tests.cluster.members import three_members
-from tests.lab.wait import until
 
 pytestmark = pytest.mark.lab
 

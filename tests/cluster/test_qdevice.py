@@ -13,6 +13,7 @@ import pytest
 
 from agent.cluster.view import read_device_votes
 from agent.core.command import run
+from image.tryout.wait import until
 from tests.cluster.conftest import quorum_kept
 from tests.cluster.laboratory import (
     Laboratory,
@@ -25,7 +26,6 @@ from tests.cluster.laboratory import (
 )
 from tests.cluster.node import Node
 from tests.cluster.tree import TOP, layers
-from tests.lab.wait import until
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

@@ -11,10 +11,10 @@ from agent.cluster.trust import authority
 from agent.cluster.trust.authority import Authority
 from agent.cluster.trust.folder import Folder
 from agent.cluster.trust.token import Token
+from image.tryout.wait import until
 from tests.cluster.conftest import members, quorum_kept
 from tests.cluster.laboratory import Laboratory, online, wait_online
 from tests.cluster.node import Node
-from tests.lab.wait import until
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

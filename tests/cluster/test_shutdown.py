@@ -10,6 +10,7 @@ import pytest
 
 from agent.core.command import run
 from agent.guests.containers.guest import FIRST_ID
+from image.tryout.wait import until
 from tests.cluster.guests import start_host
 from tests.cluster.laboratory import Laboratory
 from tests.cluster.members import wait_running
@@ -18,7 +19,6 @@ from tests.lab.conftest import built_iso, empty_folder
 from tests.lab.containers import Containers
 from tests.lab.host import Host
 from tests.lab.tiny_guest import make_initrd
-from tests.lab.wait import until
 
 __all__ = ["built_iso"]
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]

@@ -21,8 +21,8 @@ from agent.core.command import run
 from agent.core.errors import Retry
 from agent.core.template import render
 from agent.node.chrony import Chrony
-from tests.lab.dilation import LIBRARY
-from tests.lab.wait import until
+from image.tryout.dilation import LIBRARY
+from image.tryout.wait import until
 
 pytestmark = pytest.mark.lab
 

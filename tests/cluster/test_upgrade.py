@@ -15,6 +15,7 @@ from image.core.site_keys import SiteKeys
 from image.core.version import compose_version, read_source_date
 from image.packaging import agent_deb, repository
 from image.packaging.metapackage import Metapackage, make_metapackage
+from image.tryout.wait import until
 from tests.cluster import replicas
 from tests.cluster.busy import UNITS, all_are_home, busy_members
 from tests.cluster.guests import Shell
@@ -24,7 +25,6 @@ from tests.cluster.node import Node
 from tests.cluster.released import released_layer
 from tests.cluster.tree import TOP, layers
 from tests.lab import writers
-from tests.lab.wait import until
 
 pytestmark = pytest.mark.lab
 

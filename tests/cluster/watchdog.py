@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from tests.cluster.node import Node
-from tests.lab.wait import repeated
+from tests.lab.background import repeated
 
 PIPE = "var/lib/watchdog"
 # A pipe has no timeout that could be set: the reader has it.

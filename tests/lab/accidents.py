@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.lab.ssh import Login
+from tests.lab.login import Login
 from tests.places import TOP
 
 FOLDER = "/root/tests/accidents"

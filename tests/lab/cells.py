@@ -12,16 +12,12 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from tests.lab.answers import answer
-from tests.lab.install import (
-    LOGIN_LIMIT,
-    InstalledNode,
-    power_off,
-    wait_until_ready,
-)
+from image.tryout.answers import answer
+from image.tryout.install import LOGIN_LIMIT, InstalledNode, wait_until_ready
+from image.tryout.layouts import LAYOUTS
+from image.tryout.spec import Disk, FirmwareName
 from tests.lab.installer import Installer
-from tests.lab.layouts import LAYOUTS
-from tests.lab.spec import Disk, FirmwareName
+from tests.lab.nodes import power_off
 
 FIRMWARE: tuple[FirmwareName, ...] = ("bios", "uefi")
 NEW = Disk("new", serial="LAB-new")

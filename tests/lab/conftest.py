@@ -12,28 +12,22 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab import accelerator as accelerators
-from tests.lab import iso
-from tests.lab.accelerator import own_time, slow_time
-from tests.lab.answers import answer
-from tests.lab.arguments import Accelerator
+from image.tryout import accelerator as accelerators
+from image.tryout import iso
+from image.tryout.accelerator import own_time, slow_time
+from image.tryout.answers import answer
+from image.tryout.fleet import Member, fleet_answers, power_on
+from image.tryout.install import LOGIN_LIMIT, InstalledNode, install, node_spec, wait_until_ready
+from image.tryout.layouts import HOME, LAYOUTS, Layout
+from image.tryout.machine import Machine
+from image.tryout.qemu_command import Accelerator
+from image.tryout.spec import MachineSpec
+from image.tryout.ssh import Key, Ssh, make_key
 from tests.lab.cells import FIRMWARE
-from tests.lab.fleet import Member, fleet_answers, home_specs, power_on
 from tests.lab.host import Host, InstalledHost
-from tests.lab.install import (
-    LOGIN_LIMIT,
-    InstalledNode,
-    install,
-    node_spec,
-    wait_until_ready,
-    with_guests,
-)
 from tests.lab.installer import Installer
-from tests.lab.layouts import HOME, LAYOUTS, Layout
-from tests.lab.machine import Machine
+from tests.lab.nodes import home_specs, with_guests
 from tests.lab.rotation import part_of_this_commit
-from tests.lab.spec import MachineSpec
-from tests.lab.ssh import Key, Ssh, make_key
 from tests.lab.tiny_guest import make_initrd
 
 # Tests that run side by side have a folder each.

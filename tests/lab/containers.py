@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from agent.core.command import Result
-from tests.lab.ssh import Login
-from tests.lab.wait import until
+from image.tryout.wait import until
+from tests.lab.login import Login
 
 TEMPLATE = "debian/13/amd64"
 LIMITS = ("--memory", "128M", "--cores", "0.5", "--disk", "400M")

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.lab.ssh import Login
+from image.tryout.wait import until
+from tests.lab.login import Login
 from tests.lab.tiny_guest import COMMAND_LINE
-from tests.lab.wait import until
 
 # Every node has the files here, so they tie no VM to one (agent.guest_model.domain).
 FOLDER = "/usr/share/qemu/tiny-guest"

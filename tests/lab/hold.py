@@ -16,9 +16,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.fleet import Member
+from image.tryout.fleet import Member
+from image.tryout.ssh import Key
 from tests.lab.host import InstalledHost
-from tests.lab.ssh import Key
 
 
 class Held:

@@ -9,11 +9,11 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from image.tryout.install import LOGIN_LIMIT, InstalledNode, wait_until_ready
+from image.tryout.machine import Machine
+from image.tryout.wait import until
 from tests.lab.guests import Guests
-from tests.lab.install import LOGIN_LIMIT, InstalledNode, wait_until_ready
-from tests.lab.machine import Machine
-from tests.lab.ssh import Login
-from tests.lab.wait import until
+from tests.lab.login import Login
 
 
 @dataclass(kw_only=True)
@@ -51,7 +51,7 @@ class Host:
         where: str,
         interval: float = 0.5,
     ) -> T:
-        """Wait for something on the node; limit: seconds of its time. See tests.lab.wait."""
+        """Wait for something on the node; limit: seconds of its time. See image.tryout.wait."""
         return until(attempt, limit * self.ssh.patience, what, where=where, interval=interval)
 
     @contextmanager

@@ -6,10 +6,10 @@ import shutil
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from tests.lab.accelerator import own_time
-from tests.lab.answers import Answer, as_toml
-from tests.lab.arguments import Accelerator
-from tests.lab.install import (
+from image.tryout.accelerator import own_time
+from image.tryout.answer_volume import make_volume
+from image.tryout.answers import Answer, as_toml
+from image.tryout.install import (
     INSTALLER_FAILED,
     INSTALLER_MILESTONES,
     REBOOT_LIMIT,
@@ -17,12 +17,12 @@ from tests.lab.install import (
     follow,
     node_spec,
 )
-from tests.lab.layouts import NAMES, Layout
+from image.tryout.layouts import NAMES, Layout
+from image.tryout.machine import Machine
+from image.tryout.qemu_command import Accelerator
+from image.tryout.spec import FirmwareName, MachineSpec, Medium
+from image.tryout.ssh import Key
 from tests.lab.live import RUN, leave_for_shell, plug_in
-from tests.lab.machine import Machine
-from tests.lab.spec import FirmwareName, MachineSpec, Medium
-from tests.lab.ssh import Key
-from tests.lab.volume import make_volume
 
 START_LIMIT = 1800.0
 

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from tests.lab.wait import repeated
+from tests.lab.background import repeated
 
 LOOK_SECONDS = 0.05
 # The guest's starts choose among so many sectors, see tests.lab.tiny_guest.

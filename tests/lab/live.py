@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tests.lab.machine import Machine
+from image.tryout.machine import Machine
 
 PROMPT = r"# $"
 STICK = "stick"

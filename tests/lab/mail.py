@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from email import message_from_bytes, policy
 from pathlib import Path
 
-from tests.lab.wait import until
+from image.tryout.wait import until
 
 # A stuck queue is reported after five minutes.
 LIMIT = 900.0

@@ -8,9 +8,9 @@ from contextlib import contextmanager
 from pathlib import Path
 from threading import Event, Thread
 
-from tests.lab.errors import LabError
-from tests.lab.qmp import Qmp
-from tests.lab.spec import MIB
+from image.tryout.errors import LabError
+from image.tryout.qmp import Qmp
+from image.tryout.spec import MIB
 
 BALLOON = "/machine/peripheral/balloon"
 INTERVAL_SECONDS = 1

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import signal
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -12,16 +11,12 @@ from typing import Any, Literal
 import httpx
 import tomlkit
 
-from tests.lab.answers import Answer
-from tests.lab.iso import OUT
-from tests.lab.segment import BRIDGE, HOST, LEASES, NETWORK
-from tests.lab.wait import until
-from tests.serve.browser import PASSWORD
-from tests.serve.process import start, stop
+from image.tryout.answers import Answer
+from image.tryout.iso import OUT
+from image.tryout.netboot_server import HTTPS, PASSWORD, run_netboot_server
+from image.tryout.segment import BRIDGE, HOST, LEASES, NETWORK
+from image.tryout.wait import until
 from tests.serve.simulated import trusting
-
-HTTPS = f"https://{HOST}"
-START_SECONDS = 120
 
 
 def site(answer: Answer, mac: str, dhcp: Literal["proxy", "full"]) -> str:
@@ -80,21 +75,8 @@ class NetbootServer:
 @contextmanager
 def netboot_server(folder: Path, text: str) -> Iterator[NetbootServer]:
     """`image serve` with this site file, until the context ends. folder: for its files and log."""
-    folder.mkdir(parents=True)
-    (folder / "site.toml").write_text(text)
-    (folder / "password").write_text(f"{PASSWORD}\n")
-    process = start(folder)
-    try:
-        with httpx.Client(verify=trusting(), timeout=30) as client:
-
-            def healthy() -> bool | None:
-                assert process.poll() is None, (folder / "server.log").read_text()
-                try:
-                    return client.get(f"{HTTPS}/healthz").status_code == 200 or None
-                except httpx.TransportError:
-                    return None
-
-            until(healthy, START_SECONDS, "the netboot server", where=HTTPS)
-            yield NetbootServer(client, folder / "server.log")
-    finally:
-        stop(process, signal.SIGTERM)
+    with (
+        run_netboot_server(folder, text) as log,
+        httpx.Client(verify=trusting(), timeout=30) as client,
+    ):
+        yield NetbootServer(client, log)

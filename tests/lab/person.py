@@ -21,9 +21,9 @@ from pathlib import Path
 
 import pyte
 
-from tests.lab.errors import LabError, LabTimeout
-from tests.lab.machine import Machine
-from tests.lab.ssh import ANY_HOST
+from image.tryout.errors import LabError, LabTimeout
+from image.tryout.machine import Machine
+from image.tryout.ssh import ANY_HOST
 
 COLUMNS, ROWS = 80, 24
 # Between two looks, at first and after a long time: a look at the screen costs the machine work.

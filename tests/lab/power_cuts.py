@@ -6,15 +6,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from tests.lab.answers import Answer, as_toml
-from tests.lab.arguments import Accelerator
-from tests.lab.install import INSTALLER_FAILED, INSTALLER_MILESTONES, follow
+from image.tryout.answer_volume import make_volume
+from image.tryout.answers import Answer, as_toml
+from image.tryout.install import INSTALLER_FAILED, INSTALLER_MILESTONES, follow
+from image.tryout.machine import Machine
+from image.tryout.qemu_command import Accelerator
+from image.tryout.spec import MachineSpec, Medium
+from image.tryout.wait import until
 from tests.lab.installer import START_LIMIT
 from tests.lab.live import RUN, SHORT, leave_for_shell, plug_in
-from tests.lab.machine import Machine
-from tests.lab.spec import MachineSpec, Medium
-from tests.lab.volume import make_volume
-from tests.lab.wait import until
 
 # A live system whose memory is older than what is on the disks looks at them as a new one does.
 LOOK = (

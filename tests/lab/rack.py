@@ -9,38 +9,34 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
-from tests.lab.accelerator import own_time
-from tests.lab.answers import Answer, answer
-from tests.lab.arguments import Accelerator
-from tests.lab.install import (
+from image.tryout.accelerator import own_time
+from image.tryout.answers import Answer, answer
+from image.tryout.install import (
     AGENT_FAILED,
     AGENT_MILESTONES,
-    DISKS_READY,
-    INSTALLER_FAILED,
     INSTALLER_MILESTONES,
     LOGIN_LIMIT,
     REBOOT_LIMIT,
     SSH_PORT,
     follow,
 )
-from tests.lab.iso import OUT
-from tests.lab.layouts import Layout
-from tests.lab.machine import Machine
+from image.tryout.iso import OUT
+from image.tryout.layouts import Layout
+from image.tryout.machine import Machine
+from image.tryout.netboot_server import FAILED, HTTPS, NEWS_LIMIT, PATIENCE
+from image.tryout.qemu_command import Accelerator
+from image.tryout.segment import HOST, segment
+from image.tryout.spec import Disk, FirmwareName, Kernel, MachineSpec, Nic, TapNetwork
+from image.tryout.ssh import Key, Ssh
 from tests.lab.memory import MemoryWatch, balloon, monitor_socket
-from tests.lab.netboot import HTTPS, NetbootServer, netboot_server, site
-from tests.lab.segment import HOST, bytes_to, dhcp_server, segment
-from tests.lab.spec import Disk, FirmwareName, Kernel, MachineSpec, Nic, TapNetwork
-from tests.lab.ssh import Key, Ssh
+from tests.lab.netboot import NetbootServer, netboot_server, site
+from tests.lab.nodes import DISKS_READY
+from tests.lab.segment_hosts import bytes_to, dhcp_server
 from tests.serve.browser import Browser, browsing
 
 ADDRESS = "192.0.2.77"
 MAC, IDLE_MAC = "52:54:00:00:00:01", "52:54:00:00:00:02"
 SERIAL = "LAB-0001"
-FAILED = rf"{INSTALLER_FAILED}|slipway-netboot: failed: .*"
-# Server, browser and machine share the processors: the machine has one, and more time.
-PATIENCE = 4
-# Seconds: for the server to hear what the machine's console said already.
-NEWS_LIMIT = 60 * PATIENCE
 RESTART_LIMIT = REBOOT_LIMIT * PATIENCE
 NETBOOT = OUT / "netboot"
 # Headers of frames, packets and segments, acknowledgements, answers, and what is sent twice.

@@ -9,10 +9,10 @@ from dataclasses import dataclass
 from functools import cache
 
 from agent.core.command import run
-from tests.lab import iso
+from image.tryout.layouts import LAYOUTS
+from image.tryout.spec import FirmwareName
 from tests.lab.cells import FIRMWARE
-from tests.lab.layouts import LAYOUTS
-from tests.lab.spec import FirmwareName
+from tests.places import TOP
 
 ALWAYS = "lvm-ext4"
 CELLS = [(layout, firmware) for layout in LAYOUTS if layout != ALWAYS for firmware in FIRMWARE]
@@ -43,5 +43,5 @@ def part_for(commit: str) -> Part:
 def part_of_this_commit() -> Part:
     """The part for the commit that is checked out."""
     # The checkout may belong to another user than the one who tests.
-    git = ["git", "-c", "safe.directory=*", "-C", str(iso.CHECKOUT)]
+    git = ["git", "-c", "safe.directory=*", "-C", str(TOP)]
     return part_for(run([*git, "rev-parse", "HEAD"]).stdout)

@@ -10,8 +10,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from agent.core.command import run
-from tests.lab.dilation import Dilation, dilated
-from tests.lab.wait import until
+from image.tryout.dilation import Dilation, dilated
+from image.tryout.wait import until
 
 # Where QEMU's user network leads to this host's loopback.
 ADDRESS = "10.0.2.2"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 
-from tests.lab.errors import LabError
-from tests.lab.ssh import Ssh
+from image.tryout.errors import LabError
+from image.tryout.ssh import Ssh
 
 
 def shares(ssh: Ssh, lost: str, resource: str, moment: float) -> dict[str, float]:

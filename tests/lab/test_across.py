@@ -16,17 +16,17 @@ from typing import Any
 
 import pytest
 
+from image.tryout.answers import PASSWORD
+from image.tryout.cluster import SETTLED_LIMIT, complete
+from image.tryout.fleet import MEMBER_LIMIT, Member, link_address
+from image.tryout.install import WEB_PORT
 from tests.cluster.cockpit import PHONE, Cockpit, browsing
 from tests.lab import storage_servers as servers
-from tests.lab.answers import PASSWORD
 from tests.lab.conftest import LAB, empty_folder
-from tests.lab.fleet import MEMBER_LIMIT, Member, link_address
 from tests.lab.guests import Guests
-from tests.lab.install import WEB_PORT
 from tests.lab.lease import watched
 from tests.lab.takeover import shares
 from tests.lab.tiny_guest import COMMAND_LINE, LEASE
-from tests.lab.tryout_fleet import SETTLED_LIMIT, complete
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

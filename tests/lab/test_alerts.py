@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
+from image.tryout.answers import GATEWAY, PASSWORD
+from image.tryout.install import WEB_PORT, free_port
 from tests.cluster.cockpit import browsing
-from tests.lab.answers import GATEWAY, PASSWORD
 from tests.lab.host import InstalledHost
-from tests.lab.install import WEB_PORT, free_port
 from tests.lab.mail import LIMIT, Mailbox
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]

@@ -17,15 +17,15 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab import iso
-from tests.lab.answers import answer, as_toml
-from tests.lab.arguments import Accelerator
+from image.tryout import iso
+from image.tryout.answers import answer, as_toml
+from image.tryout.install import INSTALLER_MILESTONES, free_port
+from image.tryout.machine import Machine
+from image.tryout.qemu_command import Accelerator
+from image.tryout.spec import GIB, Disk, Kernel, MachineSpec, Medium, Nic, UserNetwork
+from image.tryout.ssh import Key
 from tests.lab.conftest import LAB, LAYOUT, empty_folder
-from tests.lab.install import INSTALLER_MILESTONES, free_port
 from tests.lab.live import leave_for_shell, run_installer
-from tests.lab.machine import Machine
-from tests.lab.spec import GIB, Disk, Kernel, MachineSpec, Medium, Nic, UserNetwork
-from tests.lab.ssh import Key
 from tests.unit.installer.answers.servers import (
     AnswerServer,
     cut,

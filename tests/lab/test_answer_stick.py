@@ -8,13 +8,13 @@ from typing import Any
 
 import pytest
 
-from tests.lab.answers import answer, as_toml
+from image.tryout.answer_volume import make_volume
+from image.tryout.answers import answer, as_toml
+from image.tryout.install import INSTALLER_MILESTONES, node_spec
+from image.tryout.layouts import LAYOUTS
 from tests.lab.conftest import empty_folder
-from tests.lab.install import INSTALLER_MILESTONES, node_spec
 from tests.lab.installer import Installer
-from tests.lab.layouts import LAYOUTS
 from tests.lab.live import RUN, plug_in
-from tests.lab.volume import make_volume
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.answers import answer
-from tests.lab.arguments import Accelerator
-from tests.lab.awkward import CLOCK_ERROR_SECONDS, make_awkward, poll_until_ready
+from image.tryout.answers import answer
+from image.tryout.awkward import CLOCK_ERROR_SECONDS, make_awkward, poll_until_ready
+from image.tryout.install import install, node_spec
+from image.tryout.qemu_command import Accelerator
+from image.tryout.ssh import Key
 from tests.lab.conftest import LAYOUT
-from tests.lab.install import install, node_spec
 from tests.lab.planned_network import find_unplanned
-from tests.lab.ssh import Key
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

@@ -14,16 +14,17 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab import iso
-from tests.lab.answers import PASSWORD, Answer, answer, as_toml
+from image.tryout import iso
+from image.tryout.answer_volume import make_volume
+from image.tryout.answers import PASSWORD, Answer, answer, as_toml
+from image.tryout.install import REBOOT_LIMIT, node_spec
+from image.tryout.machine import Machine
+from image.tryout.ssh import Key
 from tests.lab.conftest import LAYOUT, empty_folder
-from tests.lab.install import REBOOT_LIMIT, node_spec
+from tests.lab.damaged_iso import with_flipped_byte
 from tests.lab.installer import Installer
 from tests.lab.live import RUN, STICK, log_of, plug_in, run_installer
-from tests.lab.machine import Machine
 from tests.lab.rotation import part_of_this_commit
-from tests.lab.ssh import Key
-from tests.lab.volume import make_volume
 
 pytestmark = pytest.mark.lab
 
@@ -61,9 +62,7 @@ class Live:
 @pytest.fixture(scope="module")
 def live(installer: Installer) -> Iterator[Live]:
     folder = empty_folder("bad-input")
-    damaged = iso.with_flipped_byte(
-        installer.iso, iso.NODE_IMAGE, DAMAGED_AT, folder / "damaged.iso"
-    )
+    damaged = with_flipped_byte(installer.iso, iso.NODE_IMAGE, DAMAGED_AT, folder / "damaged.iso")
     spec = node_spec("bad-input", part_of_this_commit().firmware, LAYOUT)
     with installer.live(spec, folder / "disks", folder, damaged) as machine:
         # The saved memory has what was read of the sound medium.

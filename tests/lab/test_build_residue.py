@@ -12,7 +12,8 @@ from pathlib import Path
 import pytest
 
 from agent.core.command import run
-from tests.lab import iso
+from image.tryout import iso
+from tests.places import TOP
 
 pytestmark = pytest.mark.lab
 
@@ -54,7 +55,7 @@ def list_build_texts() -> list[str]:
     mirrors = [url for url in re.findall(r"\w+://\S+", sources) if not PUBLIC_MIRROR.match(url)]
     resolvers = re.findall(r"^nameserver (?!127\.)\S+", Path("/etc/resolv.conf").read_text(), re.M)
     lines = [line for line in sources.splitlines() if line.startswith("deb ")]
-    return [f"{CACHE}/steps", f"{iso.CHECKOUT}/", *lines, *mirrors, *resolvers]
+    return [f"{CACHE}/steps", f"{TOP}/", *lines, *mirrors, *resolvers]
 
 
 def find_host_name(root: Path) -> Iterator[str]:

@@ -10,10 +10,10 @@ from xml.etree import ElementTree
 import pytest
 
 from agent.cluster.pacemaker.monitor import PacemakerView, parse
+from image.tryout.cluster import SETTLED_LIMIT, complete
+from image.tryout.fleet import MEMBER_LIMIT, Member, link_address
 from tests.cluster.members import domain
 from tests.lab.containers import COMMAND_LIMIT, Containers
-from tests.lab.fleet import MEMBER_LIMIT, Member, link_address
-from tests.lab.tryout_fleet import SETTLED_LIMIT, complete
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

@@ -10,8 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.arguments import Accelerator
-from tests.lab.install import (
+from image.tryout.install import (
     LOGIN_LIMIT,
     REBOOT_LIMIT,
     SSH_PORT,
@@ -19,13 +18,14 @@ from tests.lab.install import (
     node_spec,
     wait_until_ready,
 )
+from image.tryout.layouts import LAYOUTS, Layout
+from image.tryout.machine import Machine
+from image.tryout.qemu_command import Accelerator
+from image.tryout.spec import MIB, Medium
+from image.tryout.ssh import Key
+from image.tryout.wait import until
 from tests.lab.installer import START_LIMIT
-from tests.lab.layouts import LAYOUTS, Layout
-from tests.lab.machine import Machine
 from tests.lab.person import AtScreen, AtSerialLine, OverSsh, Person
-from tests.lab.spec import MIB, Medium
-from tests.lab.ssh import Key
-from tests.lab.wait import until
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

@@ -10,16 +10,17 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.answers import answer
-from tests.lab.arguments import Accelerator
+from image.tryout.answers import answer
+from image.tryout.install import LOGIN_LIMIT, install, node_spec, wait_until_ready
+from image.tryout.layouts import LAYOUTS
+from image.tryout.qemu_command import Accelerator
+from image.tryout.ssh import Key
+from image.tryout.wait import until
 from tests.lab.conftest import RunningNode, empty_folder
 from tests.lab.container_life import lives
 from tests.lab.containers import COMMAND_LIMIT, LIMITS, TEMPLATE, Containers
 from tests.lab.host import InstalledHost
-from tests.lab.install import LOGIN_LIMIT, install, node_spec, wait_until_ready, with_guests
-from tests.lab.layouts import LAYOUTS
-from tests.lab.ssh import Key
-from tests.lab.wait import until
+from tests.lab.nodes import with_guests
 from tests.unit.agent.guests.templates.server import serving
 from tests.unit.installer.answers.servers import make_certificate
 

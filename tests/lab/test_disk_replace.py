@@ -7,13 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.answers import answer
+from image.tryout.answers import answer
+from image.tryout.install import LOGIN_LIMIT, wait_until_ready
+from image.tryout.layouts import Layout
+from image.tryout.spec import Disk
+from image.tryout.ssh import Ssh
 from tests.lab.cells import COPY_LIMIT, assert_healthy
-from tests.lab.install import LOGIN_LIMIT, power_off, wait_until_ready
 from tests.lab.installer import Installer
-from tests.lab.layouts import Layout
-from tests.lab.spec import Disk
-from tests.lab.ssh import Ssh
+from tests.lab.nodes import power_off
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

@@ -12,7 +12,7 @@ from selenium.webdriver.support import expected_conditions
 from selenium.webdriver.support.select import Select
 from selenium.webdriver.support.wait import WebDriverWait
 
-from tests.lab.answers import PASSWORD
+from image.tryout.answers import PASSWORD
 from tests.lab.guests import LOGS
 from tests.lab.host import Host
 from tests.serve.browser import Browser, browsing

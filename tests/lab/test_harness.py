@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab import iso
-from tests.lab.arguments import Accelerator
+from image.tryout import iso
+from image.tryout.answer_volume import make_volume
+from image.tryout.errors import LabError
+from image.tryout.machine import Machine
+from image.tryout.qemu_command import Accelerator
+from image.tryout.spec import GIB, Disk, Kernel, MachineSpec
 from tests.lab.conftest import LAB, empty_folder
-from tests.lab.errors import LabError
-from tests.lab.machine import Machine
-from tests.lab.spec import GIB, Disk, Kernel, MachineSpec
-from tests.lab.volume import make_volume
 
 pytestmark = pytest.mark.lab
 

@@ -10,15 +10,15 @@ from typing import Any
 import pytest
 
 from agent.node import stack
-from tests.lab import iso
-from tests.lab.answers import ADDRESS, DNS, FQDN, GATEWAY, PASSWORD
+from image.tryout.answers import ADDRESS, DNS, FQDN, GATEWAY, PASSWORD
+from image.tryout.install import AGENT_MILESTONES, LOGIN_LIMIT, WEB_PORT, wait_until_ready
 from tests.lab.conftest import RunningNode
-from tests.lab.install import AGENT_MILESTONES, LOGIN_LIMIT, WEB_PORT, wait_until_ready
 from tests.lab.planned_network import find_unplanned
+from tests.places import TOP
 
 pytestmark = pytest.mark.lab
 
-STACK = stack.load(iso.CHECKOUT / "image" / "stacks" / "kvm-ha.toml")
+STACK = stack.load(TOP / "image" / "stacks" / "kvm-ha.toml")
 # KiB, worked out by hand with the Proxmox installer's arithmetic: a disk of 40 GiB, 512 MiB ESP,
 # 2 GiB of memory or a little less.
 VOLUMES = {"swap": 2097152, "root": 19656704, "data": 12447744, "images": 12447744}

@@ -11,16 +11,17 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.answers import Answer
-from tests.lab.arguments import Accelerator
+from image.tryout.answers import Answer
+from image.tryout.cluster import SETTLED_LIMIT, complete
+from image.tryout.fleet import Member, fleet_answers, started
+from image.tryout.install import InstalledNode, install
+from image.tryout.layouts import HOME
+from image.tryout.qemu_command import Accelerator
+from image.tryout.spec import MachineSpec, Medium
+from image.tryout.ssh import Key
 from tests.lab.conftest import empty_folder
-from tests.lab.fleet import Member, fleet_answers, home_specs, started
-from tests.lab.install import NODE_ENTRY, InstalledNode, install
-from tests.lab.layouts import HOME
+from tests.lab.nodes import NODE_ENTRY, home_specs
 from tests.lab.power_cuts import Instant, cut_off
-from tests.lab.spec import MachineSpec, Medium
-from tests.lab.ssh import Key
-from tests.lab.tryout_fleet import SETTLED_LIMIT, complete
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

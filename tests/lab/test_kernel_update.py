@@ -17,11 +17,12 @@ from image.core.chroot import ARCHIVES, apt_install, kernel_version, overlay, sy
 from image.core.site_keys import SiteKeys
 from image.rootfs.base import ZFS_VERSION
 from image.rootfs.zfs import Compiled, make_zfs_modules, make_zfs_packages, modules_package
+from image.tryout.install import LOGIN_LIMIT, InstalledNode, wait_until_ready
+from image.tryout.ssh import Ssh
 from tests.lab.cells import install_cell
 from tests.lab.conftest import empty_folder
-from tests.lab.install import LOGIN_LIMIT, InstalledNode, power_off, wait_until_ready
 from tests.lab.installer import Installer
-from tests.lab.ssh import Ssh
+from tests.lab.nodes import power_off
 from tests.lab.web_server import served
 from tests.places import TOP
 

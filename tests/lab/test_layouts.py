@@ -8,6 +8,9 @@ from functools import partial
 
 import pytest
 
+from image.tryout.errors import LabError
+from image.tryout.layouts import LAYOUTS, REDUNDANT
+from image.tryout.spec import FirmwareName
 from tests.lab.cells import (
     FIRMWARE,
     Cell,
@@ -18,10 +21,7 @@ from tests.lab.cells import (
     starts_without,
 )
 from tests.lab.conftest import empty_folder
-from tests.lab.errors import LabError
 from tests.lab.installer import Installer
-from tests.lab.layouts import LAYOUTS, REDUNDANT
-from tests.lab.spec import FirmwareName
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

@@ -14,25 +14,24 @@ from typing import Literal
 import pytest
 
 from image.media.prepare import Wanted, prepare
-from tests.lab.accelerator import own_time
-from tests.lab.answers import answer, as_toml
-from tests.lab.arguments import Accelerator
-from tests.lab.conftest import LAYOUT
-from tests.lab.copied_stick import copied_stick
-from tests.lab.install import (
+from image.tryout.accelerator import own_time
+from image.tryout.answers import answer, as_toml
+from image.tryout.install import (
     INSTALLER_FAILED,
     INSTALLER_MILESTONES,
     MENU_LIMIT,
-    NODE_ENTRY,
-    SECOND_LINE_KEY,
     Milestone,
     install,
     node_spec,
     wait_until_ready,
 )
-from tests.lab.machine import Machine
-from tests.lab.spec import FirmwareName, MachineSpec, Medium
-from tests.lab.ssh import Key
+from image.tryout.machine import Machine
+from image.tryout.qemu_command import Accelerator
+from image.tryout.spec import FirmwareName, MachineSpec, Medium
+from image.tryout.ssh import Key
+from tests.lab.conftest import LAYOUT
+from tests.lab.copied_stick import copied_stick
+from tests.lab.nodes import NODE_ENTRY, SECOND_LINE_KEY
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

@@ -13,25 +13,19 @@ from typing import Literal
 
 import pytest
 
-from tests.lab.arguments import Accelerator
+from image.tryout.install import INSTALLER_MILESTONES, follow
+from image.tryout.layouts import LAYOUTS
+from image.tryout.netboot_server import FAILED, NEWS_LIMIT, PATIENCE
+from image.tryout.qemu_command import Accelerator
+from image.tryout.segment import HOST
+from image.tryout.spec import Kernel
+from image.tryout.ssh import Key
 from tests.lab.conftest import empty_folder
-from tests.lab.install import INSTALLER_MILESTONES, SECURE_BOOT, follow
-from tests.lab.layouts import LAYOUTS
 from tests.lab.netboot import NetbootServer
+from tests.lab.nodes import SECURE_BOOT
 from tests.lab.power_cuts import Instant
-from tests.lab.rack import (
-    FAILED,
-    MAC,
-    NEWS_LIMIT,
-    PATIENCE,
-    RESTART_LIMIT,
-    Rack,
-    node_answer,
-    rack,
-)
-from tests.lab.segment import HOST, bytes_to
-from tests.lab.spec import Kernel
-from tests.lab.ssh import Key
+from tests.lab.rack import MAC, RESTART_LIMIT, Rack, node_answer, rack
+from tests.lab.segment_hosts import bytes_to
 
 pytestmark = pytest.mark.lab
 

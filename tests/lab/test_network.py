@@ -17,10 +17,8 @@ from typing import Any
 
 import pytest
 
-from tests.lab.answers import ADDRESS, DNS, FQDN, GATEWAY, PASSWORD, answer
-from tests.lab.arguments import Accelerator
-from tests.lab.conftest import LAYOUT, RunningNode, empty_folder
-from tests.lab.install import (
+from image.tryout.answers import ADDRESS, DNS, FQDN, GATEWAY, PASSWORD, answer
+from image.tryout.install import (
     LOGIN_LIMIT,
     SSH_PORT,
     free_port,
@@ -28,9 +26,12 @@ from tests.lab.install import (
     node_spec,
     wait_until_ready,
 )
-from tests.lab.spec import Forward, Nic, UserNetwork
-from tests.lab.ssh import Key, Ssh
-from tests.lab.wait import until
+from image.tryout.qemu_command import Accelerator
+from image.tryout.spec import Forward, Nic, UserNetwork
+from image.tryout.ssh import Key, Ssh
+from image.tryout.wait import until
+from tests.lab.conftest import LAYOUT, RunningNode, empty_folder
+from tests.lab.wire import connect_wire
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
@@ -177,13 +178,13 @@ class TestBond:
             ssh.run(["ping", version, "-c", "1", "-W", "10", gateway])
 
     def test_the_node_answers_over_ipv6(self, node: RunningNode, ssh: Ssh, nics: Pair) -> None:
-        with node.machine.wire(nics[0]) as wire:
+        with connect_wire(node.machine, nics[0]) as wire:
             assert wire.greeting(host(ADDRESS6), SSH_PORT).startswith(GREETING)
 
     def test_the_node_answers_in_the_vlan(self, node: RunningNode, ssh: Ssh, nics: Pair) -> None:
         shown = ssh.output("ip", "-json", "address", "show", "dev", VLAN)
         assert kept_addresses(shown) == {VLAN_ADDRESS}
-        with node.machine.wire(nics[0]) as wire:
+        with connect_wire(node.machine, nics[0]) as wire:
             wire.resolve(host(VLAN_ADDRESS), MAC_0, VLAN_NEIGHBOR, vlan=VLAN_ID)
 
     def test_the_other_card_takes_over(self, node: RunningNode, ssh: Ssh, nics: Pair) -> None:
@@ -222,7 +223,7 @@ class TestIpv6Only:
         return "\n".join(lines)
 
     def test_the_node_answers(self, node: RunningNode) -> None:
-        with node.machine.wire(self.NIC) as wire:
+        with connect_wire(node.machine, self.NIC) as wire:
             assert wire.greeting(host(ADDRESS6), SSH_PORT).startswith(GREETING)
 
     def test_addresses_and_gateway(self, node: RunningNode) -> None:

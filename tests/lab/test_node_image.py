@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from agent.core.command import run
-from tests.lab import iso
+from image.tryout import iso
 
 pytestmark = pytest.mark.lab
 

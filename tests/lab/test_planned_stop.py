@@ -13,13 +13,13 @@ from pathlib import Path
 import pytest
 
 from agent.node.storage import MOUNTS
+from image.tryout.cluster import SETTLED_LIMIT, complete
+from image.tryout.fleet import FAILED, MEMBER_LIMIT, Member
+from image.tryout.install import AGENT_MILESTONES, LOGIN_LIMIT, follow
 from tests.lab import storage_servers as servers
 from tests.lab import writers
 from tests.lab.conftest import empty_folder
-from tests.lab.fleet import FAILED, MEMBER_LIMIT, Member
-from tests.lab.install import AGENT_MILESTONES, LOGIN_LIMIT, follow
 from tests.lab.stack import install_again
-from tests.lab.tryout_fleet import SETTLED_LIMIT, complete
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

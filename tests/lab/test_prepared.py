@@ -8,10 +8,8 @@ from pathlib import Path
 import pytest
 
 from image.media.prepare import Wanted, prepare
-from tests.lab.answers import FQDN, PASSWORD, answer, as_toml
-from tests.lab.arguments import Accelerator
-from tests.lab.conftest import LAYOUT
-from tests.lab.install import (
+from image.tryout.answers import FQDN, PASSWORD, answer, as_toml
+from image.tryout.install import (
     INSTALLER_FAILED,
     INSTALLER_MILESTONES,
     LOGIN_LIMIT,
@@ -21,9 +19,11 @@ from tests.lab.install import (
     node_spec,
     wait_until_ready,
 )
-from tests.lab.machine import Machine
-from tests.lab.spec import Medium
-from tests.lab.ssh import Key
+from image.tryout.machine import Machine
+from image.tryout.qemu_command import Accelerator
+from image.tryout.spec import Medium
+from image.tryout.ssh import Key
+from tests.lab.conftest import LAYOUT
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

@@ -7,19 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.answers import answer
-from tests.lab.arguments import Accelerator
-from tests.lab.install import (
-    INSTALL_KEY,
-    LOGIN_LIMIT,
-    InstalledNode,
-    install,
-    node_spec,
-    wait_until_ready,
-)
-from tests.lab.layouts import LAYOUTS, Layout
-from tests.lab.spec import MachineSpec
-from tests.lab.ssh import Key
+from image.tryout.answers import answer
+from image.tryout.install import LOGIN_LIMIT, InstalledNode, install, node_spec, wait_until_ready
+from image.tryout.layouts import LAYOUTS, Layout
+from image.tryout.qemu_command import Accelerator
+from image.tryout.spec import MachineSpec
+from image.tryout.ssh import Key
+from tests.lab.nodes import INSTALL_KEY
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

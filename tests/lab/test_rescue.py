@@ -9,21 +9,16 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.answers import FQDN
+from image.tryout.answers import FQDN
+from image.tryout.install import LOGIN_LIMIT, MENU_LIMIT, REBOOT_LIMIT, wait_until_ready
+from image.tryout.layouts import LAYOUTS
+from image.tryout.machine import Machine
+from image.tryout.spec import FirmwareName, Medium
 from tests.lab.cells import Cell, Start, install_cell
 from tests.lab.conftest import empty_folder
-from tests.lab.install import (
-    LOGIN_LIMIT,
-    MENU_LIMIT,
-    REBOOT_LIMIT,
-    RESCUE_KEY,
-    wait_until_ready,
-)
 from tests.lab.installer import START_LIMIT, Installer
-from tests.lab.layouts import LAYOUTS
-from tests.lab.machine import Machine
+from tests.lab.nodes import RESCUE_KEY
 from tests.lab.person import AtScreen, AtSerialLine
-from tests.lab.spec import FirmwareName, Medium
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

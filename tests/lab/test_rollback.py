@@ -15,13 +15,13 @@ from agent.upgrade.releases import REPOSITORY
 from image.core.site_keys import SiteKeys
 from image.packaging.deb import MAINTAINER, make_deb
 from image.packaging.repository import make_release
-from tests.lab.accelerator import own_time
-from tests.lab.answers import answer
-from tests.lab.arguments import Accelerator
+from image.tryout.accelerator import own_time
+from image.tryout.answers import answer
+from image.tryout.install import LOGIN_LIMIT, install, node_spec, wait_until_ready
+from image.tryout.layouts import LAYOUTS
+from image.tryout.qemu_command import Accelerator
+from image.tryout.ssh import Key
 from tests.lab.conftest import RunningNode, empty_folder
-from tests.lab.install import LOGIN_LIMIT, install, node_spec, wait_until_ready
-from tests.lab.layouts import LAYOUTS
-from tests.lab.ssh import Key
 from tests.lab.test_upgrade import COMMAND_LIMIT, system, upgrade
 from tests.lab.web_server import served
 from tests.places import TOP

@@ -6,14 +6,15 @@ import shutil
 
 import pytest
 
-from tests.lab.answers import answer, as_toml
+from image.tryout.answer_volume import make_volume
+from image.tryout.answers import answer, as_toml
+from image.tryout.install import INSTALLER_FAILED, INSTALLER_MILESTONES, follow, node_spec
+from image.tryout.layouts import LAYOUTS
 from tests.lab.conftest import empty_folder
-from tests.lab.install import DISKS_READY, INSTALLER_FAILED, INSTALLER_MILESTONES, follow, node_spec
 from tests.lab.installer import Installer
-from tests.lab.layouts import LAYOUTS
 from tests.lab.live import RUN, plug_in
+from tests.lab.nodes import DISKS_READY
 from tests.lab.rotation import Part, part_of_this_commit
-from tests.lab.volume import make_volume
 
 # They share one start of the live system.
 pytestmark = [pytest.mark.lab, pytest.mark.xdist_group("tests.lab.test_bad_input")]

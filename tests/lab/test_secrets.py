@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.answers import FQDN, PASSWORD
+from image.tryout.answers import FQDN, PASSWORD
 from tests.lab.conftest import RunningNode
 
 pytestmark = pytest.mark.lab

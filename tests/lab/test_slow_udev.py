@@ -6,10 +6,10 @@ import shutil
 
 import pytest
 
+from image.tryout.install import node_spec
+from image.tryout.layouts import LAYOUTS
 from tests.lab.conftest import empty_folder
-from tests.lab.install import node_spec
 from tests.lab.installer import Installer
-from tests.lab.layouts import LAYOUTS
 from tests.lab.rotation import part_of_this_commit
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]

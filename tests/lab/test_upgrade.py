@@ -22,17 +22,17 @@ from image.core.site_keys import SiteKeys
 from image.packaging.agent_deb import package_file
 from image.packaging.deb import MAINTAINER, make_deb
 from image.packaging.repository import make_release
+from image.tryout.accelerator import own_time
+from image.tryout.answers import answer
+from image.tryout.install import LOGIN_LIMIT, install, node_spec, wait_until_ready
+from image.tryout.iso import OUT
+from image.tryout.layouts import LAYOUTS
+from image.tryout.qemu_command import Accelerator
+from image.tryout.ssh import Key
+from image.tryout.wait import until
 from tests.cluster.released import released_iso
 from tests.lab import writers
-from tests.lab.accelerator import own_time
-from tests.lab.answers import answer
-from tests.lab.arguments import Accelerator
 from tests.lab.conftest import RunningNode, empty_folder
-from tests.lab.install import LOGIN_LIMIT, install, node_spec, wait_until_ready
-from tests.lab.iso import OUT
-from tests.lab.layouts import LAYOUTS
-from tests.lab.ssh import Key
-from tests.lab.wait import until
 from tests.lab.web_server import served
 from tests.places import TOP
 

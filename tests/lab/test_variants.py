@@ -10,11 +10,11 @@ import pytest
 
 from agent.core.command import run
 from image.core.site_keys import SiteKeys
-from tests.lab.answers import ADDRESS, answer
-from tests.lab.arguments import FIRMWARE, Accelerator
-from tests.lab.install import LOGIN_LIMIT, install, node_spec, wait_until_ready
-from tests.lab.layouts import LAYOUTS
-from tests.lab.ssh import Key
+from image.tryout.answers import ADDRESS, answer
+from image.tryout.install import LOGIN_LIMIT, install, node_spec, wait_until_ready
+from image.tryout.layouts import LAYOUTS
+from image.tryout.qemu_command import FIRMWARE, Accelerator
+from image.tryout.ssh import Key
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 

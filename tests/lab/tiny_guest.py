@@ -7,7 +7,7 @@ import shutil
 from pathlib import Path
 
 from agent.core.command import run
-from tests.lab import iso
+from image.tryout import iso
 
 # The console's loop: every line is a command, its output ends with a line that has its status.
 # With LEASE on its command line it writes a number every 100 ms into a sector of its disk, with

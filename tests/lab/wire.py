@@ -7,15 +7,18 @@ from __future__ import annotations
 
 import socket
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from ipaddress import IPv6Address
 from pathlib import Path
 from types import TracebackType
 from typing import Self
 
+from image.tryout.machine import Machine
+from image.tryout.spec import Nic
+from image.tryout.wait import until
 from tests.lab import frames
 from tests.lab.frames import ACK, RST, SYN, Segment
-from tests.lab.wait import until
 
 # Who the test is there.
 MAC = "52:54:00:00:00:99"
@@ -124,3 +127,19 @@ class Wire:
             return None
 
         return until(attempt, LIMIT, what, where=str(self._here), interval=0)
+
+
+@contextmanager
+def connect_wire(machine: Machine, nic: Nic) -> Iterator[Wire]:
+    """The wire at a NIC whose network has one.
+
+    QEMU's own network is cut off meanwhile: it speaks for every address there is, and would
+    reset the test's connections.
+    """
+    name = machine.nic_name(nic)
+    machine.qmp.execute("set_link", name=f"{name}-user", up=False)
+    try:
+        with Wire(*machine.paths.wire(name)) as wire:
+            yield wire
+    finally:
+        machine.qmp.execute("set_link", name=f"{name}-user", up=True)

@@ -14,10 +14,10 @@ from tempfile import TemporaryDirectory
 
 from agent.core.command import run
 from agent.guests.templates.store import FOLDER
+from image.tryout.wait import until
 from tests.lab.containers import Containers
 from tests.lab.guests import BOOT_LIMIT
-from tests.lab.ssh import Login
-from tests.lab.wait import until
+from tests.lab.login import Login
 
 IMAGES = "/var/lib/libvirt/images"
 LOG = "/var/log/writer-{}.log"

@@ -13,9 +13,10 @@ from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.by import By
 from selenium.webdriver.support.wait import WebDriverWait
 
+from image.tryout.netboot_server import PASSWORD
+
 # Of every wait, in seconds. Only a failure takes so long.
 LIMIT = 90
-PASSWORD = "let me in"
 WINDOW = (1280, 800)
 
 

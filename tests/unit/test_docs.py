@@ -14,14 +14,13 @@ from image import administrator
 from image.__main__ import make_parser as image
 from image.packaging.manpages import commands_of
 from installer.__main__ import make_parser as installer
-from tests.lab.__main__ import make_parser as lab
 from tests.places import TOP
 
 PAGES = (TOP / "README.md", *sorted((TOP / "docs").glob("*.md")))
 SOURCES = ("agent", "installer", "image", "config-templates", "tests")
 PARSERS = {"agent": slipway(), "image": image(), "installer": installer()}
 # What follows a command of build.sh is for another program; `run` and `test` take any.
-BUILD = {"build": ("image", "build"), "serve": ("image", "serve"), "try": ("lab", "try")}
+BUILD = {"build": ("image", "build"), "serve": ("image", "serve"), "try": ("image", "try")}
 # On nodes `slipway` has other commands than on the computers of administrators.
 ON_ADMINISTRATORS = (("installer", administrator.INSTALLER), ("image", administrator.IMAGE))
 COMMAND = re.compile(r"(?<![\w/.=-])(?:slipway|\./build\.sh|python3 -m [\w.]+)(?= |$)[^|;>]*")
@@ -75,7 +74,7 @@ def build(words, whole):
     assert re.search(rf"^  {re.escape(command)}\b", usage, re.MULTILINE), f"no command {command}"
     if command in BUILD:
         program, action = BUILD[command]
-        parse(lab() if program == "lab" else PARSERS[program], [action, *rest], whole)
+        parse(PARSERS[program], [action, *rest], whole)
     elif command == "run" and rest:
         understand(rest[1:], whole)
 

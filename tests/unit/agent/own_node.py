@@ -16,7 +16,7 @@ import pytest
 from agent.cluster.pacemaker import configuration
 from agent.core.command import run
 from agent.core.files import write_atomically
-from tests.lab.wait import until
+from image.tryout.wait import until
 from tests.places import DATA, TOP
 
 LIBC = ctypes.CDLL(None, use_errno=True)

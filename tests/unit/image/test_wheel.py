@@ -99,8 +99,11 @@ def test_it_can_try_itself(site: Path, tmp_path: Path) -> None:
     """build.sh runs this in its tools tree, from where the package is."""
     (package,) = site.rglob("dist-packages/slipway")
     env = {"PYTHONPATH": str(package), "PYTHONDONTWRITEBYTECODE": "1"}
-    shown = run(["python3", "-m", "tests.lab", "try", "--help"], cwd=tmp_path, env=env).stdout
+    shown = run(["python3", "-m", "image", "try", "--help"], cwd=tmp_path, env=env).stdout
     assert "--netboot" in shown
+    modules = "image.tryout.single_node, image.tryout.cluster, image.tryout.netboot_cluster"
+    run(["python3", "-c", f"import {modules}"], cwd=tmp_path, env=env)
+    assert not (package / "tests").exists()
 
 
 def test_the_server_runs_in_any_folder(site: Path, tmp_path: Path) -> None:

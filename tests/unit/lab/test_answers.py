@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from image.tryout.answers import FQDN, answer, as_toml
+from image.tryout.layouts import LAYOUTS
 from installer.answers.load import load_answer
-from tests.lab.answers import FQDN, answer, as_toml
-from tests.lab.layouts import LAYOUTS
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl lab"
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.arguments import KVM, TCG, qemu_arguments
-from tests.lab.spec import (
+from image.tryout.qemu_command import KVM, TCG, qemu_arguments
+from image.tryout.spec import (
     GIB,
     Disk,
     FirmwareName,

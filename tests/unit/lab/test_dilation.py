@@ -6,7 +6,7 @@ import subprocess
 import time
 from datetime import UTC, datetime, timedelta
 
-from tests.lab.dilation import LIBRARY, Dilation, dilated
+from image.tryout.dilation import LIBRARY, Dilation, dilated
 
 SINCE = datetime(2026, 5, 1, 12, 0, 0, tzinfo=UTC)
 NOW = SINCE + timedelta(minutes=8)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from image.tryout.layouts import LAYOUTS, REDUNDANT
 from tests.lab.cells import FIRMWARE
-from tests.lab.layouts import LAYOUTS, REDUNDANT
 from tests.lab.test_layouts import checks
 
 ONCE = {"taken-over"}

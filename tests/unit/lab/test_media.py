@@ -8,8 +8,9 @@ import pytest
 
 from agent.core.command import run
 from agent.core.errors import SlipwayError
-from tests.lab import iso
-from tests.lab.volume import make_volume
+from image.tryout import iso
+from image.tryout.answer_volume import make_volume
+from tests.lab.damaged_iso import extent, with_flipped_byte
 
 
 def test_the_answer_volume(tmp_path: Path) -> None:
@@ -38,7 +39,7 @@ def image(tmp_path: Path) -> Path:
 
 
 def test_one_byte_of_one_file_is_flipped(image: Path, tmp_path: Path) -> None:
-    bad = iso.with_flipped_byte(image, "/live/small", 0.75, tmp_path / "bad" / "bad.iso")
+    bad = with_flipped_byte(image, "/live/small", 0.75, tmp_path / "bad" / "bad.iso")
     assert iso.extract(bad, "/live/small", tmp_path / "small").read_bytes() == b"0123456\xc889"
     assert iso.extract(bad, "/live/big", tmp_path / "big").read_bytes() == bytes(100000)
     before, after = image.read_bytes(), bad.read_bytes()
@@ -47,7 +48,7 @@ def test_one_byte_of_one_file_is_flipped(image: Path, tmp_path: Path) -> None:
 
 def test_a_file_that_is_not_there(image: Path, tmp_path: Path) -> None:
     with pytest.raises(SlipwayError, match="/live/none"):
-        iso.extent(image, "/live/none")
+        extent(image, "/live/none")
 
 
 def test_there_may_be_no_iso(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

@@ -11,8 +11,8 @@ from typing import Any
 
 import pytest
 
-from tests.lab.errors import LabError, LabTimeout
-from tests.lab.qmp import Qmp
+from image.tryout.errors import LabError, LabTimeout
+from image.tryout.qmp import Qmp
 
 GREETING: dict[str, Any] = {"QMP": {"version": {}, "capabilities": []}}
 DONE: dict[str, Any] = {"return": {}}

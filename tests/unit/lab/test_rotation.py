@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.lab.layouts import LAYOUTS
+from image.tryout.layouts import LAYOUTS
 from tests.lab.rotation import part_for
 
 

@@ -9,9 +9,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.lab.errors import LabError, LabTimeout
-from tests.lab.install import Milestone, follow
-from tests.lab.serial import Line, Serial
+from image.tryout.errors import LabError, LabTimeout
+from image.tryout.install import Milestone, follow
+from image.tryout.serial import Line, Serial
 
 # Only a failure takes so long.
 LIMIT = 300

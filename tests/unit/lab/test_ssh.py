@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from agent.core.errors import CommandFailed
-from tests.lab.errors import LabTimeout
-from tests.lab.install import free_port
-from tests.lab.ssh import Key, Ssh, make_key
-from tests.lab.wait import until
+from image.tryout.errors import LabTimeout
+from image.tryout.install import free_port
+from image.tryout.ssh import Key, Ssh, make_key
+from image.tryout.wait import until
 
 
 def test_a_key_is_made_once(tmp_path: Path) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.lab.errors import LabError
+from image.tryout.errors import LabError
 from tests.lab.takeover import parse
 
 JOURNAL = """\

@@ -4,10 +4,15 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from image.serve.load_site import load_site
 from image.serve.trial import problems
+from image.tryout.netboot_cluster import address, site
+from image.tryout.netboot_server import read_states, run_netboot_server
+from image.tryout.segment import segment
 from tests.credentials import SSH_KEY
-from tests.lab.tryout_netboot import address, site
+from tests.serve.process import make_site
 
 
 def test_it_has_ten_lines_at_most_and_no_mistake(tmp_path: Path) -> None:
@@ -20,3 +25,13 @@ def test_it_has_ten_lines_at_most_and_no_mistake(tmp_path: Path) -> None:
     assert {name: str(at) for name, at in group.nodes.items()} == {
         f"node{number + 1}": address(number) for number in range(3)
     }
+
+
+@pytest.mark.lab
+def test_the_server_runs_on_the_segment_and_lists_no_server_yet(tmp_path: Path) -> None:
+    make_site(tmp_path, "")
+    text = f'server.netboot = "{tmp_path / "netboot"}"\n{site(3, SSH_KEY)}'
+    with segment([]):
+        with run_netboot_server(tmp_path / "server", text) as log:
+            assert read_states() == []
+        assert "Traceback" not in log.read_text()

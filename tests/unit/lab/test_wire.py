@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from image.tryout.errors import LabTimeout
 from tests.lab import frames, wire
-from tests.lab.errors import LabTimeout
 from tests.lab.frames import ACK, PUSH, SYN, Segment
 from tests.lab.wire import Wire
 

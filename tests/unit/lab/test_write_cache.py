@@ -7,8 +7,8 @@ import tempfile
 from pathlib import Path
 
 from agent.core.command import run
-from tests.lab.spec import MIB
-from tests.lab.write_cache import WriteCache
+from image.tryout.spec import MIB
+from image.tryout.write_cache import WriteCache
 
 WRITES = ("write -P 1 0 64k", "write -P 2 1M 64k", "flush", "write -P 3 0 4k", "write -P 4 2M 64k")
 # It says two lines of each write.

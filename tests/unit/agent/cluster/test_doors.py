@@ -27,7 +27,7 @@ from agent.cluster.trust.folder import Folder
 from agent.cluster.trust.records import Enrolment, Records, consume, purge, record_issued, revoke
 from agent.core import ports
 from agent.core.command import run
-from tests.lab.wait import until
+from image.tryout.wait import until
 from tests.unit.agent.cluster.enrolment.endpoint import no_answer
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.own_node import RUN, own_folders, own_network

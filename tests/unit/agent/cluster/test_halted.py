@@ -8,7 +8,7 @@ from subprocess import DEVNULL, PIPE, Popen
 from agent.cluster import view
 from agent.cluster.pacemaker import configuration
 from agent.core.command import run
-from tests.lab.wait import until
+from image.tryout.wait import until
 from tests.unit.agent.own_node import mount, own_folders, own_network
 
 CONFIGURATION = """totem {

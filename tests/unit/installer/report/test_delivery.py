@@ -13,10 +13,10 @@ from pathlib import Path
 import pytest
 from pydantic import SecretStr
 
+from image.tryout.wait import until
 from installer.core.web import Patience
 from installer.core.web_server import Server
 from installer.report.delivery import Delivery
-from tests.lab.wait import until
 from tests.unit.installer.answers.servers import (
     QUICK,
     AnswerServer,

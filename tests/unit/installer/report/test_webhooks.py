@@ -12,11 +12,11 @@ from typing import Any
 import pytest
 
 from agent.core.errors import SlipwayError
+from image.tryout.wait import until
 from installer.answers.identity import identity
 from installer.answers.schema import Answer
 from installer.report.events import Event, Report
 from installer.report.webhooks import LOG_BYTES, Webhooks, secrets_in, webhooks
-from tests.lab.wait import until
 from tests.unit.installer.answers.files import MINIMAL, load
 from tests.unit.installer.answers.servers import AnswerServer, reply, serving
 from tests.unit.installer.plan.storage.machines import disk, machine

@@ -15,7 +15,7 @@ from agent.cluster.trust.authority import Authority
 from agent.cluster.trust.folder import Folder
 from agent.core import ports
 from agent.core.command import run
-from tests.lab.wait import until
+from image.tryout.wait import until
 from tests.unit.agent.own_node import own_network
 
 NOW = datetime.datetime.now(datetime.UTC)

@@ -15,7 +15,7 @@ from agent.cluster.lock import HELD_SECONDS, NAME, add_lock
 from agent.cluster.trust import records, token
 from agent.cluster.trust.records import Enrolment, Records
 from agent.core.errors import Retry, SlipwayError
-from tests.lab.wait import until
+from image.tryout.wait import until
 from tests.unit.agent.cluster.shared import Memory
 
 NOW = 1_800_000_000

@@ -16,7 +16,7 @@ from agent.node import storage as kinds
 from agent.node.storage import Directory, LvmThin, Zfs
 from agent.storages import registry
 from agent.storages.model import Nfs, Smb
-from tests.lab.wait import until
+from image.tryout.wait import until
 from tests.unit.agent.own_node import own_folders, stand_in
 
 

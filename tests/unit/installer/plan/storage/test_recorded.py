@@ -11,9 +11,9 @@ from collections.abc import Iterator
 
 import pytest
 
+from image.tryout.layouts import LAYOUTS, NAMES
 from installer.plan.model import StoragePlan
 from installer.plan.storage import plan_storage, plan_trial
-from tests.lab.layouts import LAYOUTS, NAMES
 from tests.places import DATA, TOP
 from tests.unit.installer.plan.storage.machines import disk, machine, setup
 

@@ -16,15 +16,14 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from agent.cluster import kit
 from agent.core.errors import CommandTimeout
-from tests.lab.accelerator import slow_time
-from tests.lab.answers import Answer, answer
-from tests.lab.arguments import Accelerator
-from tests.lab.dilation import DILATION
-from tests.lab.install import (
+from image.tryout.accelerator import slow_time
+from image.tryout.answers import Answer, answer
+from image.tryout.dilation import DILATION
+from image.tryout.install import (
     LOGIN_LIMIT,
     SSH_PORT,
     WEB_PORT,
@@ -34,12 +33,21 @@ from tests.lab.install import (
     free_port,
     install,
 )
-from tests.lab.layouts import HOME, LAYOUTS, Layout
-from tests.lab.machine import Machine
-from tests.lab.serial import Line
-from tests.lab.spec import Disk, FirmwareName, Forward, MachineSpec, Nic, SocketNetwork, UserNetwork
-from tests.lab.ssh import Key, Ssh
-from tests.lab.wait import until
+from image.tryout.layouts import LAYOUTS, Layout
+from image.tryout.machine import Machine
+from image.tryout.qemu_command import Accelerator
+from image.tryout.serial import Line
+from image.tryout.spec import (
+    Disk,
+    FirmwareName,
+    Forward,
+    MachineSpec,
+    Nic,
+    SocketNetwork,
+    UserNetwork,
+)
+from image.tryout.ssh import Key, Ssh
+from image.tryout.wait import until
 
 CLUSTER = "lab"
 LAYOUT = LAYOUTS["lvm-ext4"]
@@ -63,6 +71,7 @@ MEMBER_MILESTONES = (
 FAILED = r"slipway-agent: failed: .*|Kernel panic"
 
 Listener = Callable[[str, Line], None]
+T = TypeVar("T")
 
 
 def link_address(number: int, link: int = 0) -> str:
@@ -80,12 +89,6 @@ def fleet_specs(
     """Machines that share two Ethernet segments."""
     segments = tuple(SocketNetwork(free_port()) for _ in BRIDGES)
     return tuple(_spec(number, firmware, segments, layout) for number in range(1, count + 1))
-
-
-def home_specs() -> tuple[MachineSpec, ...]:
-    """Three machines with a disk for ZFS and memory for guests."""
-    specs = fleet_specs(3, "uefi", HOME)
-    return tuple(replace(spec, memory_mib=3072, write_cache=True) for spec in specs)
 
 
 def _spec(
@@ -197,8 +200,8 @@ class Member:
 
         return self.until(attempt, limit, what)
 
-    def until[T](self, attempt: Callable[[], T | None], limit: float, what: str) -> T:
-        """Wait for something here; limit: seconds of the machine's time. See tests.lab.wait."""
+    def until(self, attempt: Callable[[], T | None], limit: float, what: str) -> T:
+        """Wait for something here; limit: seconds of the machine's time. See image.tryout.wait."""
         slowness = self.installed.spec.slowness
         interval = LOOK_INTERVAL * slowness
         return until(attempt, limit * slowness, what, where=self.name, interval=interval)

@@ -12,7 +12,7 @@ from collections import deque
 from pathlib import Path
 from typing import Any
 
-from tests.lab.errors import LabError, LabTimeout
+from image.tryout.errors import LabError, LabTimeout
 
 Message = dict[str, Any]
 # QEMU answers at once, except for commands that write a machine's memory to disk.

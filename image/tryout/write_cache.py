@@ -10,8 +10,8 @@ import subprocess
 from pathlib import Path
 
 from agent.core.command import run
-from tests.lab.spec import GIB
-from tests.lab.wait import until
+from image.tryout.spec import GIB
+from image.tryout.wait import until
 
 START_LIMIT = 30.0
 # A served image cannot grow: it needs room for all that the disk holds, and for qcow2's tables.

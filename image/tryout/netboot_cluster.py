@@ -4,29 +4,35 @@ from __future__ import annotations
 
 import json
 import shutil
-from contextlib import ExitStack
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from string import Template
 from typing import Any
 
-from tests.cluster import cockpit
-from tests.lab import fleet
-from tests.lab.accelerator import probe, slow_time
-from tests.lab.dilation import DILATION
-from tests.lab.install import INSTALLER_MILESTONES, LOGIN_LIMIT, SSH_PORT, follow
-from tests.lab.iso import OUT
-from tests.lab.machine import Machine
-from tests.lab.netboot import HTTPS, netboot_server
-from tests.lab.rack import FAILED, NEWS_LIMIT, PATIENCE
-from tests.lab.segment import BRIDGE, HOST, LEASES, NETWORK, segment
-from tests.lab.spec import Disk, FirmwareName, MachineSpec, Nic, TapNetwork
-from tests.lab.ssh import Ssh, make_key
-from tests.lab.tryout import measured_on
-from tests.lab.tryout_fleet import SETTLED_LIMIT, complete, show
-from tests.lab.wait import until
-from tests.serve.browser import PASSWORD, browsing
+from image.serve.out import OUT
+from image.tryout import fleet
+from image.tryout.accelerator import probe, slow_time
+from image.tryout.cluster import SETTLED_LIMIT, complete, show
+from image.tryout.dilation import DILATION
+from image.tryout.install import INSTALLER_MILESTONES, LOGIN_LIMIT, SSH_PORT, follow
+from image.tryout.machine import Machine
+from image.tryout.netboot_server import (
+    FAILED,
+    HTTPS,
+    NEWS_LIMIT,
+    PASSWORD,
+    PATIENCE,
+    read_states,
+    run_netboot_server,
+)
+from image.tryout.segment import BRIDGE, HOST, LEASES, NETWORK, segment
+from image.tryout.single_node import measured_on
+from image.tryout.spec import Disk, FirmwareName, MachineSpec, Nic, TapNetwork
+from image.tryout.ssh import Ssh, make_key
+from image.tryout.wait import until
 
 SITE = Template(
     """\
@@ -101,32 +107,24 @@ def wait_until_complete(node: Ssh, count: int) -> dict[str, Any]:
     return until(attempt, limit, "all members, and HA", where=node.host, interval=interval)
 
 
-def look_at_the_clusters_page(screenshots: Path) -> None:
-    """Sign in at the first node, and see the cluster there."""
-    with cockpit.browsing(address(0), screenshots) as page:
-        page.sign_in(password=PASSWORD)
-        page.shows("title", "Cluster lab")
-        page.screenshot("cluster")
+@contextmanager
+def netboot_cluster(count: int, firmware: FirmwareName, folder: Path) -> Iterator[dict[str, Any]]:
+    """Install `count` VMs over the network, and yield a report once they form an HA cluster.
 
-
-def tryout_netboot(count: int, firmware: FirmwareName, *, folder: Path) -> None:
-    """Install `count` machines over the network, wait until they are one cluster, and report.
-
-    `folder`/report.json holds the times, beside pictures of the server's page and the cluster's.
-    Raises SlipwayError when any of it fails.
+    The cluster and the netboot server run for the duration of the block, which executes inside
+    their network namespace.
     """
     shutil.rmtree(folder, ignore_errors=True)
     key = make_key(folder / "key")
     chosen = probe(OUT / "netboot/live/vmlinuz")
     text = site(count, key.public)
-    print(f"netboot: {firmware}, {count} machines, {chosen.name}\n\n{text}", flush=True)
+    print(f"netboot: {firmware}, {count} servers, {chosen.name}\n\n{text}", flush=True)
     dilation = slow_time(chosen, DILATION)
     specs = [replace(spec, dilation=dilation) for spec in machines(count, firmware)]
+    networks = (nic.network for spec in specs for nic in spec.nics)
     with ExitStack() as stack:
-        stack.enter_context(segment([nic.network.tap for spec in specs for nic in spec.nics]))
-        stack.enter_context(netboot_server(folder / "server", text))
-        page = stack.enter_context(browsing(HTTPS, folder / "page"))
-        page.log_in()
+        stack.enter_context(segment([x.tap for x in networks if isinstance(x, TapNetwork)]))
+        stack.enter_context(run_netboot_server(folder / "server", text))
         running = [
             stack.enter_context(
                 Machine(
@@ -140,22 +138,29 @@ def tryout_netboot(count: int, firmware: FirmwareName, *, folder: Path) -> None:
             for spec in specs
         ]
         seconds = {machine.spec.name: wait_until_ready(machine) for machine in running}
-        for spec in specs:
-            page.wait_for_state(spec.nics[0].mac, "ready", NEWS_LIMIT * spec.slowness)
-        page.screenshot("ready")
+        until(
+            lambda: read_states() == ["ready"] * count or None,
+            NEWS_LIMIT * specs[0].slowness,
+            "every node to report that it is ready",
+            where=HTTPS,
+            interval=2,
+        )
         first = Ssh(SSH_PORT, key, address(0), patience=specs[0].slowness)
         state = wait_until_complete(first, count)
         print(first.output("slipway", "cluster", "status"))
-        look_at_the_clusters_page(folder / "page")
-    report = folder / "report.json"
-    content = {
-        "firmware": firmware,
-        "machine": measured_on(chosen),
-        "dilation": specs[0].slowness,
-        "memory_mib": specs[0].memory_mib,
-        "seconds": seconds,
-        "cluster": state,
-    }
-    report.write_text(json.dumps(content, indent=2) + "\n")
-    print(f"The report is in {report}.")
+        yield {
+            "firmware": firmware,
+            "machine": measured_on(chosen),
+            "dilation": specs[0].slowness,
+            "memory_mib": specs[0].memory_mib,
+            "seconds": seconds,
+            "cluster": state,
+        }
     shutil.rmtree(folder / "disks")
+
+
+def tryout_netboot(count: int, firmware: FirmwareName, *, folder: Path) -> None:
+    """Install a cluster over the network, and write the timings to `folder`/report.json."""
+    with netboot_cluster(count, firmware, folder) as report:
+        (folder / "report.json").write_text(json.dumps(report, indent=2) + "\n")
+    print(f"The report is in {folder / 'report.json'}.")

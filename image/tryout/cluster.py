@@ -10,12 +10,12 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from tests.lab import accelerator, iso
-from tests.lab.fleet import Member, fleet_answers, fleet_specs, power_on
-from tests.lab.serial import Line
-from tests.lab.spec import FirmwareName
-from tests.lab.ssh import make_key
-from tests.lab.tryout import WORDS, measured_on
+from image.tryout import accelerator, iso
+from image.tryout.fleet import Member, fleet_answers, fleet_specs, power_on
+from image.tryout.serial import Line
+from image.tryout.single_node import WORDS, measured_on
+from image.tryout.spec import FirmwareName
+from image.tryout.ssh import make_key
 
 # How long the first member may take to see all others, after each of them is ready: seconds of
 # its own time.

@@ -7,8 +7,8 @@ import shutil
 import subprocess
 import tempfile
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable
+from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from socket import AF_UNIX, SOCK_STREAM, socket
@@ -16,15 +16,14 @@ from types import TracebackType
 from typing import Self
 
 from agent.core.command import run
-from tests.lab.arguments import FIRMWARE, Accelerator, qemu_arguments, rtc_arguments
-from tests.lab.dilation import dilated
-from tests.lab.errors import LabError
-from tests.lab.qmp import Qmp
-from tests.lab.serial import Line, Serial
-from tests.lab.spec import MachineSpec, Nic, Paths
-from tests.lab.wait import until
-from tests.lab.wire import Wire
-from tests.lab.write_cache import WriteCache
+from image.tryout.dilation import dilated
+from image.tryout.errors import LabError
+from image.tryout.qemu_command import FIRMWARE, Accelerator, qemu_arguments, rtc_arguments
+from image.tryout.qmp import Qmp
+from image.tryout.serial import Line, Serial
+from image.tryout.spec import MachineSpec, Nic, Paths
+from image.tryout.wait import until
+from image.tryout.write_cache import WriteCache
 
 # Seconds for QEMU itself, not for what runs in it.
 START_LIMIT = 30.0
@@ -147,22 +146,7 @@ class Machine:
 
     def plug_cable(self, nic: Nic, *, plugged: bool) -> None:
         """Plug a NIC's cable in, or pull it."""
-        self.qmp.execute("set_link", name=self._name(nic), up=plugged)
-
-    @contextmanager
-    def wire(self, nic: Nic) -> Iterator[Wire]:
-        """The wire at a NIC whose network has one.
-
-        QEMU's own network is cut off meanwhile: it speaks for every address there is, and would
-        reset the test's connections.
-        """
-        name = self._name(nic)
-        self.qmp.execute("set_link", name=f"{name}-user", up=False)
-        try:
-            with Wire(*self.paths.wire(name)) as wire:
-                yield wire
-        finally:
-            self.qmp.execute("set_link", name=f"{name}-user", up=True)
+        self.qmp.execute("set_link", name=self.nic_name(nic), up=plugged)
 
     def save_memory(self, path: Path) -> None:
         """Keep the state, without the disks, in a file: a spec's `incoming`. It stays paused.
@@ -216,7 +200,8 @@ class Machine:
         # Bytes of both, read, written; the same for requests. QMP's own command has names with "_".
         self.qmp.monitor(f"block_set_io_throttle {disk} 0 0 {rate} 0 0 0")
 
-    def _name(self, nic: Nic) -> str:
+    def nic_name(self, nic: Nic) -> str:
+        """Return the ID that QEMU knows a NIC by."""
         return f"net{self.spec.nics.index(nic)}"
 
     def _start(self, argv: list[str]) -> subprocess.Popen[bytes]:

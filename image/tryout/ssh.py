@@ -6,11 +6,10 @@ import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Protocol
 
 from agent.core.command import Result, run
 from agent.core.errors import CommandTimeout
-from tests.lab.wait import until
+from image.tryout.wait import until
 
 # ssh's own status when it could not connect or log in.
 NO_CONNECTION = 255
@@ -50,24 +49,6 @@ def make_key(folder: Path) -> Key:
         folder.mkdir(parents=True, exist_ok=True)
         run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "laboratory", "-f", private])
     return Key(private, private.with_suffix(".pub").read_text().strip())
-
-
-class Login(Protocol):
-    """Root's way into a node. patience: what limits are multiplied with where time is slower."""
-
-    @property
-    def patience(self) -> float: ...
-
-    def run(
-        self, argv: Sequence[str], *, check: bool = True, limit: float = 120, input: str = ""
-    ) -> Result:
-        """Run a program on the node. Raises CommandFailed, CommandTimeout (limit: seconds)."""
-
-    def output(self, *argv: str) -> str:
-        """What a program prints on the node, without blanks at its ends."""
-
-    def copy(self, file: Path, target: str) -> None:
-        """Put a file on the node."""
 
 
 @dataclass(frozen=True)

@@ -1,4 +1,4 @@
-"""The built ISO: where it is, what is in it, and copies of it that are damaged on purpose."""
+"""Copies of the ISO image that are damaged on purpose."""
 
 from __future__ import annotations
 
@@ -8,33 +8,10 @@ from pathlib import Path
 
 from agent.core.command import run
 from agent.core.errors import SlipwayError
-from image.serve.out import OUT
-
-CHECKOUT = Path(__file__).resolve().parents[2]
-
-KERNEL = "/live/vmlinuz"
-INITRD = "/live/initrd.img"
-NODE_IMAGE = "/live/10-node.squashfs"
 
 BLOCK = 2048
 # xorriso's report_lba: "File data lba:  extent , first block , blocks , bytes , 'path'".
 EXTENT = re.compile(r"^File data lba:\s*\d+ ,\s*(\d+) ,\s*\d+ ,\s*(\d+) ,", re.MULTILINE)
-
-
-def newest() -> Path:
-    """The ISO that was built last. Raises SlipwayError when there is none."""
-    images = sorted(OUT.glob("slipway-*-amd64.iso"), key=lambda path: path.stat().st_mtime)
-    if not images:
-        raise SlipwayError("there is no ISO", where=str(OUT), hint="run ./build.sh first")
-    return images[-1]
-
-
-def extract(image: Path, path: str, target: Path) -> Path:
-    """Copy one file out of the ISO; returns `target`."""
-    target.parent.mkdir(parents=True, exist_ok=True)
-    target.unlink(missing_ok=True)
-    run(["xorriso", "-osirrox", "on", "-indev", image, "-extract_single", path, target])
-    return target
 
 
 def extent(image: Path, path: str) -> tuple[int, int]:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from pathlib import Path
 
-from tests.lab.spec import (
+from image.tryout.spec import (
     Disk,
     FirmwareName,
     MachineSpec,

@@ -6,7 +6,7 @@ from typing import Any
 
 import tomlkit
 
-from tests.lab.layouts import Layout
+from image.tryout.layouts import Layout
 
 FQDN = "node1.lab.example.org"
 # Occurs nowhere by itself, so that a leak is found by searching for it; a shell, a template or a
@@ -14,8 +14,6 @@ FQDN = "node1.lab.example.org"
 PASSWORD = """Zq7 "lab" & $(id) `id` 'pw' \\n %s:{{Kx4}}"""
 # Where QEMU's user network expects a machine.
 ADDRESS = "10.0.2.15/24"
-# The first address for guests of a node that has a fixed one.
-GUESTS_START = "10.0.2.100"
 GATEWAY = "10.0.2.2"
 DNS = "10.0.2.3"
 

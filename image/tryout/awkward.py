@@ -12,11 +12,11 @@ import time
 from dataclasses import replace
 
 from agent.core.errors import CommandTimeout
-from tests.lab.errors import LabError
-from tests.lab.install import AGENT_MILESTONES, InstalledNode
-from tests.lab.machine import Machine
-from tests.lab.spec import MachineSpec, UserNetwork
-from tests.lab.wait import until
+from image.tryout.errors import LabError
+from image.tryout.install import AGENT_MILESTONES, InstalledNode
+from image.tryout.machine import Machine
+from image.tryout.spec import MachineSpec, UserNetwork
+from image.tryout.wait import until
 
 NETWORK = "10.0.3.0/24"
 CLOCK_ERROR_SECONDS = 8 * 3600

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
-from tests.lab.dilation import Dilation
+from image.tryout.dilation import Dilation
 
 MIB = 1 << 20
 GIB = 1 << 30
@@ -48,7 +48,7 @@ class UserNetwork:
     """QEMU's own network 10.0.2.0/24 and fec0::/64: gateways 10.0.2.2 and fec0::2, DNS 10.0.2.3.
 
     ipv4: without it only fec0::/64 is there, and nothing can be forwarded; dhcp_start: what DHCP
-    offers, 10.0.2.15 by default; wire: a test can be a neighbor there, see tests.lab.wire.
+    offers, 10.0.2.15 by default; wire: a test can send and receive raw frames on it.
     cidr: replaces 10.0.2.0/24; isolated: nothing leaves it but the replies to forwarded ports.
     """
 
@@ -117,9 +117,9 @@ class MachineSpec:
     incoming: the memory of a machine like this one, which it goes on with (Machine.save_memory).
     outlive: the machine may go on after the program that started it, and ends when the guest
     powers off. Others end with the program, and stay there paused after a power-off.
-    dilation: of the machine's time, see tests.lab.dilation.
+    dilation: of the machine's time, see image.tryout.dilation.
     write_cache: its disks lose what was not flushed when it is switched off; see
-    tests.lab.write_cache.
+    image.tryout.write_cache.
     extra: QEMU arguments that no field covers.
     """
 
@@ -173,7 +173,7 @@ class Paths:
         return self.home / f"{disk.name}.qcow2"
 
     def served_disk(self, disk: Disk) -> Path:
-        """The socket of a disk with a cache, see tests.lab.write_cache."""
+        """The socket of a disk with a cache, see image.tryout.write_cache."""
         return self.sockets / disk.name
 
     @property

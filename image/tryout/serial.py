@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from tests.lab.errors import LabError, LabTimeout
+from image.tryout.errors import LabError, LabTimeout
 
 # Terminal control: CSI sequences, OSC sequences, two-character escapes, and bare returns.
 CONTROL = re.compile(r"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b]*(\x07|\x1b\\)|\x1b[ -/]*[0-~]|\r")

@@ -10,21 +10,15 @@ import shutil
 from dataclasses import replace
 from pathlib import Path
 
-from tests.lab import accelerator, iso
-from tests.lab.answers import answer
-from tests.lab.arguments import Accelerator
-from tests.lab.awkward import make_awkward, poll_until_ready
-from tests.lab.install import (
-    LOGIN_LIMIT,
-    InstalledNode,
-    install,
-    node_spec,
-    wait_until_ready,
-)
-from tests.lab.layouts import LAYOUTS
-from tests.lab.serial import Line
-from tests.lab.spec import FirmwareName
-from tests.lab.ssh import make_key
+from image.tryout import accelerator, iso
+from image.tryout.answers import answer
+from image.tryout.awkward import make_awkward, poll_until_ready
+from image.tryout.install import LOGIN_LIMIT, InstalledNode, install, node_spec, wait_until_ready
+from image.tryout.layouts import LAYOUTS
+from image.tryout.qemu_command import Accelerator
+from image.tryout.serial import Line
+from image.tryout.spec import FirmwareName
+from image.tryout.ssh import make_key
 
 WORDS = re.compile("slipway-(installer|agent): .*")
 # What the node tells about itself at the end.
@@ -41,8 +35,9 @@ def tryout(
 ) -> None:
     """Install, restart without the ISO, wait until ready; `folder`/report.json holds the times.
 
-    keep: leave the node running; awkward: see tests.lab.awkward. Raises SlipwayError when any of it
-    fails.
+    Args:
+        keep: Leave the node running.
+        awkward: Use the server of image.tryout.awkward.
     """
     image = iso.newest()
     shutil.rmtree(folder, ignore_errors=True)

@@ -8,17 +8,17 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from tests.lab.accelerator import own_time
-from tests.lab.answers import ADDRESS, GUESTS_START, Answer, as_toml
-from tests.lab.arguments import Accelerator
-from tests.lab.errors import LabTimeout
-from tests.lab.layouts import Layout
-from tests.lab.machine import Machine
-from tests.lab.serial import Line, Serial
-from tests.lab.spec import Disk, FirmwareName, Forward, MachineSpec, Medium, Nic, UserNetwork
-from tests.lab.ssh import Key, Ssh
-from tests.lab.volume import make_volume
-from tests.lab.wait import until
+from image.tryout.accelerator import own_time
+from image.tryout.answer_volume import make_volume
+from image.tryout.answers import Answer, as_toml
+from image.tryout.errors import LabTimeout
+from image.tryout.layouts import Layout
+from image.tryout.machine import Machine
+from image.tryout.qemu_command import Accelerator
+from image.tryout.serial import Line, Serial
+from image.tryout.spec import Disk, FirmwareName, Forward, MachineSpec, Medium, Nic, UserNetwork
+from image.tryout.ssh import Key, Ssh
+from image.tryout.wait import until
 
 SSH_PORT = 22
 WEB_PORT = 9090
@@ -29,10 +29,6 @@ LOGIN_LIMIT = 300.0
 # A whole installation without a serial port, where only the screen shows a failure.
 UNOBSERVED_LIMIT = 1200.0
 SCREENSHOT_SECONDS = 5.0
-# A system with much to write out takes its time.
-POWER_OFF_LIMIT = 300.0
-# Its last byte is 1 while Secure Boot is on.
-SECURE_BOOT = "/sys/firmware/efi/efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c"
 
 
 @dataclass(frozen=True)
@@ -51,11 +47,6 @@ INSTALLER_MILESTONES = (
     Milestone("image_unpacked", "slipway-installer: image unpacked", 1800),
     Milestone("installed", "slipway-installer: installed", 600),
 )
-# How many of the installer's milestones are over when the image is about to be unpacked.
-DISKS_READY = 3
-# The boot menu's entries, and the keys that choose them.
-NODE_ENTRY = "Start the node that is on this machine's disk"
-INSTALL_KEY, SECOND_LINE_KEY, RESCUE_KEY = "i", "2", "r"
 LAST_ENTRY = "shell, nothing is installed"
 INSTALLER_FAILED = r"slipway-installer: failed: .*|Kernel panic"
 AGENT_MILESTONES = (
@@ -84,25 +75,6 @@ def node_spec(name: str, firmware: FirmwareName, layout: Layout) -> MachineSpec:
         disks=tuple(Disk(disk, serial=f"LAB-{disk}") for disk in (*layout.disks, *layout.data)),
         nics=(Nic("52:54:00:00:00:01", UserNetwork(forwards)),),
     )
-
-
-def with_guests(spec: MachineSpec) -> MachineSpec:
-    """The machine of a node with a fixed address; DHCP offers its guests others."""
-    nics = tuple(
-        (
-            replace(nic, network=_for_guests(nic.network))
-            if isinstance(nic.network, UserNetwork)
-            else nic
-        )
-        for nic in spec.nics
-    )
-    return replace(spec, nics=nics)
-
-
-def _for_guests(network: UserNetwork) -> UserNetwork:
-    own = ADDRESS.partition("/")[0]
-    forwards = tuple(replace(forward, address=own) for forward in network.forwards)
-    return replace(network, forwards=forwards, dhcp_start=GUESTS_START)
 
 
 @dataclass(frozen=True)
@@ -152,12 +124,6 @@ def follow(
 def wait_until_ready(machine: Machine) -> dict[str, float]:
     """Wait until the agent of a node says that it is ready; the seconds as `follow` has them."""
     return follow(machine.serial, AGENT_MILESTONES, AGENT_FAILED, machine.spec.slowness)
-
-
-def power_off(node: InstalledNode, machine: Machine) -> None:
-    """Let the node shut down. The login may end before the command answers."""
-    node.ssh.run(["systemctl", "--no-block", "poweroff"], check=False)
-    machine.wait_for_power_off(POWER_OFF_LIMIT)
 
 
 def _has_reset(machine: Machine) -> bool | None:

@@ -9,9 +9,9 @@ from pathlib import Path
 
 from agent.core.command import run
 from agent.core.errors import CommandTimeout
-from tests.lab.arguments import KVM, TCG, Accelerator
-from tests.lab.dilation import DILATION, Dilation
-from tests.lab.spec import MachineSpec
+from image.tryout.dilation import DILATION, Dilation
+from image.tryout.qemu_command import KVM, TCG, Accelerator
+from image.tryout.spec import MachineSpec
 
 log = logging.getLogger(__name__)
 

@@ -1,0 +1,77 @@
+"""The command line of `slipway try`."""
+
+from __future__ import annotations
+
+import argparse
+from typing import get_args
+
+from agent.core.errors import SlipwayError
+from image.tryout.layouts import LAYOUTS
+from image.tryout.spec import FirmwareName
+
+
+def add_parser(
+    commands: argparse._SubParsersAction[argparse.ArgumentParser],
+) -> argparse.ArgumentParser:
+    """Add `try` to the command line. The caller decides which function runs it."""
+    parser = commands.add_parser("try", help="install the ISO image on emulated servers")
+    parser.add_argument(
+        "--layout",
+        choices=LAYOUTS,
+        default="lvm-ext4",
+        metavar="LAYOUT",
+        help="disk layout: %(choices)s; default: %(default)s",
+    )
+    parser.add_argument(
+        "--firmware",
+        choices=get_args(FirmwareName),
+        default="uefi",
+        help="firmware of the servers; uefi-sb enables Secure Boot; default: %(default)s",
+    )
+    parser.add_argument(
+        "--nodes",
+        type=int,
+        default=1,
+        choices=range(1, 9),
+        metavar="N",
+        help="install 2 to 8 servers, which form one cluster (layout lvm-ext4)",
+    )
+    parser.add_argument(
+        "--netboot", action="store_true", help="install the cluster over the network (PXE)"
+    )
+    parser.add_argument(
+        "--awkward",
+        action="store_true",
+        help="no serial port, a clock eight hours fast, no time server, an address in 10.0.3.0/24",
+    )
+    parser.add_argument("--keep", action="store_true", help="leave the nodes running")
+    return parser
+
+
+def check_options(options: argparse.Namespace) -> None:
+    """Raise SlipwayError if the options contradict each other."""
+    if options.netboot and options.nodes == 1:
+        raise SlipwayError("--netboot installs a cluster", hint="Add --nodes 3.")
+    if options.netboot and options.keep:
+        raise SlipwayError(
+            "--keep does not work with --netboot, whose network is deleted when the command exits"
+        )
+    if options.awkward and options.nodes > 1:
+        raise SlipwayError("--awkward installs a single node", hint="Omit --nodes.")
+
+
+def run_tryout(options: argparse.Namespace) -> None:
+    """Install the built image on emulated servers, and wait until they are ready."""
+    # These need libraries that `--help` must work without.
+    from image.serve.out import OUT
+    from image.tryout.cluster import tryout_fleet
+    from image.tryout.netboot_cluster import tryout_netboot
+    from image.tryout.single_node import tryout
+
+    firmware, keep = options.firmware, options.keep
+    if options.netboot:
+        tryout_netboot(options.nodes, firmware, folder=OUT / "try-netboot")
+    elif options.nodes > 1:
+        tryout_fleet(options.nodes, firmware, keep=keep, folder=OUT / "try-fleet")
+    else:
+        tryout(options.layout, firmware, keep=keep, folder=OUT / "try", awkward=options.awkward)

@@ -1,0 +1,29 @@
+"""The built ISO: where it is, what is in it, and copies of it that are damaged on purpose."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from agent.core.command import run
+from agent.core.errors import SlipwayError
+from image.serve.out import OUT
+
+KERNEL = "/live/vmlinuz"
+INITRD = "/live/initrd.img"
+NODE_IMAGE = "/live/10-node.squashfs"
+
+
+def newest() -> Path:
+    """The ISO that was built last. Raises SlipwayError when there is none."""
+    images = sorted(OUT.glob("slipway-*-amd64.iso"), key=lambda path: path.stat().st_mtime)
+    if not images:
+        raise SlipwayError("there is no ISO", where=str(OUT), hint="run ./build.sh first")
+    return images[-1]
+
+
+def extract(image: Path, path: str, target: Path) -> Path:
+    """Copy one file out of the ISO; returns `target`."""
+    target.parent.mkdir(parents=True, exist_ok=True)
+    target.unlink(missing_ok=True)
+    run(["xorriso", "-osirrox", "on", "-indev", image, "-extract_single", path, target])
+    return target

@@ -1,0 +1,55 @@
+"""What only tests do with an emulated node: choose boot entries, add guests, power it off."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from image.tryout.answers import ADDRESS
+from image.tryout.fleet import fleet_specs
+from image.tryout.install import InstalledNode
+from image.tryout.layouts import HOME
+from image.tryout.machine import Machine
+from image.tryout.spec import MachineSpec, UserNetwork
+
+# The first address for guests of a node that has a fixed one.
+GUESTS_START = "10.0.2.100"
+# A system with much to write out takes its time.
+POWER_OFF_LIMIT = 300.0
+# Its last byte is 1 while Secure Boot is on.
+SECURE_BOOT = "/sys/firmware/efi/efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c"
+# How many of the installer's milestones are over when the image is about to be unpacked.
+DISKS_READY = 3
+# The boot menu's entries, and the keys that choose them.
+NODE_ENTRY = "Start the node that is on this machine's disk"
+INSTALL_KEY, SECOND_LINE_KEY, RESCUE_KEY = "i", "2", "r"
+
+
+def with_guests(spec: MachineSpec) -> MachineSpec:
+    """The machine of a node with a fixed address; DHCP offers its guests others."""
+    nics = tuple(
+        (
+            replace(nic, network=_for_guests(nic.network))
+            if isinstance(nic.network, UserNetwork)
+            else nic
+        )
+        for nic in spec.nics
+    )
+    return replace(spec, nics=nics)
+
+
+def _for_guests(network: UserNetwork) -> UserNetwork:
+    own = ADDRESS.partition("/")[0]
+    forwards = tuple(replace(forward, address=own) for forward in network.forwards)
+    return replace(network, forwards=forwards, dhcp_start=GUESTS_START)
+
+
+def power_off(node: InstalledNode, machine: Machine) -> None:
+    """Let the node shut down. The login may end before the command answers."""
+    node.ssh.run(["systemctl", "--no-block", "poweroff"], check=False)
+    machine.wait_for_power_off(POWER_OFF_LIMIT)
+
+
+def home_specs() -> tuple[MachineSpec, ...]:
+    """Three machines with a disk for ZFS and memory for guests."""
+    specs = fleet_specs(3, "uefi", HOME)
+    return tuple(replace(spec, memory_mib=3072, write_cache=True) for spec in specs)
