@@ -18,7 +18,7 @@ class PowerCut(BaseException):
     """Nothing runs after it."""
 
 
-PROVE, RUN, TAKE_BACK = commands._prove, commands._run, commands._Begun.take_back
+PROVE, RUN, TAKE_BACK = commands._check_preconditions, commands._run, commands._StartedStep.undo
 
 
 @dataclass
@@ -41,9 +41,9 @@ class Incident:
     def meet(self, function: Callable[[], object]) -> object:
         """Call the function; gives None after a power cut. Raises what it raises."""
         with pytest.MonkeyPatch.context() as patched:
-            patched.setattr(commands, "_prove", self._prove)
+            patched.setattr(commands, "_check_preconditions", self._prove)
             patched.setattr(commands, "_run", self._run)
-            patched.setattr(commands._Begun, "take_back", lambda *given: self._take_back(*given))
+            patched.setattr(commands._StartedStep, "undo", lambda *given: self._take_back(*given))
             try:
                 return function()
             except PowerCut:

@@ -59,7 +59,7 @@ def test_nothing_is_lost(node, tmp_path):
 
 def taken(containers, monkeypatch):
     """Before the first proof the disk of `web` makes room for another one."""
-    ask, disk = commands._prove, DISKS / "container-web"
+    ask, disk = commands._check_preconditions, DISKS / "container-web"
 
     def prove(each, runner):
         if not disk.with_name("moved").exists():
@@ -68,20 +68,20 @@ def taken(containers, monkeypatch):
             (disk / "content").write_text("another")
         ask(each, runner)
 
-    monkeypatch.setattr(commands, "_prove", prove)
+    monkeypatch.setattr(commands, "_check_preconditions", prove)
     return disk
 
 
 def started(containers, monkeypatch):
     """Before the first proof the container `web` starts."""
-    ask = commands._prove
+    ask = commands._check_preconditions
     containers.go_on("web")
 
     def prove(each, runner):
         stand_in("lxc-info", "echo RUNNING")
         ask(each, runner)
 
-    monkeypatch.setattr(commands, "_prove", prove)
+    monkeypatch.setattr(commands, "_check_preconditions", prove)
     return DISKS / "container-web"
 
 
