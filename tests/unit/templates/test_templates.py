@@ -127,7 +127,7 @@ READ = {
     "initramfs/etc/initramfs-tools/conf.d/*": Read(trees.image, SETTINGS),
     "initramfs*/etc/initramfs-tools/scripts/*/*": Read(trees.image, SHELL),
     "initramfs-live/etc/initramfs-tools/*s/slipway-links": Read(trees.image, SHELL),
-    "initramfs-live/etc/initramfs-tools/hooks/slipway-anonymous": Read(trees.image, SHELL),
+    "initramfs-live/etc/initramfs-tools/hooks/slipway-build-host": Read(trees.image, SHELL),
     "initramfs-live/usr/lib/live/boot/*": Read(trees.image, SHELL),
     "iso/boot/grub/*": Read(trees.boot_menus, GRUB),
     "live/etc/NetworkManager/conf.d/*": Read(trees.live, NETWORK_MANAGER),
