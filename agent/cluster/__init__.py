@@ -1,1 +1,1 @@
-"""A cluster of nodes: its certificates, how nodes find, prove and join each other."""
+"""Cluster membership: certificates, joining and leaving, quorum and fencing."""

@@ -1,7 +1,7 @@
-"""The address of the cluster's page: Pacemaker gives it to one member after the other.
+"""The cluster's virtual IP, which Pacemaker assigns to one member at a time.
 
-It needs fencing, as everything that Pacemaker runs: without, a member that is only cut off would
-keep the address while another takes it.
+Like every Pacemaker resource it requires fencing. Otherwise an isolated member would keep the
+address while another member takes it over.
 """
 
 from __future__ import annotations
@@ -20,13 +20,12 @@ from agent.core.commands import Command
 from agent.core.errors import SlipwayError
 
 RESOURCE = "slipway-address"
-# Seconds between two looks whether the address is still there.
 MONITOR_SECONDS = 10
 
 
 @dataclass(frozen=True)
 class Address:
-    """The cluster's address as it is set: "192.0.2.9/24"."""
+    """The configured virtual IP, such as "192.0.2.9/24"."""
 
     address: str
     prefix: str
@@ -36,21 +35,23 @@ class Address:
 
 
 def parse(text: str) -> Interface:
-    """An address with its prefix. Raises SlipwayError."""
+    """Parse an IP address with its prefix length. Raises SlipwayError."""
     with suppress(ValueError):
         if "/" in text:
             return ip_interface(text)
-    raise SlipwayError(f"{text} is no address with its prefix", hint="such as 192.0.2.9/24")
+    raise SlipwayError(
+        f"{text} is not an IP address with a prefix length", hint="for example 192.0.2.9/24"
+    )
 
 
 def check(wanted: Interface, state: ClusterState, own: Addresses) -> None:
-    """Raises SlipwayError that says why the cluster cannot have this address.
+    """Raise SlipwayError if the cluster cannot use this virtual IP.
 
-    state: of the cluster; own: addresses of this node, by interface.
+    `own` holds this node's addresses by interface.
     """
     if not state.ha:
         raise SlipwayError(
-            "the address needs fencing, or two nodes could have it at once",
+            "a virtual IP requires fencing, or two nodes could hold it at once",
             where=str(wanted),
             hint=state.why_off,
         )
@@ -61,51 +62,53 @@ def check(wanted: Interface, state: ClusterState, own: Addresses) -> None:
     if wanted.network not in networks:
         known = ", ".join(sorted(str(each) for each in networks if not each.is_loopback))
         raise SlipwayError(
-            "this node is in no such network", where=str(wanted), hint=f"it is in: {known}"
+            "this node has no interface in that network",
+            where=str(wanted),
+            hint=f"its networks are: {known}",
         )
 
 
 def plan_set(wanted: Interface, current: Address | None) -> tuple[Command, ...]:
-    """What gives the cluster this address, or another instead of the one it has."""
+    """Plan to create the virtual IP, or to change the existing one."""
     words = (f"ip={wanted.ip}", f"cidr_netmask={wanted.network.prefixlen}")
     if current is not None:
         return (pcs_change("resource", "update", RESOURCE, *words),)
-    looks = ("op", "monitor", f"interval={MONITOR_SECONDS}s")
+    monitor_options = ("op", "monitor", f"interval={MONITOR_SECONDS}s")
     kind = "ocf:heartbeat:IPaddr2"
-    return (pcs_change("resource", "create", RESOURCE, kind, *words, *looks),)
+    return (pcs_change("resource", "create", RESOURCE, kind, *words, *monitor_options),)
 
 
 def plan_remove(current: Address | None) -> tuple[Command, ...]:
-    """What takes the address away. Raises SlipwayError when there is none."""
+    """Plan to delete the virtual IP. Raises SlipwayError if there is none."""
     if current is None:
-        raise SlipwayError("the cluster has no address of its own")
+        raise SlipwayError("the cluster has no virtual IP")
     return (pcs_change("resource", "delete", RESOURCE),)
 
 
 def read() -> Address | None:
-    """The address that is set, if any. Raises CommandFailed where the cluster does not run."""
-    return _among(section("resources"))
+    """Return the configured virtual IP, if any. Raises CommandFailed if Pacemaker is down."""
+    return _find_in(section("resources"))
 
 
 def find(xml: str) -> Address | None:
-    """The address in the CIB's resources."""
-    return _among(ElementTree.fromstring(xml))
+    """Find the virtual IP in the XML of the CIB's resources."""
+    return _find_in(ElementTree.fromstring(xml))
 
 
-def _among(resources: ElementTree.Element) -> Address | None:
+def _find_in(resources: ElementTree.Element) -> Address | None:
     for primitive in resources.iter("primitive"):
         if primitive.get("id") == RESOURCE:
-            said = values(primitive, "instance_attributes")
-            return Address(said.get("ip", ""), said.get("cidr_netmask", ""))
+            attributes = values(primitive, "instance_attributes")
+            return Address(attributes.get("ip", ""), attributes.get("cidr_netmask", ""))
     return None
 
 
 def holder() -> str:
-    """The member that has the address now, empty when none has. Raises CommandFailed."""
+    """Return the member that holds the virtual IP, or "". Raises CommandFailed."""
     return find_holder(monitor.query())
 
 
 def find_holder(xml: str) -> str:
-    """The same from crm_mon's XML."""
+    """Find the member that holds the virtual IP in crm_mon's XML."""
     seen = monitor.resources(ElementTree.fromstring(xml))
     return next((each.node for each in seen if each.id == RESOURCE and each.active), "")

@@ -1,4 +1,4 @@
-"""What members share in the CIB, for a node that belongs to no cluster: a folder of texts."""
+"""The record store of a standalone node: a directory with one file per record."""
 
 from __future__ import annotations
 
@@ -11,16 +11,16 @@ from agent.core.lock import locked
 
 @dataclass(frozen=True)
 class OwnTexts:
-    """The same as agent.cluster.pacemaker.cib.Cib. Methods raise OSError."""
+    """Has the same interface as agent.cluster.pacemaker.cib.Cib. Methods raise OSError."""
 
     folder: Path
 
     def texts(self) -> dict[str, str]:
-        """All texts by name."""
+        """Return all records by name."""
         return {path.name: path.read_text() for path in self.folder.glob("[!.]*")}
 
     def create(self, name: str, text: str) -> bool:
-        """Write a new text; False when the name exists."""
+        """Create a record. Returns False if the name exists."""
         return self.compare_and_swap(name, None, text)
 
     def compare_and_swap(self, name: str, expected: str | None, text: str) -> bool:
@@ -32,11 +32,11 @@ class OwnTexts:
             return True
 
     def replace(self, name: str, text: str) -> None:
-        """Write a text, new or not."""
+        """Write a record, whether or not it exists."""
         write_atomically(self.folder / name, text)
 
     def delete(self, name: str, text: str | None = None) -> None:
-        """Delete a text; with `text` only if it is still this one."""
+        """Delete a record if it exists and, where `text` is given, still has that text."""
         path = self.folder / name
         if text is None or (path.exists() and path.read_text() == text):
             path.unlink(missing_ok=True)

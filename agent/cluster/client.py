@@ -1,7 +1,7 @@
-"""The joining node's side of the conversation with members.
+"""The client with which a node calls the members' enrolment endpoints.
 
-The authority is checked against the token before anything is sent. Each call is one pass over
-all known members; what may pass by itself is `Retry`, what only a person can solve is
+A member's CA is verified against the token before anything is sent. Each call tries all known
+members once. A transient failure raises `Retry`; one that needs an operator raises
 `WaitForOperator`.
 """
 
@@ -27,9 +27,9 @@ from agent.cluster.trust.folder import Folder
 from agent.core.errors import Retry, SlipwayError, WaitForOperator
 
 CONNECT_SECONDS = 5.0
-# An add takes up to two minutes, and others may be waiting before it.
+# Adding a node takes up to two minutes, and other nodes may be ahead in the queue.
 ANSWER_SECONDS = 420.0
-# Seconds: the first question whether a silent member still lives, the next ones, and their number.
+# TCP keepalive: idle seconds before the first probe, seconds between probes, and their number.
 KEEP_ALIVE = (
     (socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1),
     (socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, 10),
@@ -45,17 +45,17 @@ NO_CHECK_TIME = 0x200000
 REFUSED = (400, 401, 403, 409, 413)
 GUESTS = "/v1/guests"
 GUESTS_HINT = (
-    "give one of the two another name first. A machine: virsh domrename OLD NEW; a container: back "
-    "it up, remove it, and: slipway backup restore OLD --from PLACE --as NEW"
+    "rename one of the two guests first. For a VM: virsh domrename OLD NEW. For a container: "
+    "slipway container clone OLD NEW, then remove OLD"
 )
 
 
-class _NotHere(Exception):
-    """This member cannot be used; the reason is for a person."""
+class _UnusableMemberError(Exception):
+    """This member cannot be used. The message gives the reason."""
 
 
-class _KeptAlive(HTTPAdapter):
-    """Notices within half a minute that a member has died, however long its answer may take."""
+class _KeepAliveAdapter(HTTPAdapter):
+    """Detects a dead member within half a minute, even while a response is pending."""
 
     def init_poolmanager(self, *args: Any, **options: Any) -> None:
         alive = options | {"socket_options": KEEP_ALIVE}
@@ -63,11 +63,11 @@ class _KeptAlive(HTTPAdapter):
 
 
 class Unknown(WaitForOperator):
-    """The member is of an earlier version, which does not know the question."""
+    """The member runs an earlier release, which does not support the request."""
 
 
 class NoQuorum(Retry):
-    """The cluster waits for more of its nodes, perhaps for this one."""
+    """The cluster has no quorum, and may be waiting for this node."""
 
 
 def _now() -> datetime.datetime:
@@ -76,7 +76,7 @@ def _now() -> datetime.datetime:
 
 @dataclass
 class Members:
-    """The members that a node may ask. addresses: HOST:PORT; fingerprint: of the authority."""
+    """The members' enrolment endpoints (HOST:PORT), and the fingerprint of their CA."""
 
     addresses: Sequence[str]
     fingerprint: str
@@ -84,11 +84,15 @@ class Members:
     now: Callable[[], datetime.datetime] = field(default=_now)
 
     def ask(self, path: str, message: Message, *, identified: bool = False) -> Answer:
-        """Send a message to the first member that can answer it.
+        """Send a request to the first member that can handle it.
 
-        identified: show the node's certificate. Raises Retry with what each member said, NoQuorum
-        when it is that; WaitForOperator when one of them refuses for good, Unknown when it does not
-        know the question.
+        With `identified`, present this node's certificate.
+
+        Raises:
+            Retry: No member handled the request. The message lists their reasons.
+            NoQuorum: A member reported that the cluster has no quorum.
+            Unknown: A member does not support the request.
+            WaitForOperator: A member rejected the request permanently.
         """
         waiting = list(self.addresses)
         asked: list[str] = []
@@ -99,7 +103,7 @@ class Members:
             asked.append(address)
             try:
                 answer = self._ask_one(address, path, message, identified)
-            except _NotHere as error:
+            except _UnusableMemberError as error:
                 reasons.append(f"{address}: {error}")
                 continue
             if answer.status == 200:
@@ -107,7 +111,7 @@ class Members:
             reasons.append(f"{address}: {answer.error}")
             quorate = quorate and answer.quorate
             if answer.status == 404:
-                raise Unknown(f"{address} does not know the question", hint=_hint(answer))
+                raise Unknown(f"{address} does not support the request", hint=_hint(answer))
             if answer.status in REFUSED:
                 hint = GUESTS_HINT if path == GUESTS and answer.status == 409 else _hint(answer)
                 raise WaitForOperator(f"{address} refuses: {answer.error}", hint=hint)
@@ -116,9 +120,9 @@ class Members:
         raise Retry("; ".join(reasons)) if quorate else NoQuorum("; ".join(reasons))
 
     def read_clock_offset(self) -> datetime.timedelta:
-        """How far the cluster's time is ahead of this node's clock. Raises Retry.
+        """Return how far the cluster's time is ahead of this node's clock. Raises Retry.
 
-        The member must have a certificate of the token's CA. Its dates are not checked, because
+        The member's certificate must be from the token's CA. Its dates are not checked, because
         this node's clock may be wrong.
         """
         reasons = []
@@ -126,7 +130,7 @@ class Members:
             try:
                 found, _ = self._fetch_own_authority(address)
                 _, date = fetch_authority(address, authority.pem(found))
-            except _NotHere as error:
+            except _UnusableMemberError as error:
                 reasons.append(f"{address}: {error}")
                 continue
             if date:
@@ -139,7 +143,7 @@ class Members:
         own = (str(self.folder.certificate), str(self.folder.key)) if identified else None
         try:
             with requests.Session() as session:
-                session.mount("https://", _KeptAlive())
+                session.mount("https://", _KeepAliveAdapter())
                 response = session.post(
                     f"https://{address}{path}",
                     data=message.model_dump_json(),
@@ -149,41 +153,47 @@ class Members:
                     timeout=(CONNECT_SECONDS, ANSWER_SECONDS),
                 )
         except OSError as error:
-            raise _NotHere(_tls_reason(error, self.now())) from error
+            raise _UnusableMemberError(_tls_reason(error, self.now())) from error
         if response.status_code == 404:
             return Answer(status=404)
         try:
             return Answer.model_validate({**response.json(), "status": response.status_code})
         except (ValueError, TypeError, ValidationError) as error:
-            raise _NotHere(f"it answered {response.status_code} in a way unknown here") from error
+            raise _UnusableMemberError(
+                f"it answered {response.status_code} in a way unknown here"
+            ) from error
 
     def _fetch_own_authority(
         self, address: str
     ) -> tuple[x509.Certificate, datetime.datetime | None]:
-        """The CA certificate of a member, which must be the token's, and the member's time."""
+        """Return a member's CA certificate, which must match the token, and the member's time."""
         text, date = fetch_authority(address)
         try:
             found = authority.load_certificate(text)
         except SlipwayError as error:
-            raise _NotHere("it is not a member: it shows no certificate of a cluster") from error
+            raise _UnusableMemberError(
+                "it is not a member: it shows no certificate of a cluster"
+            ) from error
         if authority.fingerprint(found) != self.fingerprint:
-            raise _NotHere("it is of another cluster than the token; nothing was sent to it")
+            raise _UnusableMemberError(
+                "it belongs to another cluster than the token; nothing was sent to it"
+            )
         return found, date
 
     def _check_authority(self, address: str) -> None:
-        """Keep the authority's certificate when it is the one of the token."""
+        """Store a member's CA certificate if it matches the token and the clocks agree."""
         found, date = self._fetch_own_authority(address)
         if date and abs(date - self.now()) > CLOCK_DIFFERENCE:
-            raise _NotHere(f"the clock of this node is {difference(self.now() - date)}")
+            raise _UnusableMemberError(f"the clock of this node is {difference(self.now() - date)}")
         if self.folder.read(self.folder.authority) != authority.pem(found):
             self.folder.write(self.folder.authority, authority.pem(found), secret=False)
 
 
 def fetch_authority(address: str, issuer: str = "") -> tuple[str, datetime.datetime | None]:
-    """What a member says is its authority, and what time it has.
+    """Return the CA certificate that a member presents, and the member's time.
 
-    issuer: the CA (PEM) that must have signed the member's certificate; without it nothing is
-    verified. Raises _NotHere.
+    `issuer` is the CA (PEM) that must have signed the member's certificate; without it, nothing is
+    verified. Raises _UnusableMemberError.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
@@ -201,16 +211,16 @@ def fetch_authority(address: str, issuer: str = "") -> tuple[str, datetime.datet
         response = connection.getresponse()
         text = response.read(MAXIMUM_BYTES).decode("ascii", errors="replace")
         if response.status != http.client.OK:
-            raise _NotHere(f"it answered {response.status}")
+            raise _UnusableMemberError(f"it answered {response.status}")
         return text, _date(response.getheader("Date"))
     except (OSError, http.client.HTTPException) as error:
-        raise _NotHere(_words(error)) from error
+        raise _UnusableMemberError(_describe(error)) from error
     finally:
         connection.close()
 
 
 def difference(span: datetime.timedelta) -> str:
-    """In words: "25 hours slow", "3 days fast"."""
+    """Format a clock offset, such as "25 hours slow" or "3 days fast"."""
     minutes = abs(span) // datetime.timedelta(minutes=1)
     size, unit = minutes, "minutes"
     for length, name in ((2 * 1440, "days"), (2 * 60, "hours")):
@@ -238,28 +248,28 @@ def _tls_reason(error: OSError, now: datetime.datetime) -> str:
                 return (
                     f"{cause.verify_message}: it is {now:%Y-%m-%d %H:%M} UTC here; a clock is wrong"
                 )
-            return f"its certificate is not good: {cause.verify_message}"
+            return f"its certificate is invalid: {cause.verify_message}"
         inner = [a for a in cause.args if isinstance(a, BaseException)]
         reason = getattr(cause, "reason", None)
         inner += [reason] if isinstance(reason, BaseException) else []
         cause = inner[0] if inner else cause.__cause__ or cause.__context__
-    return _words(seen[-1])
+    return _describe(seen[-1])
 
 
-def _words(error: BaseException) -> str:
-    """What went wrong, without the system's number for it."""
+def _describe(error: BaseException) -> str:
+    """Describe an error without its errno."""
     return getattr(error, "strerror", None) or str(error) or type(error).__name__
 
 
 def _hint(answer: Answer) -> str:
     if answer.status == 403:
         return (
-            "the token is unknown, expired, revoked or was used by another machine, or is for "
-            "another name; make a new one on a member: slipway token create"
+            "the token is unknown, expired, revoked, used by another server, or for another "
+            "node name; create a new one on a member: slipway token create"
         )
     if answer.status == 409:
         return (
-            "choose another name or address; or, for a machine that was installed anew, make a "
+            "choose another name or address; or, for a reinstalled server, create a "
             "token on a member with: slipway token create --node NAME --replace"
         )
     return "both sides may have different versions of Slipway"

@@ -1,4 +1,4 @@
-"""The first member: it creates the cluster."""
+"""Create a cluster on its first member."""
 
 from __future__ import annotations
 
@@ -20,11 +20,15 @@ from agent.node.systemd import Systemd
 
 @dataclass(frozen=True)
 class NewCluster:
-    """What is to be created.
+    """The cluster to create.
 
-    cluster: its name; node: this node's name; links: its address on each link; authority:
-    certificate and key from a kit, PEM, or None for a new one; tokens: what a kit says of the
-    other nodes' tokens; ha: fencing is on from the start.
+    Attributes:
+        cluster: The cluster's name.
+        node: This node's name.
+        links: This node's address on each link.
+        authority: The CA's certificate and key from a kit (PEM), or None to create a CA.
+        tokens: The kit's records of the other nodes' join tokens.
+        ha: Enable fencing from the start.
     """
 
     cluster: str
@@ -36,7 +40,7 @@ class NewCluster:
 
     @property
     def size(self) -> int:
-        """How many nodes are expected."""
+        """The expected number of nodes."""
         return 1 + len(self.tokens)
 
 
@@ -46,13 +50,13 @@ def create(
     folder: Folder = Folder(),
     say: Callable[[str], None] = lambda text: None,
 ) -> None:
-    """Create the cluster, or go on where an earlier call was interrupted.
+    """Create the cluster, or resume an interrupted creation.
 
-    say: told each thing before it is done. Raises SlipwayError; Retry when it may pass.
+    `say` receives a progress message before each step. Raises SlipwayError; Retry is transient.
     """
     check_node_name(new.node)
     links = check_addresses(new.links)
-    say("making certificates")
+    say("creating certificates")
     own = _authority(new, folder)
     certificate = identity.certify_self(folder, own, new.node, links)
     say("starting pcsd behind mutual TLS")
@@ -63,18 +67,18 @@ def create(
         pcsd = pcs.Pcsd()
         pcsd.set_up(new.cluster, new.node, links)
         if new.ha:
-            # Before the cluster's first start: after it, sbd would cost a second one.
+            # Enabling sbd after the cluster's first start would require a restart.
             pcsd.enable_sbd(fencing.timeouts(new.size).watchdog)
-    say("waiting until this node takes part in the cluster")
+    say("waiting until this node is online in the cluster")
     local.start_configured(new.node, systemd)
     if not folder.member.exists():
         if new.ha:
-            say("switching fencing on")
+            say("enabling fencing")
             ha.enable(new.node, expected=new.size)
         _record(new, Cib())
         record_issued(Cib(), certificate)
         folder.write(folder.member, new.node, secret=False)
-    say("starting the enrolment of others")
+    say("starting the enrolment service")
     serving.renew(folder, Cib())
     members.refresh(systemd)
     units.start(systemd, units.SERVICES)

@@ -1,4 +1,4 @@
-"""How long this node's certificate, the cluster's authority and open join tokens are good for."""
+"""The expiry dates of this node's certificate, the cluster CA and the open join tokens."""
 
 from __future__ import annotations
 
@@ -14,8 +14,11 @@ from agent.core.model import Model
 
 
 class OpenToken(Model):
-    """A join token that is still good. node: its only user, or "*"; state: "unused", or who uses
-    it.
+    """A valid join token.
+
+    Attributes:
+        node: The only node that may use the token, or "*".
+        state: "unused", or "used by NODE".
     """
 
     id: str
@@ -25,7 +28,7 @@ class OpenToken(Model):
 
 
 class Credentials(Model):
-    """Until when each is good; None for a certificate that is not there."""
+    """Expiry dates. A date is None if the certificate does not exist."""
 
     certificate_ends: datetime.datetime | None = None
     authority_ends: datetime.datetime | None = None
@@ -33,7 +36,7 @@ class Credentials(Model):
 
 
 def read(folder: Folder = Folder()) -> Credentials:
-    """As they are now. No tokens while the cluster does not run. Raises SlipwayError."""
+    """Read the expiry dates. Tokens are omitted while Pacemaker is down. Raises SlipwayError."""
     try:
         rows = listed(Cib())
     except (CommandFailed, CommandTimeout):
@@ -46,7 +49,7 @@ def read(folder: Folder = Folder()) -> Credentials:
 
 
 def open_tokens(rows: Iterable[Listed]) -> tuple[OpenToken, ...]:
-    """The tokens with their ends as times."""
+    """Convert listed tokens, with their expiry as a datetime."""
     return tuple(
         OpenToken(
             id=row.id,
@@ -59,17 +62,17 @@ def open_tokens(rows: Iterable[Listed]) -> tuple[OpenToken, ...]:
 
 
 def lines(found: Credentials) -> list[str]:
-    """For a person."""
-    said = []
+    """Format the expiry dates of the node certificate, the CA and open join tokens."""
+    output = []
     if found.certificate_ends and found.authority_ends:
-        said.append(
-            f"certificate: until {found.certificate_ends:%Y-%m-%d}, renewed before; "
-            f"the cluster's authority until {found.authority_ends:%Y-%m-%d}"
+        output.append(
+            f"certificate: until {found.certificate_ends:%Y-%m-%d}, renewed automatically; "
+            f"the cluster CA until {found.authority_ends:%Y-%m-%d}"
         )
     for token in found.tokens:
         who = "any node" if token.node == "*" else token.node
-        said.append(f"join token {token.id}: {who}, until {token.ends:%Y-%m-%d %H:%M} UTC")
-    return said
+        output.append(f"join token {token.id}: {who}, until {token.ends:%Y-%m-%d %H:%M} UTC")
+    return output
 
 
 def _end(pem: str | None) -> datetime.datetime | None:

@@ -1,9 +1,8 @@
-"""Switching HA on: fencing for every member, by watchdog, and the proof that it works.
+"""Enable HA: set up watchdog fencing on every member, and verify that it works.
 
-sbd starts and stops with Corosync, so switching it on restarts the cluster's daemons on every
-node. That is harmless before guests run under Pacemaker, and refused after. A cluster that is
-created with `ha = true` has sbd before its daemons start for the first time, and so has every node
-that joins.
+sbd starts and stops with Corosync, so enabling it restarts the cluster's daemons on every node.
+That is harmless until Pacemaker runs guests, and is refused afterwards. In a cluster created with
+`ha = true`, every node has sbd before its daemons first start.
 """
 
 from __future__ import annotations
@@ -28,8 +27,10 @@ log = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class FencingSituation:
-    """What decides about switching HA on. quorate, offline, resources: as Pacemaker says;
-    tie_breaker, two_node, nodes, device: as configured.
+    """The inputs for enabling HA.
+
+    `told` is sbd's state. `quorate`, `offline` and `resources` come from Pacemaker; the other
+    fields come from corosync.conf.
     """
 
     told: Sbd
@@ -43,26 +44,26 @@ class FencingSituation:
 
 
 def plan(situation: FencingSituation) -> tuple[Action, ...]:
-    """What is left to do, in order; nothing when HA is on.
+    """Return the remaining actions in order; none if HA is enabled.
 
-    Raises WaitForOperator for a cluster in which fencing by watchdog would not be safe, or whose
-    daemons must not be restarted; Retry while not everybody is there.
+    Raises WaitForOperator if watchdog fencing would be unsafe or the daemons must not be restarted,
+    and Retry while a member is offline.
     """
     _check_safe(situation)
-    told = situation.told
-    if told.enabled and told.running:
-        return () if told.fencing_seconds else ("tell the members",)
+    state = situation.told
+    if state.enabled and state.running:
+        return () if state.fencing_seconds else ("tell the members",)
     restart.check(
         quorate=situation.quorate, offline=situation.offline, resources=situation.resources
     )
-    begin: tuple[Action, ...] = () if told.enabled else ("set up sbd",)
+    begin: tuple[Action, ...] = () if state.enabled else ("set up sbd",)
     return (*begin, "restart", "tell the members")
 
 
 def _check_safe(situation: FencingSituation) -> None:
     if situation.two_node:
         raise WaitForOperator(
-            "two_node lets both halves of a cluster go on, and a watchdog would fence neither",
+            "two_node lets both halves of a cluster run, and a watchdog would fence neither",
             hint="use fencing by IPMI or Redfish (pcs stonith create), or a quorum device",
         )
     even = situation.nodes % 2 == 0 and not situation.device
@@ -74,10 +75,10 @@ def _check_safe(situation: FencingSituation) -> None:
 
 
 def enable(own: str, expected: int = 0) -> None:
-    """Switch HA on. Repeating it after an interruption goes on where it stopped.
+    """Enable HA, or resume after an interruption.
 
-    own: this node's name; expected: how many nodes the cluster is going to have, if known.
-    Raises Retry and WaitForOperator as `plan`, and SlipwayError on a node without a cluster.
+    `own` is this node's name, and `expected` the cluster's final size, if known. Raises as `plan`
+    does, and SlipwayError on a standalone node.
     """
     situation = situation_of(own)
     times = fencing.timeouts(max(situation.nodes, expected), device=situation.device)
@@ -88,7 +89,7 @@ def enable(own: str, expected: int = 0) -> None:
 
 
 def situation_of(own: str) -> FencingSituation:
-    """What this node sees. Raises SlipwayError when it belongs to no cluster."""
+    """Read the inputs of `plan`. Raises SlipwayError on a standalone node."""
     state, view = status.read_cluster(own)
     return FencingSituation(
         told=sbd.read(),
@@ -103,7 +104,7 @@ def situation_of(own: str) -> FencingSituation:
 
 
 def prove(own: str) -> None:
-    """Wait until HA is on as this node sees it. Raises Retry that says why it is not."""
+    """Wait until this node reports HA as enabled. Raises Retry with the reason otherwise."""
     state = look_until(
         lambda state: state.ha,
         lambda: status.read_cluster(own)[0],

@@ -1,18 +1,18 @@
-"""Joining a cluster with a token.
+"""Join a cluster with a token.
 
-Every step leaves a file that survives a power cut and is not repeated, so joining goes on where
-it was interrupted. Nothing is ever rolled back: once members may have counted the node, it goes
-forward, or a member with quorum removes it.
+Each step leaves a durable file and is not repeated, so an interrupted join resumes. Nothing is
+rolled back: once the members may have counted the node, it either completes the join or is removed
+by a member with quorum.
 
-| step | leaves |
+| step | result |
 |---|---|
-| the token is kept | join.json |
-| a key is made | node.key |
-| a member is found and its authority checked | authority.crt |
-| the token is exchanged | node.crt |
-| pcsd runs behind mutual TLS | pcsd-token, the units enabled |
-| a member adds the node | corosync.conf and keys, by pcs |
-| the node takes part | member; join.json is gone |
+| store the token | join.json |
+| create a key | node.key |
+| find a member and verify its CA | authority.crt |
+| exchange the token for a certificate | node.crt |
+| start pcsd behind mutual TLS | pcsd-token, enabled units |
+| a member adds the node | corosync.conf and keys, written by pcs |
+| the node is online | member; join.json is deleted |
 """
 
 from __future__ import annotations
@@ -37,12 +37,12 @@ from agent.cluster.trust.token import Token
 from agent.core.errors import SlipwayError, WaitForOperator
 from agent.node.systemd import Systemd
 
-# So many names of guests fit into one request.
+# This many guest names fit into one request.
 GUESTS_AT_ONCE = 50
 
 
 class JoinRequest(BaseModel):
-    """What to join with. node: this node's name; links: its address on each link."""
+    """The token, this node's name, and its address on each link."""
 
     model_config = ConfigDict(frozen=True, extra="forbid")
 
@@ -52,7 +52,7 @@ class JoinRequest(BaseModel):
 
 
 def pending(folder: Folder = Folder()) -> JoinRequest | None:
-    """What this node is joining with, when that was interrupted. Raises SlipwayError."""
+    """Return the request of an interrupted join, if any. Raises SlipwayError."""
     text = folder.read(folder.request)
     if text is None:
         return None
@@ -60,14 +60,14 @@ def pending(folder: Folder = Folder()) -> JoinRequest | None:
         return JoinRequest.model_validate_json(text)
     except ValidationError as error:
         raise SlipwayError(
-            "what this node was joining with is damaged",
+            "the stored join request is damaged",
             where=str(folder.request),
             hint="remove the file and join with a new token",
         ) from error
 
 
 def joined(folder: Folder = Folder()) -> str | None:
-    """The name under which this node is a member of a cluster, or None."""
+    """Return this node's name in its cluster, or None if it is not a member."""
     return folder.read(folder.member)
 
 
@@ -78,11 +78,14 @@ def join(
     say: Callable[[str], None] = lambda text: None,
     guests: Mapping[str, str] | None = None,
 ) -> None:
-    """Join, or go on where an earlier call was interrupted; one try of each step.
+    """Join the cluster, or resume an interrupted join. Each step is tried once.
 
-    say: told each thing before it is done; guests: those of this node, see
-    agent.guests.definitions.clash. Raises Retry when it may pass: call it again, with
-    backoff; WaitForOperator when only a person can help; other SlipwayErrors.
+    Args:
+        say: Receives a progress message before each step.
+        guests: This node's guests; see agent.guests.definitions.clash.
+
+    Raises Retry for a transient failure (call again with backoff), WaitForOperator, or another
+    SlipwayError.
     """
     with folder.alone():
         if not (joined(folder) and local.configured()):
@@ -100,17 +103,17 @@ class _Joining:
     def run(self) -> None:
         check_node_name(self.request.node)
         links = check_addresses(self.request.links)
-        self._keep_request()
+        self._store_request()
         if not self._enrolled():
             self._obtain_certificate(links)
         elif not local.configured():
             # A reboot during the join brings back the wrong time of the hardware clock.
             adopt_member_time(self._members, self.say)
-        self._leave_earlier()
+        self._delete_earlier_cluster()
         self.say("starting pcsd behind mutual TLS")
         pcsd_token = transport.open_transport(self.folder, links, self.systemd)
         if local.members_know(self.systemd):
-            self._go_on()
+            self._start_daemons()
         if not (local.configured() and local.takes_part(self.request.node)):
             self.say("waiting for a member to add this node")
             try:
@@ -118,9 +121,9 @@ class _Joining:
             except NoQuorum:
                 if not local.configured():
                     raise
-                # They may have counted this node and wait for it.
-                self._go_on()
-        self.say("waiting until this node takes part in the cluster")
+                # The members may have counted this node, and need its vote for quorum.
+                self._start_daemons()
+        self.say("waiting until this node is online in the cluster")
         local.start_configured(self.request.node, self.systemd)
         if self.folder.authority_secret.exists():
             Cib().replace(f"signer-{self.request.node}", "yes")
@@ -143,21 +146,21 @@ class _Joining:
             self._check_guests()
             self._enrol(links)
         except WaitForOperator:
-            # Nobody knows this node yet, and this token will never do.
+            # No member knows this node yet, and this token can never succeed.
             self.folder.request.unlink(missing_ok=True)
             self.folder.bring_back()
             raise
 
-    def _keep_request(self) -> None:
-        """Keep what we join with; what came of another token is set aside until this one counts."""
+    def _store_request(self) -> None:
+        """Store the request, and set an earlier cluster's files aside until it is accepted."""
         if pending(self.folder) == self.request:
             return
         self._check_token()
         self.folder.set_aside()
         self.folder.write(self.folder.request, self.request.model_dump_json(by_alias=True))
 
-    def _leave_earlier(self) -> None:
-        """The new cluster has taken this node in, so it does without the earlier one."""
+    def _delete_earlier_cluster(self) -> None:
+        """Delete the earlier cluster's files, now that the new cluster has accepted this node."""
         if self.folder.earlier.is_dir():
             if local.configured():
                 self.say("removing what is left of an earlier cluster")
@@ -172,17 +175,17 @@ class _Joining:
         return bool(certificate.public_key() == key.public_key())
 
     def _check_token(self) -> None:
-        """Say early what members would only call refused."""
+        """Report the precise reason early; members would only say that the token is refused."""
         token = self.request.token
         if token.node not in (None, self.request.node):
             raise WaitForOperator(
                 f"the token is for {token.node}, and this is {self.request.node}",
-                hint="make a token for this name on a member: slipway token create --node NAME",
+                hint="create a token for this name on a member: slipway token create --node NAME",
             )
         check_expiry(self._members, token.expires)
 
     def _check_guests(self) -> None:
-        """One of two guests with the same name would get the other's definition."""
+        """Reject duplicate guest names: one guest would receive the other's definition."""
         token = self.request.token
         for some in batched(sorted(self.guests.items()), GUESTS_AT_ONCE):
             message = GuestsRequest(
@@ -205,17 +208,17 @@ class _Joining:
         )
         answer = self._members.ask("/v1/enrol", message)
         if not answer.certificate:
-            raise SlipwayError("a member gave no certificate")
+            raise SlipwayError("a member returned no certificate")
         authority.load_certificate(answer.certificate)
         self.folder.write(self.folder.certificate, answer.certificate, secret=False)
 
-    def _go_on(self) -> None:
-        """The members have counted this node, so it starts."""
+    def _start_daemons(self) -> None:
+        """Start the cluster's daemons, because the members have already counted this node."""
         self.say("the cluster knows this node; starting it")
         try:
             local.start_configured(self.request.node, self.systemd, local.RESUME_SECONDS)
         except SlipwayError as error:
-            self.say(f"it does not take part yet: {error.message}")
+            self.say(f"this node is not online yet: {error.message}")
 
     def _be_added(self, pcsd_token: str) -> None:
         message = ReadyRequest(id=self.request.token.id, pcsd_token=pcsd_token)
@@ -225,7 +228,7 @@ class _Joining:
 
 
 def keep_authority(folder: Folder, sealed: str) -> None:
-    """Keep the authority's key, which makes this a member that signs. Raises SlipwayError."""
+    """Decrypt and store the CA's key, which makes this member a signer. Raises SlipwayError."""
     text = unseal(sealed, folder.certificate, folder.key)
     authority.Authority.load(text)
     folder.write(folder.authority_secret, text)

@@ -11,7 +11,7 @@ from agent.core.errors import CommandFailed, Retry, WaitForOperator
 from agent.node import clock
 from agent.node.chrony import Chrony
 
-NEW_TOKEN = "check the clock, or make a new token on a member: slipway token create"
+NEW_TOKEN = "check the clock, or create a new token on a member: slipway token create"
 
 
 def check_expiry(members: Members, expires: float) -> None:
@@ -29,7 +29,7 @@ def check_expiry(members: Members, expires: float) -> None:
             now += members.read_clock_offset().total_seconds()
         except Retry as error:
             raise Retry(
-                f"{expired}, but this clock is not synchronized, and no member tells the time: "
+                f"{expired}, but this clock is not synchronized, and no member reports the time: "
                 f"{error.message}",
                 hint=NEW_TOKEN,
             ) from error

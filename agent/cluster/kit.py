@@ -1,8 +1,7 @@
-"""A cluster kit: everything that a rack of blank machines needs to become one cluster.
+"""A cluster kit: the credentials that a rack of blank servers needs to form one cluster.
 
-It is made offline, before any of the machines runs: the cluster's authority, and one token for
-each node but the first. The first node creates the cluster, with the authority and the hashes of
-the tokens; the others join it.
+A kit is created offline. It holds the cluster CA and one join token for each node but the first.
+The first node creates the cluster with the CA and the tokens' hashes; the others join it.
 """
 
 from __future__ import annotations
@@ -28,8 +27,10 @@ MAXIMUM_NODES = 33
 class Create:
     """The [cluster] table of the first node.
 
-    authority: certificate and key of the cluster's authority, PEM, a secret; tokens: what the
-    members are told of the others' tokens, no secrets; ha: the cluster starts with fencing enabled.
+    Attributes:
+        authority: The CA's certificate and key (PEM). This is a secret.
+        tokens: The records of the other nodes' tokens, which contain no secrets.
+        ha: Enable fencing from the start.
     """
 
     name: str
@@ -38,18 +39,18 @@ class Create:
     ha: bool = False
 
     def table(self) -> str:
-        """The table as TOML, ready for an answer file: mode, name, authority, tokens."""
+        """Format the table as TOML for an answer file."""
         return render("agent/kit/create.toml", cluster=self)
 
 
 @dataclass(frozen=True)
 class Join:
-    """The [cluster] table of every other node. token: a secret."""
+    """The [cluster] table of every other node. The token is a secret."""
 
     token: token.Token
 
     def table(self) -> str:
-        """The table as TOML, ready for an answer file: mode, token."""
+        """Format the table as TOML for an answer file."""
         return render("agent/kit/join.toml", token=self.token.encode())
 
 
@@ -62,11 +63,14 @@ def make(
     *,
     ha: bool = False,
 ) -> dict[str, Create | Join]:
-    """The tables of the cluster's nodes, by name; the first one creates it.
+    """Return each node's [cluster] table by name. The first node creates the cluster.
 
-    addresses: of the nodes, where known; a node without one is looked for by its name.
-    lifetime: how long the tokens are good for. ha: the cluster starts with fencing enabled.
-    Raises SlipwayError for names and addresses that are none, or given twice.
+    Args:
+        addresses: The nodes' IP addresses. A node without one is found through DNS.
+        lifetime: How long the join tokens are valid.
+        ha: Enable fencing from the start.
+
+    Raises SlipwayError for an invalid or duplicate name or address.
     """
     for node in nodes:
         check_node_name(node)

@@ -1,7 +1,7 @@
-"""A member leaves its cluster: the others let it go, and it lives on alone.
+"""Let a member leave its cluster and continue as a standalone node.
 
-It asks for that with a text in the CIB. One of the others removes it as any member, so that nothing
-it knew opens anything any more.
+The member requests this with a record in the CIB. Another member then removes it in the usual way,
+so none of its credentials stay valid.
 """
 
 from __future__ import annotations
@@ -22,20 +22,20 @@ from agent.core.errors import Retry, SlipwayError, WaitForOperator
 from agent.core.wait import wait_until
 from agent.node.systemd import Systemd
 
-# The others look every two minutes at least, and wait for each other.
+# The other members poll at least every two minutes, and may wait for each other.
 SECONDS = 900.0
 STOP_SECONDS = 120
 log = logging.getLogger(__name__)
 
 
 def check(node: str, state: ClusterState, known: Records) -> None:
-    """Whether the cluster can do without a member that is online. Pure.
+    """Check that the cluster can lose this online member. Pure.
 
-    Raises WaitForOperator, and Retry where it will by itself.
+    Raises WaitForOperator, or Retry if the obstacle will clear automatically.
     """
     if not state.quorum.quorate:
         raise WaitForOperator(
-            "the cluster has no quorum here, so it lets nobody go",
+            "the cluster has no quorum here, so no member can leave",
             hint="see: slipway cluster status",
         )
     others = [member for member in state.members if member.name != node]
@@ -51,42 +51,42 @@ def check(node: str, state: ClusterState, known: Records) -> None:
     if left.device != "none" and left.nodes == 1:
         raise WaitForOperator(
             "a single member has no quorum with a quorum device",
-            hint="take it away first: slipway cluster qdevice remove",
+            hint="remove the device first: slipway cluster qdevice remove",
         )
     if left.online < quorum.needed(left):
         off = ", ".join(member.name for member in others if member not in online)
         raise WaitForOperator(
-            f"the others would have no quorum without {node}: {off} does not take part",
-            hint="start it; if it is gone for good: slipway cluster remove NODE",
+            f"the other members would have no quorum without {node}; offline: {off}",
+            hint="start it; if it is permanently lost: slipway cluster remove NODE",
         )
     if known.signers() == (node,):
         raise Retry(
-            f"{node} alone has the key of the cluster's authority",
+            f"{node} is the only member with the cluster CA's key",
             hint="another member gets it within minutes",
         )
 
 
 def ask(node: str, shared: Texts) -> None:
-    """Have the others remove this node, and wait until they have. Raises Retry.
+    """Request this node's removal, and wait for it. Raises Retry.
 
-    One that has no others ends the cluster.
+    The last member destroys the cluster instead.
     """
     state, _ = read_cluster(node)
     if len(state.members) == 1:
         pcs.destroy()
         return
     shared.replace(PARTING + node, "yes")
-    what = "the others to let this node go; repeat the command to wait on"
+    what = "another member to remove this node; repeat the command to keep waiting"
     wait_until(lambda: not local.configured(), SECONDS, what, pause=1)
 
 
 def whose_turn(online: Collection[str], going: Collection[str]) -> str:
-    """The member that removes those which leave; nothing while there is none. Pure."""
+    """Choose the member that removes the leaving ones, or "" if none remains. Pure."""
     return min(set(online) - set(going), default="")
 
 
 def let_go(own: str, shared: Texts) -> bool:
-    """Remove the members that want to leave, when it is this one's turn. Says whether it has.
+    """Remove the leaving members if this member is the chosen one, and return whether it was.
 
     Raises SlipwayError.
     """
@@ -99,7 +99,7 @@ def let_go(own: str, shared: Texts) -> bool:
         member = node in {member.name for member in state.members}
         if member:
             check(node, state, known)
-        # One that is no member any more, and has a certificate, was removed by half.
+        # A former member that still has a certificate was only partly removed.
         if member or node in {each.node for each in known.certificates()}:
             log.info("%s leaves the cluster", node)
             remove.remove(node, state)
@@ -108,7 +108,7 @@ def let_go(own: str, shared: Texts) -> bool:
 
 
 def take_along(node: str, shared: Texts) -> None:
-    """Forget the guests of a member that has left: they are its own now, and run there."""
+    """Delete the claims of a former member's guests, which keep running on that node."""
     for name, text in shared.texts().items():
         if name.startswith("guest-") and text.startswith(f"{node}:"):
             shared.delete(name)
@@ -116,13 +116,13 @@ def take_along(node: str, shared: Texts) -> None:
 
 
 def live_alone(folder: Folder = Folder()) -> None:
-    """Give up what this node had as a member. Safe to repeat.
+    """Remove this node's cluster services and credentials. Guests keep running. Idempotent.
 
-    Guests go on. Raises SlipwayError while the node is a member, OSError.
+    Raises SlipwayError while the node is still a member, and OSError.
     """
     if local.configured():
         raise SlipwayError("this node is a member of a cluster", hint="slipway cluster leave")
-    # First: a node whose configuration has a cluster would begin or join it again.
+    # Written first, or the agent would create or join the cluster in node.toml again.
     folder.write(folder.left, "", secret=False)
     for unit in (*reversed(units.SERVICES), *reversed(units.TRANSPORT)):
         run(["systemctl", "disable", "--now", unit], timeout=STOP_SECONDS)

@@ -1,4 +1,4 @@
-"""Corosync and Pacemaker of this node: started, and whether it takes part in a cluster."""
+"""Start this node's Corosync and Pacemaker, and check whether the node is online."""
 
 from __future__ import annotations
 
@@ -15,28 +15,28 @@ from agent.node.systemd import Systemd
 UNITS = ("corosync.service", "pacemaker.service")
 # One node alone waits 20 s (dc-deadtime) before it becomes the controller.
 ONLINE_SECONDS = 240.0
-# A node that was interrupted while it was being added: the others may not have been told of it,
-# so after this it asks to be added again.
+# After an interrupted join the members may not know this node, so it requests to be added again
+# when this timeout expires.
 RESUME_SECONDS = 90.0
 
 
 def configured(path: Path = configuration.PATH) -> bool:
-    """The node has been told of a cluster."""
+    """Return whether this node has a corosync.conf."""
     return path.exists()
 
 
 def members_know(systemd: Systemd, path: Path = configuration.PATH) -> bool:
-    """All running members have been told of this node.
+    """Return whether all running members have loaded a configuration that includes this node.
 
-    pcs distributes the configuration, then has the running members read it, then enables the new
-    node's units, then starts it. A node that starts earlier is heard by some members only: they
-    form one membership after another, and nobody can change the CIB. Raises Retry.
+    pcs distributes the configuration, makes the running members reload it, enables the new node's
+    units, and then starts it. If the node starts earlier, only some members accept it: memberships
+    form repeatedly, and the CIB cannot be changed. Raises Retry.
     """
     return configured(path) and all(systemd.enabled(name) for name in UNITS)
 
 
 def takes_part(name: str) -> bool:
-    """This node is online in a quorate cluster that has a controller."""
+    """Return whether this node is online in a quorate cluster that has a controller."""
     try:
         view = read_members(name, Pcsd())
     except SlipwayError:
@@ -45,16 +45,13 @@ def takes_part(name: str) -> bool:
 
 
 def start_configured(name: str, systemd: Systemd, seconds: float = ONLINE_SECONDS) -> None:
-    """Start the cluster's software of a configured node and wait until it takes part.
-
-    Raises Retry.
-    """
+    """Start Corosync and Pacemaker, and wait until this node is online. Raises Retry."""
     systemd.bring_up(UNITS)
-    wait_until(lambda: takes_part(name), seconds, f"{name} to take part in the cluster")
+    wait_until(lambda: takes_part(name), seconds, f"{name} to be online in the cluster")
 
 
 def cluster_name() -> str:
-    """The cluster's name as corosync knows it, empty when it does not run."""
+    """Return the cluster's name from Corosync, or "" if Corosync is not running."""
     argv = ["corosync-cmapctl", "-g", "totem.cluster_name"]
     result = run(argv, check=False, timeout=30)
     return result.stdout.partition("=")[2].strip() if result.status == 0 else ""

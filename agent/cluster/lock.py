@@ -1,8 +1,8 @@
-"""The add lock: one member changes the cluster's membership at a time.
+"""The membership lock, which lets one member at a time add or remove nodes.
 
-It is a text in the CIB, so it outlives the move of the designated controller: owner, a random
-word, and when it ends. A holder that died is waited for until then. Processes of the same member
-wait for each other at a file.
+The lock is a CIB record of owner, nonce and expiry, so it survives a change of the designated
+controller. If its holder dies, others wait until it expires. Processes on the same member are
+serialized by a file lock.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ from agent.core.lock import locked
 
 NAME = "add-lock"
 FILE = Path("/run/slipway/add.lock")
-# Longer than an add takes where machines are busy. On one that takes longer the
-# lock may end before it; another member begins only if the controller has moved as well.
+# Longer than adding a node takes on busy servers. If the lock does expire early, another member
+# begins only if the designated controller has also moved.
 HELD_SECONDS = 240
 
 
@@ -28,9 +28,9 @@ HELD_SECONDS = 240
 def add_lock(
     shared: Texts, owner: str, clock: Callable[[], float] = time.time, file: Path = FILE
 ) -> Iterator[None]:
-    """Hold the cluster's add lock. Raises Retry when another member holds it.
+    """Hold the membership lock. Raises Retry if another member holds it.
 
-    What a process of this member left when it died is taken over.
+    A lock that a dead process of this member left behind is taken over.
     """
     with locked(file):
         yield from _held(shared, owner, clock)
@@ -41,7 +41,7 @@ def _held(shared: Texts, owner: str, clock: Callable[[], float]) -> Iterator[Non
     if not shared.create(NAME, mine):
         _remove_dead(shared, owner, clock())
         if not shared.create(NAME, mine):
-            raise Retry("another member is changing the cluster", hint="it is tried again")
+            raise Retry("another member is changing the cluster", hint="try again in a few minutes")
     try:
         yield
     finally:
@@ -56,5 +56,5 @@ def _remove_dead(shared: Texts, owner: str, now: float) -> None:
         return
     name, _, ends = held.split(":")
     if name == owner or int(ends) <= now:
-        # Only what was seen: a lock that somebody took in the meantime stays.
+        # The delete is conditional, so a lock that was acquired in the meantime stays.
         shared.delete(NAME, held)

@@ -1,8 +1,7 @@
-"""What every node keeps about the other members: their names, its firewall, who gets copies.
+"""Keep /etc/hosts, the firewall, csync2 and chrony in step with the cluster's members.
 
-corosync.conf is the list of members; pcs gives it to all of them at every change. systemd watches
-the file (slipway-members.path) and has this node look again. It watches the join tokens too, on
-which the firewall of a /32 or /128 link depends.
+pcs distributes corosync.conf, the list of members, after every change. slipway-members.path watches
+that file. It also watches the join tokens, on which the firewall of a /32 or /128 link depends.
 """
 
 from __future__ import annotations
@@ -28,30 +27,29 @@ TOKENS = Path("/run/slipway/records/tokens")
 
 
 def refresh(systemd: Systemd | None = None) -> None:
-    """Bring /etc/hosts, the firewall, csync2 and chrony to the members that there are now.
+    """Update the configuration files for the current members.
 
-    It looks again until nothing has changed meanwhile, as systemd does not see what changes while
-    the service runs. Raises Retry while this node has not the addresses that the cluster knows it
-    by, OSError, SlipwayError.
+    Repeats until the inputs are stable, because systemd misses changes while the service runs.
+    Raises Retry while this node lacks its cluster addresses, OSError or SlipwayError.
     """
     seen = _read_inputs()
     for _ in range(LOOKS):
         if seen[0] is None:
             return
-        _take_over(seen[0], systemd or Systemd())
+        _apply(seen[0], systemd or Systemd())
         before, seen = seen, _read_inputs()
         if seen == before:
             return
-    raise Retry("the cluster's members change all the time")
+    raise Retry("the cluster's members keep changing")
 
 
 def _read_inputs() -> tuple[Configuration | None, bytes]:
     return configuration.read(), TOKENS.read_bytes() if TOKENS.exists() else b""
 
 
-def _take_over(made: Configuration, systemd: Systemd) -> None:
+def _apply(conf: Configuration, systemd: Systemd) -> None:
     own = own_name()
-    members = {node.name: node.addresses for node in made.nodes}
+    members = {node.name: node.addresses for node in conf.nodes}
     hosts.update(members, own)
     csync2.configure(members, own)
     ours, addresses = members.get(own, ()), own_addresses()

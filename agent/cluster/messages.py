@@ -1,4 +1,4 @@
-"""What is said between a joining node and the endpoint, and between the endpoint's helpers."""
+"""The messages of the enrolment protocol, and those between the endpoint and its helpers."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ Pem = Annotated[str, Field(max_length=8192, pattern=r"^-----BEGIN [A-Z ]+-----\n
 
 
 class Message(BaseModel):
-    """An immutable record; unknown keys are errors, and nothing is converted."""
+    """An immutable message. Unknown keys are rejected, and no value is converted."""
 
     model_config = ConfigDict(frozen=True, extra="forbid", strict=True)
 
@@ -41,7 +41,7 @@ class Addresses(Message):
 
 
 class EnrolRequest(Addresses):
-    """POST /v1/enrol: a token's secret for a certificate. request: a PKCS #10 request, PEM."""
+    """POST /v1/enrol: exchange a token's secret for a certificate. `request` is a CSR (PEM)."""
 
     id: TokenId
     secret: Secret
@@ -50,8 +50,9 @@ class EnrolRequest(Addresses):
 
 
 class GuestsRequest(Message):
-    """POST /v1/guests: whether the cluster has other guests with these names. guests: identities by
-    key, see agent.guests.definitions.clash.
+    """POST /v1/guests: check for guest names that the cluster already uses.
+
+    `guests` holds identities by guest key; see agent.guests.definitions.clash.
     """
 
     id: TokenId
@@ -61,19 +62,21 @@ class GuestsRequest(Message):
 
 
 class ReadyRequest(Message):
-    """POST /v1/ready, with the node's certificate: it may be added. pcsd_token: what members
-    will show to its pcsd."""
+    """POST /v1/ready, with the node's certificate: the node is ready to be added.
+
+    Members authenticate to the node's pcsd with `pcsd_token`.
+    """
 
     id: TokenId
     pcsd_token: PcsdToken
 
 
 class RenewRequest(Message):
-    """POST /v1/renew, with the node's certificate: a new one for the same key and names."""
+    """POST /v1/renew, with the node's certificate: renew it for the same key and names."""
 
 
 class Enrol(Addresses):
-    """From the endpoint to `member`. key: SubjectPublicKeyInfo of the node, PEM."""
+    """The enrol command for the privileged helper. `key` is the node's public key (PEM)."""
 
     command: Literal["enrol"] = "enrol"
     id: TokenId
@@ -83,13 +86,13 @@ class Enrol(Addresses):
 
 
 class Guests(GuestsRequest):
-    """From the endpoint to `member`."""
+    """The guest name check for the privileged helper."""
 
     command: Literal["guests"] = "guests"
 
 
 class Ready(Message):
-    """From the endpoint to `member`. certificate: the one TLS has verified, PEM."""
+    """The command to add a node, for the privileged helper. TLS has verified `certificate`."""
 
     command: Literal["ready"] = "ready"
     id: TokenId
@@ -98,21 +101,21 @@ class Ready(Message):
 
 
 class Renew(Message):
-    """From the endpoint to `member`. certificate: the one TLS has verified, PEM."""
+    """The renew command for the privileged helper. TLS has verified `certificate`."""
 
     command: Literal["renew"] = "renew"
     certificate: Pem
 
 
 class DeviceCertificate(Message):
-    """From the endpoint to `member`: what pcs asks the quorum device's server for."""
+    """pcs's request for a quorum device certificate, for the privileged helper."""
 
     command: Literal["device"] = "device"
     which: Literal["authority", "cluster"]
 
 
 class Sign(Addresses):
-    """From `member` to the signer: a certificate for this node and key."""
+    """The command for the signer to issue a node certificate."""
 
     command: Literal["sign"] = "sign"
     node: NodeName
@@ -120,25 +123,28 @@ class Sign(Addresses):
 
 
 class Revoke(Message):
-    """From `member` to the signer: the list of these serial numbers and times."""
+    """The command for the signer to create a revocation list of serial numbers and times."""
 
     command: Literal["revoke"] = "revoke"
     revoked: list[tuple[int, int]]
 
 
 class Seal(Message):
-    """From `member` to the signer: the authority's key, for this member's eyes only."""
+    """The command for the signer to encrypt the CA's key for one member."""
 
     command: Literal["seal"] = "seal"
     certificate: Pem
 
 
 class Answer(Message):
-    """Any answer, with an HTTP status.
+    """The response to any message, with an HTTP status.
 
-    error: what is wrong, for a person; leader: who can do it, as HOST:PORT, with status 421;
-    certificate, revocations: PEM; authority: the authority's key sealed for the asking node;
-    quorate: False where the cluster waits for more of its nodes.
+    Attributes:
+        leader: With status 421, the member (HOST:PORT) that can handle the request.
+        certificate: PEM.
+        revocations: PEM.
+        authority: The CA's key, encrypted for the requesting node.
+        quorate: False if the cluster has no quorum.
     """
 
     status: int = 200

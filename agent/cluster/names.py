@@ -1,4 +1,4 @@
-"""Names of nodes, and what is accepted as one and as an address, wherever it comes from."""
+"""This node's name, and the validation of node names and cluster addresses."""
 
 from __future__ import annotations
 
@@ -16,20 +16,20 @@ MAXIMUM_ADDRESSES = 8
 
 
 def own_name(folder: Folder = Folder()) -> str:
-    """This node's name: as a member that in corosync.conf, whatever the machine is called."""
+    """Return this node's name. A member keeps its cluster name even if its host name changes."""
     return (folder.read(folder.member) or "").strip() or socket.gethostname()
 
 
 def renamed() -> str:
-    """What to do when the machine has another name than its cluster knows, or nothing."""
+    """Return advice if the host name differs from the member's name, or ""."""
     own, now = own_name(), socket.gethostname()
     if own == now:
         return ""
-    return f"the cluster knows {now} as {own}; give it its name back: hostnamectl hostname {own}"
+    return f"the cluster knows {now} as {own}; restore the host name: hostnamectl hostname {own}"
 
 
 def check_node_name(name: str) -> str:
-    """The name, when it is one. Raises SlipwayError."""
+    """Validate and return a node name. Raises SlipwayError."""
     if not re.fullmatch(NODE_NAME, name):
         raise SlipwayError(
             f'"{name}" is not the name of a node',
@@ -39,7 +39,7 @@ def check_node_name(name: str) -> str:
 
 
 def check_addresses(addresses: Iterable[str]) -> tuple[str, ...]:
-    """1 to 8 IPv4 or IPv6 addresses in their usual form, none twice. Raises SlipwayError."""
+    """Validate 1 to 8 distinct IP addresses, and return them normalized. Raises SlipwayError."""
     try:
         checked = tuple(str(ipaddress.ip_address(address)) for address in addresses)
     except ValueError as error:

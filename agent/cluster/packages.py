@@ -1,6 +1,6 @@
-"""Debian's packages of the cluster's stack: an update stops them, and so all guests under HA.
+"""Hold the cluster stack's Debian packages in apt, except while the node is drained.
 
-So apt holds them on a member, but for the time in which it is empty.
+Updating them restarts the daemons, which stops all HA-managed guests.
 """
 
 from __future__ import annotations
@@ -17,19 +17,19 @@ SECONDS = 120
 
 
 def are_held() -> bool:
-    """Whether apt was told to hold them. It is asked at every change of the CIB."""
-    # dpkg forgets it of a package that somebody installs by its name.
+    """Return whether the holds are in place. This is cheap, as every CIB change calls it."""
+    # dpkg drops the hold of a package that is installed by name.
     return HELD.exists() and HELD.stat().st_mtime_ns >= STATUS.stat().st_mtime_ns
 
 
 def hold() -> None:
-    """Keep updates away. Raises CommandFailed."""
+    """Hold the packages. Raises CommandFailed."""
     if not are_held():
         run(["apt-mark", "hold", *PACKAGES], timeout=SECONDS)
         write_atomically(HELD, "")
 
 
 def release() -> None:
-    """Let the next update have them. Raises CommandFailed."""
+    """Release the holds. Raises CommandFailed."""
     HELD.unlink(missing_ok=True)
     run(["apt-mark", "unhold", *PACKAGES], timeout=SECONDS)

@@ -1,8 +1,8 @@
-"""The quorum device: a server that is no member votes where the members are evenly split.
+"""The quorum device: an external server that casts the deciding vote in an even split.
 
-Corosync has no device beside auto_tie_breaker, and with wait_for_all it would wait for the server
-too: both go when a device comes, and come back when it goes. With a device, fencing takes longer.
-As nothing of this can be changed while Corosync runs, all members restart it.
+Corosync does not allow a device together with auto_tie_breaker, and wait_for_all would wait for the
+server too, so both options are disabled while a device is configured. Fencing takes longer with a
+device. These settings cannot change at run time, so all members restart Corosync.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ VOTE_SECONDS = 60.0
 
 @dataclass(frozen=True)
 class Device:
-    """host: address or name of the server; algorithm: how it votes."""
+    """The quorum device's server (address or name) and its voting algorithm."""
 
     host: str
     algorithm: Literal["ffsplit", "lms"]
@@ -44,9 +44,13 @@ class Device:
 
 @dataclass(frozen=True)
 class QuorumSituation:
-    """What decides. running: Corosync and Pacemaker run on this node; halted: Corosync does, and
-    Pacemaker on no member; device, tie_breaker, wait_for_all: as configured; members: names and
-    addresses; quorate, offline, resources: as Pacemaker says; watchdog_seconds: 0 without fencing.
+    """The inputs for adding or removing a quorum device.
+
+    Attributes:
+        running: Corosync and Pacemaker run on this node.
+        members: The names and addresses of all members.
+        halted: Corosync runs, but Pacemaker runs on no member.
+        watchdog_seconds: 0 without fencing.
     """
 
     running: bool
@@ -63,10 +67,9 @@ class QuorumSituation:
 
 
 def plan_add(wanted: Device, now: QuorumSituation) -> tuple[Command, ...]:
-    """What is left to do, in order; nothing when the device is in use.
+    """Plan the remaining steps to add the device; none if it is in use.
 
-    Raises SlipwayError for a cluster that cannot have it, Retry and WaitForOperator as
-    `restart.check`.
+    Raises SlipwayError if the cluster cannot use it, and as `restart.check` does.
     """
     if now.device not in (None, wanted):
         raise SlipwayError(
@@ -84,7 +87,7 @@ def plan_add(wanted: Device, now: QuorumSituation) -> tuple[Command, ...]:
 
 
 def plan_remove(now: QuorumSituation) -> tuple[Command, ...]:
-    """What is left to do, in order. Raises SlipwayError without a device, and as `plan_add`."""
+    """Plan the remaining steps to remove the device. Raises as `plan_add` does."""
     changes: list[Command] = []
     if now.device is not None:
         changes.append(command("pcs", "quorum", "device", "remove"))
@@ -104,7 +107,7 @@ def _check_new(wanted: Device, now: QuorumSituation) -> None:
     if wanted.host in now.members:
         raise SlipwayError(
             f"{wanted.host} is a member, and the device must outlive it",
-            hint="run corosync-qnetd on a machine that is not in the cluster",
+            hint="run corosync-qnetd on a server that is not in the cluster",
         )
     if now.nodes < 2:
         raise SlipwayError(
@@ -124,22 +127,22 @@ def _check_running(now: QuorumSituation) -> None:
 def _restarted(
     changes: list[Command], now: QuorumSituation, *, device: bool
 ) -> tuple[Command, ...]:
-    """The changes, made while Corosync is stopped, and the watchdog's time for what comes of them.
+    """Wrap the changes in a restart of Corosync, and adjust the watchdog timeout.
 
-    An interruption may have left it so; where it does run on another member, pcs refuses them.
+    An interruption may have left Corosync stopped. If it runs on another member, pcs refuses them.
     """
     wanted = fencing.timeouts(now.nodes, device=device).watchdog
-    patience = [sbd.enable(wanted)] if now.watchdog_seconds not in (0, wanted) else []
+    sbd_changes = [sbd.enable(wanted)] if now.watchdog_seconds not in (0, wanted) else []
     if not now.running:
         stop = [restart.STOP] if now.halted else []
-        return (*stop, *patience, *changes, restart.START)
-    if not changes and not patience:
+        return (*stop, *sbd_changes, *changes, restart.START)
+    if not changes and not sbd_changes:
         return ()
-    # Where all members are there, a device that is silent must not stand in the way.
+    # If all members are online, an unresponsive device must not block its own removal.
     quorate = now.quorate or now.device is not None
     restart.check(quorate=quorate, offline=now.offline, resources=now.resources)
-    # pcs changes the CIB with it, which is better done by a Pacemaker that runs.
-    return (*patience, restart.STOP, *changes, restart.START)
+    # pcs also changes the CIB for sbd, so that step runs while Pacemaker is still up.
+    return (*sbd_changes, restart.STOP, *changes, restart.START)
 
 
 def situation_of(
@@ -149,7 +152,7 @@ def situation_of(
     halted: bool = False,
     watchdog_seconds: int = 0,
 ) -> QuorumSituation:
-    """From the cluster's state, and what runs under Pacemaker; the others as there."""
+    """Derive the planner's inputs from the cluster's state and Pacemaker's active resources."""
     quorum = state.quorum
     device = None if quorum.device == "none" else Device(quorum.server, quorum.device)
     return QuorumSituation(
@@ -168,22 +171,22 @@ def situation_of(
 
 
 def read_quorum(own: str) -> tuple[ClusterState, QuorumSituation]:
-    """As this node sees it. Raises SlipwayError when it belongs to no cluster."""
+    """Read the cluster's state and the planner's inputs. Raises SlipwayError if standalone."""
     state, seen = status.read_cluster(own)
-    told = sbd.read()
+    sbd_state = sbd.read()
     return state, situation_of(
         state,
         seen.resources if seen else (),
         halted=seen is None and view.pacemaker_halted(),
-        watchdog_seconds=told.watchdog_seconds if told.enabled else 0,
+        watchdog_seconds=sbd_state.watchdog_seconds if sbd_state.enabled else 0,
     )
 
 
 def add(wanted: Device, certificates: str, own: str, folder: Folder = Folder()) -> None:
-    """Give the cluster the device. After an interruption the same call goes on.
+    """Add the device, or resume after an interruption.
 
-    certificates: see `qdevice_certificates.parse`; own: this node's name. Raises SlipwayError as
-    `plan_add`; Retry when the device is set up and gives no vote yet.
+    `certificates` is as for `qdevice_certificates.parse`, and `own` is this node's name. Raises as
+    `plan_add` does, and Retry if the device is set up but does not vote yet.
     """
     state, now = read_quorum(own)
     given = qdevice_certificates.parse(certificates)
@@ -197,25 +200,22 @@ def add(wanted: Device, certificates: str, own: str, folder: Folder = Folder()) 
         _do(commands, state)
     finally:
         folder.quorum_device.unlink(missing_ok=True)
-    _tell_members(now, device=True)
-    what = f"the vote of {wanted.host}; the cluster goes on without it"
+    _set_fencing_timeout(now, device=True)
+    what = f"the vote of {wanted.host}; the cluster keeps running without it"
     wait_until(view.device_votes, VOTE_SECONDS, what)
 
 
 def remove(own: str) -> None:
-    """Take the device away. After an interruption the same call goes on.
-
-    Raises SlipwayError as `plan_remove`.
-    """
+    """Remove the device, or resume after an interruption. Raises as `plan_remove` does."""
     state, now = read_quorum(own)
     _do(plan_remove(now), state)
-    _tell_members(now, device=False)
+    _set_fencing_timeout(now, device=False)
     if now.device:
         Pcsd().forget_host(now.device.host)
 
 
 def check_reached(host: str, port: int = ports.QNETD) -> None:
-    """Raises SlipwayError when no server answers: a restart of the cluster would be in vain."""
+    """Raise SlipwayError if the server is unreachable, before the cluster is restarted in vain."""
     try:
         socket.create_connection((host, port), CONNECT_SECONDS).close()
     except OSError as error:
@@ -227,15 +227,16 @@ def check_reached(host: str, port: int = ports.QNETD) -> None:
 
 
 def _do(commands: tuple[Command, ...], state: ClusterState) -> None:
-    # No node is added meanwhile; the lock is in the CIB, which is there again when it is let go.
-    with add_lock(Cib(), state.node) if state.running else nullcontext():
+    # The lock keeps nodes from joining, which they cannot do without quorum anyway. It is a CIB
+    # record, so it is released after the restart.
+    with add_lock(Cib(), state.node) if state.quorum.quorate else nullcontext():
         perform(commands, _run)
         if commands:
             restart.wait_until_online()
 
 
-def _tell_members(now: QuorumSituation, *, device: bool) -> None:
-    """How long to wait for a node that is fenced; pcs forgets it with each change of sbd."""
+def _set_fencing_timeout(now: QuorumSituation, *, device: bool) -> None:
+    """Set the fencing timeout again, because pcs clears it whenever sbd's settings change."""
     wanted = fencing.timeouts(now.nodes, device=device).fencing
     if now.watchdog_seconds and sbd.fencing_seconds() != wanted:
         sbd.tell(wanted)

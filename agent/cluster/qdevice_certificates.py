@@ -1,9 +1,9 @@
-"""How members and the server of the quorum device (corosync-qnetd) know each other.
+"""The certificates with which members and the quorum device (corosync-qnetd) authenticate.
 
-The server has an authority of its own, which signs one certificate for the whole cluster. pcs gets
-both from pcsd on the server. pcs verifies nobody, so it is not let there: the administrator brings
-the certificates, and what pcs asks the server for, each member answers itself, on its loopback
-address (agent.cluster.enrolment.application). pcs gives them to all members, and to new ones.
+The server has its own CA, which signs one certificate for the whole cluster. pcs would fetch both
+from the server's pcsd without verifying it. Instead, the administrator supplies them, and each
+member answers pcs's requests on its loopback address (agent.cluster.enrolment.application). pcs
+then distributes them to all members, including new ones.
 """
 
 from __future__ import annotations
@@ -31,32 +31,32 @@ from agent.core import ports
 from agent.core.command import run
 from agent.core.errors import SlipwayError
 
-# Of corosync-qdevice-net-certutil, which pcs uses.
+# The NSS database of corosync-qdevice-net-certutil, which pcs calls.
 DATABASE = Path("/etc/corosync/qdevice/net/nssdb")
 Which = Literal["authority", "cluster"]
 NICKNAMES: dict[Which, str] = {"authority": "QNet CA", "cluster": "Cluster Cert"}
 LOOPBACK = "127.0.0.1"
 SECONDS = 60
-HINT = "the server makes it with the commands in docs/cluster.md, Quorum device"
+HINT = "create it on the server with the commands in docs/cluster.md, Quorum device"
 
 
 @dataclass(frozen=True)
 class Credentials:
-    """PEM: the certificate of the server's authority, the cluster's certificate and its key."""
+    """The server's CA certificate, the cluster's certificate and its key, all in PEM."""
 
     authority: str
     certificate: str
     key: str = field(repr=False)
 
     def text(self) -> str:
-        """All of it as one text. Secret."""
+        """Return all three as one PEM text, which is a secret."""
         return self.authority + self.certificate + self.key
 
 
 def parse(text: str) -> Credentials:
-    """From two certificates and a key in PEM, in any order.
+    """Parse two certificates and a key in PEM, in any order.
 
-    Raises SlipwayError that says what does not fit, without any of the key.
+    Raises SlipwayError, which never quotes the key.
     """
     try:
         found = x509.load_pem_x509_certificates(text.encode())
@@ -69,21 +69,21 @@ def parse(text: str) -> Credentials:
     issuers = [one for one in found if one.subject == one.issuer]
     others = [one for one in found if one.subject != one.issuer]
     if len(issuers) != 1 or len(others) != 1:
-        raise SlipwayError("the server's authority or the cluster's certificate is missing")
+        raise SlipwayError("the server's CA certificate or the cluster's certificate is missing")
     (issuer,), (own,) = issuers, others
     try:
         own.verify_directly_issued_by(issuer)
     except (InvalidSignature, ValueError, TypeError):
-        raise SlipwayError("the certificate is not of the server's authority", hint=HINT) from None
+        raise SlipwayError("the certificate was not issued by the server's CA", hint=HINT) from None
     form = (Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
     if own.public_key().public_bytes(*form) != key.public_key().public_bytes(*form):
-        raise SlipwayError("the key is not that of the certificate", hint=HINT)
+        raise SlipwayError("the key does not match the certificate", hint=HINT)
     private = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
     return Credentials(authority.pem(issuer), authority.pem(own), private.decode())
 
 
 def check_cluster(given: Credentials, cluster: str) -> None:
-    """Raises SlipwayError unless the certificate is for the cluster of this name."""
+    """Raise SlipwayError unless the certificate was issued for this cluster name."""
     name = authority.node_name(x509.load_pem_x509_certificate(given.certificate.encode()))
     if name != cluster:
         raise SlipwayError(
@@ -92,20 +92,20 @@ def check_cluster(given: Credentials, cluster: str) -> None:
 
 
 def introduce(pcsd: Pcsd, host: str) -> None:
-    """Have pcs ask the member that it runs on for what it would ask the server's pcsd for.
+    """Redirect pcs's requests for the server's pcsd to the local enrolment endpoint.
 
-    Needed by the member that adds the device, or a node. Raises PcsFailed.
+    The member that adds the device or a node needs this. Raises PcsFailed.
     """
-    # What is answered there is for everybody; pcs sends a token all the same.
+    # The responses are public, but pcs requires a token.
     pcsd.know_host(host, LOOPBACK, pcs.new_token(), ports.ENROLMENT)
 
 
 def answer(which: Which, folder: Folder, database: Path = DATABASE) -> str:
-    """The certificate that pcs asks the server for, PEM. Raises SlipwayError.
+    """Return the certificate (PEM) that pcs requests from the server. Raises SlipwayError.
 
-    While the device is being added they are in `folder`. pcs has then made the database anew, and
-    takes the cluster's key from there: it is put in before its certificate is given. Afterwards
-    every member has all of it in its database.
+    While the device is being added, the credentials are in `folder`. pcs has just recreated the NSS
+    database and expects the cluster's key in it, so the key is imported first. Afterwards, every
+    member has the credentials in its own database.
     """
     text = folder.read(folder.quorum_device)
     if text is None:
@@ -123,7 +123,7 @@ def _store(given: Credentials, database: Path) -> None:
         pem, pkcs12 = Path(folder, "cluster.pem"), Path(folder, "cluster.p12")
         pem.touch(mode=0o600)
         pem.write_text(given.certificate + given.key)
-        # The password is as empty as that of the database, and of what pcs sends to members.
+        # The password is empty, like those of the database and of the file that pcs distributes.
         export = ["openssl", "pkcs12", "-export", "-name", NICKNAMES["cluster"]]
         run([*export, "-in", pem, "-out", pkcs12, "-passout", "pass:"], timeout=SECONDS)
         run(["pk12util", "-i", pkcs12, "-d", database, "-W", ""], timeout=SECONDS)

@@ -1,8 +1,8 @@
-"""A member gets other addresses on the cluster's links.
+"""Change a member's addresses on the cluster's links.
 
-Corosync's can only change while it is stopped on all members. Before that the member has a
-certificate for the earlier and the new addresses, and afterwards one for the new ones alone: it
-takes what `links-NODE` in the CIB names (agent.cluster.refresh), and then the text is gone.
+Corosync's addresses can change only while it is stopped on all members. The member first gets a
+certificate for the old and new addresses, and afterwards one for the new ones only. The CIB record
+`links-NODE` requests each certificate, and agent.cluster.refresh deletes it when done.
 """
 
 from __future__ import annotations
@@ -21,13 +21,13 @@ from agent.core.commands import Command, command, execute, perform
 from agent.core.errors import SlipwayError
 from agent.core.wait import wait_until
 
-# The member looks every two minutes, and whenever the CIB says something new.
+# The member checks every two minutes, and after each relevant change of the CIB.
 SECONDS = 300.0
 
 
 @dataclass(frozen=True)
 class Readdressing:
-    """after: the member's new addresses, by link; members: all, with theirs of now."""
+    """A change of addresses. `after` has the new ones by link, `members` all current ones."""
 
     node: str
     after: tuple[str, ...]
@@ -35,17 +35,17 @@ class Readdressing:
 
     @property
     def before(self) -> tuple[str, ...]:
-        """The member's addresses as they are."""
+        """The member's current addresses."""
         return self.members[self.node]
 
     @property
     def both(self) -> tuple[str, ...]:
-        """The new ones first: others reach it at the first."""
+        """The new addresses and then the old ones; other members connect to the first."""
         return tuple(dict.fromkeys((*self.after, *self.before)))
 
 
 def check(change: Readdressing) -> None:
-    """Raises SlipwayError for what cannot be. Pure."""
+    """Raise SlipwayError if the change is invalid. Pure."""
     node, after = change.node, change.after
     if node not in change.members:
         known = ", ".join(change.members)
@@ -57,7 +57,7 @@ def check(change: Readdressing) -> None:
         )
     for old, new in zip(change.before, after, strict=True):
         if ip_address(old).version != ip_address(new).version:
-            raise SlipwayError(f"{new} cannot take the place of {old}: a link is IPv4 or IPv6")
+            raise SlipwayError(f"{new} cannot replace {old}: a link is IPv4 or IPv6")
     for name, addresses in change.members.items():
         if name != node and (
             taken := set(map(ip_address, addresses)) & set(map(ip_address, after))
@@ -66,7 +66,7 @@ def check(change: Readdressing) -> None:
 
 
 def plan(change: Readdressing) -> tuple[Command, ...]:
-    """What changes Corosync's addresses; nothing when they are these already."""
+    """Plan the changes to Corosync's addresses; none if they are already set."""
     pairs = enumerate(zip(change.before, change.after, strict=True))
     updates = [
         command("pcs", "cluster", "link", "update", str(link), f"{change.node}={new}")
@@ -77,7 +77,7 @@ def plan(change: Readdressing) -> tuple[Command, ...]:
 
 
 def readdress(node: str, addresses: Sequence[str], own: str, *, explain: bool) -> None:
-    """Change them. After an interruption the same call goes on.
+    """Change the addresses, or resume after an interruption.
 
     own: this node's name. Raises SlipwayError; Retry and WaitForOperator as `restart.check`.
     """
@@ -102,7 +102,7 @@ def readdress(node: str, addresses: Sequence[str], own: str, *, explain: bool) -
 
 
 def _certify(change: Readdressing, addresses: Sequence[str], shared: Texts) -> None:
-    """Wait until the member has a certificate for these. Raises Retry."""
+    """Wait until the member has a certificate for these addresses. Raises Retry."""
     name = LINKS + change.node
     shared.replace(name, " ".join(addresses))
     what = (

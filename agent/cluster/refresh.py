@@ -1,9 +1,8 @@
-"""What every member does by itself, at intervals and whenever the cluster's configuration changes.
+"""Reconcile a member's credentials, periodically and after changes of the CIB.
 
-It takes up the list of revoked certificates, renews its certificate in time, and after a member
-was removed gives its pcsd a new token, as the removed one knew the old; one lets in who was off
-meanwhile, and one lets go who wants to leave. Each part is needed or
-not, whatever happened before; so it may be interrupted and repeated.
+The member applies the revocation list, renews its certificate in time, and rotates its pcsd token
+after a removal, because the removed node knew the old one. One member also updates members that
+were offline during a removal, and one removes members that want to leave. Every step is idempotent.
 """
 
 from __future__ import annotations
@@ -40,10 +39,14 @@ log = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class Needed:
-    """What there is to do. publish: this member signs and the list in the CIB is not right;
-    take_up: the list in the CIB is not the one that is used here; certificate: a new one is due;
-    rotation: the number of a rotation this member has not taken part in, or None; announce: this
-    member has the authority's key and the others do not know.
+    """The pending work.
+
+    Attributes:
+        publish: This member is a signer, and the revocation list in the CIB is outdated.
+        take_up: The local revocation list differs from the one in the CIB.
+        certificate: The node certificate is due for renewal.
+        rotation: The number of a token rotation that this member has not done yet, or None.
+        announce: This member has the CA's key, but is not recorded as a signer.
     """
 
     publish: bool
@@ -59,7 +62,7 @@ NOTHING = Needed(publish=False, take_up=False, certificate=False, rotation=None,
 def needed(
     known: Records, folder: Folder, certificate: x509.Certificate, now: datetime.datetime
 ) -> Needed:
-    """Compare the cluster's records with what this member has. Changes nothing."""
+    """Compare the cluster's records with this member's files. Changes nothing."""
     published = authority.revoked_serials(known.revocation_list())
     wanted = {revocation.serial for revocation in known.revocations()}
     signs = renewal.signs(folder, known)
@@ -76,14 +79,15 @@ def needed(
 
 
 def _is_signed(known: Records, folder: Folder) -> bool:
-    """Whether the list of revoked certificates is of the authority whose key is here."""
+    """Return whether the revocation list was signed by the CA whose key is stored here."""
     by = authority.load_certificate(folder.authority_secret.read_text())
     return authority.has_signed(known.revocation_list(), by)
 
 
 def refresh(folder: Folder, shared: Texts, pcsd: Pcsd, systemd: Systemd) -> None:
-    """Do what is needed, until nothing is: systemd does not start the service again for what
-    changes while it runs. Raises SlipwayError; Retry when it may pass.
+    """Do the pending work until none is left. Raises SlipwayError; Retry is transient.
+
+    This loops because systemd does not restart the service for changes made while it runs.
     """
     if libvirt.configure(folder):
         libvirt.take_up(systemd)
@@ -112,14 +116,14 @@ def refresh(folder: Folder, shared: Texts, pcsd: Pcsd, systemd: Systemd) -> None
             serving.answer(folder, shared, known.texts)
         _catch_up(shared, own)
         rotation.try_others(shared)
-        _take_key(folder, shared, pcsd, certificate, systemd)
+        _fetch_ca_key(folder, shared, pcsd, certificate, systemd)
         if not leave.let_go(own, shared):
             return
-    raise Retry("the cluster's records change all the time")
+    raise Retry("the cluster's records keep changing")
 
 
 def _catch_up(shared: Texts, own: str) -> None:
-    """One member looks after those that were off when a node was removed."""
+    """On the controller, update the members that were offline when a node was removed."""
     if removal.BEHIND not in shared.texts():
         return
     view = monitor.read_pacemaker()
@@ -129,20 +133,20 @@ def _catch_up(shared: Texts, own: str) -> None:
         try:
             removal.catch_up(shared)
         except CommandFailed as error:
-            log.info("a member is still off, and has the keys of before: %s", error.output)
+            log.info("a member is still offline, and has the old keys: %s", error.output)
 
 
-def _take_key(
+def _fetch_ca_key(
     folder: Folder, shared: Texts, pcsd: Pcsd, certificate: x509.Certificate, systemd: Systemd
 ) -> None:
-    """Get the authority's key when too few members have it: with the last one it would be lost."""
+    """Fetch the CA's key if too few members have it; it would be lost with the last of them."""
     known = Records(shared.texts())
     if renewal.signs(folder, known) or not 0 < len(known.signers()) < records.SIGNERS:
         return
     try:
         _use(renew(folder, pcsd, certificate), folder, systemd)
     except Retry as error:
-        log.info("the authority's key comes later: %s", error.message)
+        log.info("the CA's key will be fetched later: %s", error.message)
     if folder.authority_secret.exists():
         shared.replace(f"signer-{authority.node_name(certificate)}", "yes")
 
@@ -155,7 +159,7 @@ def _do(
     pcsd: Pcsd,
     systemd: Systemd,
 ) -> None:
-    """What is needed, what others wait for first."""
+    """Do the pending work, beginning with what other members wait for."""
     node = authority.node_name(certificate)
     if todo.announce:
         shared.replace(f"signer-{node}", "yes")
@@ -167,7 +171,7 @@ def _do(
         log.info("renewing the certificate")
         made = _renewed(certificate, folder, shared, pcsd)
         if authority.node_addresses(made) != authority.node_addresses(certificate):
-            # The others reach its pcsd at another one now: they are told when it answers again.
+            # pcsd's address has changed. The other members learn it when pcsd responds again.
             shared.replace(rotation.ASKED + node, "yes")
         _use(made, folder, systemd)
     if todo.rotation is not None:
@@ -176,7 +180,7 @@ def _do(
 
 
 def _check_addresses(certificate: x509.Certificate, known: Records) -> None:
-    """The node has the addresses that its certificate is to be for. Raises Retry."""
+    """Raise Retry unless the node has the addresses of its next certificate."""
     wanted = set(known.addresses(certificate))
     own = {str(one.ip) for link in links.own_addresses().values() for one in link}
     if missing := wanted - own - set(authority.node_addresses(certificate)):
@@ -196,7 +200,7 @@ def _renewed(
 
 
 def _use(certificate: x509.Certificate, folder: Folder, systemd: Systemd) -> None:
-    """Start anew what has read the certificate and the list of revoked ones at its start."""
+    """Restart the services that read the certificate and the revocation list only at startup."""
     tunnel.configure(authority.node_addresses(certificate), folder)
     libvirt.configure(folder)
     for unit in (tunnel.UNIT, units.ENDPOINT):
@@ -206,7 +210,7 @@ def _use(certificate: x509.Certificate, folder: Folder, systemd: Systemd) -> Non
 
 
 def publish(folder: Folder, shared: Texts) -> None:
-    """Sign the list of revoked certificates for all members. Only where the key is."""
+    """Sign the revocation list and store it in the CIB. Requires the CA's key."""
     own = Authority.load(folder.authority_secret.read_text())
     revoked = [
         Revoked(entry.serial, datetime.datetime.fromtimestamp(entry.since, datetime.UTC))
@@ -214,11 +218,11 @@ def publish(folder: Folder, shared: Texts) -> None:
     ]
     text = own.revocation_list(revoked, datetime.datetime.now(datetime.UTC))
     shared.replace("revocations", records.one_line(text))
-    log.info("the list of revoked certificates has %d now", len(revoked))
+    log.info("the revocation list now has %d certificates", len(revoked))
 
 
 def take_up(folder: Folder, shared: Texts) -> bool:
-    """Use the cluster's list of revoked certificates; says whether it is another one."""
+    """Store the cluster's revocation list locally, and return whether it changed."""
     text = Records(shared.texts()).revocation_list()
     if (folder.read(folder.revoked) or "") == text:
         return False
@@ -227,7 +231,7 @@ def take_up(folder: Folder, shared: Texts) -> bool:
 
 
 def renew_self(folder: Folder, shared: Texts, certificate: x509.Certificate) -> x509.Certificate:
-    """A member that signs needs nobody, even if its certificate has ended while it was off."""
+    """Renew a signer's own certificate, which works even if it has expired."""
     own = Authority.load(folder.authority_secret.read_text())
     made = renewal.sign(own, certificate, Records(shared.texts()))
     records.record_issued(shared, made)
@@ -236,16 +240,16 @@ def renew_self(folder: Folder, shared: Texts, certificate: x509.Certificate) -> 
 
 
 def renew(folder: Folder, pcsd: Pcsd, certificate: x509.Certificate) -> x509.Certificate:
-    """Get a new certificate for the same key from a member that signs. Raises Retry."""
+    """Request a new certificate for the same key from a signer. Raises Retry."""
     issuer = authority.load_certificate(folder.authority.read_text())
     addresses = [endpoint(links[0]) for links in pcsd.members().values()]
     members = Members(addresses, authority.fingerprint(issuer), folder)
     answer = members.ask("/v1/renew", RenewRequest(), identified=True)
     if not answer.certificate:
-        raise SlipwayError("a member gave no certificate")
+        raise SlipwayError("a member returned no certificate")
     made = authority.load_certificate(answer.certificate)
     if made.public_key() != certificate.public_key():
-        raise SlipwayError("a member gave a certificate for another key")
+        raise SlipwayError("a member returned a certificate for another key")
     folder.write(folder.certificate, answer.certificate, secret=False)
     if answer.authority:
         keep_authority(folder, answer.authority)

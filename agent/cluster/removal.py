@@ -1,9 +1,9 @@
-"""What follows when a node leaves the cluster: nothing that it knew opens anything any more.
+"""Invalidate the credentials of a node that was removed from the cluster.
 
-Its certificates are put on the revocation list, which a member that signs publishes and every
-member takes up; each member gives its pcsd a new token. Members do their part by themselves
-(agent.cluster.refresh), those that are off when they return. Corosync's key is renewed when all are
-there, as nobody could speak to one that has the old one.
+Its certificates are added to the revocation list, which a signer publishes. Every member applies
+the list and rotates its pcsd token (agent.cluster.refresh); offline members do so when they return.
+Corosync's key is rotated only when all members are online, because one with the old key could not
+communicate.
 """
 
 from __future__ import annotations
@@ -15,9 +15,9 @@ from agent.cluster.trust.records import Records, Texts, revoke
 from agent.core.command import run
 from agent.core.errors import CommandFailed
 
-# A text in the CIB while a member may have the configuration and the key of before a removal.
+# This record exists while a member may still have the configuration and key from before a removal.
 BEHIND = "rotation-corosync"
-# What else the records say of a node, by the beginnings of the texts' names.
+# The prefixes of a node's other records.
 OF_NODE = (
     *("signer", "copies", "ssh", "maintenance", "leaving", "links", "tokens"),
     *("renew", "renewed", "serving", "served"),
@@ -26,9 +26,9 @@ log = logging.getLogger(__name__)
 
 
 def disown(node: str, shared: Texts) -> None:
-    """Revoke what a node has: certificates, open enrolments, tokens.
+    """Revoke a node's certificates, open enrolments and the tokens bound to its name.
 
-    Its tokens are those that name it. Safe to repeat. Raises CommandFailed.
+    Idempotent. Raises CommandFailed.
     """
     known = Records(shared.texts())
     revoke(shared, (each for each in known.certificates() if each.node == node))
@@ -44,26 +44,26 @@ def disown(node: str, shared: Texts) -> None:
 
 
 def renew_keys(shared: Texts) -> None:
-    """Renew what all members shared with a node, after it was removed.
+    """Rotate the secrets that a removed node shared with the members, while the cluster runs.
 
-    The cluster keeps running. Corosync's key waits for members that are off. Raises CommandFailed
-    when the records cannot be changed.
+    Corosync's key is rotated later if a member is offline. Raises CommandFailed if the records
+    cannot be changed.
     """
     shared.replace(BEHIND, "yes")
     shared.replace("rotation", str(Records(shared.texts()).rotation() + 1))
     try:
         pcs.renew_corosync_key()
     except CommandFailed as error:
-        log.warning("Corosync's key is renewed when all members are there: %s", error.output)
+        log.warning("Corosync's key is renewed when all members are online: %s", error.output)
     else:
         shared.delete(BEHIND)
 
 
 def catch_up(shared: Texts) -> None:
-    """Let members back in that were off when a node was removed, and renew Corosync's key.
+    """Readmit members that were offline during a removal, and rotate Corosync's key.
 
-    Corosync ends at once where its configuration is older than that of the others. Raises
-    CommandFailed while one of them is still off.
+    Corosync exits immediately if its configuration is older than the other members'. Raises
+    CommandFailed while a member is still offline.
     """
     pcs.send_configuration()
     pcs.renew_corosync_key()

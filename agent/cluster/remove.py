@@ -1,4 +1,4 @@
-"""Removing a member: a cluster with quorum forgets it, and nothing it knew is of any use."""
+"""Remove a member from a quorate cluster, and invalidate its credentials."""
 
 from __future__ import annotations
 
@@ -11,45 +11,42 @@ from agent.cluster.trust.records import Records
 from agent.core.command import run
 from agent.core.errors import SlipwayError, WaitForOperator
 
-# For one command of pcs.
+# The timeout of one pcs command.
 SECONDS = 120
 
 
 def check(node: str, state: ClusterState, known: Records, *, off: bool = False) -> None:
-    """Whether the node may be removed by this one now. Raises SlipwayError, WaitForOperator.
+    """Check that this member may remove the node now. Raises SlipwayError or WaitForOperator.
 
-    off: a person says that it is.
-
-    One that is not a member any more, and has certificates, was removed by half.
+    `off` means that the operator has confirmed that the node is powered off. A former member that
+    still has certificates was only partly removed, and may be removed again.
     """
     members = {member.name: member for member in state.members}
     if node not in members and node not in {x.node for x in known.certificates()}:
         raise SlipwayError(f"{node} is not a member", hint=f"the members are {', '.join(members)}")
     if node == state.node:
-        raise SlipwayError(
-            "a node does not remove itself", hint="run the command on another member"
-        )
+        raise SlipwayError("a node cannot remove itself", hint="run the command on another member")
     if not state.quorum.quorate:
         raise WaitForOperator(
-            "the cluster has no quorum here, so it can remove nobody",
+            "the cluster has no quorum here, so no member can be removed",
             hint="see: slipway cluster status",
         )
     if node in members and members[node].state == "to be fenced" and not off:
         raise WaitForOperator(
             f"{node} is being fenced",
-            hint="wait until it is offline: slipway cluster status. Pacemaker fences nobody while "
-            f"it runs nothing: if the node is certainly off, slipway cluster remove {node} --off",
+            hint="wait until it is offline: slipway cluster status. Pacemaker fences no node while "
+            f"it runs no resource; if the node is powered off: slipway cluster remove {node} --off",
         )
 
 
 def remove(node: str, state: ClusterState, *, off: bool = False) -> None:
-    """Remove a member, online or not, and renew the keys that it knew. Safe to repeat.
+    """Remove a member, online or not, and rotate the keys that it knew. Idempotent.
 
-    off: a person has seen that it is, so its guests may start elsewhere.
+    With `off`, the operator has confirmed that the node is powered off, so its guests may fail
+    over. On an online node, pcs stops the cluster's daemons and deletes their configuration. The
+    node's certificate is revoked afterwards, whether or not that succeeded.
 
-    A node that is online leaves with its cluster's daemons stopped and its configuration gone. pcs
-    reaches it with its certificate, which is revoked right after, whether or not that worked.
-    Raises SlipwayError, Retry while another member changes the cluster.
+    Raises SlipwayError, or Retry while another member changes the membership.
     """
     shared, pcsd = Cib(), Pcsd()
     check(node, state, Records(shared.texts()), off=off)
@@ -62,5 +59,5 @@ def remove(node: str, state: ClusterState, *, off: bool = False) -> None:
             removal.renew_keys(shared)
             pcsd.forget_host(node)
         finally:
-            # Last: members that take it up start anew what pcs reaches them through.
+            # Done last: applying the revocation list restarts the tunnel that pcs needs.
             removal.disown(node, shared)

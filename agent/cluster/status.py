@@ -1,4 +1,7 @@
-"""The state of the cluster as one object: members, quorum, fencing, HA. Pure but for `look`."""
+"""The cluster's state as one object: members, quorum, fencing and HA.
+
+Only `read_cluster` does I/O.
+"""
 
 from __future__ import annotations
 
@@ -28,9 +31,7 @@ ENABLE = "slipway ha enable"
 
 
 class Member(Model):
-    """A node of the cluster. state: "online", "joining", "offline", or "to be fenced";
-    lost_links: numbers of the links on which this node does not reach it, while it is online.
-    """
+    """A cluster member. `lost_links` lists the links on which it is unreachable from here."""
 
     name: str
     id: int
@@ -41,9 +42,14 @@ class Member(Model):
 
 
 class Quorum(Model):
-    """quorate: this node is in the part that may act; needed: nodes for quorum;
-    may_fail: how many of the online nodes may fail now, whichever they are; device: how the quorum
-    device votes, server: where it is, device_votes: it does now.
+    """The cluster's quorum, as this node sees it.
+
+    Attributes:
+        needed: The number of nodes that quorum requires.
+        may_fail: How many of the online nodes may fail now, whichever they are.
+        device: The quorum device's algorithm.
+        server: The quorum device's server.
+        device_votes: The quorum device currently votes.
     """
 
     quorate: bool
@@ -58,7 +64,7 @@ class Quorum(Model):
 
 
 class Fencing(Model):
-    """This node's fencing. watchdog: empty when there is none; times in seconds, 0 when unset."""
+    """This node's fencing. `watchdog` is empty if there is none; a timeout is 0 if unset."""
 
     running: bool
     watchdog: str
@@ -68,10 +74,14 @@ class Fencing(Model):
 
 
 class ClusterState(Model):
-    """Everything. ha: guests of a failed node may start on another; why_off: why they may not, in
-    one line, and obstacle: the same with what helps apart;
-    fenced: members that were in the last day;
-    guests: what `slipway cluster status` adds, as the cluster itself knows no guest.
+    """The state that `slipway cluster status` reports.
+
+    Attributes:
+        ha: The guests of a failed node can fail over.
+        why_off: Why they cannot, in one line.
+        obstacle: The same reason, with its remedy as a separate field.
+        fenced: The members that were fenced in the last 24 hours.
+        guests: Added by the command, because this package knows nothing about guests.
     """
 
     schema_version: Literal[1] = 1
@@ -91,7 +101,7 @@ class ClusterState(Model):
 
 
 def votes(made: Configuration, view: PacemakerView | None, *, device_votes: bool = False) -> Votes:
-    """Who may vote and who does. Without a view nobody is known to be there."""
+    """Count the configured and the online votes. Without a view, no node counts as online."""
     online = set(view.online) if view else set()
     return Votes(
         nodes=len(made.nodes),
@@ -106,14 +116,14 @@ def votes(made: Configuration, view: PacemakerView | None, *, device_votes: bool
 def why_off(
     made: Configuration, view: PacemakerView | None, told: Sbd, watchdog: Watchdog | None
 ) -> str:
-    """Why HA is off, with what to do, in one line; empty when it is on."""
+    """Return why HA is disabled and what to do, in one line; "" if it is enabled."""
     return str(obstacle(made, view, told, watchdog) or "")
 
 
 def obstacle(
     made: Configuration, view: PacemakerView | None, told: Sbd, watchdog: Watchdog | None
 ) -> Obstacle | None:
-    """Why HA is off; None when it is on."""
+    """Return why HA is disabled, or None if it is enabled."""
     if view is None:
         return Obstacle(
             what="the cluster does not run on this node",
@@ -128,12 +138,14 @@ def obstacle(
     if not told.running:
         return Obstacle(what="fencing is set up and sbd does not run", todo=ENABLE)
     if not told.fencing_seconds:
-        return Obstacle(what="the members do not wait for a fenced node", todo=ENABLE)
+        return Obstacle(
+            what="the fencing timeout (stonith-watchdog-timeout) is not set", todo=ENABLE
+        )
     return None
 
 
 def not_yet(what: str, state: ClusterState) -> Retry:
-    """The error that something does not work yet, with the reason why HA is off."""
+    """Return a transient error that includes the reason why HA is disabled."""
     if state.obstacle is None:
         return Retry(what)
     return Retry(f"{what}: {state.obstacle.what}", hint=state.obstacle.todo)
@@ -141,9 +153,9 @@ def not_yet(what: str, state: ClusterState) -> Retry:
 
 def _no_quorum(made: Configuration, view: PacemakerView) -> Obstacle:
     missing = sorted({node.name for node in made.nodes} - set(view.online))
-    what = f"the cluster has no quorum, {', '.join(missing) or 'nobody'} is missing"
+    what = f"the cluster has no quorum, {', '.join(missing) or 'no member'} is missing"
     if made.has("wait_for_all") and len(missing) <= len(made.nodes) // 2:
-        # After a cold start everybody is waited for once: see docs/architecture.md.
+        # After a cold start, quorum requires all members once; see docs/architecture.md.
         todo = "after a cold start all members are waited for, or run: pcs quorum unblock"
         return Obstacle(what=what, todo=todo)
     return Obstacle(what=what)
@@ -159,7 +171,7 @@ def compose(
     *,
     device_votes: bool = False,
 ) -> ClusterState:
-    """The state, from what was read on this node. lost: links that are down, see knet."""
+    """Build the state from what this node has read. `lost` has the failed links by node id."""
     counted = votes(made, view, device_votes=device_votes)
     off = obstacle(made, view, told, watchdog)
     return ClusterState(
@@ -195,7 +207,7 @@ def compose(
 def members(
     made: Configuration, view: PacemakerView | None, lost: Mapping[int, tuple[int, ...]]
 ) -> tuple[Member, ...]:
-    """All nodes of the configuration, in their order, with what Pacemaker says of them."""
+    """Return all configured nodes in order, with their state in Pacemaker."""
     seen = {node.name: node for node in view.nodes} if view else {}
     return tuple(
         Member(
@@ -223,12 +235,12 @@ def _state(
 
 
 def words(links: tuple[int, ...]) -> str:
-    """Links for a person: "link 0", "links 0 and 1"."""
+    """Format link numbers, such as "link 0" or "links 0 and 1"."""
     return f"link{'s' if len(links) > 1 else ''} {' and '.join(map(str, links))}"
 
 
 def text(state: ClusterState, guests: Sequence[str] = ()) -> str:
-    """The state for a person. guests: lines about them."""
+    """Format the state for the terminal. `guests` holds additional lines about guests."""
     counted = state.quorum
     lines = [f"cluster {state.name}, seen from {state.node}"]
     for member in state.members:
@@ -276,9 +288,9 @@ def _fencing(state: Fencing) -> str:
 
 
 def read_cluster(own: str) -> tuple[ClusterState, PacemakerView | None]:
-    """The state as this node sees it, and what Pacemaker said.
+    """Read the cluster's state, and return it with Pacemaker's view.
 
-    Raises SlipwayError on a node that belongs to no cluster, CommandFailed.
+    Raises SlipwayError on a standalone node, and CommandFailed.
     """
     made = configuration.read_own()
     view = monitor.read_pacemaker()
@@ -287,10 +299,10 @@ def read_cluster(own: str) -> tuple[ClusterState, PacemakerView | None]:
     state = compose(made, view, sbd.read(), fencing.present(), own, lost, device_votes=voting)
     advice = (*state.advice, *filter(None, [renamed()]))
     fenced = monitor.lately_fenced(view, datetime.now(UTC)) if view else ()
-    told = {"credentials": credentials.read(), "advice": advice, "fenced": fenced}
-    return state.model_copy(update=told), view
+    extra = {"credentials": credentials.read(), "advice": advice, "fenced": fenced}
+    return state.model_copy(update=extra), view
 
 
 def offline(state: ClusterState) -> tuple[str, ...]:
-    """Names of the members that are not online."""
+    """Return the names of the members that are not online."""
     return tuple(member.name for member in state.members if member.state != "online")

@@ -1,4 +1,4 @@
-"""Join tokens of a running cluster: make, list, revoke."""
+"""Create, list and revoke the join tokens of a running cluster."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from agent.core.ports import endpoint
 
 @dataclass(frozen=True)
 class Listed:
-    """A token as it is shown. state: "unused", or "used by NODE", which is joining."""
+    """A token as it is listed. `state` is "unused", or "used by NODE" while that node joins."""
 
     id: str
     node: str
@@ -29,7 +29,7 @@ class Listed:
 def create(
     folder: Folder, shared: Texts, pcsd: Pcsd, seconds: float, node: str | None, *, replace: bool
 ) -> token.Token:
-    """A new token that all members know of. Raises SlipwayError."""
+    """Create a token, and record its hash in the CIB. Raises SlipwayError."""
     if node is not None:
         check_node_name(node)
     if replace and node is None:
@@ -37,18 +37,18 @@ def create(
     issuer = folder.read(folder.authority)
     if issuer is None or not folder.member.exists():
         raise SlipwayError(
-            "this node is not a member of a cluster", hint="tokens are made on a member"
+            "this node is not a member of a cluster", hint="create the token on a member"
         )
     members = pcsd.members()
     if node in members and not replace:
         raise SlipwayError(
             f"{node} is a member already",
-            hint="if that machine was installed anew, add --replace",
+            hint="if that server was reinstalled, add --replace",
         )
     if node in parting(shared.texts()):
         raise Retry(
             f"{node} is still leaving the cluster, which withdraws its tokens",
-            hint="make one in a minute",
+            hint="try again in a minute",
         )
     addresses = [endpoint(links[0]) for name, links in members.items() if name != node]
     fingerprint = authority.fingerprint(authority.load_certificate(issuer))
@@ -58,7 +58,7 @@ def create(
 
 
 def listed(shared: Texts) -> tuple[Listed, ...]:
-    """The tokens that are still good for something, those that run out first first."""
+    """Return the tokens that are valid or in use, ordered by expiry."""
     known = Records(shared.texts())
     used = known.enrolments()
     rows = [
@@ -76,9 +76,9 @@ def listed(shared: Texts) -> tuple[Listed, ...]:
 
 
 def revoke(shared: Texts, token_id: str, members: Collection[str] = ()) -> None:
-    """Make a token useless, and what a node that is joining has got for it. members: their names.
+    """Revoke a token, and the certificate of a node that is still joining with it.
 
-    Raises SlipwayError.
+    `members` holds the names of the current members. Raises SlipwayError.
     """
     known = Records(shared.texts())
     enrolment = known.enrolment(token_id)

@@ -1,4 +1,4 @@
-"""pcsd behind the tunnel, and libvirt: what other members need to reach this node."""
+"""Start the services through which other members reach this node: tunnel, pcsd and libvirt."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ SECONDS = 120
 
 
 def open_transport(folder: Folder, addresses: Sequence[str], systemd: Systemd) -> str:
-    """Start tunnel and pcsd, and give the token that this node's pcsd accepts.
+    """Start the tunnel and pcsd, and return the token that this node's pcsd accepts.
 
-    Safe to repeat: the token stays the same until keys are rotated. Raises SlipwayError.
+    Idempotent: the token stays the same until it is rotated. Raises SlipwayError.
     """
     token = folder.read(folder.pcsd_token)
     if token is None:
-        # A removed member may still serve with the certificates that it had.
+        # On a former member, these units may still be running with the old certificates.
         for unit in (tunnel.UNIT, units.ENDPOINT):
             run(["systemctl", "stop", unit], timeout=SECONDS)
     if not folder.revoked.exists():

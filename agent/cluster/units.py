@@ -1,4 +1,4 @@
-"""systemd's units of a member, started in this order when the node has created or joined."""
+"""The systemd units of a member, in the order in which they start after a create or join."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from agent.node.systemd import Systemd
 
 PCSD = "pcsd.service"
 ENDPOINT = "slipway-enrolment.service"
-# What pcs needs on a node before it is a member.
+# pcs needs these on a node before it can add the node.
 TRANSPORT = (tunnel.UNIT, PCSD)
-# What a member runs for others and because of them.
+# These run only on members.
 SERVICES = (
     firewall.UNIT,
     members.UNIT,

@@ -1,4 +1,4 @@
-"""The cluster as this member sees it now."""
+"""The cluster's membership, as this node currently sees it."""
 
 from __future__ import annotations
 
@@ -17,10 +17,14 @@ CONTROLLERS = "crmd"
 
 @dataclass(frozen=True)
 class MemberView:
-    """own: this member's name; quorate: it may speak for the cluster; leader: the designated
-    controller, when there is one; online: members that take part; members: names and addresses
-    in corosync.conf, by link; device: the quorum device's server, empty without one;
-    device_votes: it gives its vote.
+    """A snapshot of the membership.
+
+    Attributes:
+        own: This member's name.
+        leader: The designated controller, if there is one.
+        members: The addresses by link of each node in corosync.conf.
+        device: The quorum device's server, or an empty string.
+        device_votes: The quorum device currently votes.
     """
 
     own: str
@@ -33,54 +37,52 @@ class MemberView:
 
     @property
     def leading(self) -> bool:
-        """This member is the designated controller."""
+        """Whether this member is the designated controller."""
         return self.leader == self.own
 
     def offline(self, but: str) -> tuple[str, ...]:
-        """Members that do not take part, one left out."""
+        """Return the offline members other than `but`."""
         return tuple(sorted(set(self.members) - self.online - {but}))
 
     def endpoint(self, member: str) -> str:
-        """Where a member's enrolment endpoint is, HOST:PORT."""
+        """Return a member's enrolment endpoint as HOST:PORT."""
         return endpoint(self.members[member][0])
 
 
 def has_quorum(seconds: int = SECONDS) -> bool:
-    """Whether this node is in the part of the cluster that may act. Raises CommandTimeout,
-    CommandFailed without the program.
-    """
+    """Return whether this node's partition has quorum. Raises CommandTimeout or ToolMissing."""
     return run(["corosync-quorumtool", "-s"], check=False, timeout=seconds).status == 0
 
 
 def pacemaker_halted(seconds: int = SECONDS) -> bool:
-    """Whether Corosync runs here, and no member's Pacemaker leads. Raises as `has_quorum`."""
+    """Return whether Corosync runs here but no member runs Pacemaker's controller."""
     done = run(["corosync-cpgtool", "-e"], check=False, timeout=seconds)
-    # Names of groups end with a zero byte there.
+    # Only the prefix is compared, because each group name ends with a zero byte.
     return done.status == 0 and f"\n{CONTROLLERS}" not in done.stdout
 
 
 def device_votes(seconds: int = SECONDS) -> bool:
-    """Whether the quorum device gives its vote to this node's part. Raises as `has_quorum`."""
-    said = run(["corosync-quorumtool", "-s"], check=False, timeout=seconds).stdout
-    return read_device_votes(said)
+    """Return whether the quorum device votes for this node's partition."""
+    output = run(["corosync-quorumtool", "-s"], check=False, timeout=seconds).stdout
+    return read_device_votes(output)
 
 
 def read_members(own: str, pcsd: Pcsd) -> MemberView:
-    """Look at the cluster. Raises SlipwayError when the cluster's software does not answer."""
+    """Read the membership. Raises SlipwayError if Pacemaker or pcsd does not respond."""
     quorate = has_quorum()
     state = monitor.query()
-    made = pcsd.configured()
-    votes = bool(made.device) and device_votes()
-    return MemberView(own, quorate, *read_state(state), made.members, made.device, votes)
+    conf = pcsd.configured()
+    votes = bool(conf.device) and device_votes()
+    return MemberView(own, quorate, *read_state(state), conf.members, conf.device, votes)
 
 
 def read_device_votes(text: str) -> bool:
-    """The same, from what corosync-quorumtool prints: the device has the node id 0."""
+    """Parse corosync-quorumtool's output for the vote of the device, whose node id is 0."""
     rows = (line.split() for line in text.splitlines())
     return any(row[0] == "0" and row[1] != "0" for row in rows if "Qdevice" in row[2:3])
 
 
 def read_state(xml: str) -> tuple[str | None, frozenset[str]]:
-    """The leader and the members online, from crm_mon's XML."""
+    """Parse the controller and the online members from crm_mon's XML."""
     seen = monitor.parse(xml)
     return seen.controller or None, frozenset(seen.online)

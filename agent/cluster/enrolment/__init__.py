@@ -1,6 +1,6 @@
-"""How a node enters the cluster: three programs on every member, each with one power.
+"""Enrolment of new nodes, split into three processes with minimal privileges on every member.
 
-endpoint  talks to the network; unprivileged, with a certificate that opens nothing
-member    reads and writes the cluster's records, adds nodes; root, reached by the endpoint alone
-signer    has the authority's key; unprivileged, no network, reached by `member` alone
+* The endpoint faces the network. It is unprivileged, and has a server-only certificate.
+* The privileged helper runs as root, writes records and adds nodes. Only the endpoint reaches it.
+* The signer has the CA's key, but neither root nor network. Only the helper reaches it.
 """

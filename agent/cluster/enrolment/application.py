@@ -1,13 +1,12 @@
-"""The endpoint's HTTP application: reads, checks and limits requests, and hands them on.
+"""The endpoint's HTTP application, which validates and rate-limits requests and forwards them.
 
-GET /v1/ca      the authority's certificate, for everybody: the token says which is the right one
-POST /v1/enrol  a token's secret for a certificate
-POST /v1/guests whether the cluster has other guests with the same names
-POST /v1/ready  with the certificate: the node may be added
-POST /v1/renew  with the certificate: a new one
-
-PCS_ASKS        what pcs on this machine asks the quorum device's server for, see
-                agent.cluster.qdevice_certificates
+* GET /v1/ca returns the CA certificate to any client, which compares it with its token.
+* POST /v1/enrol exchanges a token's secret for a certificate.
+* POST /v1/guests checks for guest names that the cluster already uses.
+* POST /v1/ready, with the node's certificate, requests that the node be added.
+* POST /v1/renew, with the node's certificate, renews it.
+* PCS_ASKS are the local pcs's requests for the quorum device; see
+agent.cluster.qdevice_certificates.
 """
 
 from __future__ import annotations
@@ -43,15 +42,15 @@ from agent.cluster.qdevice_certificates import LOOPBACK, Which
 from agent.cluster.trust import authority
 from agent.core.errors import SlipwayError
 
-# A request that is not whole after this time is given up (seconds).
+# The timeout for receiving a request's body.
 BODY_SECONDS = 10.0
-# Requests of this kind that are worked on at once; a few more wait for their turn.
+# The numbers of concurrent and of waiting requests in each queue.
 WORKERS, WAITING = 2, 8
 # The ASGI scope's key for the certificate that TLS has verified, DER.
 PEER = "slipway.peer"
 
-# What pcs asks the pcsd of the quorum device's server, with a request to sign for the second; the
-# cluster has its certificate already.
+# The requests that pcs sends to the quorum device's pcsd. The second carries a signing request,
+# which is ignored because the cluster already has its certificate.
 PCS_ASKS: dict[tuple[str, str], Which] = {
     ("GET", "/remote/qdevice_net_get_ca_certificate"): "authority",
     ("POST", "/remote/qdevice_net_sign_node_certificate"): "cluster",
@@ -64,14 +63,14 @@ log = logging.getLogger(__name__)
 
 
 class Queue:
-    """A few workers and a short line before them."""
+    """Limits the number of concurrent and of waiting requests."""
 
     def __init__(self) -> None:
         self._workers = asyncio.Semaphore(WORKERS)
         self._inside = 0
 
     async def run(self, work: Awaitable[Answer]) -> Answer:
-        """The work's answer; status 503 when the line is full."""
+        """Return the work's response, or status 503 if the queue is full."""
         if self._inside >= WORKERS + WAITING:
             asyncio.ensure_future(work).cancel()
             return Answer(status=503, error="too many requests at once; try again")
@@ -84,16 +83,16 @@ class Queue:
 
 
 class Endpoint:
-    """The handlers. certificate: the authority's, PEM; ask: sends a message to `member`."""
+    """The request handlers. `certificate` is the CA's (PEM); `ask` calls the privileged helper."""
 
     def __init__(self, certificate: str, ask: Ask, limit: RateLimit) -> None:
         self._certificate = certificate
         self._ask = ask
         self._limit = limit
-        # Strangers cannot take the places of nodes that have a certificate.
-        self._strangers = Queue()
+        # A separate queue keeps unauthenticated clients from crowding out enrolled nodes.
+        self._unauthenticated = Queue()
         self._known = Queue()
-        # pcs asks while a node is being added, which takes one of those.
+        # pcs calls while a node is being added, which already occupies a worker of that queue.
         self._pcs = Queue()
 
     def application(self) -> Starlette:
@@ -123,7 +122,7 @@ class Endpoint:
                 return Response(status_code=400)
             except SlipwayError as error:
                 log.error("%s", error)
-                return _refuse(503, "the member could not do it now; see its log")
+                return _refuse(503, "the member could not handle the request; see its journal")
 
         return limited
 
@@ -139,14 +138,14 @@ class Endpoint:
         command = Enrol(
             id=asked.id, secret=asked.secret, node=asked.node, addresses=asked.addresses, key=key
         )
-        return await self._ask_for_stranger(command, request)
+        return await self._ask_unauthenticated(command, request)
 
     async def _guests(self, request: Request) -> Response:
         asked = await _read(request, GuestsRequest)
-        return await self._ask_for_stranger(Guests(**asked.model_dump()), request)
+        return await self._ask_unauthenticated(Guests(**asked.model_dump()), request)
 
-    async def _ask_for_stranger(self, command: Message, request: Request) -> Response:
-        answer = await self._strangers.run(self._ask(command))
+    async def _ask_unauthenticated(self, command: Message, request: Request) -> Response:
+        answer = await self._unauthenticated.run(self._ask(command))
         if answer.status == 403:
             self._limit.charge(_host(request), REFUSED_COST)
         return _respond(answer)
@@ -188,9 +187,9 @@ async def _read(request: Request, kind: type[AnyMessage]) -> AnyMessage:
                     raise _Refused(_refuse(413, "the request is too large"))
         return kind.model_validate_json(body)
     except TimeoutError:
-        raise _Refused(_refuse(408, "the request did not come in time")) from None
+        raise _Refused(_refuse(408, "the request timed out")) from None
     except ValidationError as error:
-        # Where it is wrong, and not what was sent: that may be a secret.
+        # Report only the fields' names, because their values may be secret.
         places = {".".join(map(str, problem["loc"])) or "body" for problem in error.errors()}
         text = f"the request is not valid: {', '.join(sorted(places))}"
         raise _Refused(_refuse(400, text[:300])) from None

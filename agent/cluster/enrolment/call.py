@@ -1,6 +1,6 @@
-"""One JSON message to a local program on a unix socket, and one back.
+"""One JSON request and response over a local Unix socket.
 
-systemd starts a process for each connection, with the connection as standard input and output.
+systemd starts a process for each connection, with the socket as standard input and output.
 """
 
 from __future__ import annotations
@@ -16,12 +16,12 @@ from agent.core.errors import SlipwayError
 
 MEMBER = Path("/run/slipway/member.socket")
 SIGNER = Path("/run/slipway/signer.socket")
-# Longer than an add of a node takes, with a wait for the lock.
+# Longer than it takes to wait for the membership lock and add a node.
 SECONDS = 400.0
 
 
 def call(path: Path, message: Message) -> Answer:
-    """Ask, and wait for the answer. Raises SlipwayError."""
+    """Send a request and wait for the response. Raises SlipwayError."""
     try:
         with socket.socket(socket.AF_UNIX) as connection:
             connection.settimeout(SECONDS)
@@ -34,7 +34,7 @@ def call(path: Path, message: Message) -> Answer:
 
 
 async def call_async(path: Path, message: Message) -> Answer:
-    """As `call`, for a program that does other things meanwhile. Raises SlipwayError."""
+    """The asynchronous form of `call`. Raises SlipwayError."""
     try:
         async with asyncio.timeout(SECONDS):
             reader, writer = await asyncio.open_unix_connection(path, limit=4 * MAXIMUM_BYTES)
@@ -48,7 +48,7 @@ async def call_async(path: Path, message: Message) -> Answer:
 
 
 def serve_one(answer: Callable[[bytes], Answer]) -> None:
-    """Answer the one message on standard input."""
+    """Respond to the one request on standard input."""
     line = sys.stdin.buffer.readline(4 * MAXIMUM_BYTES)
     sys.stdout.buffer.write(answer(line).model_dump_json(exclude_none=True).encode() + b"\n")
     sys.stdout.buffer.flush()

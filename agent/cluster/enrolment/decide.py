@@ -1,4 +1,4 @@
-"""What is answered to a node that wants to join: decided here, from data alone."""
+"""Decide whether a node may join the cluster. Pure."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ NO_QUORUM = Answer(status=503, error="the cluster has no quorum", quorate=False)
 
 
 def may_sign(view: MemberView, records: Records) -> Answer | None:
-    """None when this member may enrol nodes, else where to go or that it must wait."""
+    """Return None if this member may enrol nodes, or else a redirect or a transient error."""
     if not view.quorate:
         return NO_QUORUM
     signers = records.signers()
@@ -27,7 +27,7 @@ def may_sign(view: MemberView, records: Records) -> Answer | None:
 
 
 def may_add(view: MemberView) -> Answer | None:
-    """None when this member may add nodes, else where to go or that it must wait."""
+    """Return None if this member may add nodes, or else a redirect or a transient error."""
     if not view.quorate:
         return NO_QUORUM
     if view.leading and view.device and not view.device_votes:
@@ -44,9 +44,9 @@ def may_add(view: MemberView) -> Answer | None:
 
 
 def enrol(view: MemberView, records: Records, request: Enrol, now: float) -> Answer | Enrolment:
-    """The enrolment to record for this request, or why not.
+    """Return the enrolment to record for this request, or the rejection.
 
-    Unknown, wrong, expired, revoked tokens and other names all get the same answer.
+    An unknown, wrong, expired or revoked token and a wrong node name all get the same response.
     """
     record = records.tokens().get(request.id)
     if not accepts(record, request.secret, request.node, now) or record is None:
@@ -69,7 +69,7 @@ def enrol(view: MemberView, records: Records, request: Enrol, now: float) -> Ans
 def ready(
     view: MemberView, records: Records, token_id: str, node: str, digest: str
 ) -> Answer | bool:
-    """False when the node is a member already, True when it must be added, or why not."""
+    """Return True if the node must be added, False if it is a member already, or the rejection."""
     if node in view.members and node in view.online:
         return False
     enrolment = records.enrolment(token_id)

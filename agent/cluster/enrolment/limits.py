@@ -1,4 +1,4 @@
-"""How often one source may ask: a token bucket for each, in bounded memory."""
+"""Rate limiting with one token bucket per source, in bounded memory."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass
 
-# A joining node asks two or three times, and again after 1, 2, 4 … 30 s.
+# A joining node sends two or three requests, and retries after 1, 2, 4 … 30 s.
 BURST = 20.0
 PER_SECOND = 1.0
-# What a refused token costs: after three of them a source waits five seconds for each more.
+# The cost of a rejected token. After three, a source waits five seconds for each further attempt.
 REFUSED_COST = 5.0
 # A source is an IPv4 address or an IPv6 network of this size, as one host can have all of it.
 IPV6_PREFIX = 64
@@ -25,14 +25,14 @@ class _Bucket:
 
 
 class RateLimit:
-    """Buckets by source; the source that was silent longest is forgotten first."""
+    """Token buckets by source. The least recently used one is evicted first."""
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         self._clock = clock
         self._buckets: OrderedDict[str, _Bucket] = OrderedDict()
 
     def wait(self, host: str, cost: float = 1.0) -> float:
-        """0 when this source may ask, and it is counted; else the seconds until it may."""
+        """Count a request and return 0, or return the seconds until the source may send one."""
         bucket = self._bucket(source(host))
         if bucket.level < cost:
             return (cost - bucket.level) / PER_SECOND
@@ -40,7 +40,7 @@ class RateLimit:
         return 0.0
 
     def charge(self, host: str, cost: float) -> None:
-        """Count more against a source, below zero if need be."""
+        """Charge a source an additional cost, which may make its balance negative."""
         bucket = self._bucket(source(host))
         bucket.level = max(bucket.level - cost, -BURST)
 
@@ -59,7 +59,7 @@ class RateLimit:
 
 
 def source(host: str) -> str:
-    """What requests are counted by: the IPv4 address or the IPv6 network of a host."""
+    """Return the unit of rate limiting for a host: its IPv4 address or its IPv6 network."""
     try:
         address = ipaddress.ip_address(host.partition("%")[0])
     except ValueError:

@@ -1,7 +1,7 @@
-"""The privileged part: verifies tokens against the cluster's records, and adds nodes through pcs.
+"""The privileged helper, which verifies tokens against the records and adds nodes with pcs.
 
-It runs as root, once for each command, and only the endpoint can reach it. What is answered is
-decided in agent.cluster.enrolment.decide.
+It runs as root, once per request, and only the endpoint can reach it.
+agent.cluster.enrolment.decide makes the decisions.
 """
 
 from __future__ import annotations
@@ -44,15 +44,19 @@ COMMAND: TypeAdapter[Command] = TypeAdapter(Annotated[Command, Field(discriminat
 ONLINE_SECONDS = 60.0
 POLL_SECONDS = 1.0
 
-REPLACED = Answer(status=403, error="another machine has taken the place of this one")
+REPLACED = Answer(status=403, error="another server has replaced this node")
 
 log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
 class Member:
-    """What the commands work with. look: the cluster as it is now; clashes: in words, which guests
-    of a node the cluster has others of, see agent.guests.definitions.clash.
+    """Handles the endpoint's commands.
+
+    Attributes:
+        look: Reads the current membership.
+        clashes: Describes the guests of a node whose names the cluster already uses; see
+            agent.guests.definitions.clash.
     """
 
     folder: Folder
@@ -64,7 +68,7 @@ class Member:
     clashes: Callable[[str, Mapping[str, str]], Sequence[str]] = lambda node, guests: ()
 
     def answer(self, line: bytes) -> Answer:
-        """Do one command. Raises SlipwayError."""
+        """Run one command. Raises SlipwayError."""
         command = COMMAND.validate_json(line)
         match command:
             case Enrol():
@@ -91,7 +95,7 @@ class Member:
             log.warning("%s: %s", request.node, decision.error)
             return decision
         if not records.consume(self.shared, request.id, decision):
-            log.warning("%s: its token was used by another machine", request.node)
+            log.warning("%s: its token was used by another server", request.node)
             return decide.REFUSED
         return self._sign(request.node, request.addresses, request.key)
 
@@ -122,13 +126,13 @@ class Member:
                 try:
                     self._add(view, certificate, request.pcsd_token)
                 except PcsFailed as error:
-                    # Who has a certificate may know the reason.
+                    # An authenticated node may see the reason.
                     raise Retry(f"pcs could not add {node}: {error.message}") from error
                 log.info("%s is a member now", node)
             enrolment = known.enrolment(request.id)
             if enrolment and enrolment.node == node:
                 records.finish(self.shared, request.id)
-                # Of the machine that was this node before.
+                # Revoke the certificates of the server that previously had this name.
                 records.revoke(self.shared, known.earlier(node, certificate.serial_number, digest))
         return self._share_key(known, node, request.certificate)
 
@@ -165,8 +169,8 @@ class Member:
         # First, as pcs can only remove a node whose token it knows or that does not answer.
         self.pcsd.know_host(node, addresses[0], pcsd_token)
         if node in view.members:
-            # It was being added when its power went, or it was installed anew: a member that
-            # does not take part gives way to itself.
+            # The node lost power while it was being added, or was reinstalled. Its offline entry
+            # must be removed first.
             log.info("%s is removed first, to be added again", node)
             self.pcsd.remove_node(node)
             self.pcsd.know_host(node, addresses[0], pcsd_token)
@@ -177,7 +181,7 @@ class Member:
 
     def _wait_online(self, node: str) -> None:
         if not look_until(bool, lambda: node in self.look().online, ONLINE_SECONDS, POLL_SECONDS):
-            raise Retry(f"{node} was added and does not take part yet")
+            raise Retry(f"{node} was added but is not online yet")
 
     def _share_key(self, known: Records, node: str, certificate: str) -> Answer:
         if node in known.signers() or len(known.signers()) >= SIGNERS:
@@ -186,7 +190,7 @@ class Member:
         return call.call(self.signer, Seal(certificate=certificate)) if own else Answer()
 
     def _own(self, pem: str) -> x509.Certificate:
-        """The certificate, when this cluster's authority has issued it. Raises SlipwayError."""
+        """Parse a certificate, and verify that this cluster's CA issued it. Raises SlipwayError."""
         certificate = authority.load_certificate(pem)
         issuer = authority.load_certificate(self.folder.authority.read_text())
         authority.check_issued(certificate, issuer)
@@ -194,19 +198,19 @@ class Member:
 
 
 def guarded(answer: Callable[[bytes], Answer], line: bytes) -> Answer:
-    """The answer; errors become answers too, without details that a stranger should not see."""
+    """Run a command, and turn errors into responses that reveal no details to the client."""
     try:
         return answer(line)
     except Retry as error:
         log.warning("%s", error.message)
         return Answer(status=503, error=error.message)
     except (SlipwayError, ValueError, OSError):
-        log.exception("the command could not be done")
-        return Answer(status=503, error="the member could not do it now; see its log")
+        log.exception("the command failed")
+        return Answer(status=503, error="the member could not handle the request; see its journal")
 
 
 def _public_key(certificate: x509.Certificate) -> ec.EllipticCurvePublicKey:
     key = certificate.public_key()
     if not isinstance(key, ec.EllipticCurvePublicKey):
-        raise SlipwayError("the certificate's key is not of the kind P-256")
+        raise SlipwayError("the certificate's key is not a P-256 key")
     return key

@@ -1,7 +1,7 @@
-"""The endpoint's network side: TLS, connections and their limits, on uvicorn.
+"""The endpoint's server on uvicorn: TLS, connections and their limits.
 
-uvicorn gives an application neither the client's certificate nor a time limit for the request's
-head, and accepts connections without end; these are added here.
+uvicorn does not pass the client certificate to the application, has no timeout for request headers,
+and accepts unlimited connections. This module adds all three.
 """
 
 from __future__ import annotations
@@ -26,12 +26,11 @@ from agent.core import ports
 
 HANDSHAKE_SECONDS = 10.0
 HEAD_SECONDS = 10.0
-# Connections from their first byte on: of one source, and in all. 32 nodes ask at once at most.
-# One in its handshake takes up to 300 KiB. What is too much of one source is closed at once; others
-# wait in the kernel's backlog.
+# Connection limits per source and in total, for at most 32 nodes joining at once. A handshake uses
+# up to 300 KiB. A source's excess connections are closed; others wait in the kernel's backlog.
 PER_SOURCE, CONNECTIONS = 8, 128
 BACKLOG = 128
-# Seconds until the next try when the system has nothing left for another connection.
+# The delay after accept() has failed for lack of resources.
 ACCEPT_SECONDS = 1.0
 
 # Bind to an address that the node does not have yet: ip(7), ipv6(7); Python does not name them.
@@ -47,7 +46,7 @@ class Protocol(H11Protocol):
     _head_is_here = False
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
-        """Tell the application who it is."""
+        """Pass the client certificate to the application, and start the header timeout."""
         super().connection_made(transport)
         tls = transport.get_extra_info("ssl_object")
         peer = tls.getpeercert(binary_form=True) if tls else None
@@ -58,16 +57,16 @@ class Protocol(H11Protocol):
             await inner({**scope, PEER: peer}, receive, send)
 
         self.app = with_peer
-        self._head_timer = self.loop.call_later(HEAD_SECONDS, self._give_up)
+        self._head_timer = self.loop.call_later(HEAD_SECONDS, self._abort_if_idle)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """The place is free again."""
+        """Release the connection's slot."""
         if self._head_timer:
             self._head_timer.cancel()
         self.app_state["ended"]()
         super().connection_lost(exc)
 
-    def _give_up(self) -> None:
+    def _abort_if_idle(self) -> None:
         if not self._head_is_here:
             self.transport.abort()
 
@@ -77,7 +76,7 @@ class Server(uvicorn.Server):
 
     def __init__(self, config: uvicorn.Config) -> None:
         super().__init__(config)
-        self._places = asyncio.Semaphore(CONNECTIONS)
+        self._slots = asyncio.Semaphore(CONNECTIONS)
         self._sources: Counter[str] = Counter()
         self._tasks: set[asyncio.Task[None]] = set()
 
@@ -90,7 +89,7 @@ class Server(uvicorn.Server):
         self.started = True
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
-        """Accept no more, and end what goes on."""
+        """Stop accepting connections, and cancel pending handshakes."""
         for task in tuple(self._tasks):
             task.cancel()
         await super().shutdown(sockets)
@@ -103,18 +102,18 @@ class Server(uvicorn.Server):
     async def _listen(self, listener: socket.socket) -> None:
         loop = asyncio.get_running_loop()
         while True:
-            await self._places.acquire()
+            await self._slots.acquire()
             try:
                 connection, address = await loop.sock_accept(listener)
             except OSError as error:
-                self._places.release()
+                self._slots.release()
                 log.warning("a connection was not accepted: %s", error)
                 await asyncio.sleep(ACCEPT_SECONDS)
                 continue
-            self._start(self._welcome(connection, source(address[0])))
+            self._start(self._serve_connection(connection, source(address[0])))
 
-    async def _welcome(self, connection: socket.socket, name: str) -> None:
-        """Serve one connection, once its handshake is through."""
+    async def _serve_connection(self, connection: socket.socket, name: str) -> None:
+        """Complete the TLS handshake of one connection, and serve it."""
         ended = partial(self._end, name)
         self._sources[name] += 1
         if self._sources[name] > PER_SOURCE:
@@ -140,12 +139,14 @@ class Server(uvicorn.Server):
         self._sources[name] -= 1
         if not self._sources[name]:
             del self._sources[name]
-        self._places.release()
+        self._slots.release()
 
 
 def tls_context(certificate: Path, key: Path, authority: Path, revoked: Path) -> ssl.SSLContext:
-    """TLS 1.3 with this certificate. A client's certificate is optional; one of another
-    authority, or a revoked one, ends the connection."""
+    """Create a TLS 1.3 server context.
+
+    A client certificate is optional, but one that is revoked or from another CA is rejected.
+    """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.load_cert_chain(certificate, key)
@@ -158,7 +159,7 @@ def tls_context(certificate: Path, key: Path, authority: Path, revoked: Path) ->
 
 
 def listen(addresses: Sequence[str], port: int = ports.ENROLMENT) -> list[socket.socket]:
-    """Sockets on the node's addresses, also on those that come later."""
+    """Listen on the node's addresses, including those that are not configured yet."""
     sockets = []
     for address in addresses:
         family = socket.AF_INET6 if ":" in address else socket.AF_INET
@@ -172,12 +173,12 @@ def listen(addresses: Sequence[str], port: int = ports.ENROLMENT) -> list[socket
 
 
 def serve(application: Any, context: ssl.SSLContext, sockets: list[socket.socket]) -> None:
-    """Serve until the program is told to end."""
+    """Serve until the process is terminated."""
     make_server(application, context).run(sockets)
 
 
 def make_server(application: Any, context: ssl.SSLContext) -> Server:
-    """The server, not running yet."""
+    """Create the server without starting it."""
     config = uvicorn.Config(
         application,
         http=Protocol,

@@ -1,4 +1,4 @@
-"""The signer: the one program that uses the authority's key. No root, no network."""
+"""The signer, which uses the CA's key for enrolment. It has neither root nor network access."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ COMMAND: TypeAdapter[Sign | Revoke | Seal] = TypeAdapter(
 
 
 def answer(line: bytes, own: Authority, now: datetime.datetime) -> Answer:
-    """Do one command. Raises SlipwayError."""
+    """Run one command. Raises SlipwayError."""
     command = COMMAND.validate_json(line)
     match command:
         case Sign():
@@ -40,7 +40,7 @@ def _key(pem: str) -> ec.EllipticCurvePublicKey:
     key = serialization.load_pem_public_key(pem.encode())
     if isinstance(key, ec.EllipticCurvePublicKey) and isinstance(key.curve, ec.SECP256R1):
         return key
-    raise SlipwayError("the key of the node is not of the kind P-256")
+    raise SlipwayError("the node's key is not a P-256 key")
 
 
 def _time(seconds: int) -> datetime.datetime:

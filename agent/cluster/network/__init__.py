@@ -1,1 +1,1 @@
-"""How members reach each other: addresses, names, firewall, the tunnel, copies of files."""
+"""How members reach each other: addresses, host names, firewall, tunnel and file copies."""

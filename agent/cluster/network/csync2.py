@@ -1,9 +1,9 @@
-"""csync2: sends copies to other members, inside the cluster's mutual TLS.
+"""Copy files to other members with csync2, inside the cluster's mutual TLS tunnel.
 
-The tunnel ends on the member itself, so who receives sees every sender at 127.0.0.1, and csync2
-accepts a name only from the address that the name has. So a member calls itself NODE.tunnel, which
-is 127.0.0.1 in /etc/hosts, and calls those that it sends to by their real names: sending and
-receiving have configurations of their own.
+The tunnel ends on the receiving member, which therefore sees every sender at 127.0.0.1. csync2
+accepts a host name only from that name's address. A sender thus calls itself NODE.tunnel, which
+/etc/hosts maps to 127.0.0.1, and addresses receivers by their real names. Sending and receiving
+need separate configurations for this.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ from agent.core.files import write_atomically
 from agent.core.template import render
 
 FOLDER = Path("/etc/slipway/csync2")
-# What members send each other lies here, and csync2 writes nowhere else.
+# The only directory to which csync2 writes.
 COPIES = Path("/var/lib/slipway/definitions")
-# The unit csync2@.service is told of the second.
+# csync2@.service uses the receiving configuration.
 SENDING, RECEIVING = FOLDER / "send", FOLDER / "receive"
 SECRET = FOLDER / "key"
 SHARED_SECRET = Path("/etc/corosync/authkey")
@@ -28,7 +28,7 @@ SECONDS = 300
 
 
 def configurations(nodes: Iterable[str], own: str) -> dict[Path, str]:
-    """The texts of csync2's configurations for these members."""
+    """Render csync2's configuration files for these members."""
     names = sorted(nodes)
     sending = [alias(name) if name == own else name for name in names]
     hosts = {SENDING: sending, RECEIVING: [alias(name) for name in names]}
@@ -42,9 +42,9 @@ def configurations(nodes: Iterable[str], own: str) -> dict[Path, str]:
 
 
 def secret(shared: bytes) -> str:
-    """csync2's own key. It keeps out users of this machine, who reach csync2 without the tunnel.
+    """Derive csync2's key, which keeps out local users who can bypass the tunnel.
 
-    shared: Corosync's key, which all members have and which is renewed when one is removed.
+    `shared` is Corosync's key, which all members have and which is rotated after a removal.
     """
     return hashlib.sha256(b"slipway csync2 " + shared).hexdigest()
 
@@ -57,10 +57,10 @@ def configure(nodes: Iterable[str], own: str) -> None:
 
 
 def send(own: str, files: Sequence[Path], nodes: Sequence[str]) -> None:
-    """Send files to members, whatever they have. Raises CommandFailed, CommandTimeout.
+    """Send files to members, overwriting their copies. Raises CommandFailed or CommandTimeout.
 
-    Marked first, as csync2 remembers what it has sent, and not what became of it. By force: this
-    member alone writes them.
+    The files are marked dirty first, because csync2 remembers what it has sent but not whether the
+    copy still exists. Forcing is safe, because only this member writes these files.
     """
     common, env = ["csync2", "-N", alias(own), "-B"], {"CSYNC2_SYSTEM_DIR": str(SENDING)}
     run([*common, "-F", "-m", *files], env=env, timeout=SECONDS)

@@ -1,7 +1,8 @@
-"""The firewall around the cluster's ports: only members reach them, as guests sit in the same
-networks. Nodes that join reach the one that is for them.
+"""The firewall for the cluster's ports.
 
-The rules are a table of Slipway's own, replaced as a whole; tables of others are left alone.
+Guests share the nodes' networks, so only members may reach these ports. Joining nodes may reach the
+enrolment port. The rules are in Slipway's own nftables table, which is replaced atomically; other
+tables are not touched.
 """
 
 from __future__ import annotations
@@ -36,14 +37,17 @@ def networks(
     routes: Mapping[str, Sequence[Network]] | None = None,
     has_valid_token: Callable[[], bool] = lambda: False,
 ) -> tuple[IPv4Network | IPv6Network, ...]:
-    """The networks from which nodes may join.
+    """Return the networks from which nodes may join.
 
-    own: this node's addresses on the links; addresses: all of this node, with their prefixes;
-    members: addresses of all members, of which one may be behind a router; routes: by interface.
+    A /32 or /128 address does not identify its neighbours. Its network is then the narrowest route
+    that covers it. Without such a route, nodes may join from anywhere, but only while the cluster
+    has a valid join token.
 
-    A /32 or /128 address does not say where its neighbours are. Its network is then the narrowest
-    route that covers it. Without such a route, nodes may join from anywhere, but only while the
-    cluster has a valid join token.
+    Args:
+        own: This node's addresses on the cluster's links.
+        addresses: All addresses of this node, with their prefixes.
+        members: The addresses of all members, some of which may be behind a router.
+        routes: This node's routes by interface.
     """
     ours = set(own)
     direct = [
@@ -77,12 +81,12 @@ class Link:
 
     @property
     def family(self) -> str:
-        """As nft calls it."""
+        """The address family in nft's syntax."""
         return "ip6" if ":" in self.own else "ip"
 
 
 def links_of(members: Mapping[str, Sequence[str]], own: str) -> tuple[Link, ...]:
-    """The links of a member. members: addresses by name, in the order of the links."""
+    """Return this member's links. `members` holds each node's addresses in link order."""
     others = [addresses for name, addresses in members.items() if name != own]
     return tuple(
         Link(address, tuple(sorted(each[number] for each in others if number < len(each))))
@@ -91,9 +95,7 @@ def links_of(members: Mapping[str, Sequence[str]], own: str) -> tuple[Link, ...]
 
 
 def text(allowed: Sequence[IPv4Network | IPv6Network], links: Sequence[Link] = ()) -> str:
-    """The rules as nft reads them. allowed: from where nodes may join; links: without any, all of
-    those are members.
-    """
+    """Render the nft rules. Nodes may join from `allowed`; without `links`, all are members."""
     members = [ip_network(each) for link in links for each in (link.own, *link.others)] or allowed
     return render(
         "agent/etc/slipway/cluster.nft",
@@ -122,7 +124,7 @@ def _by_family(found: Iterable[IPv4Network | IPv6Network]) -> dict[str, list[str
 def update(
     allowed: Sequence[IPv4Network | IPv6Network], path: Path = PATH, links: Sequence[Link] = ()
 ) -> bool:
-    """Write the rules. Says whether they changed. Raises OSError."""
+    """Write the rules, and return whether they changed. Raises OSError."""
     after = text(allowed, links)
     if path.exists() and path.read_text() == after:
         return False

@@ -1,4 +1,4 @@
-"""The members' names in /etc/hosts: every node resolves every other without a name server."""
+"""List the members in /etc/hosts, so that nodes resolve each other without DNS."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ END = "# End of the cluster's members"
 
 
 def with_members(text: str, members: Mapping[str, Sequence[str]], own: str) -> str:
-    """The file's text with a region for the other members; all else stays as it is.
+    """Return the file's text with a block for the other members; other lines are unchanged.
 
-    members: addresses by name, the first link's first: a name gets this one, so that all traffic
-    to a name takes one way; and a second name for what comes through the tunnel. own: this node's
-    name, which has its line already. Without other members the region is gone.
+    Each name resolves to the member's address on the first link, so all its traffic takes one path.
+    Each member also gets an alias for connections through the tunnel. This node (`own`) has its
+    line already. Without other members, the block is removed.
     """
     kept = "".join(f"{line}\n" for line in _outside(text.splitlines()))
     lines = [
@@ -31,7 +31,7 @@ def with_members(text: str, members: Mapping[str, Sequence[str]], own: str) -> s
 
 
 def update(members: Mapping[str, Sequence[str]], own: str, path: Path = PATH) -> bool:
-    """Write the members into the file. Says whether it changed. Raises OSError."""
+    """Write the members to the file, and return whether it changed. Raises OSError."""
     before = path.read_text() if path.exists() else ""
     after = with_members(before, members, own)
     if after != before:

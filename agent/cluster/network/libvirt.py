@@ -1,7 +1,7 @@
-"""libvirt between members: it listens for them with the node's certificate (port 16514).
+"""Make libvirt listen for other members on port 16514, with the node's certificate.
 
-libvirt looks for certificates in fixed places, which become links to the node's own. The socket
-starts with libvirtd where they are (libvirtd-tls.socket.d/slipway.conf).
+libvirt expects certificates at fixed paths, which become symlinks to the node's files. The TLS
+socket starts with libvirtd if they exist (libvirtd-tls.socket.d/slipway.conf).
 """
 
 from __future__ import annotations
@@ -19,19 +19,20 @@ SECONDS = 60
 
 
 def uri(node: str) -> str:
-    """Where a member's libvirt is."""
+    """Return the URI of a member's libvirt."""
     return f"qemu+tls://{node}/system"
 
 
 def links(folder: Folder, place: Path = PLACE) -> Mapping[Path, Path | None]:
-    """What each of libvirt's files leads to; None: it must not be there, as an empty list of
-    revoked certificates keeps libvirt from starting.
+    """Return the target of each symlink that libvirt needs.
+
+    None means that the link must not exist: an empty revocation list keeps libvirt from starting.
     """
     revoked = folder.revoked if folder.read(folder.revoked) else None
     return {
         place / "CA/cacert.pem": folder.authority,
         place / "CA/cacrl.pem": revoked,
-        # The name in libvirtd.conf's example of crl_file; libvirt does not look there by itself.
+        # The name in libvirtd.conf's example of crl_file; it is not libvirt's default.
         place / "CA/crl.pem": revoked,
         place / "libvirt/servercert.pem": folder.certificate,
         place / "libvirt/private/serverkey.pem": folder.key,
@@ -41,7 +42,7 @@ def links(folder: Folder, place: Path = PLACE) -> Mapping[Path, Path | None]:
 
 
 def configure(folder: Folder, place: Path = PLACE) -> bool:
-    """Make the links; says whether one was missing or wrong. Raises OSError."""
+    """Create the symlinks, and return whether any changed. Raises OSError."""
     changed = {
         link: target
         for link, target in links(folder, place).items()
@@ -57,9 +58,9 @@ def configure(folder: Folder, place: Path = PLACE) -> bool:
 
 
 def take_up(systemd: Systemd) -> None:
-    """Have a libvirt that runs use the certificates as they are now. Guests go on.
+    """Make a running libvirt load the current certificates. Guests keep running.
 
-    Raises Retry, CommandFailed.
+    Raises Retry or CommandFailed.
     """
     service, socket = systemd.units([SERVICE, SOCKET])
     if service.active_state != "active":
@@ -67,13 +68,13 @@ def take_up(systemd: Systemd) -> None:
     if socket.active_state == "active":
         run(["virt-admin", "server-update-tls", "libvirtd"], timeout=SECONDS)
     else:
-        # Only before it starts is libvirtd given a socket.
+        # systemd passes sockets to libvirtd only at startup.
         systemd.restart(SERVICE)
         systemd.prove([SERVICE, SOCKET])
 
 
 def close(systemd: Systemd, place: Path = PLACE) -> None:
-    """Listen for members no more. Guests go on. Raises Retry, CommandFailed, OSError."""
+    """Stop listening for members. Guests keep running. Raises Retry, CommandFailed or OSError."""
     for link in links(Folder(), place):
         if link.is_symlink():
             link.unlink()

@@ -1,4 +1,7 @@
-"""Links of a cluster: from what [cluster] says to this node's address on each of them."""
+"""Resolve the `links` of [cluster] to this node's address on each cluster link.
+
+An entry of `links`, called `place` here, is an address, a network or an interface name.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ Addresses = Mapping[str, Sequence[Interface]]
 
 
 def network_of(place: str) -> IPv4Network | IPv6Network | None:
-    """The network that a place names, of one address for an address; None for an interface."""
+    """Parse an entry as a network; an address is a network of one. An interface gives None."""
     try:
         return ip_network(place)
     except ValueError:
@@ -32,10 +35,7 @@ def network_of(place: str) -> IPv4Network | IPv6Network | None:
 
 
 def addresses_at(place: str, addresses: Addresses) -> tuple[str, ...]:
-    """The addresses that a place of `links` can mean, IPv4 before IPv6, without prefix.
-
-    place: an address, a network, or the name of an interface.
-    """
+    """Return this node's addresses that match an entry, IPv4 first, without prefixes."""
     network = network_of(place)
     if network is None:
         found = list(addresses.get(place, ()))
@@ -47,11 +47,11 @@ def addresses_at(place: str, addresses: Addresses) -> tuple[str, ...]:
 def resolve(
     places: Sequence[str], addresses: Addresses, ipv4_links: Collection[str] = ()
 ) -> tuple[str, ...]:
-    """This node's address on each link, in their order.
+    """Return this node's address on each link, in order.
 
-    ipv4_links: interfaces on which an IPv6 address does not count, because it only arrives earlier.
-    Raises Retry where an address is missing, which may still come, and WaitForOperator where one
-    place means several addresses, or two places the same.
+    On the interfaces in `ipv4_links` an IPv6 address is not accepted, because it may merely have
+    arrived first. Raises Retry if an address is missing, and WaitForOperator if an entry matches
+    several addresses or two entries match the same one.
     """
     chosen = []
     for place in places:
@@ -81,7 +81,7 @@ def resolve(
 
 
 def own_addresses() -> Addresses:
-    """The addresses at which others reach this node, by interface. Raises CommandFailed."""
+    """Return this node's externally reachable addresses by interface. Raises CommandFailed."""
     links = json.loads(run(["ip", "-j", "address", "show"]).stdout)
     return {
         link["ifname"]: tuple(

@@ -1,8 +1,8 @@
-"""The tunnel between members: mutual TLS around services that verify nobody themselves.
+"""The mutual TLS tunnel that protects services without authentication of their own.
 
-They listen on this machine only. stunnel takes their ports on the node's addresses, and lets in
-who has a certificate of the cluster's authority. An nftables rule leads what this node sends to
-these ports of others through stunnel, which asks the other side for the same.
+These services listen only on loopback. stunnel accepts their ports on the node's addresses, and
+admits clients with a certificate from the cluster CA. An nftables rule redirects outgoing
+connections to these ports through stunnel, which verifies the remote member in the same way.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from agent.core.template import render
 STUNNEL = Path("/etc/stunnel/slipway.conf")
 REDIRECT = Path("/etc/slipway/tunnel.nft")
 UNIT = "stunnel@slipway.service"
-# name, port of the service, port on which stunnel takes what this node sends.
+# Each service's name, its port, and the local port on which stunnel accepts outgoing connections.
 PORTS = (
     ("pcsd", ports.PCSD, 22400),
     ("csync2", ports.CSYNC2, 22401),
@@ -28,12 +28,12 @@ PORTS = (
 
 
 def alias(node: str) -> str:
-    """A second name of a member, for programs behind the tunnel: they see it at 127.0.0.1."""
+    """Return a member's host name for services behind the tunnel, which see it at 127.0.0.1."""
     return f"{node}.tunnel"
 
 
 def texts(addresses: Sequence[str], folder: Folder) -> dict[Path, str]:
-    """The configuration of stunnel and nftables for a node with these addresses."""
+    """Render the configuration of stunnel and nftables for a node with these addresses."""
     values: dict[str, object] = {"addresses": addresses, "folder": folder, "ports": PORTS}
     values["revoked"] = bool(folder.read(folder.revoked))
     return {
@@ -43,7 +43,7 @@ def texts(addresses: Sequence[str], folder: Folder) -> dict[Path, str]:
 
 
 def configure(addresses: Sequence[str], folder: Folder) -> bool:
-    """Write the configuration where it differs; says whether it did. Raises OSError."""
+    """Write the configuration, and return whether it changed. Raises OSError."""
     changed = {
         path: text
         for path, text in texts(addresses, folder).items()

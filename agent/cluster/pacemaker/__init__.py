@@ -1,1 +1,1 @@
-"""What Corosync, Pacemaker and sbd are told, and what they say."""
+"""Configure and query Corosync, Pacemaker and sbd."""

@@ -1,4 +1,4 @@
-"""Questions to the programs of Corosync and Pacemaker, which change nothing."""
+"""Read-only queries to Corosync and Pacemaker, with optional caching."""
 
 from __future__ import annotations
 
@@ -9,29 +9,32 @@ from contextvars import ContextVar
 from agent.core.command import run
 
 SECONDS = 120
-_HEARD: ContextVar[dict[tuple[str, ...], str] | None] = ContextVar("heard", default=None)
+_CACHE: ContextVar[dict[tuple[str, ...], str] | None] = ContextVar("query_cache", default=None)
 
 
 @contextmanager
 def one_look() -> Iterator[None]:
-    """Within it each question is asked once: who looks at much hears of one moment."""
-    before = _HEARD.set({})
+    """Cache queries for the duration of the block, so that a report describes one moment.
+
+    Each distinct command line runs once. A repeated query does not see changes made in the block.
+    """
+    before = _CACHE.set({})
     try:
         yield
     finally:
-        _HEARD.reset(before)
+        _CACHE.reset(before)
 
 
 def looking() -> bool:
-    """Whether this is within one look."""
-    return _HEARD.get() is not None
+    """Return whether queries are currently cached."""
+    return _CACHE.get() is not None
 
 
 def ask(*argv: str, seconds: int = SECONDS) -> str:
-    """What a program says. Raises CommandFailed, CommandTimeout."""
-    heard = _HEARD.get()
-    if heard is None:
+    """Run a query and return its output. Raises CommandFailed or CommandTimeout."""
+    cache = _CACHE.get()
+    if cache is None:
         return run(argv, timeout=seconds).stdout
-    if argv not in heard:
-        heard[argv] = run(argv, timeout=seconds).stdout
-    return heard[argv]
+    if argv not in cache:
+        cache[argv] = run(argv, timeout=seconds).stdout
+    return cache[argv]

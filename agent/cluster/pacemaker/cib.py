@@ -20,21 +20,21 @@ CRM_CONFIG = f"{guard.QUORATE_CIB}/configuration/crm_config"
 
 
 def values(element: ElementTree.Element, kind: str) -> dict[str, str]:
-    """What an element says by name. kind: of the set, like "instance_attributes"."""
+    """Return an element's nvpairs by name. `kind` is their set, such as "instance_attributes"."""
     pairs = element.iterfind(f"{kind}/nvpair")
     return {pair.get("name", ""): pair.get("value", "") for pair in pairs}
 
 
 def read() -> ElementTree.Element:
-    """The CIB without what members say of themselves, which is most of it. Raises CommandFailed."""
+    """Read the CIB without its status section, which is most of its size. Raises CommandFailed."""
     whole = ElementTree.Element("cib")
-    said = ask("cibadmin", "--query", "--scope", "configuration")
-    whole.append(ElementTree.fromstring(said))
+    output = ask("cibadmin", "--query", "--scope", "configuration")
+    whole.append(ElementTree.fromstring(output))
     return whole
 
 
 def section(name: str) -> ElementTree.Element:
-    """A part of the configuration, like "resources". Raises CommandFailed."""
+    """Read a section of the configuration, such as "resources". Raises CommandFailed."""
     if looking():
         found = read().find(f"configuration/{name}")
         return ElementTree.Element(name) if found is None else found
@@ -42,12 +42,12 @@ def section(name: str) -> ElementTree.Element:
 
 
 def properties() -> dict[str, str]:
-    """The cluster's properties that were set, by their names. Raises CommandFailed."""
+    """Read the cluster properties that are set, by name. Raises CommandFailed."""
     return values(section("crm_config"), "cluster_property_set")
 
 
 def texts_among(properties: Mapping[str, str]) -> dict[str, str]:
-    """Slipway's texts by their names. properties: all that the cluster has. Raises SlipwayError."""
+    """Extract Slipway's records from all cluster properties. Raises SlipwayError."""
     found = properties.items()
     own = {name.removeprefix(PREFIX): value for name, value in found if name.startswith(PREFIX)}
     own.pop(guard.RING_PROPERTY.removeprefix(PREFIX), None)
@@ -95,7 +95,9 @@ class Cib:
             return current is None or text not in (None, current)
 
         argv = ["cibadmin", "--delete", "--xpath", xpath]
-        guard.guarded_write(lambda: run(argv, env=guard.UTF8_ARGUMENTS, timeout=SECONDS), is_deleted)
+        guard.guarded_write(
+            lambda: run(argv, env=guard.UTF8_ARGUMENTS, timeout=SECONDS), is_deleted
+        )
 
     def _write(self, xpath: str, name: str, text: str, *, check: bool = False) -> bool:
         update = ElementTree.Element("crm_config")

@@ -1,4 +1,4 @@
-"""The cluster's configuration (corosync.conf), as pcs reads it, whether or not the cluster runs."""
+"""Read corosync.conf through pcs, whether or not the cluster is running."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ SECONDS = 300
 
 
 class Model(BaseModel):
-    """An immutable part of what pcs prints; what is not used is left out."""
+    """An immutable part of pcs's output. Unused keys are ignored."""
 
     model_config = ConfigDict(frozen=True, extra="ignore")
 
@@ -33,7 +33,7 @@ class Address(Model):
 
 
 class Node(Model):
-    """One member by configuration."""
+    """A configured member."""
 
     name: str
     nodeid: int
@@ -46,13 +46,13 @@ class Node(Model):
 
 
 class QuorumDevice(Model):
-    """The quorum device. model_options: "algorithm", "host" and others."""
+    """The quorum device. `model_options` includes "algorithm" and "host"."""
 
     model_options: dict[str, str] = {}
 
 
 class Configuration(Model):
-    """All of it that Slipway uses."""
+    """The parts of corosync.conf that Slipway uses."""
 
     cluster_name: str
     nodes: tuple[Node, ...]
@@ -60,7 +60,7 @@ class Configuration(Model):
     quorum_device: QuorumDevice | None = None
 
     def has(self, option: str) -> bool:
-        """Whether a quorum option is switched on, like "auto_tie_breaker"."""
+        """Return whether a quorum option such as "auto_tie_breaker" is enabled."""
         return self.quorum_options.get(option, "0") == "1"
 
     @property
@@ -78,45 +78,45 @@ class Configuration(Model):
 
 
 READER = TypeAdapter(Configuration)
-# What a node without a cluster says of it.
+# Other code, also on other releases, recognizes a standalone node by this text.
 NO_CLUSTER = "this node belongs to no cluster"
 
 
 def read_own() -> Configuration:
-    """For what only members can do. Raises SlipwayError on another node; otherwise as `read`."""
+    """Return the parsed corosync.conf. Raises SlipwayError if this node is not in a cluster."""
     made = read()
     if made is None:
         raise SlipwayError(
             NO_CLUSTER,
-            hint="join one with: slipway join TOKEN; begin one with: slipway cluster create",
+            hint="join one with: slipway join TOKEN; create one with: slipway cluster create",
         )
     return made
 
 
 def read(path: Path = PATH, kept: Path = KEPT) -> Configuration | None:
-    """The configuration; None on a node that belongs to no cluster.
+    """Return the parsed corosync.conf, or None on a standalone node.
 
-    pcs takes one to three seconds of processor time to read it, and it is looked at every two
-    minutes at least, so what pcs says is kept in a folder by the file's SHA-256.
-    Raises CommandFailed when pcs cannot read the file, SlipwayError when it is not understood.
+    pcs needs one to three CPU seconds, and this is called at least every two minutes, so its output
+    is cached in `kept` under the file's SHA-256. Raises CommandFailed if pcs cannot read the file,
+    and SlipwayError if its output is invalid.
     """
     try:
         content = path.read_bytes()
     except FileNotFoundError:
         return None
-    said = kept / f"{hashlib.sha256(content).hexdigest()}.json"
+    cached = kept / f"{hashlib.sha256(content).hexdigest()}.json"
     with suppress(FileNotFoundError):
-        return _parse(said.read_text(), path)
+        return _parse(cached.read_text(), path)
     text = _ask_pcs(content)
     made = _parse(text, path)
-    # Other users than root and sandboxed services cannot write there.
+    # Unprivileged users and sandboxed services cannot write there.
     with suppress(OSError):
-        _keep(said, text)
+        _write_cache(cached, text)
     return made
 
 
 def _ask_pcs(content: bytes) -> str:
-    """What pcs says of a corosync.conf, of a copy that nobody changes meanwhile."""
+    """Have pcs parse a private copy of corosync.conf, which cannot change in the meantime."""
     argv = ["pcs", "cluster", "config", "show", "--output-format=json", "--corosync_conf"]
     with TemporaryDirectory() as folder:
         copy = Path(folder) / PATH.name
@@ -129,13 +129,13 @@ def _parse(text: str, path: Path) -> Configuration:
         return READER.validate_json(text)
     except ValidationError as error:
         raise SlipwayError(
-            "what pcs says of the cluster is not understood", where=str(path), hint=str(error)
+            "pcs returned an invalid cluster configuration", where=str(path), hint=str(error)
         ) from error
 
 
-def _keep(said: Path, text: str) -> None:
-    """Keep it instead of what was kept before; readers see all of it or nothing."""
-    said.parent.mkdir(parents=True, exist_ok=True)
-    for old in said.parent.glob("*.json"):
+def _write_cache(cached: Path, text: str) -> None:
+    """Replace the cached output atomically."""
+    cached.parent.mkdir(parents=True, exist_ok=True)
+    for old in cached.parent.glob("*.json"):
         old.unlink(missing_ok=True)
-    write_atomically(said, text)
+    write_atomically(cached, text)

@@ -1,8 +1,8 @@
-"""Fencing by watchdog: what this node has, how long it takes, and what each node must be told.
+"""Watchdog fencing: this node's watchdog device and the timeouts.
 
-Every node runs sbd without a disk: it resets its own machine through the watchdog when it loses
-the cluster, and the others wait until that must have happened. A hardware watchdog resets a
-machine whose kernel hangs; softdog, which the kernel itself runs, does not.
+Every node runs diskless sbd, which resets the node through its watchdog when it loses the cluster.
+The other members wait until that must have happened. A hardware watchdog resets a server whose
+kernel hangs; softdog, which runs in the kernel, does not.
 """
 
 from __future__ import annotations
@@ -16,18 +16,18 @@ from agent.core.errors import WaitForOperator
 from agent.core.files import write_atomically
 from agent.core.template import render
 
-# The first watchdog of the kernel, hardware or not; what pcs and sbd take by default.
+# The kernel's first watchdog, hardware or not, which pcs and sbd use by default.
 DEVICE = Path("/dev/watchdog")
 CLASS = Path("/sys/class/watchdog")
 SOFTDOG_IDENTITY = "Software Watchdog"
 MODULES = Path("/etc/modules-load.d/slipway-watchdog.conf")
-# From this many nodes on, messages take long enough to ask for more patience.
+# From this cluster size on, messages are slow enough to need longer timeouts.
 LARGE = 9
 
 
 @dataclass(frozen=True)
 class Watchdog:
-    """What resets the node. identity: the driver's name for it; empty when it tells none."""
+    """A watchdog device. `identity` is the driver's name for it, and may be empty."""
 
     identity: str
     hardware: bool
@@ -39,8 +39,11 @@ class Watchdog:
 
 @dataclass(frozen=True)
 class Timeouts:
-    """In seconds. watchdog: a node that does not feed its watchdog so long is reset;
-    fencing: after so long the others take it for reset, Pacemaker's stonith-watchdog-timeout.
+    """Fencing timeouts in seconds.
+
+    Attributes:
+        watchdog: A node that does not feed its watchdog for this long is reset.
+        fencing: After this long, the others assume the reset (stonith-watchdog-timeout).
     """
 
     watchdog: int
@@ -48,10 +51,10 @@ class Timeouts:
 
 
 def timeouts(nodes: int, *, device: bool = False) -> Timeouts:
-    """For a cluster of so many nodes. fencing must be twice the watchdog's at least.
+    """Return the timeouts for a cluster size. Fencing is at least twice the watchdog timeout.
 
-    device: there is a quorum device. Corosync waits up to 30 s for its vote (sync_timeout), and sbd
-    trusts no quorum that takes longer than the watchdog.
+    With a quorum device, Corosync waits up to 30 s for its vote (sync_timeout), and sbd does not
+    trust a quorum that takes longer than the watchdog timeout.
     """
     if device:
         return Timeouts(35, 70)
@@ -59,21 +62,21 @@ def timeouts(nodes: int, *, device: bool = False) -> Timeouts:
 
 
 def choose(identities: Iterable[str]) -> Watchdog | None:
-    """The watchdog behind DEVICE, from the identities of all in the kernel's order."""
+    """Return the watchdog behind DEVICE, given all identities in the kernel's order."""
     first = next(iter(identities), None)
     return None if first is None else Watchdog(first, first != SOFTDOG_IDENTITY)
 
 
 def present(folder: Path = CLASS) -> Watchdog | None:
-    """The watchdog of this node, or None when it has none."""
+    """Return this node's watchdog, or None."""
     devices = sorted(folder.glob("watchdog[0-9]*"), key=lambda path: int(path.name[8:]))
     return choose(_identity(device) for device in devices)
 
 
 def prepare(modules: Path = MODULES) -> Watchdog:
-    """The node's watchdog; softdog is loaded, now and at every start, where there is no other.
+    """Return this node's watchdog. If it has none, load softdog now and at every boot.
 
-    Raises WaitForOperator when there is none after that, CommandFailed when softdog does not load.
+    Raises CommandFailed if softdog does not load, and WaitForOperator if there is still none.
     """
     found = present()
     if found is None:
@@ -82,7 +85,7 @@ def prepare(modules: Path = MODULES) -> Watchdog:
     if found is None:
         raise WaitForOperator(
             "the node has no watchdog, and the kernel offers none",
-            hint="boot a kernel with the module softdog, or switch the machine's watchdog on",
+            hint="boot a kernel with the module softdog, or enable the server's hardware watchdog",
         )
     if not found.hardware and not modules.exists():
         write_atomically(modules, render("agent/etc/modules-load.d/slipway-watchdog.conf"))
@@ -90,14 +93,14 @@ def prepare(modules: Path = MODULES) -> Watchdog:
 
 
 def warning(watchdog: Watchdog | None) -> str:
-    """What a person should know about it; empty when it is as good as it can be."""
+    """Return a warning about a missing or software watchdog, or ""."""
     if watchdog is None:
         return "the node has no watchdog: it cannot be fenced"
     if watchdog.hardware:
         return ""
     return (
-        "fencing depends on softdog, which does not reset a machine whose kernel hangs: switch the "
-        "machine's hardware watchdog on"
+        "fencing depends on softdog, which does not reset a server whose kernel hangs: enable the "
+        "server's hardware watchdog"
     )
 
 

@@ -1,4 +1,4 @@
-"""Corosync's links from this node to the other members, as knet sees them now."""
+"""The state of Corosync's knet links from this node to the other members."""
 
 from __future__ import annotations
 
@@ -14,10 +14,7 @@ _CONNECTED = re.compile(r"stats\.knet\.node(\d+)\.link(\d+)\.connected \(u8\) = 
 
 
 def lost_links() -> Mapping[int, tuple[int, ...]]:
-    """Numbers of the links that are down, by the numbers of the members at their other ends.
-
-    Empty while Corosync does not run here.
-    """
+    """Return the numbers of the failed links by node id; none while Corosync is not running."""
     try:
         return parse(ask("corosync-cmapctl", "-m", "stats", seconds=SECONDS))
     except (CommandFailed, CommandTimeout):
@@ -25,7 +22,7 @@ def lost_links() -> Mapping[int, tuple[int, ...]]:
 
 
 def parse(statistics: str) -> Mapping[int, tuple[int, ...]]:
-    """From corosync-cmapctl's lines."""
+    """Parse the failed links from corosync-cmapctl's statistics."""
     down: dict[int, list[int]] = defaultdict(list)
     for member, link, connected in _CONNECTED.findall(statistics):
         if connected == "0":

@@ -1,4 +1,4 @@
-"""What Pacemaker sees: who is online, who leads, what runs, what was fenced."""
+"""Parse crm_mon's view of the cluster: nodes, controller, resources and fencing history."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ START_SECONDS = 120.0
 
 @dataclass(frozen=True)
 class NodeState:
-    """A node as the designated controller sees it. unclean: it must be fenced."""
+    """A node as the designated controller sees it. An `unclean` node must be fenced."""
 
     name: str
     online: bool
@@ -26,7 +26,7 @@ class NodeState:
 
 @dataclass(frozen=True)
 class Fenced:
-    """One fencing in Pacemaker's history. status: "success", "failed" or "pending"."""
+    """A fencing event. `status` is "success", "failed" or "pending"."""
 
     target: str
     action: str
@@ -36,8 +36,9 @@ class Fenced:
 
 @dataclass(frozen=True)
 class Resource:
-    """What Pacemaker runs, or would. state: Pacemaker's word for what it does, or "failed"; node:
-    where it is, empty when it is nowhere.
+    """A Pacemaker resource. `state` is its role, its pending action, or "failed".
+
+    `node` is empty if the resource runs nowhere.
     """
 
     id: str
@@ -48,8 +49,10 @@ class Resource:
 
 @dataclass(frozen=True)
 class PacemakerView:
-    """One look at the cluster. controller: the designated one, empty while there is none;
-    resources: names of what runs under Pacemaker.
+    """A snapshot of the cluster.
+
+    `controller` is empty while no designated controller is elected. `resources` has the active
+    ones.
     """
 
     quorate: bool
@@ -60,12 +63,12 @@ class PacemakerView:
 
     @property
     def online(self) -> tuple[str, ...]:
-        """Names of the nodes that take part."""
+        """The names of the nodes that have fully joined."""
         return tuple(node.name for node in self.nodes if node.online and not node.pending)
 
 
 def read_pacemaker() -> PacemakerView | None:
-    """The cluster as this node sees it; None while Pacemaker does not run here."""
+    """Return Pacemaker's view of the cluster, or None if Pacemaker is not running here."""
     try:
         return parse(query())
     except (CommandFailed, CommandTimeout):
@@ -73,8 +76,9 @@ def read_pacemaker() -> PacemakerView | None:
 
 
 def without_halted(view: PacemakerView, now: float) -> PacemakerView:
-    """The same, with nodes offline where Corosync runs and Pacemaker does not: crm_mon says of them
-    that they are joining, for as long as it lasts. now: seconds since 1970. Raises CommandFailed.
+    """Mark nodes that run Corosync but not Pacemaker as offline.
+
+    crm_mon reports them as pending indefinitely. `now` is seconds since 1970. Raises CommandFailed.
     """
     if not any(node.pending for node in view.nodes):
         return view
@@ -87,8 +91,10 @@ def without_halted(view: PacemakerView, now: float) -> PacemakerView:
 
 
 def halted(states: str, now: float) -> frozenset[str]:
-    """Nodes whose Pacemaker had the time to start and has not. states: of the nodes, from the CIB:
-    since when each is seen by Corosync, and since when by Pacemaker.
+    """Return the nodes whose Pacemaker has had time to start but has not.
+
+    `states` is the XML of the CIB's node_state elements, which record since when Corosync and
+    Pacemaker have seen each node.
     """
     return frozenset(
         node.get("uname", "")
@@ -98,7 +104,7 @@ def halted(states: str, now: float) -> frozenset[str]:
 
 
 def lately_fenced(view: PacemakerView, now: datetime) -> tuple[str, ...]:
-    """Nodes that were fenced in the last day."""
+    """Return the nodes that were fenced in the last 24 hours."""
     done = (event for event in view.fenced if event.status == "success" and event.completed)
     since = now - timedelta(days=1)
     return tuple(
@@ -112,7 +118,7 @@ def query() -> str:
 
 
 def parse(xml: str) -> PacemakerView:
-    """From crm_mon's XML."""
+    """Parse crm_mon's XML."""
     root = ElementTree.fromstring(xml)
     controller = root.find("summary/current_dc")
     leads = controller is not None and controller.get("present") == "true"

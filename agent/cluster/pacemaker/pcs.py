@@ -1,7 +1,7 @@
-"""pcs and pcsd: what of them Slipway uses, through the library's API on pcsd's local socket.
+"""The pcs operations that Slipway uses, mostly through the API on pcsd's local socket.
 
-On that socket root is the superuser without any password. Requests and answers are those of
-pcs 0.12 (/api/v2/task); what the API does not offer is done with the command.
+On that socket, root needs no password. Requests and responses are those of pcs 0.12 (/api/v2/task).
+The pcs command covers what the API does not offer.
 """
 
 from __future__ import annotations
@@ -28,24 +28,23 @@ from agent.core.errors import SlipwayError
 
 SOCKET = Path("/run/pcsd.socket")
 TASK_SECONDS = 300
-# For a question: workers of pcsd that have stopped go on after half a minute, see
-# slipway-pcsd-workers.service.
+# The timeout of a query. slipway-pcsd-workers.service resumes stopped workers after half a minute.
 QUESTION_SECONDS = 120
-# For one command; an emulated machine takes minutes for what a real one does in a second.
+# The timeout of one command. An emulated server needs minutes where a real one needs a second.
 COMMAND_SECONDS = 300
 SETUP_SECONDS = 600
-# For one request of pcs to the pcsd of a node; 60 s by default, which an emulated machine needs to
-# take away what an earlier cluster may have left.
+# The timeout of one request from pcs to a node's pcsd. An emulated server needs the default of 60 s
+# just to clean up an earlier cluster.
 REQUEST_SECONDS = 240
-# pcsd's Ruby half spoils tokens with the characters + / = ; all others are their own Base64.
+# pcsd's Ruby part corrupts tokens that contain +, / or =. Letters and digits are valid Base64.
 TOKEN_CHARACTERS = 64
 # The token time grows by this with every node beyond two (milliseconds); corosync's default of
-# 650 makes 32 nodes wait 50 s before a death is noticed. See corosync.conf(5), token_coefficient.
+# 650 makes 32 nodes wait 50 s to detect a failed node. See corosync.conf(5), token_coefficient.
 TOKEN_COEFFICIENT = 125
 
 
 class PcsFailed(SlipwayError):
-    """pcs could not do what it was asked."""
+    """A pcs operation failed."""
 
 
 class _LocalConnection(http.client.HTTPConnection):
@@ -61,7 +60,7 @@ class _LocalConnection(http.client.HTTPConnection):
 
 @dataclass(frozen=True)
 class Configured:
-    """members: names, with addresses by link; device: the quorum device's server, or empty."""
+    """The members' addresses by name and link, and the quorum device's server, if any."""
 
     members: dict[str, tuple[str, ...]]
     device: str
@@ -78,16 +77,16 @@ class Pcsd:
         return self.configured().members
 
     def configured(self) -> Configured:
-        """What corosync.conf says. Raises PcsFailed."""
+        """Return the members and the quorum device in corosync.conf. Raises PcsFailed."""
         command = "cluster.get_corosync_conf_struct"
         made = READER.validate_python(self._task(command, seconds=QUESTION_SECONDS))
         return Configured({node.name: node.addresses for node in made.nodes}, made.server)
 
     def set_up(self, cluster: str, name: str, addresses: Sequence[str]) -> None:
-        """Make a cluster of this one node, which starts with the machine. Raises PcsFailed.
+        """Create a one-node cluster that starts at boot. Raises PcsFailed.
 
-        auto_tie_breaker and wait_for_all can only be set while the cluster is stopped, and at odd
-        sizes the first needs the second: both are set from the start (votequorum(5)).
+        auto_tie_breaker and wait_for_all can be set only while the cluster is stopped, and at odd
+        sizes the first requires the second (votequorum(5)), so both are set from the start.
         """
         self._task(
             "cluster.setup",
@@ -101,9 +100,9 @@ class Pcsd:
         )
 
     def enable_sbd(self, watchdog_seconds: int) -> None:
-        """Have sbd start with the cluster on all members, without a disk. Raises PcsFailed.
+        """Enable diskless sbd on all members. Raises PcsFailed.
 
-        Each node has looked at its watchdog itself; pcs' own look can reset a machine.
+        Each node has checked its own watchdog, because pcs's validation can reset a server.
         """
         self._task(
             "sbd.enable_sbd",
@@ -116,11 +115,10 @@ class Pcsd:
         )
 
     def add_node(self, name: str, addresses: Sequence[str]) -> None:
-        """Add a node that pcsd knows already, and have it start the cluster. Raises PcsFailed.
+        """Add a node whose token pcsd knows, and start the cluster on it. Raises PcsFailed.
 
-        With fencing on, the node gets sbd's settings; it has looked at its watchdog itself, as the
-        way in which pcs looks can reset a machine. What is left there of an addition that was cut
-        off gives way: the node has asked to be added.
+        If fencing is enabled, the node gets sbd's settings, without pcs's watchdog validation. The
+        remains of an interrupted addition are overwritten, because the node has asked to be added.
         """
         self._task(
             "cluster.add_nodes",
@@ -134,17 +132,17 @@ class Pcsd:
         )
 
     def remove_node(self, name: str) -> None:
-        """Remove a node, also one that cannot be reached. Raises PcsFailed."""
+        """Remove a node, even if it is unreachable. Raises PcsFailed."""
         flags = ["SKIP_OFFLINE_NODES", "FORCE"]
         self._task("cluster.remove_nodes", node_list=[name], force_flags=flags)
 
     def know_host(self, name: str, address: str, token: str, port: int = ports.PCSD) -> None:
-        """Tell all members what to show to the pcsd of a node. Raises PcsFailed."""
+        """Distribute the address and token of a node's pcsd to all members. Raises PcsFailed."""
         host = {"dest_list": [{"addr": address, "port": port}], "token": token}
         self._known_hosts({name: host}, [])
 
     def forget_host(self, name: str) -> None:
-        """Have all members forget a node. Raises PcsFailed."""
+        """Delete a node's address and token on all members. Raises PcsFailed."""
         self._known_hosts({}, [name])
 
     def _known_hosts(self, add: Mapping[str, object], remove: Sequence[str]) -> None:
@@ -161,7 +159,7 @@ class Pcsd:
         request_seconds: int | None = None,
         **params: object,
     ) -> Any:
-        """seconds: until all is done; request_seconds: for each node, pcsd's own by default."""
+        """Run a pcsd task. `seconds` is the total timeout, `request_seconds` the one per node."""
         options = {"request_timeout": request_seconds}
         body = json.dumps({"command_name": command, "params": params, "options": options})
         answer = json.loads(self._post("/api/v2/task/run", body, "application/json", seconds))
@@ -185,21 +183,21 @@ class Pcsd:
 
 
 def new_token() -> str:
-    """A token for pcsd, about 380 bits."""
+    """Create a pcsd token of about 380 bits."""
     letters = string.ascii_letters + string.digits
     return "".join(secrets.choice(letters) for _ in range(TOKEN_CHARACTERS))
 
 
 def accept_token(token: str) -> None:
-    """Let whoever shows this token use the local pcsd. Raises CommandFailed."""
+    """Make the local pcsd accept this token. Raises CommandFailed."""
     with _token_file(token) as file:
         run(["pcs", "pcsd", "accept_token", file.name], timeout=COMMAND_SECONDS)
 
 
 def accept_only(token: str) -> None:
-    """Let whoever shows this token use the local pcsd, and nobody with any other token.
+    """Make the local pcsd accept only this token.
 
-    The tokens that end are not named: an argument would be seen by all users of the machine.
+    The old tokens are not passed by name, because every local user can see arguments.
     """
     run(["pcs", "pcsd", "deauth"], timeout=COMMAND_SECONDS)
     accept_token(token)
@@ -215,24 +213,24 @@ def know_self(name: str, address: str, token: str) -> None:
 
 
 def refusing() -> tuple[str, ...]:
-    """Members whose pcsd does not take the token that this node shows it."""
-    said = run(["pcs", "pcsd", "status"], check=False, timeout=COMMAND_SECONDS).stdout
-    lines = (line.strip().partition(": ") for line in said.splitlines())
+    """Return the members whose pcsd rejects this node's token."""
+    output = run(["pcs", "pcsd", "status"], check=False, timeout=COMMAND_SECONDS).stdout
+    lines = (line.strip().partition(": ") for line in output.splitlines())
     return tuple(node for node, _, state in lines if state == "Unable to authenticate")
 
 
 def renew_corosync_key() -> None:
-    """Give all members a new key for corosync's traffic, while it runs. Raises CommandFailed."""
+    """Rotate Corosync's key on all members while it runs. Raises CommandFailed."""
     run(["pcs", "cluster", "authkey", "corosync"], timeout=TASK_SECONDS)
 
 
 def keep_guests_off(node: str) -> None:
-    """Have Pacemaker move guests off a member, and none to it. Raises CommandFailed."""
+    """Put a member in standby, so that Pacemaker moves its guests away. Raises CommandFailed."""
     _set_standby(node, standby=True)
 
 
 def let_guests_in(node: str) -> None:
-    """A member may have guests again. Raises CommandFailed."""
+    """End a member's standby. Raises CommandFailed."""
     _set_standby(node, standby=False)
 
 
@@ -247,13 +245,12 @@ def _set_standby(node: str, *, standby: bool) -> None:
 
 
 def send_configuration() -> None:
-    """Give all members this node's corosync.conf. Raises CommandFailed when one is off."""
+    """Copy this node's corosync.conf to all members. Raises CommandFailed if one is offline."""
     run(["pcs", "cluster", "sync", "corosync"], timeout=TASK_SECONDS)
 
 
 def destroy() -> None:
-    """Stop the cluster's software on this node and remove its configuration; no other node is
-    told."""
+    """Stop the cluster's daemons and delete their configuration, on this node only."""
     run(["pcs", "cluster", "destroy"], timeout=TASK_SECONDS)
 
 

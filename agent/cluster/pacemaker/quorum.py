@@ -1,8 +1,8 @@
-"""Quorum by cluster size: who must be there, how many may fail now, what is recommended. Pure.
+"""Quorum arithmetic: how many nodes are required, how many may fail, and advice. Pure.
 
-The rules are Corosync's, see votequorum(5). Each node has one vote. A cluster is made with
-auto_tie_breaker and wait_for_all, because neither can be added while it runs and both are needed
-as soon as the number of nodes is even.
+The rules are Corosync's; see votequorum(5). Each node has one vote. Every cluster is created with
+auto_tie_breaker and wait_for_all, because neither can be added at run time, and both are needed as
+soon as the number of nodes is even.
 """
 
 from __future__ import annotations
@@ -19,11 +19,14 @@ ORDINALS = {3: "third", 5: "fifth", 7: "seventh", 9: "ninth"}
 
 @dataclass(frozen=True)
 class Votes:
-    """Who may vote, and who does.
+    """The configured and the present votes.
 
-    nodes: members by configuration; online: those that are there; device: the algorithm of the
-    quorum device; silent: it gives no vote now. tie_breaker: of two halves the one with the lowest
-    node id goes on; two_node: each of two nodes may go on alone.
+    Attributes:
+        nodes: The number of configured members.
+        device: The quorum device's algorithm.
+        tie_breaker: In an even split, the half with the lowest node id keeps quorum.
+        two_node: Each of two nodes has quorum on its own.
+        silent: The quorum device currently does not vote.
     """
 
     nodes: int
@@ -35,11 +38,10 @@ class Votes:
 
 
 def needed(votes: Votes) -> int:
-    """How many nodes must be there for quorum, whichever they are.
+    """Return how many nodes quorum requires, whichever they are.
 
-    A device of the kind ffsplit gives one of two halves its vote; one of the kind lms has so many
-    votes that a single node and the device are a majority. Its votes count for the majority also
-    while it gives none.
+    An ffsplit device votes for one of two halves. An lms device has so many votes that it forms a
+    majority with a single node. A device's votes count toward the total even while it is silent.
     """
     if votes.silent and votes.device != "none":
         return votes.nodes if votes.device == "lms" else (votes.nodes + 1) // 2 + 1
@@ -51,30 +53,30 @@ def needed(votes: Votes) -> int:
 
 
 def may_fail(votes: Votes) -> int:
-    """How many of the nodes that are there may fail at the same instant, whichever they are."""
+    """Return how many of the online nodes may fail at once, whichever they are."""
     return max(0, votes.online - needed(votes))
 
 
 def spared(votes: Votes) -> int:
-    """How many more may fail if the node with the lowest id is not among them."""
+    """Return how many more may fail if the node with the lowest id survives."""
     tied = votes.tie_breaker and votes.device == "none" and not votes.two_node
     return 1 if tied and votes.nodes % 2 == 0 and votes.online > votes.nodes // 2 else 0
 
 
 def words(votes: Votes) -> str:
-    """How many nodes may fail now, for a person."""
+    """Format how many nodes may fail now."""
     count = may_fail(votes)
-    said = f"{count or 'none'} of the {votes.online} online nodes may fail now"
+    text = f"{count or 'none'} of the {votes.online} online nodes may fail now"
     if spared(votes):
-        said += f", {count + 1} if the one with the lowest id is not among them"
-    return said
+        text += f", {count + 1} if the one with the lowest id is not among them"
+    return text
 
 
 def recommended(votes: Votes) -> str:
-    """What would make a cluster of this size survive more; empty when nothing is missing."""
+    """Return advice that would make the cluster survive more failures, or ""."""
     if votes.silent and votes.device != "none":
         where = f"on its server, TCP port {ports.QNETD}"
-        return f"the quorum device gives no vote: look at corosync-qnetd {where}"
+        return f"the quorum device gives no vote: check corosync-qnetd {where}"
     if votes.nodes == 1:
         return "add two more nodes: three are the smallest cluster that survives the loss of any"
     if votes.nodes == 2 and votes.device == "none" and not votes.two_node:

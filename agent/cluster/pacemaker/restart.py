@@ -1,6 +1,6 @@
-"""Corosync and Pacemaker of all members, stopped and started again: when they may be, and how.
+"""Restart Corosync and Pacemaker on all members, and check when that is allowed.
 
-Guests outside of Pacemaker keep running meanwhile. What runs under Pacemaker would stop.
+Guests that Pacemaker does not manage keep running. Pacemaker's resources would stop.
 """
 
 from __future__ import annotations
@@ -12,19 +12,19 @@ from agent.core.commands import command
 from agent.core.errors import Retry, WaitForOperator
 from agent.core.wait import wait_until
 
-# Seconds; a node on its own elects itself after 20 s, an emulated one takes three times as long.
+# A lone node elects itself after 20 s; an emulated one takes three times as long.
 START_SECONDS = 300
-# For one command of pcs that reaches all members.
+# The timeout of one pcs command that contacts all members.
 SECONDS = 600
 START = command("pcs", "cluster", "start", "--all")
 STOP = command("pcs", "cluster", "stop", "--all", undo=START.argv)
 
 
 def check(*, quorate: bool, offline: Sequence[str], resources: Sequence[str]) -> None:
-    """Raises Retry while not everybody is there, WaitForOperator while Pacemaker runs something."""
+    """Raise Retry while a member is offline, and WaitForOperator while a resource is active."""
     if offline or not quorate:
         raise Retry(
-            "all members must change at once, and these are not there: "
+            "all members must change at once, and these are missing: "
             + (", ".join(offline) or "a quorum"),
             hint="start them, or remove them with: slipway cluster remove NODE",
         )
@@ -37,9 +37,9 @@ def check(*, quorate: bool, offline: Sequence[str], resources: Sequence[str]) ->
 
 
 def wait_until_online() -> None:
-    """Wait until all members take part again. Raises Retry.
+    """Wait until all members are online again. Raises Retry.
 
-    pcs would ask the pcsd of each of them again and again, which starts Python for every answer.
+    pcs's own wait would poll every member's pcsd, which starts Python for each response.
     """
     wait_until(_all_online, START_SECONDS, "all members to be online again")
 

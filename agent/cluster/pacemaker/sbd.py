@@ -1,4 +1,4 @@
-"""sbd, the daemon that fences a node through its watchdog: how it is set up here."""
+"""Read and change the settings of sbd, which fences a node through its watchdog."""
 
 from __future__ import annotations
 
@@ -17,16 +17,18 @@ UNIT = "sbd.service"
 SETTINGS = Path("/etc/default/sbd")
 PROPERTY = "stonith-watchdog-timeout"
 SET_SECONDS = 600
-# To learn what it can takes longer than to ask it.
+# Shared, because D-Bus introspection takes longer than the query itself.
 _SYSTEMD = Systemd()
 
 
 @dataclass(frozen=True)
 class Sbd:
-    """enabled: it starts with the cluster; running: it does now; seconds: 0 when not set.
+    """The state of sbd on this node. A timeout is 0 if it is not set.
 
-    watchdog_seconds: after which the watchdog resets this node; fencing_seconds: how long the
-    cluster waits for that.
+    Attributes:
+        enabled: sbd starts with the cluster.
+        watchdog_seconds: The timeout after which the watchdog resets this node.
+        fencing_seconds: How long the other members wait for that reset.
     """
 
     enabled: bool
@@ -36,7 +38,7 @@ class Sbd:
 
 
 def read(systemd: Systemd | None = None) -> Sbd:
-    """As it is on this node now. Raises Retry when systemd does not answer."""
+    """Read sbd's current state. Raises Retry if systemd does not respond."""
     manager = systemd or _SYSTEMD
     (unit,) = manager.units([UNIT])
     return Sbd(
@@ -48,7 +50,7 @@ def read(systemd: Systemd | None = None) -> Sbd:
 
 
 def settings(path: Path) -> dict[str, str]:
-    """The lines NAME=VALUE of the file; none when it is missing."""
+    """Parse the NAME=VALUE lines of a file, which may be missing."""
     if not path.exists():
         return {}
     words = shlex.split(path.read_text(), comments=True)
@@ -66,17 +68,17 @@ def fencing_seconds() -> int:
 
 
 def enable(watchdog_seconds: int) -> Command:
-    """Give all members these settings; those that run take them up when they start again.
+    """Plan to set the watchdog timeout on all members; it applies at their next start.
 
-    A planned command, for people to see; where nothing is planned, `Pcsd.enable_sbd` does the same.
-    Each node has looked at its watchdog itself; pcs' own look can reset a machine.
+    `Pcsd.enable_sbd` does the same without a plan. Each node has checked its own watchdog, because
+    pcs's validation can reset a server.
     """
     setting = f"SBD_WATCHDOG_TIMEOUT={watchdog_seconds}"
     return command("pcs", "stonith", "sbd", "enable", setting, "--no-watchdog-validation")
 
 
 def tell(seconds: int) -> None:
-    """Have all members wait so long for a node that is fenced. Raises CommandFailed."""
+    """Set how long the members wait for a fenced node to reset. Raises CommandFailed."""
     argv = ["pcs", "property", "set", f"{PROPERTY}={seconds}"]
     guarded_write(lambda: run(argv, timeout=SET_SECONDS), lambda: fencing_seconds() == seconds)
 

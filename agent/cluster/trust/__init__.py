@@ -1,1 +1,1 @@
-"""Who belongs to the cluster: its authority, certificates, tokens, and what members note."""
+"""The cluster's trust: its CA, node certificates, join tokens, and their records in the CIB."""

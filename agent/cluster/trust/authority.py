@@ -1,9 +1,9 @@
-"""The cluster's certificate authority: one P-256 key that vouches for every member.
+"""The cluster's certificate authority (CA), with one P-256 key that signs for every member.
 
-Its certificates serve enrolment, pcsd between members, and live migration. Certificates are
-dated back one hour, so that clocks which differ a little do not matter. A node certificate that a
-fast clock has dated into the future is renewed. The CA certificate cannot be renewed, because
-tokens contain its fingerprint, so its validity begins on a fixed day in the past.
+Its certificates secure enrolment, pcsd and live migration. They are backdated by one hour to
+tolerate small clock differences. A node certificate that a fast clock has dated into the future is
+renewed. The CA certificate cannot be renewed, because tokens contain its fingerprint, so its
+validity begins on a fixed day in the past.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ RENEWAL_LEFT = NODE_LIFETIME / 3
 
 @dataclass(frozen=True)
 class Revoked:
-    """A certificate that no longer counts: its serial number, and since when."""
+    """The serial number of a revoked certificate, and the time of its revocation."""
 
     serial: int
     since: datetime.datetime
@@ -42,14 +42,14 @@ class Revoked:
 
 @dataclass(frozen=True)
 class Authority:
-    """The certificate of a cluster's authority and its private key."""
+    """The cluster CA's certificate and private key."""
 
     certificate: x509.Certificate
     key: ec.EllipticCurvePrivateKey
 
     @classmethod
     def create(cls, cluster: str, now: datetime.datetime) -> Authority:
-        """A new authority for the cluster of this name, valid for ten years."""
+        """Create a CA for the named cluster, valid for ten years."""
         key = new_key()
         name = _name(f"{cluster} cluster authority")
         certificate = (
@@ -63,11 +63,11 @@ class Authority:
 
     @classmethod
     def load(cls, pem: str) -> Authority:
-        """From text that holds both certificate and key. Raises SlipwayError."""
+        """Load a CA from PEM text with certificate and key. Raises SlipwayError."""
         key = load_key(pem)
         certificate = load_certificate(pem)
         if certificate.public_key() != key.public_key():
-            raise SlipwayError("key and certificate of the cluster's authority do not fit")
+            raise SlipwayError("the cluster CA's key does not match its certificate")
         return cls(certificate, key)
 
     @property
@@ -82,7 +82,7 @@ class Authority:
         addresses: Sequence[str],
         now: datetime.datetime,
     ) -> x509.Certificate:
-        """A certificate for a node of this name and these addresses, as server and as client."""
+        """Issue a node certificate for this name and these addresses, for server and client use."""
         names = [x509.DNSName(name)]
         numbers = [x509.IPAddress(ipaddress.ip_address(address)) for address in addresses]
         uses = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
@@ -97,10 +97,9 @@ class Authority:
     def sign_server(
         self, public_key: ec.EllipticCurvePublicKey, node: x509.Certificate
     ) -> x509.Certificate:
-        """A certificate that serves where the node's own does, as long, and opens nothing.
+        """Issue a server-only certificate with the names and validity of a node's certificate.
 
-        It has no subject: libvirt does not look at what a certificate is for, but lets in nobody
-        without a name.
+        It has no subject: libvirt ignores a certificate's purpose, but rejects clients without one.
         """
         names = node.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
         begins, ends = node.not_valid_before_utc, node.not_valid_after_utc
@@ -126,10 +125,10 @@ class Authority:
         )
 
     def revocation_list(self, revoked: Iterable[Revoked], now: datetime.datetime) -> str:
-        """The list of revoked certificates as PEM.
+        """Sign a certificate revocation list (PEM).
 
-        It is distributed by the cluster itself at every change and so never grows old: it is
-        valid as long as the authority. A list that ran out would stop all connections.
+        The cluster distributes it at every change, so it is valid as long as the CA. An expired
+        list would block all connections.
         """
         builder = (
             x509.CertificateRevocationListBuilder()
@@ -157,13 +156,13 @@ def new_key() -> ec.EllipticCurvePrivateKey:
 
 
 def request(key: ec.EllipticCurvePrivateKey, name: str) -> str:
-    """A certificate signing request as PEM: proof that the sender has the key."""
+    """Create a certificate signing request (PEM), which proves possession of the key."""
     builder = x509.CertificateSigningRequestBuilder().subject_name(_name(name))
     return pem(builder.sign(key, hashes.SHA256()))
 
 
 def requested_key(text: str) -> ec.EllipticCurvePublicKey:
-    """The key of a signing request whose sender has proven that it is his. Raises SlipwayError."""
+    """Verify a signing request's signature, and return its key. Raises SlipwayError."""
     try:
         csr = x509.load_pem_x509_csr(text.encode())
         key = csr.public_key()
@@ -191,7 +190,7 @@ def load_key(text: str) -> ec.EllipticCurvePrivateKey:
     except (ValueError, TypeError, UnsupportedAlgorithm) as error:
         raise SlipwayError("the private key cannot be read") from error
     if not (isinstance(key, ec.EllipticCurvePrivateKey) and isinstance(key.curve, ec.SECP256R1)):
-        raise SlipwayError("the private key is not of the kind P-256")
+        raise SlipwayError("the private key is not a P-256 key")
     return key
 
 
@@ -209,7 +208,7 @@ def key_digest(key: ec.EllipticCurvePublicKey) -> str:
 
 
 def revoked_serials(text: str) -> set[int]:
-    """The serial numbers on a revocation list (PEM); none for no text. Raises SlipwayError."""
+    """Return the serial numbers on a revocation list (PEM or empty). Raises SlipwayError."""
     if not text:
         return set()
     try:
@@ -219,22 +218,22 @@ def revoked_serials(text: str) -> set[int]:
 
 
 def has_signed(text: str, by: x509.Certificate) -> bool:
-    """Whether a revocation list (PEM) is of this authority; no list is anybody's."""
+    """Return whether this CA signed the revocation list (PEM). An empty text always matches."""
     key = by.public_key()
     assert isinstance(key, ec.EllipticCurvePublicKey)
     return not text or x509.load_pem_x509_crl(text.encode()).is_signature_valid(key)
 
 
 def check_issued(certificate: x509.Certificate, by: x509.Certificate) -> None:
-    """Raise SlipwayError unless the authority `by` has signed the certificate."""
+    """Raise SlipwayError unless the CA `by` signed the certificate."""
     try:
         certificate.verify_directly_issued_by(by)
     except (ValueError, TypeError, InvalidSignature) as error:
-        raise SlipwayError("the certificate is not of this cluster's authority") from error
+        raise SlipwayError("the certificate was not issued by this cluster's CA") from error
 
 
 def node_name(certificate: x509.Certificate) -> str:
-    """The node a certificate is for."""
+    """Return the name of the node to which a certificate was issued."""
     return str(certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)[0].value)
 
 
@@ -245,7 +244,7 @@ def public_pem(key: ec.EllipticCurvePublicKey) -> str:
 
 
 def pem_digest(public: str) -> str:
-    """The same digest as key_digest, of a public key in PEM, which is not looked into."""
+    """Return the same digest as `key_digest` for a public key in PEM, without parsing the key."""
     body = "".join(public.strip().splitlines()[1:-1])
     return hashlib.sha256(base64.b64decode(body)).hexdigest()
 
@@ -272,15 +271,15 @@ def pem(item: Public) -> str:
 
 
 def pem_of_der(der: bytes) -> str:
-    """A certificate as TLS gives it, as PEM text."""
+    """Convert a certificate from DER, as TLS provides it, to PEM."""
     return pem(x509.load_der_x509_certificate(der))
 
 
 def key_pem(key: ec.EllipticCurvePrivateKey) -> str:
     """A private key as PEM text without password: a secret."""
     form = serialization.PrivateFormat.PKCS8
-    nothing = serialization.NoEncryption()
-    return key.private_bytes(serialization.Encoding.PEM, form, nothing).decode()
+    unencrypted = serialization.NoEncryption()
+    return key.private_bytes(serialization.Encoding.PEM, form, unencrypted).decode()
 
 
 def _builder(
@@ -315,7 +314,7 @@ def _key_usage(*, certificates: bool) -> x509.KeyUsage:
         key_cert_sign=certificates,
         crl_sign=certificates,
         content_commitment=False,
-        # libvirt wants it of every certificate, also where no key is enciphered.
+        # libvirt requires this usage of every certificate, even if no key is enciphered.
         key_encipherment=not certificates,
         data_encipherment=False,
         key_agreement=not certificates,

@@ -1,6 +1,6 @@
-"""What this node keeps about its cluster, below /var/lib/slipway/cluster (root only).
+"""This node's cluster state in /var/lib/slipway/cluster, which only root can read.
 
-Every file is replaced in one step that survives a power cut, so each of them is there or not.
+Every file is replaced atomically and durably.
 """
 
 from __future__ import annotations
@@ -21,18 +21,18 @@ STATE = Path("/var/lib/slipway/cluster")
 
 @dataclass(frozen=True)
 class Folder:
-    """The files by their meaning. root: the folder."""
+    """The paths of the files below the state directory `root`."""
 
     root: Path = STATE
 
     @property
     def authority(self) -> Path:
-        """The certificate of the cluster's authority."""
+        """The cluster CA's certificate."""
         return self.root / "authority.crt"
 
     @property
     def authority_secret(self) -> Path:
-        """Certificate and key of the authority: only on members that sign."""
+        """The CA's certificate and key, which only signers have."""
         return self.root / "authority.pem"
 
     @property
@@ -47,12 +47,12 @@ class Folder:
 
     @property
     def serving_key(self) -> Path:
-        """The private key of what strangers are shown."""
+        """The private key of the enrolment endpoint."""
         return self.root / "serving.key"
 
     @property
     def serving(self) -> Path:
-        """Certificate and key that strangers are shown, see agent.cluster.trust.serving."""
+        """The enrolment endpoint's certificate and key; see agent.cluster.trust.serving."""
         return self.root / "serving.pem"
 
     @property
@@ -62,27 +62,27 @@ class Folder:
 
     @property
     def request(self) -> Path:
-        """What `join` was asked for, token included, until the node is a member."""
+        """The join request, including its token, until the node is a member."""
         return self.root / "join.json"
 
     @property
     def pcsd_token(self) -> Path:
-        """What the other members show to this node's pcsd."""
+        """The token with which other members authenticate to this node's pcsd."""
         return self.root / "pcsd-token"
 
     @property
     def rotation(self) -> Path:
-        """The number of the rotation of keys that this node has taken part in."""
+        """The number of the last token rotation that this node has done."""
         return self.root / "rotation"
 
     @property
     def member(self) -> Path:
-        """Exists once the node was seen as a member of the cluster: its name."""
+        """This node's name. The file exists once the node has been online as a member."""
         return self.root / "member"
 
     @property
     def left(self) -> Path:
-        """Exists once the node has left a cluster: it begins or joins none by itself."""
+        """Exists once the node has left a cluster, and keeps it from joining one automatically."""
         return self.root / "left"
 
     @property
@@ -92,19 +92,19 @@ class Folder:
 
     @property
     def earlier(self) -> Path:
-        """A folder with the files of another cluster, until a new one has taken this node in."""
+        """The files of a previous cluster, kept until a new cluster has accepted this node."""
         return self.root / "earlier"
 
     @contextmanager
     def alone(self) -> Iterator[None]:
-        """Only one program at a time changes the node's membership. Raises Retry.
+        """Lock the node's membership against other processes. Raises Retry if it is locked.
 
-        What a power cut has kept from being brought back is, as nothing is being joined.
+        If no join is in progress, this completes a `bring_back` that a power loss interrupted.
         """
         self.root.mkdir(mode=0o700, parents=True, exist_ok=True)
 
         def refuse() -> None:
-            raise Retry("another program is at work on this node's membership")
+            raise Retry("another process is changing this node's membership")
 
         with locked(self.root / "lock", refuse):
             if not self.request.exists():
@@ -112,28 +112,28 @@ class Folder:
             yield
 
     def of_cluster(self) -> tuple[Path, ...]:
-        """The files that a node has from one cluster and that are of no use in another."""
+        """Return the files that belong to one cluster and are useless in another."""
         given = (self.certificate, self.serving, self.authority, self.authority_secret)
         return (*given, self.revoked, self.pcsd_token, self.rotation)
 
     def set_aside(self) -> None:
-        """Put what is there of a cluster into the folder of earlier files. Raises OSError.
+        """Move the current cluster's files to `earlier`. Raises OSError.
 
-        When that has some already, what is here is of a cluster that this node never entered.
+        If `earlier` exists, the current files are from a failed join, and are deleted instead.
         """
-        there = [path for path in (*self.of_cluster(), self.member) if path.exists()]
+        existing = [path for path in (*self.of_cluster(), self.member) if path.exists()]
         if not self.earlier.is_dir():
-            # All of them get there at once, whenever the power fails.
+            # The rename moves all files at once, even if the power fails.
             shutil.rmtree(self._unfinished, ignore_errors=True)
             self._unfinished.mkdir(mode=0o700)
-            for path in there:
+            for path in existing:
                 os.link(path, self._unfinished / path.name)
             self._unfinished.rename(self.earlier)
-        for path in there:
+        for path in existing:
             path.unlink()
 
     def bring_back(self) -> None:
-        """Be what this node was before `set_aside`. Raises OSError."""
+        """Undo `set_aside`. Raises OSError."""
         if self.earlier.is_dir():
             for path in self.earlier.iterdir():
                 (self.root / path.name).unlink(missing_ok=True)
@@ -141,7 +141,7 @@ class Folder:
             self.forget_earlier()
 
     def forget_earlier(self) -> None:
-        """Remove the files of the earlier cluster. Raises OSError."""
+        """Delete the files of the previous cluster. Raises OSError."""
         if self.earlier.is_dir():
             shutil.rmtree(self._unfinished, ignore_errors=True)
             self.earlier.rename(self._unfinished)
@@ -149,17 +149,17 @@ class Folder:
 
     @property
     def _unfinished(self) -> Path:
-        """What `earlier` is called while it is made or removed."""
+        """The temporary name of `earlier` while it is created or deleted."""
         return self.root / "earlier.part"
 
     def read(self, path: Path) -> str | None:
-        """The text of one of the files, or None when it is not there. Raises OSError."""
+        """Return a file's text, or None if it does not exist. Raises OSError."""
         try:
             return path.read_text()
         except FileNotFoundError:
             return None
 
     def write(self, path: Path, text: str, *, secret: bool = True) -> None:
-        """Replace one of the files; it is on disk afterwards. Raises OSError."""
+        """Replace a file durably. Raises OSError."""
         self.root.mkdir(mode=0o700, parents=True, exist_ok=True)
         write_atomically(path, text, mode=0o600 if secret else 0o644)

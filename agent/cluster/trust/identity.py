@@ -15,12 +15,12 @@ from agent.cluster.trust.folder import Folder
 
 
 def own_key(folder: Folder) -> ec.EllipticCurvePrivateKey:
-    """The node's key; made when there is none. Raises SlipwayError for a damaged one."""
+    """Return the node's key, creating it if necessary. Raises SlipwayError if it is damaged."""
     return kept_key(folder, folder.key)
 
 
 def kept_key(folder: Folder, path: Path) -> ec.EllipticCurvePrivateKey:
-    """The key in one of the files; made when there is none. Raises SlipwayError."""
+    """Return the key in a file, creating it if necessary. Raises SlipwayError."""
     text = folder.read(path)
     if text is None:
         text = authority.key_pem(authority.new_key())
@@ -29,7 +29,7 @@ def kept_key(folder: Folder, path: Path) -> ec.EllipticCurvePrivateKey:
 
 
 def own_certificate(folder: Folder) -> x509.Certificate | None:
-    """The node's certificate, when it has one. Raises SlipwayError for a damaged one."""
+    """Return the node's certificate, if it has one. Raises SlipwayError if it is damaged."""
     text = folder.read(folder.certificate)
     return None if text is None else authority.load_certificate(text)
 
@@ -37,7 +37,7 @@ def own_certificate(folder: Folder) -> x509.Certificate | None:
 def certify_self(
     folder: Folder, own: Authority, name: str, addresses: Sequence[str]
 ) -> x509.Certificate:
-    """The first member gives itself a certificate, once."""
+    """Issue the first member's own certificate, unless it exists."""
     certificate = own_certificate(folder)
     if certificate is None:
         now = datetime.datetime.now(datetime.UTC)

@@ -1,41 +1,41 @@
-"""What the members remember together about tokens and certificates, as texts in the CIB.
+"""The cluster's records about tokens and certificates, and the list of all records in the CIB.
 
-| name | text | from … until |
+| name | value | exists |
 |---|---|---|
-| `token-ID` | see agent.cluster.trust.token | issued … used, revoked or expired |
-| `used-ID` | node, digest of its key, expiry, mode | token exchanged … node is a member |
-| `issued-SERIAL` | node, end of the certificate, key | certificate signed … it runs out |
-| `revoked-SERIAL` | since when, end of the certificate | node removed … it runs out |
-| `signer-NODE` | nothing | node has the authority's key … node removed |
-| `authority` | PEM in one line | the first one was replaced … |
-| `renew-NODE`, `renewed-NODE` | see agent.cluster.trust.renewal | certificate ended … renewed |
-| `serving-NODE`, `served-NODE` | see agent.cluster.trust.serving | certificate asked for … taken |
-| `links-NODE` | addresses, see agent.cluster.readdress | they change … node is certified |
-| `tokens-NODE` | see agent.cluster.rotation | its pcsd refuses a member … it told its token |
-| `revocations` | the signed list, PEM in one line | first removal … |
-| `rotation` | a number | grows with every removal |
-| `guest-KEY__N` | node, digests, see agent.guests.definitions | guest defined … undefined |
-| `copies-NODE` | nothing | node needs copies of definitions … has them |
-| `firmware-KEY` | a version, see agent.guests.definitions.bundles | VM with UEFI or TPM in HA … |
-| `behind-NODE` | keys of VMs | node needs newer firmware state … has it |
-| `replica-KEY` | seconds, nodes, see agent.guests.replication | replication added … removed |
-| `replicated-KEY__NODE` | how the last run went | the same |
-| `disks-KEY` | source, datasets | replicated … replication removed |
-| `ahead-KEY__NODE` | two times, datasets | guest started from a replica elsewhere … disks gone |
-| `backup-certificate` | PEM in one line | `slipway backup key` … |
-| `schedule-NAME` | of backups | begun … ended |
-| `ssh-NODE` | public keys for replication | node has a replica or its source … removed |
-| `maintenance-NODE` | see agent.guests.maintenance | `slipway maintenance on` … `off` |
-| `leaving-NODE` | since when | node goes down … has started again |
-| `moved-KEY` | a guest's home | guest moved … is back |
-| `arriving-KEY` | node, record | container stopped … taken by that node |
-| `rule-KEY` | `stop` or `move` | `slipway maintenance rule` … |
-| `upgrade`, `upgrade-NODE` | see agent.upgrade.model | `slipway upgrade start` … |
-| `parting-NODE` | nothing | node asks to be removed … removed |
-| `membership` | see agent.cluster.pacemaker.guard | first write in a membership … |
-| `add-lock` | see agent.cluster.lock | |
+| `token-ID` | see agent.cluster.trust.token | until the token is used, revoked or expired |
+| `used-ID` | node, digest of its key, expiry, mode | from enrolment until the node is a member |
+| `issued-SERIAL` | node, expiry, key digest | until the certificate expires |
+| `revoked-SERIAL` | time of revocation, expiry | until the certificate expires |
+| `signer-NODE` | flag | while the node has the CA's key |
+| `authority` | PEM on one line | after the first CA was replaced |
+| `renew-NODE`, `renewed-NODE` | see agent.cluster.trust.renewal | during a renewal |
+| `serving-NODE`, `served-NODE` | see agent.cluster.trust.serving | during a request |
+| `links-NODE` | see agent.cluster.readdress | until the node has its new certificate |
+| `tokens-NODE` | see agent.cluster.rotation | until the node has distributed its pcsd token |
+| `revocations` | the signed list, PEM on one line | after the first removal |
+| `rotation` | a counter of removals | after the first removal |
+| `guest-KEY__N` | node, digests; see agent.guests.definitions | while the guest is defined |
+| `copies-NODE` | flag | while the node needs copies of definitions |
+| `firmware-KEY` | version of the firmware state | for an HA-managed VM with UEFI or a TPM |
+| `behind-NODE` | guest keys | while the node requests firmware state |
+| `replica-KEY` | interval, nodes; see agent.guests.replication | while the job exists |
+| `replicated-KEY__NODE` | result of the last run | while the job exists |
+| `disks-KEY` | source, datasets | from the first run until the job is removed |
+| `ahead-KEY__NODE` | two times, datasets | after a failover, until the newer disks are deleted |
+| `backup-certificate` | PEM on one line | after `slipway backup key` |
+| `schedule-NAME` | a backup schedule | until it is removed |
+| `ssh-NODE` | public keys for replication | while the node takes part in a job |
+| `maintenance-NODE` | see agent.guests.maintenance | from `slipway maintenance on` to `off` |
+| `leaving-NODE` | a time | from the node's shutdown to its next boot |
+| `moved-KEY` | the guest's home node | until the guest has returned |
+| `arriving-KEY` | node, container metadata | until that node has taken the container over |
+| `rule-KEY` | `stop` or `move` | after `slipway maintenance rule` |
+| `upgrade`, `upgrade-NODE` | see agent.upgrade.model | after `slipway upgrade start` |
+| `parting-NODE` | flag | from the node's request to leave until its removal |
+| `membership` | see agent.cluster.pacemaker.guard | after the first write |
+| `add-lock` | see agent.cluster.lock | during a change of the membership |
 
-Serial numbers are hexadecimal, times are seconds since 1970.
+Serial numbers are hexadecimal, and times are seconds since 1970.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ from agent.core.errors import SlipwayError
 from agent.core.values import NODE_NAME
 
 PARTING, LINKS = "parting-", "links-"
-# So many members keep the authority's key. With fewer, others get it at once.
+# This many members keep the CA's key. If fewer have it, other members fetch it immediately.
 SIGNERS = 3
 # How long a node that has its certificate may take to become a member.
 OPEN_SECONDS = 7 * 86400
@@ -63,22 +63,22 @@ _USED = re.compile(rf"({NODE_NAME}):({SHA256}):([0-9]+):(new|replace)")
 
 
 class Texts(Protocol):
-    """A place for texts that all members share; agent.cluster.pacemaker.cib.Cib is one."""
+    """A key-value store of strings: the CIB in a cluster, a directory on a standalone node."""
 
     def texts(self) -> dict[str, str]:
-        """All texts by name."""
+        """Return all records by name."""
 
     def create(self, name: str, text: str) -> bool:
-        """Write a new text; False when the name exists."""
+        """Create a record. Returns False if the name exists."""
 
     def compare_and_swap(self, name: str, expected: str | None, text: str) -> bool:
         """Write a record only if its text is `expected`; None means that it must not exist."""
 
     def replace(self, name: str, text: str) -> None:
-        """Write a text, new or not."""
+        """Write a record, whether or not it exists."""
 
     def delete(self, name: str, text: str | None = None) -> None:
-        """Delete a text; with `text` only if it is still this one."""
+        """Delete a record if it exists and, where `text` is given, still has that text."""
 
 
 @dataclass(frozen=True)
@@ -96,7 +96,7 @@ class Enrolment:
 
     @classmethod
     def parse(cls, text: str) -> Enrolment:
-        """From its text. Raises SlipwayError."""
+        """Parse a `used-ID` record. Raises SlipwayError."""
         match = _USED.fullmatch(text)
         if not match:
             raise SlipwayError("the record of an enrolment is damaged")
@@ -105,8 +105,9 @@ class Enrolment:
 
 @dataclass(frozen=True)
 class Certificate:
-    """A certificate that was issued to a node. ends: seconds since 1970; key: the digest of the
-    node's key, empty in records of the first version.
+    """A certificate that was issued to a node.
+
+    `ends` is its expiry. `key` is the digest of the node's key, and is empty in records of 0.1.0.
     """
 
     serial: int
@@ -117,7 +118,7 @@ class Certificate:
 
 @dataclass(frozen=True)
 class Revocation:
-    """A certificate that does not count any more. Times are seconds since 1970."""
+    """A revoked certificate. Times are seconds since 1970."""
 
     serial: int
     since: int
@@ -126,12 +127,12 @@ class Revocation:
 
 @dataclass(frozen=True)
 class Records:
-    """A view of all records at one moment. texts: as read from the CIB."""
+    """A snapshot of all records, as read from the CIB."""
 
     texts: Mapping[str, str]
 
     def tokens(self) -> dict[str, Record]:
-        """Tokens that were not used up yet, by id; damaged ones are left out."""
+        """Return the tokens that are not used up, by id. Damaged records are skipped."""
         return {
             record.id: record for record in map(_record, self._under("token-").values()) if record
         }
@@ -151,19 +152,19 @@ class Records:
         return tuple(Certificate(int(s, 16), part[0], int(part[1]), part[2]) for s, part in parted)
 
     def earlier(self, node: str, serial: int, key: str) -> tuple[Certificate, ...]:
-        """Certificates that a machine had which this one has replaced, by its certificate."""
+        """Return the certificates of the server that this one has replaced under the same name."""
         own = (each for each in self.certificates() if each.node == node)
         return tuple(each for each in own if each.serial != serial and each.key != key)
 
     def replaced(self, node: str, serial: int, key: str) -> bool:
-        """Whether another machine is this node now: its certificates alone are known."""
+        """Return whether another server has replaced this one under the same node name."""
         own = [each for each in self.certificates() if each.node == node]
         return bool(own) and not any(each.serial == serial or each.key == key for each in own)
 
     def abandoned(self, enrolment: Enrolment, members: Collection[str]) -> tuple[Certificate, ...]:
-        """Certificates of a machine that has a token's, and has not become a member."""
+        """Return the certificates of a server that enrolled but did not become a member."""
         own = [each for each in self.certificates() if each.node == enrolment.node]
-        # Those of a member that is replaced go when the new machine has taken its place.
+        # A replaced member's certificates are revoked only when the new server has joined.
         waits = any(each.key not in (enrolment.key_digest, "") for each in own)
         if enrolment.node in members and not waits:
             return ()
@@ -176,11 +177,11 @@ class Records:
         return tuple(sorted(revoked, key=lambda revocation: revocation.serial))
 
     def signers(self) -> tuple[str, ...]:
-        """Members that have the authority's key."""
+        """Return the members that have the CA's key."""
         return tuple(sorted(self._under("signer-")))
 
     def addresses(self, certificate: x509.Certificate) -> tuple[str, ...]:
-        """What a member's next certificate is for: the same, unless they change."""
+        """Return the addresses for a member's next certificate: the requested or current ones."""
         text = self.texts.get(LINKS + node_name(certificate))
         return tuple(text.split()) if text else node_addresses(certificate)
 
@@ -193,7 +194,7 @@ class Records:
         return int(self.texts.get("rotation", "0"))
 
     def outdated(self, now: float) -> tuple[str, ...]:
-        """Names of the texts whose time is over."""
+        """Return the names of the expired records."""
         tokens = [f"token-{r.id}" for r in self.tokens().values() if r.expires <= now]
         used = [f"used-{id}" for id, e in self.enrolments().items() if e.expires <= now]
         issued = [f"issued-{c.serial:x}" for c in self.certificates() if c.ends <= now]
@@ -209,15 +210,15 @@ class Records:
 
 
 def parting(texts: Mapping[str, str]) -> frozenset[str]:
-    """Members that want to leave, or whose leaving is not over. texts: Slipway's in the CIB."""
+    """Return the members that have requested to leave and are not fully removed yet."""
     return frozenset(name.removeprefix(PARTING) for name in texts if name.startswith(PARTING))
 
 
 def consume(shared: Texts, token_id: str, enrolment: Enrolment) -> bool:
-    """Use a token up for this node and key.
+    """Use up a token for this node and key, and return whether that succeeded.
 
-    True also when the same node with the same key has done so before; of several that try at
-    once one alone succeeds, in the whole cluster.
+    It also succeeds if the same node and key used the token before. Of several concurrent attempts
+    in the cluster, exactly one succeeds.
     """
     name = f"used-{token_id}"
     if shared.create(name, str(enrolment)):
@@ -232,8 +233,9 @@ def consume(shared: Texts, token_id: str, enrolment: Enrolment) -> bool:
 def record_issued(
     shared: Texts, certificate: x509.Certificate, node: x509.Certificate | None = None
 ) -> None:
-    """Remember a certificate, so that it can be revoked. node: the machine's own, with which it
-    goes, unless it is this.
+    """Record a certificate, so that it can be revoked.
+
+    For a server-only certificate, `node` is the node certificate with which it is revoked.
     """
     own = node or certificate
     ends, key = int(certificate.not_valid_after_utc.timestamp()), own.public_key()
@@ -243,7 +245,7 @@ def record_issued(
 
 
 def revoke(shared: Texts, certificates: Iterable[Certificate]) -> None:
-    """Have every member refuse these. Safe to repeat."""
+    """Record certificates as revoked. Idempotent."""
     now = int(time.time())
     for each in certificates:
         shared.create(f"revoked-{each.serial:x}", f"{now}:{each.ends}")
@@ -251,16 +253,18 @@ def revoke(shared: Texts, certificates: Iterable[Certificate]) -> None:
 
 
 def finish(shared: Texts, token_id: str) -> None:
-    """The node is a member: its token has done its work. The mark goes last, as a token
-    without a mark could be used again.
+    """Delete a token's records after its node has joined.
+
+    The `used` record is deleted last, because without it the token could be used again.
     """
     shared.delete(f"token-{token_id}")
     shared.delete(f"used-{token_id}")
 
 
 def purge(shared: Texts, now: float, members: Collection[str] | None = None) -> int:
-    """Delete what is out of date; gives how many texts. members: then machines that have not become
-    one in time lose their certificates, too.
+    """Delete expired records, and return their number.
+
+    If `members` is given, also revoke the certificates of servers that did not join in time.
     """
     known = Records(shared.texts())
     for enrolment in known.enrolments().values() if members is not None else ():
@@ -273,7 +277,7 @@ def purge(shared: Texts, now: float, members: Collection[str] | None = None) -> 
 
 
 def one_line(pem: str) -> str:
-    """PEM text as `revocations` keeps it: an attribute of XML has no line ends."""
+    """Encode PEM text for a record, because XML attributes do not preserve line breaks."""
     return pem.replace("\n", "|")
 
 

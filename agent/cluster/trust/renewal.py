@@ -1,7 +1,7 @@
-"""Certificates through the cluster's records, where TLS lets nobody in.
+"""Renew node certificates through the CIB when TLS no longer accepts them.
 
-A member whose certificate has expired, is not valid yet, or is of an authority that was replaced,
-writes it into the CIB, which members alone can. One that signs writes a new one there.
+A member whose certificate has expired, is not valid yet, or is from a replaced CA writes it to the
+CIB, which only members can do. A signer responds there with a new certificate.
 """
 
 from __future__ import annotations
@@ -18,45 +18,45 @@ from agent.cluster.trust.folder import Folder
 from agent.cluster.trust.records import Records, Texts, one_line, record_issued
 from agent.core.errors import Retry, SlipwayError
 
-# Names of texts in the CIB.
+# The names of the records in the CIB.
 AUTHORITY, REQUEST, ANSWER = "authority", "renew-", "renewed-"
 log = logging.getLogger(__name__)
 
 
 def signs(folder: Folder, known: Records) -> bool:
-    """Whether this member has the key of the authority that counts now."""
+    """Return whether this member has the key of the current CA."""
     text = folder.read(folder.authority_secret)
-    return text is not None and _counts(authority.load_certificate(text), known)
+    return text is not None and _is_current_ca(authority.load_certificate(text), known)
 
 
 def is_needed(folder: Folder, known: Records, now: datetime.datetime) -> bool:
-    """Whether others take this member's certificate no more."""
+    """Return whether other members reject this member's certificate."""
     own = authority.load_certificate(folder.certificate.read_text())
     issuer = authority.load_certificate(folder.authority.read_text())
-    return not authority.is_valid(own, now) or not _counts(issuer, known)
+    return not authority.is_valid(own, now) or not _is_current_ca(issuer, known)
 
 
 def ask(folder: Folder, shared: Texts) -> x509.Certificate:
-    """Take the new certificate, and the authority's with it. Raises Retry until there is one."""
+    """Request a renewal, and install the new node and CA certificates. Raises Retry until then."""
     own = authority.load_certificate(folder.certificate.read_text())
     texts, node = shared.texts(), authority.node_name(own)
     if answer := texts.get(ANSWER + node):
         issuer, made = x509.load_pem_x509_certificates(answer.replace("|", "\n").encode())
-        if made.public_key() == own.public_key() and _counts(issuer, Records(texts)):
+        if made.public_key() == own.public_key() and _is_current_ca(issuer, Records(texts)):
             use(folder, issuer, made)
             shared.delete(ANSWER + node)
             return made
     shared.replace(REQUEST + node, one_line(authority.pem(own)))
     raise Retry(
-        "the certificate has ended, is not valid yet, or is of an earlier authority; a member that "
-        "signs renews it",
+        "the certificate has expired, is not valid yet, or is from an earlier CA; a member that "
+        "has the CA's key will renew it",
         hint="check the clock: chronyc tracking. If no signing member is left: "
         "slipway cluster renew-authority",
     )
 
 
 def answer(folder: Folder, shared: Texts) -> None:
-    """Renew what members have asked for. Only where the authority's key is."""
+    """Renew the certificates that members have requested. Requires the CA's key."""
     known = Records(shared.texts())
     asked = {name: text for name, text in known.texts.items() if name.startswith(REQUEST)}
     for name, text in asked.items():
@@ -84,23 +84,23 @@ def _is_current(certificate: x509.Certificate, own: Authority) -> bool:
 
 
 def sign(own: Authority, before: x509.Certificate, known: Records) -> x509.Certificate:
-    """A new certificate for the same key and name."""
+    """Issue a new certificate for the same key and name."""
     key, now = before.public_key(), datetime.datetime.now(datetime.UTC)
     assert isinstance(key, ec.EllipticCurvePublicKey)
     return own.sign(key, authority.node_name(before), known.addresses(before), now)
 
 
 def use(folder: Folder, issuer: x509.Certificate, made: x509.Certificate) -> None:
-    """Keep a certificate and that of its authority."""
+    """Store a node certificate and its CA certificate."""
     folder.write(folder.authority, authority.pem(issuer), secret=False)
     folder.write(folder.certificate, authority.pem(made), secret=False)
 
 
 def replace_authority(cluster: str, own: str, folder: Folder, shared: Texts) -> None:
-    """Make a new authority, whose key this member has. Certificates of the earlier one end.
+    """Create a new CA on this member, which invalidates all certificates and join tokens.
 
-    Every member takes a new one within minutes. Tokens end too, as they name the authority.
-    Interrupted, it can be repeated. Raises CommandFailed.
+    Every member gets a new certificate within minutes. The call can be repeated after an
+    interruption. Raises CommandFailed.
     """
     made = Authority.create(cluster, datetime.datetime.now(datetime.UTC))
     known = Records(shared.texts())
@@ -109,13 +109,13 @@ def replace_authority(cluster: str, own: str, folder: Folder, shared: Texts) -> 
         shared.delete(f"used-{token_id}")
     for node in known.signers():
         shared.delete(f"signer-{node}")
-    # Before the key is here, so that no other certificate of this member is taken for it.
+    # Recorded before the key is stored, so that this member does not sign for an unknown CA.
     shared.replace(AUTHORITY, one_line(authority.pem(made.certificate)))
     folder.write(folder.authority_secret, made.text())
     shared.replace(f"signer-{own}", "yes")
 
 
-def _counts(issuer: x509.Certificate, known: Records) -> bool:
-    """Whether this is the authority now; the first one is in no record."""
+def _is_current_ca(issuer: x509.Certificate, known: Records) -> bool:
+    """Return whether this is the current CA. The cluster's first CA has no record."""
     text = one_line(authority.pem(issuer))
     return known.texts.get(AUTHORITY, text) == text

@@ -1,4 +1,4 @@
-"""A text for one node's eyes: CMS enveloped data (RFC 5652) for the key of its certificate."""
+"""Encrypt a text for one node, as CMS enveloped data (RFC 5652) for its certificate."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ SECONDS = 30
 
 
 def seal(text: str, certificate: str) -> str:
-    """Encrypt a text for the owner of a certificate (PEM). Gives PEM. Raises CommandFailed."""
+    """Encrypt a text for the owner of a certificate, and return PEM. Raises CommandFailed."""
     with tempfile.NamedTemporaryFile("w", suffix=".crt") as file:
         file.write(certificate)
         file.flush()
@@ -20,7 +20,7 @@ def seal(text: str, certificate: str) -> str:
 
 
 def unseal(sealed: str, certificate: Path, key: Path) -> str:
-    """The text again, with the files of certificate and private key. Raises CommandFailed."""
+    """Decrypt a text with the given certificate and key files. Raises CommandFailed."""
     argv = ["openssl", "cms", "-decrypt", "-inform", "PEM", "-recip", str(certificate)]
     return run([*argv, "-inkey", str(key)], input=sealed, timeout=SECONDS).stdout.replace(
         "\r\n", "\n"

@@ -1,7 +1,7 @@
-"""The certificate of the program that strangers talk to: it serves, and opens nothing.
+"""The enrolment endpoint's server-only certificate, which no member accepts from a client.
 
-A member that signs makes its own. Others ask in the CIB, which members alone can write, and one
-that signs answers there. Until then the node's own certificate serves.
+A signer issues its own. Other members request one through the CIB, which only members can write,
+and a signer responds there. Until then, the endpoint uses the node certificate.
 """
 
 from __future__ import annotations
@@ -16,14 +16,14 @@ from agent.cluster.trust.authority import Authority
 from agent.cluster.trust.folder import Folder
 from agent.cluster.trust.records import Records, Texts, one_line, record_issued
 
-# Names of texts in the CIB.
+# The names of the records in the CIB.
 REQUEST, ANSWER = "serving-", "served-"
 
 
 def renew(folder: Folder, shared: Texts) -> bool:
-    """Have one that goes with the node's own; says whether there is another one than before.
+    """Obtain a server certificate that matches the node's, and return whether the file changed.
 
-    Raises CommandFailed, SlipwayError.
+    Raises CommandFailed or SlipwayError.
     """
     own = authority.load_certificate(folder.certificate.read_text())
     before = folder.read(folder.serving)
@@ -32,7 +32,7 @@ def renew(folder: Folder, shared: Texts) -> bool:
     if same_end and shown.public_key() != own.public_key():
         return False
     key = identity.kept_key(folder, folder.serving_key)
-    made = _made(folder, shared, own, key)
+    made = _obtain(folder, shared, own, key)
     if made is None:
         return stand_in(folder)
     folder.write(folder.serving, authority.pem(made) + authority.key_pem(key))
@@ -40,7 +40,7 @@ def renew(folder: Folder, shared: Texts) -> bool:
 
 
 def stand_in(folder: Folder) -> bool:
-    """Serve with the node's own while there was no other; says whether that is new."""
+    """Use the node certificate until there is a server certificate. Returns whether that is new."""
     key, before = folder.key.read_text(), folder.read(folder.serving)
     text = folder.certificate.read_text() + key
     if before == text or (before and key not in before):
@@ -50,7 +50,7 @@ def stand_in(folder: Folder) -> bool:
 
 
 def answer(folder: Folder, shared: Texts, texts: Mapping[str, str]) -> None:
-    """Make those that members have asked for. Only where the authority's key is."""
+    """Issue the server certificates that members have requested. Requires the CA's key."""
     for name, text in texts.items():
         if name.startswith(REQUEST):
             asked = text.replace("|", "\n")
@@ -60,10 +60,10 @@ def answer(folder: Folder, shared: Texts, texts: Mapping[str, str]) -> None:
             shared.delete(name, text)
 
 
-def _made(
+def _obtain(
     folder: Folder, shared: Texts, own: x509.Certificate, key: ec.EllipticCurvePrivateKey
 ) -> x509.Certificate | None:
-    """A new one, or None until a member that signs has made it."""
+    """Return a new server certificate, or None until a signer has issued it."""
     texts, node = shared.texts(), authority.node_name(own)
     if renewal.signs(folder, Records(texts)):
         return _sign(folder, shared, own, key.public_key())
@@ -72,7 +72,7 @@ def _made(
         made = authority.load_certificate(given.replace("|", "\n"))
         if made.public_key() == key.public_key():
             return made
-    # Written once: each change of the CIB has every member look.
+    # Written only once, because every change of the CIB wakes all members.
     shared.create(REQUEST + node, one_line(authority.pem(own) + authority.request(key, node)))
     return None
 

@@ -1,9 +1,17 @@
-"""The join token: what a node needs to find a cluster, to recognise it, and to be let in.
+"""The join token, with which a node finds a cluster, verifies it, and authenticates.
 
-It is base64url without padding over JSON: `v` version, `s` members as HOST:PORT, `fp` SHA-256 of
-the authority's certificate, `id` 16 hexadecimal digits, `k` secret of 256 bits, and for clear
-messages on the joining node `n` the name it is bound to and `e` its expiry, in seconds since 1970.
-The members keep a hash of the secret, and decide by their own record.
+A token is JSON in base64url without padding:
+
+    v: The format version.
+    s: The members, as HOST:PORT.
+    fp: The SHA-256 of the CA certificate.
+    id: 16 hexadecimal digits.
+    k: A 256-bit secret.
+    n: The node name to which the token is bound.
+    e: The expiry, in seconds since 1970.
+
+`n` and `e` serve only for clear error messages on the joining node. The members store a hash of the
+secret, and decide by their own record.
 """
 
 from __future__ import annotations
@@ -27,16 +35,20 @@ SHA256 = r"[0-9a-f]{64}"
 ANY_NODE = "*"
 MAXIMUM_CHARACTERS = 4096
 _RECORD = re.compile(rf"({ID}):({SHA256}):([0-9]{{1,12}}):({NODE_NAME}|\*):(new|replace)")
-# Compared with when there is no such token, so that both cases do the same.
+# An unknown token is compared with this, so that it takes as long as a known one.
 _NO_DIGEST = "0" * 64
 
 Member = Annotated[str, Field(pattern=r"^(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9.-]{1,253}):[0-9]{1,5}$")]
 
 
 class Record(BaseModel):
-    """What the members know of a token. digest: SHA-256 of the secret; expires: seconds since
-    1970; node: the only name that may use it, or "*"; replace: an old member of that name that
-    is offline may be replaced.
+    """The members' record of a token.
+
+    Attributes:
+        digest: The SHA-256 of the secret.
+        expires: Seconds since 1970.
+        node: The only node name that may use the token, or "*".
+        replace: The node may replace an offline member of the same name.
     """
 
     model_config = ConfigDict(frozen=True, extra="forbid")
@@ -53,7 +65,7 @@ class Record(BaseModel):
 
     @classmethod
     def parse(cls, text: str) -> Record:
-        """From its text form, as in a kit and in the CIB. Raises SlipwayError."""
+        """Parse the text form that kits and the CIB use. Raises SlipwayError."""
         match = _RECORD.fullmatch(text)
         if not match:
             raise SlipwayError("the record of a join token is damaged")
@@ -80,13 +92,13 @@ class Token(BaseModel):
     expires: int = Field(alias="e", ge=0, lt=10**12)
 
     def encode(self) -> str:
-        """The token as one word."""
+        """Encode the token as one word."""
         text = self.model_dump_json(by_alias=True, exclude_none=True)
         return base64.urlsafe_b64encode(text.encode()).decode().rstrip("=")
 
     @classmethod
     def decode(cls, text: str) -> Token:
-        """The token of this text; white space around it does not matter. Raises SlipwayError."""
+        """Decode a token, ignoring whitespace. Raises SlipwayError."""
         word = "".join(text.split())
         if not word or len(word) > MAXIMUM_CHARACTERS:
             raise _unreadable()
@@ -97,13 +109,13 @@ class Token(BaseModel):
             if isinstance(error, ValidationError) and _other_version(error):
                 raise SlipwayError(
                     "the join token is of another version",
-                    hint="make a new one on a member that has the same version of Slipway",
+                    hint="create a new one on a member that has the same version of Slipway",
                 ) from None
             # The error would show parts of the secret.
             raise _unreadable() from None
 
     def record(self, *, replace: bool = False) -> Record:
-        """What the members are told about it."""
+        """Return the record that the members store for this token."""
         return Record(
             id=self.id,
             digest=digest(self.secret),
@@ -114,7 +126,7 @@ class Token(BaseModel):
 
 
 def issue(members: Sequence[str], fingerprint: str, expires: int, node: str | None = None) -> Token:
-    """A new token. members: HOST:PORT of those that answer; expires: seconds since 1970."""
+    """Create a token. `members` are HOST:PORT endpoints; `expires` is seconds since 1970."""
     return Token(
         members=tuple(members),
         fingerprint=fingerprint,
@@ -126,14 +138,14 @@ def issue(members: Sequence[str], fingerprint: str, expires: int, node: str | No
 
 
 def digest(secret: str) -> str:
-    """What is stored of a secret: SHA-256, hexadecimal. 256 random bits need no salt."""
+    """Return the SHA-256 of a secret in hexadecimal. 256 random bits need no salt."""
     return hashlib.sha256(secret.encode()).hexdigest()
 
 
 def accepts(record: Record | None, secret: str, node: str, now: float) -> bool:
-    """Whether this secret lets this node in.
+    """Return whether this secret admits this node.
 
-    Every refusal, of an unknown token too, takes the same way through here.
+    Every rejection, including that of an unknown token, takes the same code path and time.
     """
     known = hmac.compare_digest(record.digest if record else _NO_DIGEST, digest(secret))
     in_time = now < (record.expires if record else 0)
@@ -147,5 +159,6 @@ def _other_version(error: ValidationError) -> bool:
 
 def _unreadable() -> SlipwayError:
     return SlipwayError(
-        "this is not a join token", hint="copy it whole, or make one with: slipway token create"
+        "this is not a join token",
+        hint="copy the whole token, or create one with: slipway token create",
     )

@@ -52,7 +52,7 @@ def test_an_address_in_a_network_of_the_nodes(state: ClusterState) -> None:
 def test_without_fencing_it_is_refused_with_the_reason(state: ClusterState) -> None:
     why = "fencing is off - slipway ha enable"
     off = state.model_copy(update={"ha": False, "why_off": why})
-    with pytest.raises(SlipwayError, match="needs fencing") as caught:
+    with pytest.raises(SlipwayError, match="requires fencing") as caught:
         address.check(address.parse("10.77.0.9/24"), off, OWN)
     assert caught.value.hint == why
 
@@ -61,9 +61,9 @@ def test_without_fencing_it_is_refused_with_the_reason(state: ClusterState) -> N
     ("text", "words"),
     [
         ("10.77.0.2/24", "an address of node2"),
-        ("192.0.2.9/24", "in no such network\n  it is in: 10.77.0.0/24"),
-        ("10.77.0.9/16", "in no such network"),
-        ("2001:db8::9/64", "in no such network"),
+        ("192.0.2.9/24", "in no interface in that network\n  it is in: 10.77.0.0/24"),
+        ("10.77.0.9/16", "in no interface in that network"),
+        ("2001:db8::9/64", "in no interface in that network"),
     ],
 )
 def test_an_address_that_cannot_be(state: ClusterState, text: str, words: str) -> None:
@@ -73,7 +73,7 @@ def test_an_address_that_cannot_be(state: ClusterState, text: str, words: str) -
 
 @pytest.mark.parametrize("text", ["10.77.0.9", "web/24", "10.77.0.9/33", "--all"])
 def test_what_is_no_address(text: str) -> None:
-    with pytest.raises(SlipwayError, match="no address with its prefix"):
+    with pytest.raises(SlipwayError, match="not an IP address with a prefix"):
         address.parse(text)
 
 
@@ -84,7 +84,7 @@ def test_the_address_that_is_set_and_who_has_it() -> None:
     assert [str(each) for each in address.plan_remove(found)] == [
         "pcs resource delete slipway-address"
     ]
-    with pytest.raises(SlipwayError, match="no address of its own"):
+    with pytest.raises(SlipwayError, match="no virtual IP"):
         address.plan_remove(None)
     assert address.find_holder(RUNNING) == "node2"
     assert address.find_holder(RUNNING.replace("true", "false")) == ""

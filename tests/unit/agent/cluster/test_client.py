@@ -82,7 +82,7 @@ def test_an_impostor_that_shows_the_right_authority_is_told_nothing(tmp_path: Pa
     real = Authority.create("lab", now())
     with running(tmp_path, no_answer, other=real) as member:
         asking = Members([member.address], real.fingerprint, member.folder)
-        with pytest.raises(Retry, match="certificate is not good"):
+        with pytest.raises(Retry, match="certificate is invalid"):
             asking.ask("/v1/enrol", request(member))
 
 
@@ -135,7 +135,7 @@ def test_a_node_is_sent_to_the_leader(tmp_path: Path) -> None:
         with running(tmp_path / "2", elsewhere) as member:
             # Both are of one cluster only for this test; what counts is who is asked next.
             asking = members(member)
-            with pytest.raises(Retry, match=f"{leader.address}: it is of another cluster"):
+            with pytest.raises(Retry, match=f"{leader.address}: it belongs to another cluster"):
                 asking.ask("/v1/enrol", request(member))
     assert not heard
 

@@ -40,7 +40,7 @@ def test_an_interrupted_attempt_goes_on() -> None:
 
 @pytest.mark.parametrize("changes", [{"offline": ("node3",)}, {"quorate": False}])
 def test_everybody_must_be_there(changes: dict[str, Any]) -> None:
-    with pytest.raises(Retry, match="not there: (node3|a quorum)"):
+    with pytest.raises(Retry, match="missing: (node3|a quorum)"):
         plan(replace(SITUATION, **changes))
 
 

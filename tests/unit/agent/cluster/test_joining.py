@@ -119,7 +119,7 @@ def test_it_was_cut_off_while_it_was_added(node: Node, counted, quorum, starts, 
     node.join()
     assert node.done[1:-2] == done
     assert ("the cluster knows this node; starting it" in node.said) == (done[0] == "started")
-    assert ("it does not take part yet: it is alone" in node.said) == (False in starts)
+    assert ("this node is not online yet: it is alone" in node.said) == (False in starts)
 
 
 def test_what_it_was_joining_with_is_damaged(node: Node) -> None:

@@ -55,8 +55,8 @@ def test_the_others_can_do_without_it(cluster: status.ClusterState) -> None:
 @pytest.mark.parametrize(
     ("cluster", "said"),
     [
-        (state(True, True, False), "no quorum without node1: node3 does not take part"),
-        (state(True, True, False, False), "node3, node4 does not take part"),
+        (state(True, True, False), "no quorum without node1; offline: node3"),
+        (state(True, True, False, False), "offline: node3, node4"),
         (state(True, True, device="ffsplit"), "slipway cluster qdevice remove"),
     ],
 )
@@ -67,7 +67,7 @@ def test_the_others_would_lose_quorum(cluster: status.ClusterState, said: str) -
 
 
 def test_the_authority_does_not_leave_with_its_last_signer() -> None:
-    with pytest.raises(Retry, match="alone has the key"):
+    with pytest.raises(Retry, match="only member with the cluster CA's key"):
         leave.check("node1", state(True, True), Records({"signer-node1": "yes"}))
 
 

@@ -122,7 +122,7 @@ def test_it_looks_again_until_nothing_has_changed(monkeypatch: pytest.MonkeyPatc
     read = iter((two, three, three))
     taken: list[int] = []
     monkeypatch.setattr(configuration, "read", lambda: next(read))
-    monkeypatch.setattr(members, "_take_over", lambda made, _: taken.append(len(made.nodes)))
+    monkeypatch.setattr(members, "_apply", lambda made, _: taken.append(len(made.nodes)))
     members.refresh()
     assert taken == [2, 3]
 
@@ -130,8 +130,8 @@ def test_it_looks_again_until_nothing_has_changed(monkeypatch: pytest.MonkeyPatc
 def test_it_ends_when_members_change_all_the_time(monkeypatch: pytest.MonkeyPatch) -> None:
     read = itertools.cycle((configured("node1"), configured("node2")))
     monkeypatch.setattr(configuration, "read", lambda: next(read))
-    monkeypatch.setattr(members, "_take_over", lambda *_: None)
-    with pytest.raises(Retry, match="all the time"):
+    monkeypatch.setattr(members, "_apply", lambda *_: None)
+    with pytest.raises(Retry, match="keep changing"):
         members.refresh()
 
 

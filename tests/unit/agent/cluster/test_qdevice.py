@@ -123,14 +123,14 @@ def test_nothing_to_remove() -> None:
 
 @pytest.mark.parametrize("changes", [{"offline": ("node2",)}, {"quorate": False}])
 def test_everybody_must_be_there(changes: dict[str, Any]) -> None:
-    with pytest.raises(Retry, match="not there: (node2|a quorum)"):
+    with pytest.raises(Retry, match="missing: (node2|a quorum)"):
         plan_add(WANTED, replace(WITHOUT, **changes))
 
 
 def test_a_silent_device_goes_while_everybody_is_there() -> None:
     silent = replace(WITH, quorate=False)
     assert words(plan_remove(silent)) == [STOP, REMOVE, BOTH, START]
-    with pytest.raises(Retry, match="not there: node2"):
+    with pytest.raises(Retry, match="missing: node2"):
         plan_remove(replace(silent, offline=("node2",)))
 
 

@@ -70,8 +70,11 @@ def test_certificates_and_key_in_any_order(text: str) -> None:
         (GOOD.key, "two certificates"),
         (AUTHORITY + GOOD.key, "is missing"),
         (CLUSTER + GOOD.key, "is missing"),
-        (AUTHORITY + CLUSTER + private(SERVER), "not that of the certificate"),
-        (certificate("QNet CA", OWN, "QNet CA", OWN) + CLUSTER + GOOD.key, "not of the server"),
+        (AUTHORITY + CLUSTER + private(SERVER), "does not match the certificate"),
+        (
+            certificate("QNet CA", OWN, "QNet CA", OWN) + CLUSTER + GOOD.key,
+            "not issued by the server",
+        ),
     ],
     ids=["nothing", "no key", "only a key", "no cluster", "no authority", "other key", "other CA"],
 )

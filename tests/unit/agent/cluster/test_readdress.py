@@ -16,7 +16,7 @@ MEMBERS = {"node1": ("192.0.2.1", "fd00::1"), "node2": ("192.0.2.2", "fd00::2")}
     [
         ("node3", ("192.0.2.3", "fd00::3"), "not a member.*node1, node2"),
         ("node2", ("192.0.2.3",), "has 2 links.*192.0.2.2 fd00::2"),
-        ("node2", ("fd00::3", "fd00::4"), "cannot take the place of 192.0.2.2"),
+        ("node2", ("fd00::3", "fd00::4"), "cannot replace 192.0.2.2"),
         ("node2", ("192.0.2.3", "fd00::1"), "fd00::1 belongs to node1"),
     ],
 )

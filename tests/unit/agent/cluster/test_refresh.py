@@ -157,7 +157,7 @@ def test_what_changes_meanwhile_is_done_too(member: Member) -> None:
 def test_it_ends_when_records_change_all_the_time(member: Member) -> None:
     member.shared.replace("rotation", "1")
     member.meanwhile = [{"rotation": str(number)} for number in range(2, 100)]
-    with pytest.raises(Retry, match="all the time"):
+    with pytest.raises(Retry, match="keep changing"):
         member.refresh()
 
 
@@ -331,7 +331,7 @@ def test_a_certificate_that_has_ended_is_renewed_where_tls_lets_nobody_in(
     member: Member, tmp_path: Path
 ) -> None:
     folder = without_key(member, tmp_path / "node2", ended=True)
-    with pytest.raises(Retry, match="a member that signs renews it"):
+    with pytest.raises(Retry, match="key will renew it"):
         refresh.refresh(folder, member.shared, Pcsd(), member.systemd)
     member.refresh()
     refresh.refresh(folder, member.shared, Pcsd(), member.systemd)

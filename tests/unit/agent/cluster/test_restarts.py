@@ -93,7 +93,7 @@ def test_nothing_stops_while_a_guest_runs_or_a_member_is_off(cluster: Daemons, c
     with pytest.raises(WaitForOperator, match="run under Pacemaker: vm1"):
         change()
     cluster.guests, cluster.late = False, 1
-    with pytest.raises(Retry, match="not there: node3"):
+    with pytest.raises(Retry, match="missing: node3"):
         change()
     assert not cluster.stops
 

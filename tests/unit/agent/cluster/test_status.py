@@ -61,7 +61,7 @@ def test_a_cluster_that_lost_a_node(made: Configuration, view: PacemakerView) ->
     [
         (replace(ON, enabled=False, running=False), "fencing is off - slipway ha enable"),
         (replace(ON, running=False), "sbd does not run"),
-        (replace(ON, fencing_seconds=0), "do not wait"),
+        (replace(ON, fencing_seconds=0), "fencing timeout"),
     ],
 )
 def test_why_ha_is_off(made: Configuration, view: PacemakerView, told: Sbd, said: str) -> None:

@@ -153,7 +153,7 @@ def test_a_node_that_is_started_is_waited_for(monkeypatch: pytest.MonkeyPatch) -
     systemd = Systemd()
     monkeypatch.setattr(wait, "time", FakeTime())
     monkeypatch.setattr(local, "takes_part", lambda _: False)
-    with pytest.raises(Retry, match="waiting for node1 to take part"):
+    with pytest.raises(Retry, match="waiting for node1 to be online"):
         local.start_configured("node1", systemd)
     assert systemd.asked == ["start corosync.service pacemaker.service"]
 

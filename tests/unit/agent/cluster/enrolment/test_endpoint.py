@@ -296,7 +296,7 @@ def test_an_answer_says_no_more_than_it_has_to(tmp_path: Path) -> None:
         told = post(member, "/v1/enrol", json.dumps(GOOD).encode())
         assert told == (409, {"error": "no", "quorate": True})
         told = post(member, "/v1/enrol", json.dumps(GOOD | {"node": "broken"}).encode())
-        assert told == (503, {"error": "the member could not do it now; see its log"})
+        assert told == (503, {"error": "the member could not handle the request; see its journal"})
         unsigned = GOOD | {"request": "-----BEGIN CERTIFICATE REQUEST-----\n"}
         told = post(member, "/v1/enrol", json.dumps(unsigned).encode())
         assert told == (400, {"error": "the certificate request cannot be read"})

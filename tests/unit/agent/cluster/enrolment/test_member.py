@@ -167,7 +167,7 @@ def test_a_node_that_does_not_take_part_is_added_again(lab: Lab) -> None:
     node.enrol(lab)
     lab.off.add("node2")
     answer = node.ready(lab)
-    assert answer.status == 503 and "does not take part yet" in (answer.error or "")
+    assert answer.status == 503 and "is not online yet" in (answer.error or "")
     assert f"used-{node.token.id}" in lab.shared.texts() and "add-lock" not in lab.shared.texts()
     lab.off.clear()
     lab.pcsd.members["node2"] = ("192.0.2.9",)
@@ -220,7 +220,7 @@ def test_the_machine_that_was_replaced_is_no_member_any_more(lab: Lab) -> None:
     assert [each.serial for each in known.certificates()] == serials[1:]
     for asked in (old.ready(lab), lab.ask(Renew(certificate=old.certificate))):
         assert asked == member.REPLACED
-        assert asked.status == 403 and "another machine has taken the place" in asked.error
+        assert asked.status == 403 and "another server has replaced" in asked.error
     assert lab.ask(Renew(certificate=new.certificate)).status == 200
 
 
@@ -247,14 +247,14 @@ def test_strangers_learn_nothing_from_errors() -> None:
     def fail(line: bytes) -> Answer:
         raise OSError("/etc/slipway/secret is missing") if line else Retry("later")
 
-    assert guarded(fail, b"x").error == "the member could not do it now; see its log"
+    assert guarded(fail, b"x").error == "the member could not handle the request; see its journal"
     assert guarded(fail, b"") == Answer(status=503, error="later")
 
 
 def test_the_signer_takes_keys_of_one_kind() -> None:
     key = authority.public_pem(ec.generate_private_key(ec.SECP384R1()).public_key())
     line = f'{{"command": "sign", "node": "node2", "addresses": ["192.0.2.2"], "key": {key!r}}}'
-    with pytest.raises(Exception, match="not of the kind P-256"):
+    with pytest.raises(Exception, match="not a P-256 key"):
         signer.answer(line.replace("'", '"').encode(), OWN, NOW)
 
 

@@ -25,13 +25,13 @@ def ask(message: Message) -> Answer:
 def test_its_key_goes_to_no_member_of_another_cluster() -> None:
     key = authority.new_key().public_key()
     other = Authority.create("lab", NOW).sign(key, "node2", ["192.0.2.2"], NOW)
-    with pytest.raises(SlipwayError, match="not of this cluster's authority"):
+    with pytest.raises(SlipwayError, match="not issued by this cluster's CA"):
         ask(Seal(certificate=authority.pem(other)))
 
 
 def test_it_signs_no_other_kind_of_key() -> None:
     key = authority.public_pem(ec.generate_private_key(ec.SECP384R1()).public_key())
-    with pytest.raises(SlipwayError, match="not of the kind P-256"):
+    with pytest.raises(SlipwayError, match="not a P-256 key"):
         ask(Sign(node="node2", addresses=["192.0.2.2"], key=key))
 
 

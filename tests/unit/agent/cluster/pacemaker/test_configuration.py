@@ -41,7 +41,7 @@ def test_pcs_reads_a_copy_and_what_is_not_understood_is_not_kept(tmp_path: Path)
         words = "cluster config show --output-format=json --corosync_conf"
         stand_in("pcs", f'[ "$1 $2 $3 $4 $5" = "{words}" ] && cat "$6"')
         configuration.PATH.write_text("{}")
-        with pytest.raises(SlipwayError, match="is not understood"):
+        with pytest.raises(SlipwayError, match="invalid cluster configuration"):
             configuration.read()
         assert not configuration.KEPT.exists()
         configuration.PATH.write_text(json.dumps(BARE))

@@ -46,7 +46,7 @@ def test_it_comes_back_from_its_text(lab: Authority) -> None:
 
 def test_key_and_certificate_must_fit(lab: Authority) -> None:
     other = Authority.create("lab", NOW)
-    with pytest.raises(SlipwayError, match="do not fit"):
+    with pytest.raises(SlipwayError, match="does not match"):
         Authority.load(authority.pem(lab.certificate) + authority.key_pem(other.key))
 
 

@@ -17,7 +17,7 @@ from agent.core.errors import Retry
 def test_only_one_program_joins_at_a_time(tmp_path: Path) -> None:
     folder = Folder(tmp_path / "cluster")
     with folder.alone():
-        with pytest.raises(Retry, match="another program"):
+        with pytest.raises(Retry, match="another process"):
             with folder.alone():
                 pass
     with folder.alone():
