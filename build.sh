@@ -1,36 +1,149 @@
 #!/usr/bin/env bash
-# Builds, tests and tries Slipway. Needs a Debian 12 or 13 machine and root (or sudo), and brings
-# everything else itself: a cached Debian 13 tools tree, in which the rest runs.
+# Builds, tests and tries Slipway. It needs Debian 12 or 13 and root (or sudo). Everything else
+# comes from the tools tree, a cached Debian 13 system that this script creates and runs commands in.
 set -euo pipefail
 
 top=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" && pwd)
 readonly top
 readonly cache=${SLIPWAY_CACHE:-/var/cache/slipway}
-# Nodes take upgrades only from who has these: no command removes them.
+# Nodes accept only upgrades that are signed with these keys, so no command deletes them.
 readonly keys=${SLIPWAY_KEYS:-/var/lib/slipway-site}
 out=${SLIPWAY_OUT:-$top/out}
 readonly suite=trixie
 
 usage() {
     cat <<USAGE
-usage: ./build.sh [COMMAND] [--mirror URL] [OPTIONS]
+usage: ./build.sh [COMMAND] [OPTIONS]
 
   build [--verbose] [--refresh]
-                          build the ISO into out/ (also without COMMAND); --refresh uses Debian's
-                          newest packages, for a new release
+                          build the ISO image into out/ (the default command)
   test [--quick] [-- PYTEST ARGS]
-                          formatting, lint, types, unit tests, QEMU tests; builds the ISO for these.
-                          --quick runs only what needs no ISO
-  try [--layout L] [--firmware bios|uefi] [--awkward | --nodes N [--netboot]] [--keep]
-                          install the ISO in QEMU and wait until the node is ready
-  serve --site FILE       feed netboot files and answers to the computers of a site
-  bench serve             measure that server with simulated machines
-  run -- CMD ...          any command inside the tools tree
-  clean [--all]           remove the build's outputs; with --all the caches too
+                          run the linters, the unit tests and the integration tests
+  try [--nodes N] [--keep] ...
+                          install the ISO image on emulated servers
+  serve --site FILE       install servers over the network (PXE)
+  bench serve             measure the netboot server with simulated servers
+  run -- COMMAND ...      run a command in the tools tree
+  clean [--all]           delete the build's output, or its cache too
 
-  --mirror URL            the Debian mirror; without it, the one that this machine's apt uses
-  --out FOLDER            where builds go instead of out/
+  --mirror URL            Debian mirror; default: the one that this host uses
+  --out FOLDER            output directory; default: out
+  --version               print the version
+
+'./build.sh COMMAND --help' describes a command and shows an example.
+For init, validate, plan, kit and prepare, install the slipway command:
+  pipx install '.[serve]'
 USAGE
+}
+
+# The help is here, not in Python, so that it needs neither root nor the tools tree.
+command_help() {
+    case $1 in
+    build)
+        cat <<HELP
+usage: ./build.sh build [--verbose] [--refresh] [--mirror URL] [--out FOLDER]
+
+Build the ISO image, the netboot files and the package repository for upgrades.
+Unchanged steps come from the cache.
+
+  --verbose       show the output of the build tools
+  --refresh       use Debian's newest packages, for a new release
+
+example:
+  ./build.sh build --refresh
+HELP
+        ;;
+    test)
+        cat <<HELP
+usage: ./build.sh test [--quick] [-- PYTEST ARGS]
+
+Run the linters, the type checker, the unit tests and the integration tests.
+The ISO image is built first if a selected test needs it.
+
+  --quick         run only the tests that need no ISO image
+
+example:
+  ./build.sh test --quick -- tests/unit/installer
+HELP
+        ;;
+    try)
+        cat <<HELP
+usage: ./build.sh try [--layout LAYOUT] [--firmware bios|uefi|uefi-sb] [--keep]
+                      [--awkward | --nodes N [--netboot]] [--mirror URL] [--out FOLDER]
+
+Build the ISO image if needed, install it on QEMU VMs, and wait until the nodes
+are ready.
+
+  --layout        lvm-ext4 (default), lvm-xfs, md-raid1, zfs-raid0, zfs-raid1,
+                  zfs-raid10, zfs-raidz1, zfs-raidz2, zfs-raidz3, btrfs-raid0,
+                  btrfs-raid1, btrfs-raid10 or data-pools
+  --firmware      firmware of the servers; uefi-sb enables Secure Boot; default: uefi
+  --nodes N       install 2 to 8 servers, which form one cluster
+  --netboot       install the cluster over the network (PXE)
+  --awkward       no serial port, a wrong clock, no time server
+  --keep          leave the nodes running
+
+example:
+  ./build.sh try --nodes 3 --keep
+HELP
+        ;;
+    serve)
+        cat <<HELP
+usage: ./build.sh serve [validate | render SERVER] --site FILE
+
+Run the netboot server until Ctrl-C. It serves boot files, an answer file for
+each server, and a web UI that shows the progress.
+Warning: the selected disks of every approved server are erased.
+
+  validate        check the site file and exit
+  render SERVER   print the answer file that a server would get
+  --site FILE     the site file
+
+example:
+  ./build.sh serve validate --site examples/site.toml
+HELP
+        ;;
+    bench)
+        cat <<HELP
+usage: ./build.sh bench serve
+
+Measure the netboot server with simulated servers. This needs a checkout.
+
+example:
+  ./build.sh bench serve
+HELP
+        ;;
+    run)
+        cat <<HELP
+usage: ./build.sh run -- COMMAND ...
+
+Run a command as root in the tools tree, a Debian 13 system with all build and
+test tools. The command starts in the checkout and has a private /tmp.
+
+example:
+  ./build.sh run -- python3 -m pytest tests/unit/installer/plan
+HELP
+        ;;
+    clean)
+        cat <<HELP
+usage: ./build.sh clean [--all] [--yes] [--out FOLDER]
+
+Delete the ISO image, the packages, the netboot files and the repository of
+releases from the output directory. Prepared images and the site's signing keys
+are kept.
+
+  --all           also delete the build cache
+  --yes           do not ask for confirmation
+
+example:
+  ./build.sh clean --all
+HELP
+        ;;
+    esac
+}
+
+print_version() {
+    sed -n 's/^__version__ = "\(.*\)"$/slipway \1/p' "$top/agent/__init__.py"
 }
 
 fail() {
@@ -38,8 +151,8 @@ fail() {
     exit 2
 }
 
-# Where Debian comes from: the first repository that this machine's apt knows as LABEL. In a container
-# apt keeps no index of its packages, and takes seconds to make one.
+# Prints the URL of the first apt repository on this host that has the given label. It uses its own
+# package cache, because apt in a container keeps none and needs seconds to create one.
 repository_of() {
     # shellcheck disable=SC2016
     apt-get --option "Dir::Cache::pkgcache=$cache/packages.bin" indextargets \
@@ -57,17 +170,17 @@ host_packages() {
         apt-get update -qq
     fi
     if ((${#missing[@]})); then
-        printf 'installing on this machine: %s\n' "${missing[*]}"
+        printf 'installing on this host: %s\n' "${missing[*]}"
         DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends \
             "${missing[@]}" >/dev/null
     fi
 }
 
-# What apt needs to know inside the trees: repositories, and how this machine reaches them.
+# Writes the apt configuration for the trees: the repositories, and this host's proxy settings.
 apt_settings() {
     local debian=${mirror:-$(repository_of Debian)} security
     security=$(repository_of Debian-Security)
-    [[ -n $debian ]] || fail "this machine's apt knows no Debian repository; give one with --mirror"
+    [[ -n $debian ]] || fail "this host has no Debian repository configured; name one with --mirror URL"
     [[ -z $mirror && -n $security ]] || security=${debian%/}-security
     local components='main contrib non-free-firmware'
     mkdir -p "$cache/apt"
@@ -87,19 +200,19 @@ tools_tree() {
     key=$(printf '%s' "$suite $packages" | sha256sum | cut -c-16)
     tools=$cache/tools/$key
     mkdir -p "$cache/tools"
-    # Held, and inherited, until the last command in the tree has ended.
+    # Commands inherit this lock, so it is held until the last one in the tree has exited.
     until exec 8>"$tools.lock" && flock --shared 8 && [[ -d $tools && $tools.lock -ef /dev/fd/8 ]]; do
         exec 8>&-
         make_tools_tree "$packages"
     done
 }
 
-# Who needs another tree does not wait for this one.
+# Only creation is serialized: a checkout that uses an existing tree does not wait for this lock.
 make_tools_tree() {
     exec 9>"$cache/lock"
     flock 9
     if [[ ! -d $tools ]]; then
-        printf 'making the tools tree (once, some minutes)\n'
+        printf 'creating the tools tree; this takes a few minutes, once\n'
         remove_unused_trees
         mkdir -p "$out/logs"
         mmdebstrap --mode=root --variant=minbase --format=directory \
@@ -107,13 +220,13 @@ make_tools_tree() {
             --dpkgopt='path-exclude=/usr/share/man/*' --dpkgopt='path-exclude=/usr/share/doc/*' \
             --include="$1" "$suite" "$tools.partial" "$cache/apt/sources.list" \
             >"$out/logs/tools.log" 2>&1 ||
-            fail "the tools tree could not be made; see $out/logs/tools.log"
+            fail "the tools tree could not be created; see $out/logs/tools.log"
         mv "$tools.partial" "$tools"
     fi
     exec 9>&-
 }
 
-# Another checkout with other packages may be at work in a tree of its own.
+# Skips locked trees: a checkout with a different package list may be using one.
 remove_unused_trees() {
     local lock
     rm -rf "$cache"/tools/*.partial
@@ -123,7 +236,7 @@ remove_unused_trees() {
     done
 }
 
-# Where git keeps the history when the checkout is one of several worktrees.
+# Prints the main git directory if the checkout is a linked worktree.
 git_folder() {
     local folder
     [[ -f $top/.git ]] || return 0
@@ -131,8 +244,8 @@ git_folder() {
     printf '%s' "${folder%/worktrees/*}"
 }
 
-# Runs a command in the tools tree, with the checkout, its history, the cache and the folder of a site
-# file at their own paths. The mounts live in a namespace of their own and go with it.
+# Runs a command in the tools tree, with the checkout, its history, the cache and the site file's
+# directory mounted at their usual paths. The mounts are in a private namespace and end with it.
 enter() {
     # shellcheck disable=SC2016
     unshare --mount --propagation private bash -euc '
@@ -149,12 +262,12 @@ enter() {
             mkdir -p "$tools$folder"
             mount --rbind "$folder" "$tools$folder"
         done
-        # Others may be reading these files of the tree: one is only written when it differs.
+        # Other commands may be reading these files, so each is written only if it differs.
         for file in resolv.conf hosts pip.conf ssl/certs/ca-certificates.crt; do
             [[ ! -e /etc/$file ]] || cmp --silent "/etc/$file" "$tools/etc/$file" ||
                 cp -L "/etc/$file" "$tools/etc/$file"
         done
-        # Not chroot: below one, no container can have users of its own.
+        # A chroot would not do, because the kernel refuses user namespaces inside one.
         cd "$tools"
         pivot_root . .
         umount --lazy .
@@ -166,48 +279,76 @@ enter() {
     ' _ "$tools" "$top" "$(git_folder)" "$cache" "$keys" "$out" "$site" "$@"
 }
 
-# By name: prepared media lie in out/, and SLIPWAY_CACHE may be a folder with other things. In a
-# folder that --out named, such names may be anybody's.
-clean() {
-    local name out=$top/out
+# Deletes by name, because out/ also holds prepared images and SLIPWAY_CACHE may hold other files.
+delete_output() {
+    local name
+    if [[ $out == "$top/out" ]]; then
+        rm -rf "$out"/{cache,cluster,cluster-lab,cluster-page,lab,logs,serve}
+    elif ! grep -qs '^  "sizes_bytes": ' "$out/manifest.json"; then
+        # No build has published here, so files with these names belong to the user.
+        return 0
+    fi
     if [[ -e $out/SHA256SUMS ]]; then
         while read -r _ name; do
             rm -f "$out/$name"
         done <"$out/SHA256SUMS"
     fi
-    rm -rf "$out"/{cache,cluster,cluster-lab,cluster-page,lab,logs,manifest.json,netboot,repository,serve,SHA256SUMS}
-    [[ ! -d $out ]] || rmdir --ignore-fail-on-non-empty "$out"
-    [[ ${1-} == --all && -d $cache ]] || return 0
+    rm -rf "$out"/{manifest.json,netboot,repository,SHA256SUMS}
+    [[ $out != "$top/out" || ! -d $out ]] || rmdir --ignore-fail-on-non-empty "$out"
+}
+
+delete_cache() {
+    [[ -d $cache ]] || return 0
     rm -rf "$cache"/{apt,black,libvirt,lint,lock,mypy,packages.bin,python,steps,tools}
     rmdir --ignore-fail-on-non-empty "$cache"
 }
 
-give_back() {
+clean() {
+    local what="the build's output in $out" reply
+    [[ " $* " != *" --all "* ]] || what+=" and the cache in $cache"
+    if [[ -t 0 && -t 1 && " $* " != *" --yes "* ]]; then
+        read -r -p "Delete $what? [y/N] " reply
+        [[ $reply == [yY] || $reply == yes ]] || exit 1
+    fi
+    delete_output
+    [[ " $* " != *" --all "* ]] || delete_cache
+    [[ ! -t 1 ]] || printf 'Deleted %s.\n' "$what"
+}
+
+restore_owner() {
     [[ -z ${SUDO_UID:-} || ! -d $out ]] || chown -R "$SUDO_UID:${SUDO_GID:-0}" "$out"
 }
 
-main() {
-    command -v apt-get >/dev/null || fail "this needs Debian 12 or 13"
-    ((EUID == 0)) || command -v sudo >/dev/null || fail "this needs root, and there is no sudo here"
-    ((EUID == 0)) || exec sudo --preserve-env=SLIPWAY_CACHE,SLIPWAY_KEYS,SLIPWAY_OUT,CI -- "$0" "$@"
-    local command=build
-    [[ $# -eq 0 || $1 == --[!h]* ]] || {
-        command=$1
-        shift
-    }
-    mirror="" site=""
-    local arguments=()
+# Sets command, arguments, mirror, site and out. Exits after help, the version or a usage error.
+parse_arguments() {
+    if [[ ${1-} == help ]]; then
+        set -- "${@:2}" --help
+    fi
+    command=build mirror="" site="" arguments=()
+    case ${1-} in
+    -h | --help) usage && exit 0 ;;
+    "" | --*) ;;
+    build | test | try | serve | bench | run | clean) command=$1 && shift ;;
+    *) usage >&2 && fail "there is no command $1" ;;
+    esac
     while (($#)); do
+        # After the name of run's program, --help and --version are that program's options.
+        if [[ $command != run || ${#arguments[@]} -eq 0 ]]; then
+            case $1 in
+            -h | --help) command_help "$command" && exit 0 ;;
+            --version) print_version && exit 0 ;;
+            esac
+        fi
         case $1 in
         --mirror) mirror=${2:?--mirror needs a URL} && shift 2 ;;
         --mirror=*) mirror=${1#*=} && shift ;;
         --out)
-            out=$(realpath -m -- "${2:?--out needs a folder}")
+            out=$(realpath -m -- "${2:?--out needs a directory}")
             shift 2
             ;;
         --out=*) set -- --out "${1#*=}" "${@:2}" ;;
         --site)
-            site=$(realpath -- "${2:?--site needs a file}")
+            site=$(realpath -m -- "${2:?--site needs a file}")
             arguments+=(--site "$site") && shift 2
             ;;
         --site=*) set -- --site "${1#*=}" "${@:2}" ;;
@@ -216,19 +357,28 @@ main() {
         esac
     done
     case $command in
-    help | -h | --help) usage && exit 0 ;;
-    build | test | try | serve | run) ;;
-    bench) [[ ${arguments[*]-} == serve ]] || fail "what can be measured is: serve" ;;
+    bench) [[ ${arguments[*]-} == serve ]] || fail "the only benchmark is: ./build.sh bench serve" ;;
     clean)
-        clean "${arguments[@]}"
-        exit 0
+        [[ " ${arguments[*]-}" =~ ^(\ (--all|--yes)?)+$ ]] ||
+            fail "clean accepts only --all, --yes and --out; see ./build.sh clean --help"
         ;;
-    *) usage >&2 && fail "there is no command $command" ;;
     esac
+}
+
+main() {
+    parse_arguments "$@"
+    command -v apt-get >/dev/null || fail "this needs Debian 12 or 13"
+    ((EUID == 0)) || command -v sudo >/dev/null || fail "this needs root, and sudo is not installed"
+    ((EUID == 0)) || exec sudo --preserve-env=SLIPWAY_CACHE,SLIPWAY_KEYS,SLIPWAY_OUT,CI -- "$0" "$@"
+    if [[ $command == clean ]]; then
+        clean "${arguments[@]}"
+        return
+    fi
+    [[ -z $site || -d ${site%/*}/ ]] || fail "the site file $site does not exist"
 
     mkdir -p "$cache" "$out"
     [[ -d $keys ]] || install --directory --mode=700 "$keys"
-    trap give_back EXIT
+    trap restore_owner EXIT
     host_packages
     apt_settings
     tools_tree

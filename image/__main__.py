@@ -1,7 +1,7 @@
 """`python3 -m image`: the builder's command line, run by build.sh inside the tools tree.
 
-Only `build` needs that tree; the others need xorriso. Functions import what needs libraries, so
-that one that is missing can be named.
+Only `build` and `try` need that tree. Third-party libraries are imported inside functions, so that
+a missing one is reported by name.
 """
 
 from __future__ import annotations
@@ -13,8 +13,11 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from agent import __version__
 from agent.core.errors import SlipwayError
 from agent.core.program import run_program
+from image.admin.parser import add_build_parser
+from image.tryout import cli as tryout
 
 TOP = Path(__file__).resolve().parents[1]
 PROG = "python3 -m image"
@@ -55,28 +58,23 @@ def build(options: argparse.Namespace) -> int:
 
 
 def _try(options: argparse.Namespace) -> int:
-    from image.tryout.cli import check_options, run_tryout
-
-    check_options(options)
+    tryout.check_options(options)
     build(argparse.Namespace(verbose=False, refresh=False))
-    run_tryout(options)
+    tryout.run_tryout(options)
     return 0
 
 
 def make_parser(prog: str = PROG) -> argparse.ArgumentParser:
-    """The whole command line."""
+    """Return the parser for all commands of the builder."""
     from image.media import inspect_iso, prepare
     from image.serve import cli as serve
-    from image.tryout import cli as tryout
 
-    parser = argparse.ArgumentParser(prog=prog)
-    commands = parser.add_subparsers(required=True, metavar="COMMAND")
-    command = commands.add_parser("build", help="build the ISO into out/")
-    command.add_argument("--verbose", action="store_true", help="show the tools' own output")
-    command.add_argument(
-        "--refresh", action="store_true", help="use Debian's newest packages, for a new release"
+    parser = argparse.ArgumentParser(
+        prog=prog, description="Build, test and serve the installation image."
     )
-    command.set_defaults(function=build)
+    parser.add_argument("--version", action="version", version=f"slipway {__version__}")
+    commands = parser.add_subparsers(required=True, metavar="COMMAND")
+    add_build_parser(commands).set_defaults(function=build)
     tryout.add_parser(commands).set_defaults(function=_try)
     prepare.add_parser(commands)
     inspect_iso.add_parser(commands)
@@ -85,7 +83,7 @@ def make_parser(prog: str = PROG) -> argparse.ArgumentParser:
 
 
 def main(argv: Sequence[str] | None = None, prog: str = PROG) -> int:
-    """Parse the command line; errors become text and exit status 1. prog: what it is called by."""
+    """Run one command and return its exit status. `prog` is the program's name in help texts."""
     options = make_parser(prog).parse_args(argv)
     try:
         return int(options.function(options))

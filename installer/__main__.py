@@ -1,19 +1,22 @@
 """The installer's command line: `python3 -m installer …`.
 
-Exit status: 0 done, 1 the answer file is not valid for this machine, 2 could not run.
-Functions import what needs libraries, so that one that is missing can be named.
+Exit status: 0 done, 1 the answer file is not valid for this server, 2 could not run.
+Third-party libraries are imported inside functions, so that a missing one is reported by name.
 """
 
 from __future__ import annotations
 
 import argparse
 import json
+import shlex
 import sys
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from agent import __version__
 from agent.core.bounded import read_bounded
+from agent.core.cli_help import add_command
 from agent.core.errors import SlipwayError
 from agent.core.program import run_program
 from installer.answers.problems import AnswerError
@@ -24,16 +27,21 @@ if TYPE_CHECKING:
 
 DONE, INVALID, COULD_NOT_RUN = 0, 1, 2
 PROG = "python3 -m installer"
-# That of a server with 1,000 disks has about 3 MiB.
+# The inventory of a server with 1,000 disks is about 3 MiB.
 MAXIMUM_INVENTORY_BYTES = 16 << 20
+ANSWER_HELP = "the answer file: TOML, or JSON if its name ends in .json"
+
+
+class _SiteFileError(SlipwayError):
+    """A site file was given in place of an answer file."""
 
 
 def main(argv: Sequence[str] | None = None, prog: str = PROG) -> int:
-    """Run one command and return its exit status. prog: what people call it by."""
+    """Run one command and return its exit status. `prog` is the program's name in help texts."""
     options = make_parser(prog).parse_args(argv)
     try:
         return int(options.command(options))
-    except AnswerError as error:
+    except (AnswerError, _SiteFileError) as error:
         print(error, file=sys.stderr)
         return INVALID
     except SlipwayError as error:
@@ -42,50 +50,131 @@ def main(argv: Sequence[str] | None = None, prog: str = PROG) -> int:
 
 
 def make_parser(prog: str = PROG) -> argparse.ArgumentParser:
-    """The whole command line."""
-    parser = argparse.ArgumentParser(prog=prog, description="Install a node.")
+    """Return the parser for all commands of the installer."""
+    parser = argparse.ArgumentParser(
+        prog=prog, description="Validate an answer file, plan an installation, or install a node."
+    )
+    parser.add_argument("--version", action="version", version=f"slipway {__version__}")
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
+    _add_answer_commands(commands)
+    _add_hardware_commands(commands)
+    _add_live_system_commands(commands)
+    return parser
 
-    validate = commands.add_parser("validate", help="check an answer file")
-    validate.add_argument("file", type=Path, help="the answer file, TOML, or JSON if named .json")
+
+def _add_answer_commands(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+    validate = add_command(
+        commands,
+        "validate",
+        "check an answer file",
+        "Check an answer file and report every error with its line. Checks that depend on a "
+        "server's hardware are made by 'slipway plan'. An invalid file gives exit status 1.",
+        "slipway validate answer.toml",
+    )
+    validate.add_argument("file", type=Path, metavar="FILE", help=ANSWER_HELP)
     validate.set_defaults(command=_validate)
 
-    schema = commands.add_parser("schema", help="print the JSON Schema of the answer file")
-    schema.add_argument("--markdown", action="store_true", help="print tables for people instead")
-    schema.set_defaults(command=_schema)
-
-    inventory = commands.add_parser("inventory", help="print what this machine is made of")
-    inventory.set_defaults(command=_inventory)
-
-    plan = commands.add_parser("plan", help="print what an installation would do")
-    plan.add_argument("--answer", type=Path, required=True, help="the answer file")
+    plan = add_command(
+        commands,
+        "plan",
+        "show what an installation would do",
+        "Show what an answer file would do on a server: which disks are erased, how they are "
+        "partitioned, and how the network is configured. Nothing is changed.",
+        "slipway plan answer.toml --inventory inventory.json",
+    )
+    answer = plan.add_mutually_exclusive_group(required=True)
+    answer.add_argument("file", nargs="?", type=Path, metavar="FILE", help=ANSWER_HELP)
+    answer.add_argument("--answer", type=Path, metavar="FILE", help="the same as FILE")
+    _add_inventory_option(plan)
     plan.add_argument("--json", action="store_true", help="print the plan as JSON")
     plan.set_defaults(command=_plan)
 
-    match = commands.add_parser("match", help="print the disks or NICs that a filter matches")
-    match.add_argument("kind", choices=("disk", "network"))
-    match.add_argument("filter", nargs="+", type=_key_and_glob, metavar="KEY=GLOB")
-    match.add_argument("--filter-match", choices=("any", "all"), default="any")
+    schema = add_command(
+        commands,
+        "schema",
+        "print the JSON Schema of the answer file",
+        "Print the JSON Schema of the answer file, for editors and other validators.",
+        "slipway schema > answer.schema.json",
+    )
+    schema.add_argument(
+        "--markdown", action="store_true", help="print the reference of all keys instead"
+    )
+    schema.set_defaults(command=_schema)
+
+
+def _add_hardware_commands(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+    inventory = add_command(
+        commands,
+        "inventory",
+        "print this host's hardware as JSON",
+        "Print this host's disks, NICs, firmware and DHCP leases as JSON, for the --inventory "
+        f"option of 'plan' and 'match'. In the ISO image's shell, run '{PROG} inventory'.",
+        "slipway inventory > inventory.json",
+    )
+    inventory.set_defaults(command=_inventory)
+
+    match = add_command(
+        commands,
+        "match",
+        "list the disks or NICs that a filter matches",
+        "Test a filter of the answer file: print the names of the matching disks or NICs as JSON.",
+        "slipway match disk 'ID_MODEL=*SSD*' --inventory inventory.json",
+    )
+    match.add_argument("kind", choices=("disk", "network"), help="match disks or NICs")
+    match.add_argument(
+        "filter",
+        nargs="+",
+        type=_key_and_glob,
+        metavar="KEY=GLOB",
+        help="a udev property and a wildcard pattern for its value",
+    )
+    match.add_argument(
+        "--filter-match",
+        choices=("any", "all"),
+        default="any",
+        help="whether any or all patterns must match; default: %(default)s",
+    )
+    _add_inventory_option(match)
     match.set_defaults(command=_match)
 
-    for command in (plan, match):
-        command.add_argument(
-            "--inventory", type=Path, help="a saved inventory; default: this machine"
-        )
 
-    run = commands.add_parser("run", help="install this machine")
-    run.add_argument(
-        "--unattended", action="store_true", help="end where people would be waited for"
+def _add_live_system_commands(
+    commands: argparse._SubParsersAction[argparse.ArgumentParser],
+) -> None:
+    run = add_command(
+        commands,
+        "run",
+        "install a node on this server",
+        "Find an answer file, or prompt for the settings, and install a node on this server. "
+        "Warning: this erases the selected disks. The ISO image runs this command at boot.",
+        f"{PROG} run --unattended",
     )
+    run.add_argument("--unattended", action="store_true", help="exit instead of waiting for input")
     run.set_defaults(command=_run)
 
-    console = commands.add_parser("console", help="follow or steer the installation from here")
-    console.add_argument("--plain", action="store_true", help="ask line by line")
+    console = add_command(
+        commands,
+        "console",
+        "follow or control the installation",
+        "Connect this terminal to the running installer, to follow it or to answer its prompts.",
+        f"{PROG} console --plain",
+    )
+    console.add_argument("--plain", action="store_true", help="prompt line by line")
     console.add_argument(
-        "--login", action="store_true", help="as a console's login: wait until it is needed"
+        "--login",
+        action="store_true",
+        help="run as a console's login program: wait until input is needed",
     )
     console.set_defaults(command=_console)
-    return parser
+
+
+def _add_inventory_option(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--inventory",
+        type=Path,
+        metavar="FILE",
+        help="a server's saved inventory; default: this host's hardware",
+    )
 
 
 def _key_and_glob(text: str) -> tuple[str, str]:
@@ -126,7 +215,7 @@ def _plan(options: argparse.Namespace) -> int:
     from installer.plan.show import plan_text
     from installer.validate import validate_now
 
-    loaded = _load(options.answer)
+    loaded = _load(options.file or options.answer)
     inventory = _load_inventory(options.inventory)
     try:
         warnings = validate_now(loaded.answer)
@@ -165,9 +254,29 @@ def _console(options: argparse.Namespace) -> int:
 def _load(path: Path) -> Loaded:
     from installer.answers.load import load_answer, read_answer
 
-    loaded = load_answer(read_answer(path), str(path), "json" if path.suffix == ".json" else "toml")
+    content = read_answer(path)
+    try:
+        loaded = load_answer(content, str(path), "json" if path.suffix == ".json" else "toml")
+    except AnswerError:
+        _reject_site_file(content, path)
+        raise
     _warn(loaded.warnings)
     return loaded
+
+
+def _reject_site_file(content: bytes, path: Path) -> None:
+    from installer.answers.parse import parse
+
+    try:
+        tables = parse(content, str(path), "toml").data
+    except AnswerError:
+        return
+    if "server" in tables and "global" not in tables:
+        raise _SiteFileError(
+            "this is a site file, not an answer file",
+            where=str(path),
+            hint=f"Check it with: slipway serve validate --site {shlex.quote(str(path))}",
+        ) from None
 
 
 def _warn(warnings: Iterable[str]) -> None:
@@ -186,11 +295,12 @@ def _load_inventory(path: Path | None) -> Inventory:
         return Inventory.model_validate_json(read_bounded(path, MAXIMUM_INVENTORY_BYTES))
     except ValidationError as error:
         reason = error.errors()[0]
-        place = ".".join(map(str, reason["loc"])) or "the file"
+        location = ".".join(map(str, reason["loc"])) or "the file"
         raise SlipwayError(
-            f"this is not an inventory: {place}: {reason['msg']}",
+            f"this is not an inventory: {location}: {reason['msg']}",
             where=str(path),
-            hint="Make one with: python3 -m installer inventory",
+            hint="Create one on the server with: slipway inventory > inventory.json\n"
+            f"In the ISO image's shell, the command is: {PROG} inventory",
         ) from None
 
 

@@ -21,7 +21,10 @@ PYTHON = [f"{folder}/**/*.py" for folder in SOURCES]
 SHELL = ["build.sh", ".ci/run"]
 CHECKS = {
     "black --check": PYTHON,
-    "codespell": ["*", *(f"{folder}/**/*" for folder in (*SOURCES, "config-templates", "docs"))],
+    "codespell": [
+        "*",
+        *(f"{folder}/**/*" for folder in (*SOURCES, "config-templates", "docs", "examples")),
+    ],
     "flake8": PYTHON,
     "isort --check --diff": PYTHON,
     "shellcheck": SHELL,

@@ -6,6 +6,7 @@ and exits.
 
 from __future__ import annotations
 
+from agent.core.debian_packages import find_debian_package
 from agent.core.urls import mask_credentials
 
 
@@ -69,4 +70,6 @@ class ToolMissing(SlipwayError):
     """A required program is not installed."""
 
     def __init__(self, name: str) -> None:
-        super().__init__(f"the program {name} was not found", hint=f"install {name} and try again")
+        package = find_debian_package(name)
+        hint = f"Install it with: apt install {package}" if package else f"Install {name}."
+        super().__init__(f"the program {name} was not found", hint=hint)

@@ -1,34 +1,68 @@
-"""The Debian package `slipway-admin`: the command `slipway` of an administrator's computer."""
+"""The Debian package `slipway-admin`, which installs the workstation's `slipway` command."""
 
 from __future__ import annotations
 
+import argparse
+import os
 from pathlib import Path
 
 from agent import __version__
+from agent.__main__ import make_parser as make_node_parser
 from agent.core.command import run
 from agent.core.template import render_tree
-from image.admin.parser import USAGE
-from image.packaging.deb import MAINTAINER, make_deb
-from image.packaging.manpages import Entry, Page, write_page
+from image.admin.parser import INSTALLER, USAGE, make_parser
+from image.media import inspect_iso, prepare
+from image.packaging.deb import MAINTAINER, MANUAL, make_deb
+from image.packaging.manpages import Entry, Page, commands_of, make_entries, write_page
+from image.serve import cli as serve
+from installer.__main__ import make_parser as make_installer_parser
 
-SUMMARY = "makes hypervisor clusters of blank computers"
+SUMMARY = "install servers as a highly available hypervisor cluster"
+PYTHON_PACKAGE = "usr/lib/python3/dist-packages/slipway"
 
 
 def administrator_package_file(folder: Path) -> Path:
-    """The package's path in the folder that it was made in."""
+    """Return the path of the package in the directory where it is built."""
     return folder / f"slipway-admin_{__version__}_all.deb"
 
 
 def make_administrator_package(top: Path, wheel: Path, folder: Path) -> None:
-    """Write folder/slipway-admin_VERSION_all.deb, with what is in the Python package."""
+    """Repackage the wheel as `folder`/slipway-admin_VERSION_all.deb."""
     tree = folder / "tree"
-    # PyPI's package `installer`, which is not in this folder. The layout is that of Debian.
+    # This is PyPI's `installer`: the working directory keeps Slipway's own from shadowing it.
     install = ["python3", "-m", "installer", "--no-compile-bytecode", "--destdir"]
     run([*install, tree, wheel], cwd=folder, env={"DEB_PYTHON_INSTALL_LAYOUT": "deb"})
-    # By it pip would know which files to remove, and they are dpkg's.
+    # Without RECORD, pip cannot uninstall files that belong to dpkg.
     for record in tree.rglob("RECORD"):
         record.unlink()
     render_tree("administrator", tree, version=__version__, maintainer=MAINTAINER)
-    usage = USAGE.removeprefix("usage: ").rstrip()
-    write_page(Page("slipway", SUMMARY, (Entry("slipway", usage, "", ()),)), (), tree, __version__)
+    _link_manual(tree)
+    _write_man_page(tree)
     make_deb(tree, top, administrator_package_file(folder))
+
+
+def make_command_parsers() -> dict[str, argparse.ArgumentParser]:
+    """Return the parser of every workstation command, by command name."""
+    media = argparse.ArgumentParser(prog="slipway")
+    commands = media.add_subparsers()
+    for module in (prepare, inspect_iso, serve):
+        module.add_parser(commands)
+    programs = (make_parser(), media, make_node_parser("kit"))
+    parsers = {name: parser for x in programs for name, _, parser in commands_of(x)}
+    installer = commands_of(make_installer_parser("slipway"))
+    return parsers | {name: parser for name, _, parser in installer if name in INSTALLER}
+
+
+def _link_manual(tree: Path) -> None:
+    """Link to the wheel's copy, which `slipway init` and `slipway build` need in its place."""
+    documents = tree / "usr/share/doc/slipway-admin"
+    documents.mkdir(parents=True)
+    for name in MANUAL:
+        (documents / name).symlink_to(os.path.relpath(tree / PYTHON_PACKAGE / name, documents))
+
+
+def _write_man_page(tree: Path) -> None:
+    overview = Entry("slipway", USAGE.removeprefix("usage: ").rstrip(), "", ())
+    parsers = sorted(make_command_parsers().items())
+    entries = (entry for _, parser in parsers for entry in make_entries(parser))
+    write_page(Page("slipway", SUMMARY, (overview, *entries)), (), tree, __version__)

@@ -1,21 +1,91 @@
-"""The command line of the workstation's `slipway`."""
+"""The command line of the workstation's `slipway`.
+
+The overview and the commands that build.sh runs need no third-party library, so their help works
+on any workstation.
+"""
+
+from __future__ import annotations
+
+import argparse
+from pathlib import Path
 
 from agent import __version__
+from agent.core.cli_help import add_command
+from image.admin import init
+from image.tryout import cli as tryout
 
-USAGE = f"""usage: slipway COMMAND [--help]
+INSTALLER = ("validate", "plan", "match", "schema", "inventory")
+IMAGE = ("prepare", "inspect", "serve")
+# build.sh runs these, because they need root or its Debian 13 tools tree.
+BUILD = ("build", "try", "clean")
+USAGE = f"""usage: slipway COMMAND [OPTIONS]
 
-  build [--out FOLDER]    build the installation medium and the netboot files, into out/
-  try [--nodes N] ...     install it on emulated computers, and wait until they are ready
-  prepare ISO ...         put answers into a medium
-  inspect ISO             say what is in one
-  serve --site FILE ...   feed netboot files and answers to the computers of a site
+Slipway {__version__} installs servers as one highly available hypervisor cluster.
+These are the workstation's commands; nodes have their own.
+
+Write and check configuration:
+  init answer|site        write a commented answer file or site file
   validate FILE           check an answer file
-  plan --answer FILE ...  print what an installation would do
-  match KIND KEY=GLOB     print the disks or NICs that a filter matches
+  plan FILE               show what an installation would do
+  match KIND KEY=GLOB     list the disks or NICs that a filter matches
+  inventory               print this host's hardware as JSON
   schema                  print the JSON Schema of the answer file
-  inventory               print what this computer is made of
-  kit NAME --nodes ...    make what blank computers need to become one cluster
+  kit NAME --nodes ...    create the CA and join tokens of a new cluster
 
-Slipway {__version__}. `build` and `try` need Debian 12 or 13. They and `serve` ask for root by
-themselves.
+Build and install:
+  build [--out FOLDER]    build the ISO image and the netboot files into out/
+  try [--nodes N]         install the ISO image on emulated servers
+  prepare ISO ...         create an ISO image for an unattended installation
+  inspect ISO             show the contents of an ISO image
+  serve --site FILE       install servers over the network (PXE)
+  clean [--all]           delete the build's output, or its cache too
+
+'slipway COMMAND --help' describes a command and shows an example.
 """
+
+
+def add_build_parser(
+    commands: argparse._SubParsersAction[argparse.ArgumentParser],
+) -> argparse.ArgumentParser:
+    """Add `build` to the command line. The caller decides which function runs it."""
+    parser = add_command(
+        commands,
+        "build",
+        "build the ISO image and the netboot files",
+        "Build the ISO image, the netboot files and the package repository for upgrades. Unchanged "
+        "steps come from the cache. This needs Debian 12 or 13 and root, and calls sudo itself.",
+        "slipway build",
+        "slipway build --refresh",
+    )
+    parser.add_argument("--verbose", action="store_true", help="show the output of the build tools")
+    parser.add_argument(
+        "--refresh", action="store_true", help="use Debian's newest packages, for a new release"
+    )
+    return parser
+
+
+def make_parser() -> argparse.ArgumentParser:
+    """Return the parser for `init` and for the commands that build.sh runs."""
+    parser = argparse.ArgumentParser(prog="slipway")
+    commands = parser.add_subparsers(required=True, metavar="COMMAND")
+    init.add_parser(commands)
+    build, trial = add_build_parser(commands), tryout.add_parser(commands)
+    clean = add_command(
+        commands,
+        "clean",
+        "delete the build's output",
+        "Delete the ISO image, the packages, the netboot files and the repository of releases from "
+        "the output directory. Prepared images and the site's signing keys are kept.",
+        "slipway clean --all",
+    )
+    clean.add_argument("--all", action="store_true", help="also delete the build cache")
+    clean.add_argument("--yes", action="store_true", help="do not ask for confirmation")
+    for each in (build, trial):
+        each.add_argument(
+            "--mirror", metavar="URL", help="Debian mirror; default: the one that this host uses"
+        )
+    for each in (build, trial, clean):
+        each.add_argument(
+            "--out", type=Path, metavar="FOLDER", help="output directory; default: out"
+        )
+    return parser

@@ -14,7 +14,7 @@ from agent import __version__
 from agent.core.command import run
 
 # Everything that decides what the packages of a release contain.
-SOURCES = ("CHANGELOG.md", "agent", "config-templates", "image")
+SOURCES = ("CHANGELOG.md", "README.md", "agent", "config-templates", "docs", "examples", "image")
 
 
 def compose_version(source_date: int, archive_date: int, keys_date: int) -> str:

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import tomlkit
 
+from agent.core.cli_help import add_command
 from agent.core.errors import SlipwayError
 from image.media.iso_reader import FinishedIso, read_iso
 from installer.answers.load import load_answer
@@ -26,8 +27,14 @@ ANSWER_FILE, SOURCE_FILE, PROGRAM = (
 
 def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     """Add `inspect` to the command line."""
-    parser = commands.add_parser("inspect", help="show what an ISO holds and was prepared with")
-    parser.add_argument("iso", type=Path, metavar="ISO")
+    parser = add_command(
+        commands,
+        "inspect",
+        "show the contents of an ISO image",
+        "Show an ISO image's version, boot menu and files, and what 'slipway prepare' added to it.",
+        "slipway inspect node1.iso",
+    )
+    parser.add_argument("iso", type=Path, metavar="ISO", help="a Slipway ISO image")
     parser.add_argument("--show-secrets", action="store_true", help="show passwords and tokens")
     parser.set_defaults(function=_run)
 

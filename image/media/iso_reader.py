@@ -77,7 +77,7 @@ def read_iso(path: Path) -> FinishedIso:
     ours = f"/{FILE_NAMES[NODE_IMAGE]}" in files and any(x.startswith(MARKER) for x in files)
     if not (ours and volume and made):
         raise SlipwayError(
-            "this is not a Slipway ISO", where=str(path), hint="Build one with ./build.sh"
+            "this is not a Slipway ISO", where=str(path), hint="Build one with: slipway build"
         )
     return FinishedIso(
         path,

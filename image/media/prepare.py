@@ -17,6 +17,7 @@ from tempfile import TemporaryDirectory
 from pydantic import SecretStr
 
 from agent.core.bounded import TooLarge, read_bounded
+from agent.core.cli_help import add_command
 from agent.core.command import run
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.template import render
@@ -69,16 +70,30 @@ class Prepared:
 
 def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     """Add `prepare` to the command line."""
-    parser = commands.add_parser("prepare", help="put an answer file, or its address, on an ISO")
-    parser.add_argument("iso", type=Path, metavar="ISO", help="a built ISO; it stays as it is")
-    where = parser.add_mutually_exclusive_group(required=True)
-    where.add_argument("--answer", type=Path, metavar="FILE", help="the answer file itself")
-    where.add_argument("--fetch", metavar="URL", help="the https address to ask for it")
-    where.add_argument("--label", help="the label of the volume that it is on")
-    parser.add_argument("--fingerprint", help="SHA-256 of the server's certificate")
-    parser.add_argument("--token", help="what the server wants to see")
-    parser.add_argument("--first-boot", type=Path, metavar="SCRIPT", help="run at the first boot")
-    parser.add_argument("--output", type=Path, metavar="FILE", help="default: ISO-prepared.iso")
+    parser = add_command(
+        commands,
+        "prepare",
+        "create an ISO image for an unattended installation",
+        "Copy an ISO image and add an answer file, or the location of one. Warning: a server that "
+        "boots from the copy erases the disks that the answer file selects.",
+        "slipway prepare slipway.iso --answer answer.toml --output node1.iso",
+        "slipway prepare slipway.iso --fetch https://answers.example.org/",
+    )
+    parser.add_argument("iso", type=Path, metavar="ISO", help="a built image; it is not changed")
+    source = parser.add_mutually_exclusive_group(required=True)
+    source.add_argument("--answer", type=Path, metavar="FILE", help="embed this answer file")
+    source.add_argument("--fetch", metavar="URL", help="fetch the answer file from this HTTPS URL")
+    source.add_argument("--label", help="read the answer file from the volume with this label")
+    parser.add_argument(
+        "--fingerprint", help="SHA-256 fingerprint of the answer server's certificate"
+    )
+    parser.add_argument("--token", help="bearer token sent to the answer server")
+    parser.add_argument(
+        "--first-boot", type=Path, metavar="SCRIPT", help="embed a script for the node's first boot"
+    )
+    parser.add_argument(
+        "--output", type=Path, metavar="FILE", help="the new image; default: ISO-prepared.iso"
+    )
     parser.set_defaults(function=_run)
 
 

@@ -15,11 +15,12 @@ from agent.upgrade.releases import ADDRESS, SITE_KEY
 from image.core.chroot import PUBLIC_ARCHIVE
 from image.core.debian_archive import package_names
 from image.core.site_keys import SiteKeys
-from image.packaging.deb import MAINTAINER, make_deb
+from image.packaging.deb import MAINTAINER, MANUAL, make_deb
 from image.packaging.manpages import write_pages
 from image.packaging.metapackage import Metapackage, make_metapackage
 
 LIBRARY = Path("usr/lib/slipway")
+DOCUMENTS = Path("usr/share/doc/slipway")
 # The page, where Cockpit looks for pages, and where it is in the checkout.
 PAGE, PAGE_SOURCES = Path("usr/share/cockpit/slipway"), Path("agent/page")
 # What of config-templates the node itself renders.
@@ -96,7 +97,17 @@ def make_package(
         render_tree("sources", tree, suite=load(stack).suite, archive=archive, security=security)
     _list_conffiles(tree)
     write_pages(tree, __version__)
+    _copy_manual(top, tree / DOCUMENTS)
     make_deb(tree, top, package_file(folder))
+
+
+def _copy_manual(top: Path, target: Path) -> None:
+    target.mkdir(parents=True)
+    for name in MANUAL:
+        if (top / name).is_dir():
+            shutil.copytree(top / name, target / name)
+        else:
+            shutil.copy(top / name, target)
 
 
 def _list_conffiles(tree: Path) -> None:

@@ -12,6 +12,9 @@ from image.core.changelog import newest_release
 from image.packaging.manpages import FOLDER
 
 MAINTAINER = "The Slipway developers <slipway@example.org>"
+# The manual keeps the layout of the checkout, so that its links work. It is not compressed, so
+# that grep can search it.
+MANUAL = ("README.md", "CHANGELOG.md", "docs", "examples")
 
 
 def make_deb(tree: Path, top: Path, file: Path) -> None:

@@ -23,6 +23,7 @@ class Entry:
     usage: str
     description: str
     arguments: tuple[tuple[str, str], ...]
+    examples: str = ""
 
 
 @dataclass(frozen=True)
@@ -53,7 +54,7 @@ def pages_of(parser: argparse.ArgumentParser) -> Iterator[Page]:
     """The pages of a command line with commands."""
     yield Page(parser.prog, parser.description or "", (_entry(parser),))
     for name, summary, command in commands_of(parser):
-        yield Page(f"{parser.prog}-{name}", summary, tuple(_entries(command)))
+        yield Page(f"{parser.prog}-{name}", summary, tuple(make_entries(command)))
 
 
 def commands_of(
@@ -67,10 +68,11 @@ def commands_of(
                 yield name, summary, action.choices[name]
 
 
-def _entries(parser: argparse.ArgumentParser) -> Iterator[Entry]:
+def make_entries(parser: argparse.ArgumentParser) -> Iterator[Entry]:
+    """Yield the entry of a command, then those of its subcommands."""
     yield _entry(parser)
     for _, _, action in commands_of(parser):
-        yield from _entries(action)
+        yield from make_entries(action)
 
 
 def _entry(parser: argparse.ArgumentParser) -> Entry:
@@ -83,7 +85,8 @@ def _entry(parser: argparse.ArgumentParser) -> Entry:
         if not isinstance(action, argparse._SubParsersAction | argparse._HelpAction)
     )
     commands = tuple((name, summary) for name, summary, _ in commands_of(parser))
-    return Entry(parser.prog, usage, parser.description or "", (*arguments, *commands))
+    description, examples = parser.description or "", parser.epilog or ""
+    return Entry(parser.prog, usage, description, (*arguments, *commands), examples)
 
 
 def _invocation(action: argparse.Action) -> str:
@@ -94,5 +97,6 @@ def _invocation(action: argparse.Action) -> str:
 
 
 def _meaning(action: argparse.Action) -> str:
-    words = (action.help or "") % {"default": action.default, "prog": ""}
+    choices = ", ".join(map(str, action.choices or ()))
+    words = (action.help or "") % {"default": action.default, "choices": choices, "prog": ""}
     return words if words != argparse.SUPPRESS else ""

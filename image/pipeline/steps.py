@@ -27,6 +27,7 @@ from image.core.site_keys import SiteKeys
 from image.core.version import compose_version, read_source_date
 from image.media import iso, netboot
 from image.packaging import agent_deb, repository
+from image.packaging.deb import MANUAL
 from image.rootfs import base, debian_template, live, node, zfs
 from installer.core import medium
 
@@ -141,6 +142,7 @@ class Steps:
         inputs = {
             "version": version,
             "agent": digest_of([self.top / "agent"], self.top),
+            "manual": digest_of([self.top / name for name in MANUAL], self.top),
             "stack": file_sha256(self.stack_file),
             "keys": self.keys.packages.read_text() + self.keys.certificate.read_text(),
             "templates": _templates(

@@ -38,9 +38,10 @@ REMOVED = (
     "etc/init.d/*",
     "etc/rc?.d/*",
 )
-# Kernel and initrd lie on the medium already and are copied from there: 55 MB of a 235 MB image.
-# Debian's manual pages stay out, Slipway's own do not.
+# The tree's dpkg configuration excludes documentation. These options let Slipway's own through.
 MANUAL = "--path-include=/usr/share/man*"
+DOCUMENTS = "--path-include=/usr/share/doc/slipway/*"
+# The installer copies the kernel and the initrd from the ISO image, which saves 55 of 235 MB.
 EXCLUDED = ("boot/vmlinuz*", "boot/initrd*", "proc/*", "sys/*", "dev/*", "run/*")
 
 
@@ -88,7 +89,7 @@ def install(deb: Path, root: Path, hear: Listener) -> None:
     """Install one package file in the tree."""
     shutil.copy(deb, root / "tmp" / deb.name)
     with system_mounts(root):
-        run_inside(root, ["dpkg", MANUAL, "--install", f"/tmp/{deb.name}"], on_line=hear)
+        run_inside(root, ["dpkg", MANUAL, DOCUMENTS, "--install", f"/tmp/{deb.name}"], on_line=hear)
 
 
 def use_public_archive(root: Path) -> None:

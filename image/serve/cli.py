@@ -8,6 +8,7 @@ import os
 import sys
 from pathlib import Path
 
+from agent.core.cli_help import add_command
 from agent.core.errors import SlipwayError
 
 SUDO = ("sudo", "--preserve-env=SLIPWAY_OUT", "--")
@@ -15,23 +16,59 @@ SUDO = ("sudo", "--preserve-env=SLIPWAY_OUT", "--")
 
 def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     """Add `serve` to the command line."""
-    parser = commands.add_parser("serve", help="feed netboot files and answers to computers")
-    parser.add_argument("--site", type=Path, required=True, metavar="FILE", help="the site file")
-    parser.set_defaults(function=_serve)
-    actions = parser.add_subparsers(metavar="[ACTION]")
-    actions.add_parser("validate", help="check the site file and stop").set_defaults(
-        function=_validate
+    parser = add_command(
+        commands,
+        "serve",
+        "install servers over the network (PXE)",
+        "Run the netboot server until Ctrl-C. It serves boot files, an answer file for each "
+        "server, and a web UI that shows the progress. It needs root, and calls sudo itself. "
+        "Warning: the selected disks of every approved server are erased.",
+        "slipway serve --site site.toml",
     )
-    render = actions.add_parser("render", help="show the answer that a machine would get")
-    render.add_argument("machine", metavar="MACHINE", help="hardware address or name")
+    parser.set_defaults(function=_serve, site=None, usage_error=parser.error)
+    actions = parser.add_subparsers(metavar="[ACTION]")
+    validate = add_command(
+        actions,
+        "validate",
+        "check the site file and exit",
+        "Check the site file, and the answer files that it produces for simulated servers.",
+        "slipway serve validate --site site.toml",
+    )
+    validate.set_defaults(function=_validate)
+    render = add_command(
+        actions,
+        "render",
+        "print the answer file that a server would get",
+        "Print the answer file that a server would get, with its secrets hidden. No address or "
+        "number is allocated.",
+        "slipway serve render db1 --site site.toml",
+    )
+    render.add_argument(
+        "machine", metavar="SERVER", help="a MAC address, an FQDN, or a name from [[machines]]"
+    )
     render.set_defaults(function=_render)
+    # argparse cannot require an option that may come before or after the action.
+    for each in (parser, validate, render):
+        each.add_argument(
+            "--site",
+            type=Path,
+            default=argparse.SUPPRESS,
+            metavar="FILE",
+            help="the site file (required); 'slipway init site' writes one",
+        )
 
 
-# What an action imports is installed where it runs, and not wherever this command line is read.
+def _require_site(options: argparse.Namespace) -> None:
+    if options.site is None:
+        options.usage_error("the following arguments are required: --site")
+
+
+# Actions import their libraries themselves, so that the parser works where those are missing.
 def _serve(options: argparse.Namespace) -> int:
     from image.serve.load_site import load_site
     from image.serve.server import serve
 
+    _require_site(options)
     _become_root()
     form = "%(asctime)s %(levelname)s %(message)s"
     logging.basicConfig(level=logging.INFO, format=form)
@@ -53,6 +90,7 @@ def _validate(options: argparse.Namespace) -> int:
     from image.serve.load_site import load_site, site_error
     from image.serve.trial import problems
 
+    _require_site(options)
     loaded = load_site(options.site)
     if found := problems(loaded):
         raise site_error(loaded.document.error(found), options.site)
@@ -65,6 +103,7 @@ def _render(options: argparse.Namespace) -> int:
     from image.serve.preview import preview
     from image.serve.server import STATE, state_folder
 
+    _require_site(options)
     loaded = load_site(options.site)
     rendered, matched = preview(loaded, state_folder(loaded) / STATE, options.machine)
     for kind, scope in (("group", matched.group), ("machine", matched.machine)):

@@ -159,6 +159,6 @@ def fill_tftp(tftp: Path, netboot: Path, http: str) -> None:
             raise SlipwayError(
                 f"cannot be read: {error.strerror}",
                 where=str(netboot / name),
-                hint="Build the netboot files with ./build.sh.",
+                hint="Build the netboot files with: slipway build",
             ) from None
     (tftp / "grub/grub.cfg").write_text(netboot_scripts.grub_first(http))

@@ -179,7 +179,7 @@ class MachineApi:
             raise SlipwayError(
                 f"cannot be read: {error.strerror}",
                 where=str(error.filename),
-                hint="Build the netboot files with ./build.sh.",
+                hint="Build the netboot files with: slipway build",
             ) from None
 
     def _parameters(self, decision: Decision) -> tuple[str, ...]:

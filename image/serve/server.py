@@ -60,7 +60,7 @@ def serve(loaded: LoadedSite) -> None:
             raise SlipwayError(
                 "there is no such folder",
                 where=str(folders.netboot),
-                hint="Build the netboot files with ./build.sh, or set server.netboot.",
+                hint="Set server.netboot, or build the netboot files with: slipway build",
             )
         store = Store(folders.state / STATE)
         stack.callback(store.close)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 from typing import get_args
 
+from agent.core.cli_help import add_command
 from agent.core.errors import SlipwayError
 from image.tryout.layouts import LAYOUTS
 from image.tryout.spec import FirmwareName
@@ -14,7 +15,15 @@ def add_parser(
     commands: argparse._SubParsersAction[argparse.ArgumentParser],
 ) -> argparse.ArgumentParser:
     """Add `try` to the command line. The caller decides which function runs it."""
-    parser = commands.add_parser("try", help="install the ISO image on emulated servers")
+    parser = add_command(
+        commands,
+        "try",
+        "install the ISO image on emulated servers",
+        "Build the ISO image if needed, install it on QEMU VMs, and wait until the nodes are "
+        "ready. This needs Debian 12 or 13 and root, and calls sudo itself.",
+        "slipway try --keep",
+        "slipway try --nodes 3",
+    )
     parser.add_argument(
         "--layout",
         choices=LAYOUTS,

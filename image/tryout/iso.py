@@ -17,7 +17,9 @@ def newest() -> Path:
     """The ISO that was built last. Raises SlipwayError when there is none."""
     images = sorted(OUT.glob("slipway-*-amd64.iso"), key=lambda path: path.stat().st_mtime)
     if not images:
-        raise SlipwayError("there is no ISO", where=str(OUT), hint="run ./build.sh first")
+        raise SlipwayError(
+            "no ISO image was found", where=str(OUT), hint="Build one with: slipway build"
+        )
     return images[-1]
 
 

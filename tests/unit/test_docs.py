@@ -54,6 +54,8 @@ def understand(words, whole):
     program, *rest = words
     if program == "slipway" and rest and rest[0] in administrator.BUILD:
         build(rest, whole)
+    elif program == "slipway" and rest[:1] == ["init"]:
+        parse(administrator.make_parser(), rest, whole)
     elif program == "slipway":
         where = [x for x, commands in ON_ADMINISTRATORS if rest and rest[0] in commands]
         parse(PARSERS[(*where, "agent")[0]], rest, whole)

@@ -47,3 +47,13 @@ def test_debian_reads_its_changes(root: Path, tmp_path: Path) -> None:
     first_line = newest_release(TOP / "CHANGELOG.md").changes.partition("\n")[0]
     assert first_line in fields.stdout
     assert not fields.stderr
+
+
+def test_it_has_the_manual_and_the_examples(root: Path, tmp_path: Path) -> None:
+    for name in ("README.md", "docs", "examples"):
+        run(["diff", "--recursive", TOP / name, root / "usr/share/doc/slipway-admin" / name])
+    page = gzip.decompress((root / "usr/share/man/man8/slipway.8.gz").read_bytes()).decode()
+    assert "slipway init answer node1.toml" in page
+    env = {"PYTHONPATH": str(root / "usr/lib/python3/dist-packages")}
+    run([root / "usr/bin/slipway", "init"], cwd=tmp_path, env=env)
+    run([root / "usr/bin/slipway", "validate", "answer.toml"], cwd=tmp_path, env=env)

@@ -7,8 +7,10 @@ from pathlib import Path
 from agent import __version__
 from agent.__main__ import make_parser
 from agent.core.command import run
+from image.core.chroot import DPKG_OPTIONS
 from image.packaging.agent_deb import make_package, package_file
 from image.packaging.manpages import FOLDER, commands_of, write_pages
+from image.rootfs import node
 from tests.places import TOP
 
 
@@ -67,3 +69,18 @@ def test_completion_offers_what_the_command_line_has() -> None:
     }
     offered = run(["python3", "-m", "agent", "template"], env=asked, cwd=TOP).stdout
     assert offered.split() == ["--wanted"]
+
+
+def test_the_manual_passes_the_filters_of_the_node_image(tmp_path, quick_packages):
+    make_package(TOP, TOP / "image/stacks/kvm-ha.toml", tmp_path)
+    # Without its scripts, the package can be unpacked into an empty root.
+    run(["dpkg-deb", "--raw-extract", package_file(tmp_path), tmp_path / "tree"])
+    for script in (tmp_path / "tree/DEBIAN").glob("p*"):
+        script.unlink()
+    run(["dpkg-deb", "--build", "-Znone", tmp_path / "tree", tmp_path / "plain.deb"])
+    root = tmp_path / "root"
+    (root / "var/lib/dpkg").mkdir(parents=True)
+    filters = [*(f"--{option}" for option in DPKG_OPTIONS), node.MANUAL, node.DOCUMENTS]
+    run(["dpkg", f"--root={root}", *filters, "--force-depends", "--unpack", tmp_path / "plain.deb"])
+    for name in ("README.md", "docs", "examples"):
+        run(["diff", "--recursive", TOP / name, root / "usr/share/doc/slipway" / name])

@@ -53,7 +53,7 @@ def test_where_machines_find_it(tmp_path, lines, http, https, static) -> None:
 
 
 def test_without_netboot_files_it_says_how_to_get_them(tmp_path: Path) -> None:
-    with pytest.raises(SlipwayError, match="gone: there is no such folder\n.*build.sh"):
+    with pytest.raises(SlipwayError, match="gone: there is no such folder\n.*slipway build"):
         server.serve(loaded(tmp_path, 'address = "127.0.0.1"\nnetboot = "gone"'))
     with pytest.raises(SlipwayError, match="undionly.kpxe: cannot be read"):
         front.fill_tftp(tmp_path / "run/tftp", tmp_path, "http://192.0.2.1")

@@ -1,0 +1,32 @@
+"""One layout for the `--help` of every command: a description, the options, then examples."""
+
+from __future__ import annotations
+
+import argparse
+import textwrap
+
+WIDTH = 78
+
+
+def add_command(
+    commands: argparse._SubParsersAction[argparse.ArgumentParser],
+    name: str,
+    summary: str,
+    description: str,
+    *examples: str,
+) -> argparse.ArgumentParser:
+    """Add a command and return its parser.
+
+    Args:
+        summary: The command's line in the list of commands.
+        description: Complete sentences for the command's own help; they are wrapped here.
+        examples: Complete command lines, which are never wrapped.
+    """
+    heading = "examples:" if len(examples) > 1 else "example:"
+    return commands.add_parser(
+        name,
+        help=summary,
+        description=textwrap.fill(description, WIDTH, break_on_hyphens=False),
+        epilog="\n  ".join((heading, *examples)),
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+    )
