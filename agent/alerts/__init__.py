@@ -1,1 +1,1 @@
-"""People are told what is wrong, once."""
+"""Alert notifications by mail and webhook, sent once for each change of a problem."""

@@ -10,7 +10,7 @@ PATH = Path("/etc/aliases")
 
 
 def expand_recipients(recipients: Iterable[str], fqdn: str) -> tuple[list[str], list[str]]:
-    """The addresses on other hosts, and the users of this node, that get the mail."""
+    """Return the remote addresses and the local users that receive the mail."""
     aliases = _read_aliases()
     remote, local = [], []
     seen, waiting = set(), list(recipients)
@@ -36,5 +36,5 @@ def _read_aliases() -> dict[str, list[str]]:
     # A line that starts with white space continues the previous one.
     lines = re.sub(r"\n[ \t]+", " ", re.sub(r"#.*", "", text)).splitlines()
     entries = (line.partition(":") for line in lines)
-    found = {name.strip(): re.findall(r"[^\s,]+", targets) for name, _, targets in entries}
-    return {name: targets for name, targets in found.items() if targets}
+    aliases = {name.strip(): re.findall(r"[^\s,]+", targets) for name, _, targets in entries}
+    return {name: targets for name, targets in aliases.items() if targets}

@@ -1,4 +1,4 @@
-"""The channels as a whole: applying their settings, and checking that they deliver."""
+"""Applies the notification settings, and checks that the channels deliver."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from agent.node import config
 
 
 def configure_mailer(chosen: Settings) -> None:
-    """Give dma these settings, also for mail that already waits. Raises SlipwayError, OSError."""
+    """Apply the settings to dma, including its queued mail. Raises SlipwayError, OSError."""
     if mail.configure(chosen, config.load().fqdn):
         spool.stop_retries()
 
 
 def check_delivery(_before: Health, _now: float) -> Delivery:
-    """What this node has not delivered. Raises OSError."""
+    """Report the notifications that this node has not delivered. Raises OSError."""
     chosen, errors = settings.read()
     return Delivery(
         backlogs=Outbox().backlogs(),

@@ -1,4 +1,4 @@
-"""The ways in which a channel can fail that concern one message only.
+"""Delivery errors that concern a single message.
 
 Every other error means that the channel is unavailable, and that the message must wait.
 """
@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from agent.core.errors import Retry, SlipwayError
 
-# The most characters of a server's reply that are shown.
+# Server replies are truncated to this many characters.
 REPLY_LENGTH = 300
 
 

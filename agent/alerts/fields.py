@@ -1,6 +1,6 @@
-"""The values that alert settings may have, in the answer file and on a node alike.
+"""Validators for alert settings, shared by the answer file and the node.
 
-Each check returns its value or raises PydanticCustomError.
+Each validator returns its value or raises PydanticCustomError.
 """
 
 from __future__ import annotations
@@ -22,14 +22,18 @@ WebhookFormat = Literal[
 
 
 def check_recipient(value: str) -> str:
-    """An address or a local user; never what a mail system takes for an option, file or program."""
+    """Accept an address or a local user, but nothing that a mailer reads as an option, a file or a
+    program.
+    """
     if not (value.isprintable() and re.fullmatch(r"[^\s,|/-][^\s,|]*", value)):
         raise refuse('an e-mail address without "," or "|" that does not start with "-" or "/"')
     return value
 
 
 def check_sender(value: str) -> str:
-    """An address that is valid in the SMTP envelope and in dma.conf, where "#" starts a comment."""
+    """Accept an address that is valid in the SMTP envelope and in dma.conf, where "#" starts a
+    comment.
+    """
     if not re.fullmatch(r"\w[\w.+='-]{0,63}@[A-Za-z0-9][A-Za-z0-9.-]{0,252}", value, re.ASCII):
         raise refuse('an e-mail address, like "alerts@example.com"')
     return value
@@ -53,27 +57,27 @@ def split_smarthost(value: str) -> tuple[str, int]:
 
 
 def check_smarthost(value: str) -> str:
-    """A mail server, with or without a port."""
+    """Accept a mail server, with or without a port."""
     split_smarthost(value)
     return value
 
 
 def check_user(value: str) -> str:
-    """A user name that fits dma's auth.conf."""
+    """Accept a user name that can be written to dma's auth.conf."""
     if not re.fullmatch(r"[^|\s]+", value):
         raise refuse('a user name without spaces or "|"')
     return value
 
 
 def check_password(value: str) -> str:
-    """A password that fits dma's auth.conf."""
+    """Accept a password that can be written to dma's auth.conf."""
     if re.search(r"[\r\n\0]", value):
         raise refuse("one line of text")
     return value
 
 
 def check_url(value: str) -> str:
-    """The URL of a webhook or a heartbeat."""
+    """Accept the HTTP or HTTPS URL of a webhook or a heartbeat."""
     with suppress(ValueError):
         parts = urlsplit(value)
         if re.fullmatch(r"https?://[!-~]+", value) and parts.hostname and parts.port != 0:

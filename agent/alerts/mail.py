@@ -1,4 +1,4 @@
-"""Mail, with the node's own sendmail: dma keeps what it cannot deliver yet."""
+"""Sends mail through the node's sendmail (dma), which queues what it cannot deliver yet."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def send(letter: Letter, settings: Settings) -> None:
 
 
 def compose(letter: Letter, recipients: Sequence[str], sender: str) -> EmailMessage:
-    """The message as mail. Without a sender, sendmail adds its own."""
+    """Build the email for a notification. If `sender` is empty, sendmail adds its own."""
     message = EmailMessage()
     # "=?" would start an encoded word, which can hide a line break.
     message["Subject"] = one_line(letter.title).replace("=?", "= ?")
@@ -44,12 +44,12 @@ def compose(letter: Letter, recipients: Sequence[str], sender: str) -> EmailMess
 
 
 def identify(letter: Letter) -> str:
-    """The unique part of the Message-ID. It stays the same when a delivery is repeated."""
+    """Return the unique part of the Message-ID, which stays the same when a delivery is retried."""
     return hashlib.sha256(letter.model_dump_json().encode()).hexdigest()[:24]
 
 
 def texts(settings: Settings, name: str) -> dict[str, str]:
-    """dma's files. name: the node's full one, by which it greets other servers."""
+    """Render dma's configuration files. `name` is the FQDN that the node sends in EHLO."""
     host, port = split_smarthost(settings.smarthost) if settings.smarthost else ("", SMTP_PORT)
     values = {
         "name": name,
@@ -61,17 +61,17 @@ def texts(settings: Settings, name: str) -> dict[str, str]:
         "password": settings.smarthost_password,
         "smtps": port == SMTPS,
     }
-    return {each: render(f"agent/etc/dma/{each}", **values) for each in ("dma.conf", "auth.conf")}
+    return {file_name: render(f"agent/etc/dma/{file_name}", **values) for file_name in ("dma.conf", "auth.conf")}
 
 
 def configure(settings: Settings, name: str, folder: Path = FOLDER) -> bool:
     """Write dma's files where they differ, and return whether any did. Raises OSError."""
     changed = False
-    for each, text in texts(settings, name).items():
-        path = folder / each
+    for file_name, text in texts(settings, name).items():
+        path = folder / file_name
         if folder.exists() and (not path.exists() or path.read_bytes() != text.encode()):
             write_atomically(path, text, mode=0o640)
-            # dma is not root when it reads them.
+            # dma drops its root privileges before it reads these files.
             shutil.chown(path, group="mail")
             changed = True
     return changed

@@ -1,4 +1,8 @@
-"""What was told, where the next one who speaks finds it: in the CIB, or on a node that is alone."""
+"""Stores active alerts and silences.
+
+A cluster keeps them in the CIB, so that the next notifier repeats nothing. A standalone node, or
+one without quorum, keeps them in files.
+"""
 
 from __future__ import annotations
 
@@ -28,58 +32,62 @@ log = logging.getLogger(__name__)
 
 
 class Store(Protocol):
-    """A place for texts; the CIB is one."""
+    """A key-value store of strings, such as the CIB."""
 
     def texts(self) -> dict[str, str]:
-        """All texts by name."""
+        """Return all records by name."""
 
     def replace(self, name: str, text: str) -> None:
-        """Write a text, new or not."""
+        """Create or overwrite a record."""
 
 
 @dataclass(frozen=True)
 class Files:
-    """The texts of a node that speaks for itself."""
+    """The record store of a node that sends its own notifications."""
 
     folder: Path = FOLDER
 
     def texts(self) -> dict[str, str]:
-        """All texts by name."""
+        """Return all records by name."""
         paths = [self.folder / name for name in (KNOWN, SILENCES)]
         return {path.name: path.read_text(errors="replace") for path in paths if path.exists()}
 
     def replace(self, name: str, text: str) -> None:
-        """Write a text, new or not. Raises OSError."""
+        """Create or overwrite a record. Raises OSError."""
         write_atomically(self.folder / name, text)
 
     def compare_and_swap(self, name: str, expected: str | None, text: str) -> bool:
-        """Write a text only if it is still the expected one, as in the CIB. Raises OSError."""
+        """Write a record only if it still has the expected value. Raises OSError."""
         with locked(self.folder / "lock"):
             if matches := self.texts().get(name) == expected:
                 self.replace(name, text)
         return matches
 
     def clear(self) -> None:
-        """Forget all."""
+        """Delete the records of active alerts and silences."""
         for name in (KNOWN, SILENCES):
             (self.folder / name).unlink(missing_ok=True)
 
 
 def store() -> Cib | Files:
-    """Where this node looks now. Raises SlipwayError."""
+    """Return the CIB if this node has quorum, and otherwise its files. Raises SlipwayError."""
     return Cib() if local.configured() and has_quorum() else Files()
 
 
 def writable_store() -> Cib | Files:
-    """Where a user's change is kept. Raises NoQuorumError, since the cluster would revert it."""
-    place = store()
-    if isinstance(place, Files) and local.configured():
+    """Return the store for a user's change.
+
+    Raises:
+        NoQuorumError: The node has no quorum, so the cluster would revert the change.
+    """
+    target = store()
+    if isinstance(target, Files) and local.configured():
         raise NoQuorumError
-    return place
+    return target
 
 
 def recall(texts: Mapping[str, str]) -> Memory:
-    """What they say. A damaged record counts as empty: alerts are repeated rather than lost."""
+    """Parse the alert state. A damaged record counts as empty, so alerts are repeated, not lost."""
     return Memory(known=_parse(_KNOWN, texts, KNOWN), silences=_parse(_SILENCES, texts, SILENCES))
 
 
@@ -92,7 +100,10 @@ def _parse(kind: TypeAdapter[dict[str, T]], texts: Mapping[str, str], name: str)
 
 
 def set_silence(place: Cib | Files, name: str, end: float | None, now: float) -> None:
-    """Begin a silence, or end it with None, and drop expired ones. Raises SlipwayError, OSError."""
+    """Set a silence, or remove it if `end` is None. Expired silences are removed as well.
+
+    Raises SlipwayError, OSError.
+    """
     while True:
         texts = place.texts()
         silences = {**recall(texts).silences, name: end or now}
@@ -102,8 +113,9 @@ def set_silence(place: Cib | Files, name: str, end: float | None, now: float) ->
 
 
 def keep(place: Store, before: Memory, after: Memory) -> None:
-    """Write what has changed: each write in the CIB is one on every member. Raises SlipwayError,
-    OSError.
+    """Write only the changed records, because every CIB write is replicated to all members.
+
+    Raises SlipwayError, OSError.
     """
     if after.known != before.known:
         place.replace(KNOWN, _KNOWN.dump_json(dict(after.known)).decode())
@@ -112,5 +124,5 @@ def keep(place: Store, before: Memory, after: Memory) -> None:
 
 
 def joined(ours: Memory, cluster: Memory) -> Memory:
-    """What this node told while it was alone, and what the cluster has told."""
+    """Add the alerts that this node sent while it was isolated to the cluster's alert state."""
     return cluster.model_copy(update={"known": {**ours.known, **cluster.known}})

@@ -1,4 +1,4 @@
-"""What was told, and what is to be told. Times are seconds since 1970."""
+"""Data types for alert state and notifications. Times are Unix timestamps."""
 
 from __future__ import annotations
 
@@ -9,8 +9,12 @@ from agent.overview.model import Level, Problem
 
 
 class Known(Tolerant):
-    """A problem that lasts. level: the worst that was told; since: when it was first seen; told:
-    when people last heard of it, None when they have not, because it is silenced.
+    """An active alert.
+
+    Attributes:
+        level: The level in the latest notification.
+        since: When the problem was first seen.
+        told: When the latest notification was sent; None if a silence has prevented it.
     """
 
     level: Level
@@ -21,14 +25,26 @@ class Known(Tolerant):
 
 
 class Memory(Tolerant):
-    """All that lasts, by the problems' names, and until when each name is silenced."""
+    """The alert state.
+
+    Attributes:
+        known: Active alerts by problem name.
+        silences: The expiry time of each silence, by problem name or prefix.
+    """
 
     known: Mapping[str, Known] = {}
     silences: Mapping[str, float] = {}
 
 
 class Message(Tolerant):
-    """What has changed, in one message. ended: with the time at which it began."""
+    """The changes that one notification reports.
+
+    Attributes:
+        begun: New problems.
+        worse: Problems whose level has risen.
+        lasting: Unchanged problems whose daily reminder is due.
+        ended: Resolved alerts.
+    """
 
     begun: tuple[Problem, ...] = ()
     worse: tuple[Problem, ...] = ()
@@ -40,7 +56,12 @@ class Message(Tolerant):
 
 
 class Letter(Tolerant):
-    """A message as people get it. level: of the worst that is new; time: when it was written."""
+    """A formatted notification.
+
+    Attributes:
+        level: The highest level among the unresolved problems that it reports.
+        time: When the notification was created.
+    """
 
     title: str
     text: str

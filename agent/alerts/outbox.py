@@ -1,7 +1,9 @@
-"""Messages that wait for delivery, in files that survive a reboot.
+"""A persistent queue of notifications that have not been delivered yet.
 
-TIME-CHANNEL is a waiting message; CHANNEL.failure exists from a failed delivery until the next
-successful one; rejected/ has the messages that were set aside.
+Files in the outbox:
+    TIME-CHANNEL: A queued message.
+    CHANNEL.failure: Exists from a failed delivery until the next successful one.
+    rejected/: Messages that were set aside as undeliverable.
 """
 
 from __future__ import annotations
@@ -39,7 +41,12 @@ log = logging.getLogger(__name__)
 
 
 class Failure(Tolerant):
-    """since: the time of the first message that failed; attempts: failures since then."""
+    """A series of failed deliveries on one channel.
+
+    Attributes:
+        since: The time of the first message that failed.
+        attempts: The number of failures since then.
+    """
 
     since: float
     error: str
@@ -47,7 +54,7 @@ class Failure(Tolerant):
 
 
 class RejectedLetter(Tolerant):
-    """A message that was set aside. content: its file as it was in the outbox."""
+    """An undeliverable message. `content` is the text of its outbox file."""
 
     error: str
     content: str
@@ -55,7 +62,7 @@ class RejectedLetter(Tolerant):
 
 @dataclass(frozen=True)
 class Outbox:
-    """A folder with a file for each message and channel."""
+    """A directory with one file for each message and channel."""
 
     folder: Path = FOLDER
 
@@ -66,7 +73,7 @@ class Outbox:
             write_atomically(path, letter.model_dump_json(), mode=0o600)
 
     def flush(self, ways: Mapping[str, Send]) -> None:
-        """Send what waits, the oldest first. A channel's failure never affects another."""
+        """Send the queued messages, oldest first. A channel's failure never affects another."""
         for channel in dict.fromkeys((*ways, *CHANNELS)):
             queue = _Queue(self.folder, channel)
             try:
@@ -79,11 +86,14 @@ class Outbox:
 
     def backlogs(self) -> tuple[Backlog, ...]:
         """The state of each channel that has undelivered messages. Raises OSError."""
-        found = (_Queue(self.folder, channel).backlog() for channel in CHANNELS)
-        return tuple(each for each in found if each.since is not None or each.rejected is not None)
+        backlogs = (_Queue(self.folder, channel).backlog() for channel in CHANNELS)
+        return tuple(each for each in backlogs if each.since is not None or each.rejected is not None)
 
     def forget_failure(self, channel: str) -> None:
-        """Record that the channel works, or has other settings. Raises OSError."""
+        """Clear a channel's failure record after a success or a change of settings.
+
+        Raises OSError.
+        """
         _Queue(self.folder, channel).forget_failure()
 
 
@@ -120,7 +130,10 @@ class _Queue:
                 self._set_aside(waiting[0], error)
 
     def _probe(self, later: Sequence[Path], attempts: int, send: Send) -> bool:
-        """Now and then try one of the later messages, each in turn. True if it left the queue."""
+        """Try one of the later messages, in turn, after every `PROBE_AFTER` failures.
+
+        Returns True if that message was delivered.
+        """
         turn, rest = divmod(attempts, PROBE_AFTER)
         if rest or not later:
             return False
@@ -172,8 +185,8 @@ class _Queue:
 
     def backlog(self) -> Backlog:
         failure = self._read_failure()
-        times = [*map(_time_of, self._list(self.folder)), *([failure.since] if failure else [])]
-        found = Backlog(
+        times = [*map(_parse_time, self._list(self.folder)), *([failure.since] if failure else [])]
+        backlog = Backlog(
             channel=self.channel,
             since=min(times, default=None),
             error=failure.error if failure else "",
@@ -181,15 +194,15 @@ class _Queue:
         with suppress(IndexError, ValidationError):
             last = self._list(self._rejected)[-1]
             reason = RejectedLetter.model_validate_json(last.read_bytes()).error
-            return found.model_copy(update={"rejected": last.stat().st_mtime, "reason": reason})
-        return found
+            return backlog.model_copy(update={"rejected": last.stat().st_mtime, "reason": reason})
+        return backlog
 
     def forget_failure(self) -> None:
         self._failure.unlink(missing_ok=True)
 
     def _record_failure(self, path: Path, error: str) -> int:
         """Returns the number of failures since the last success."""
-        before = self._read_failure() or Failure(since=_time_of(path), error="", attempts=0)
+        before = self._read_failure() or Failure(since=_parse_time(path), error="", attempts=0)
         after = Failure(since=before.since, error=error, attempts=before.attempts + 1)
         write_atomically(self._failure, after.model_dump_json(), mode=0o600)
         return after.attempts
@@ -211,5 +224,5 @@ class _Queue:
         return self.folder / "rejected"
 
 
-def _time_of(path: Path) -> float:
+def _parse_time(path: Path) -> float:
     return float(path.name.partition("-")[0])

@@ -1,4 +1,4 @@
-"""The request that each kind of webhook receiver requires. Pure."""
+"""Builds the request that each kind of webhook receiver requires. Pure."""
 
 from __future__ import annotations
 
@@ -45,8 +45,8 @@ def detect_format(url: str) -> WebhookFormat:
     if _has_template(url):
         return "ntfy"
     parts = urlsplit(url)
-    place = f"{parts.hostname}{parts.path}"
-    return next((kind for kind, form in ADDRESSES.items() if re.fullmatch(form, place)), "generic")
+    address = f"{parts.hostname}{parts.path}"
+    return next((kind for kind, form in ADDRESSES.items() if re.fullmatch(form, address)), "generic")
 
 
 def build_payload(letter: Letter, url: str, kind: WebhookFormat = "auto") -> Payload:

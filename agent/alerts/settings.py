@@ -1,7 +1,7 @@
-"""Whom to tell, and how: the same on every member.
+"""Notification settings, which are the same on every member.
 
-Each node has them in a file. In a cluster they are in the CIB as well, encrypted for those who have
-Corosync's key: Pacemaker logs each change of the CIB.
+Each node has them in a file. A cluster also keeps them in the CIB, encrypted with a key derived
+from Corosync's, because Pacemaker logs every change of the CIB.
 """
 
 from __future__ import annotations
@@ -39,10 +39,15 @@ WebAddress = Annotated[str, _unless_empty(fields.check_url)]
 
 
 class Settings(BaseModel):
-    """mail: the recipients, of which root is an alias in /etc/aliases; sender: the address that
-    mail comes from; smarthost: HOST or HOST:PORT of the server that relays it, with the SHA-256 of
-    its certificate; webhook: the URL that gets each alert; heartbeat: the URL that is called while
-    nothing is critical. An empty string means that a setting is not used.
+    """Notification settings. An empty string disables a setting.
+
+    Attributes:
+        mail: The recipients. "root" is an alias in /etc/aliases.
+        sender: The sender address of mail.
+        smarthost: HOST or HOST:PORT of the mail relay.
+        smarthost_fingerprint: The SHA-256 fingerprint of the relay's certificate.
+        webhook: The URL that receives each notification.
+        heartbeat: The URL that is requested while no alert is critical.
     """
 
     model_config = ConfigDict(frozen=True, extra="ignore", hide_input_in_errors=True)
@@ -58,17 +63,17 @@ class Settings(BaseModel):
     heartbeat: WebAddress = ""
 
     def shown(self) -> dict[str, object]:
-        """The same for everybody's eyes."""
+        """Return the settings with their secrets masked."""
         hidden = {name: HIDDEN for name in SECRETS if getattr(self, name)}
         return self.model_dump(mode="json") | hidden
 
 
 def parse(text: str | bytes) -> Settings:
     """The settings in this JSON text. Raises SlipwayError when any of them is invalid."""
-    found, errors = salvage(text)
+    settings, errors = salvage(text)
     if errors:
         raise SlipwayError(f"the alert settings are invalid: {'; '.join(errors)}")
-    return found
+    return settings
 
 
 def salvage(text: str | bytes) -> tuple[Settings, tuple[str, ...]]:
@@ -85,11 +90,11 @@ def salvage(text: str | bytes) -> tuple[Settings, tuple[str, ...]]:
     try:
         return Settings.model_validate(given), ()
     except ValidationError as error:
-        wrong = {each["loc"]: each["msg"] for each in error.errors(include_input=False)}
-    valid = {name: value for name, value in given.items() if (name,) not in wrong}
+        invalid = {each["loc"]: each["msg"] for each in error.errors(include_input=False)}
+    valid = {name: value for name, value in given.items() if (name,) not in invalid}
     if "mail" in valid:
-        valid["mail"] = [x for index, x in enumerate(valid["mail"]) if ("mail", index) not in wrong]
-    errors = (f"{str(place[0]).replace('_', '-')}: {why}" for place, why in wrong.items())
+        valid["mail"] = [x for index, x in enumerate(valid["mail"]) if ("mail", index) not in invalid]
+    errors = (f"{str(location[0]).replace('_', '-')}: {why}" for location, why in invalid.items())
     return Settings.model_validate(valid), tuple(errors)
 
 
@@ -103,29 +108,31 @@ def read(path: Path = ALERTS) -> tuple[Settings, tuple[str, ...]]:
 
 def load(path: Path = ALERTS) -> Settings:
     """This node's settings; invalid ones have their defaults. Raises OSError."""
-    found, errors = read(path)
+    settings, errors = read(path)
     if errors:
         log.warning("%s has invalid settings, which are ignored: %s", path, "; ".join(errors))
-    return found
+    return settings
 
 
 def save(settings: Settings, path: Path = ALERTS) -> None:
-    """Make them those of this node. Raises OSError."""
+    """Write this node's settings file. Raises OSError."""
     write_atomically(path, settings.model_dump_json(indent=2) + "\n", mode=0o600)
 
 
 def agree(texts: Mapping[str, str], key: Fernet, path: Path = ALERTS) -> bool:
-    """Take what the cluster has. False when it has none, or none that members can still read: since
-    one was removed they have another key. texts: what is in the CIB. Raises OSError.
+    """Copy the cluster's settings from the CIB records `texts` to this node's file.
+
+    Returns False if the cluster has no settings that `key` decrypts. This also happens after a
+    member is removed, because that rotates the key. Raises OSError.
     """
-    told = decrypt(texts, key)
-    if told is not None and (told, ()) != read(path):
-        save(told, path)
-    return told is not None
+    shared = decrypt(texts, key)
+    if shared is not None and (shared, ()) != read(path):
+        save(shared, path)
+    return shared is not None
 
 
 def decrypt(texts: Mapping[str, str], key: Fernet) -> Settings | None:
-    """The cluster's settings; None when it has none that this key opens."""
+    """Return the cluster's settings, or None if they are missing or encrypted with another key."""
     try:
         return salvage(key.decrypt(texts.get(TEXT, "").encode()))[0]
     except InvalidToken:
@@ -133,7 +140,7 @@ def decrypt(texts: Mapping[str, str], key: Fernet) -> Settings | None:
 
 
 def publish(shared: Texts, settings: Settings, key: Fernet) -> None:
-    """Make them the cluster's, whatever it has. Raises SlipwayError."""
+    """Overwrite the cluster's settings. Raises SlipwayError."""
     shared.replace(TEXT, _encrypt(settings, key))
 
 
@@ -156,6 +163,6 @@ def _encrypt(settings: Settings, key: Fernet) -> str:
 
 
 def cluster_key(path: Path = SHARED_SECRET) -> Fernet:
-    """What all members can read, and nobody else. Raises OSError."""
+    """Derive the encryption key from the secret that only members have. Raises OSError."""
     digest = hashlib.sha256(b"slipway alerts " + path.read_bytes()).digest()
     return Fernet(base64.urlsafe_b64encode(digest))

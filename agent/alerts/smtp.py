@@ -1,6 +1,6 @@
-"""Submits alerts to the smarthost.
+"""Submits notifications to the smarthost.
 
-dma is not used for this: it lacks AUTH PLAIN, and it does not tell its caller what the server said.
+dma is not used for this: it lacks AUTH PLAIN, and it does not return the server's reply.
 """
 
 from __future__ import annotations
@@ -95,10 +95,10 @@ class _Session:
             client.starttls(context=self.tls)
             client.ehlo_or_helo_if_needed()
         if isinstance(client.sock, ssl.SSLSocket):
-            found = hashlib.sha256(client.sock.getpeercert(binary_form=True) or b"").hexdigest()
-            if expected not in ("", found):
+            fingerprint = hashlib.sha256(client.sock.getpeercert(binary_form=True) or b"").hexdigest()
+            if expected not in ("", fingerprint):
                 raise Retry(
-                    f"{server} has a certificate with another fingerprint: {found}",
+                    f"{server} has a certificate with another fingerprint: {fingerprint}",
                     hint="If it is the right one, run: slipway alerts set smarthost-fingerprint",
                 )
         elif expected or self.settings.smarthost_user:
@@ -161,8 +161,8 @@ class _Session:
             plain = _encode(f"\0{self.settings.smarthost_user}\0{password}")
             for secret in (plain, _encode(password), password):
                 text = text.replace(secret, HIDDEN)
-        words = one_line(f"{reply[0]} {text}", REPLY_LENGTH)
-        return f"{self.settings.smarthost} answers {subject} with: {words}"
+        summary = one_line(f"{reply[0]} {text}", REPLY_LENGTH)
+        return f"{self.settings.smarthost} answers {subject} with: {summary}"
 
 
 def _encode(text: str) -> str:

@@ -1,4 +1,4 @@
-"""Who tells people: one member, and without quorum each for itself."""
+"""Elects the member that sends notifications. Without quorum, each node sends its own."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ from typing import Literal
 
 from agent.cluster.pacemaker.monitor import PacemakerView
 
-# "all": this node speaks for the cluster; "own": for itself; "other": another one speaks; "wait":
-# another one will.
+# "all": this node notifies for the cluster. "own": it notifies only for itself. "other": another
+# member notifies. "wait": no notifier has been elected yet.
 Role = Literal["all", "own", "other", "wait"]
 
 
@@ -18,8 +18,13 @@ def role(
     quorate: Callable[[], bool],
     tells: Callable[[str], bool],
 ) -> Role:
-    """What a member does now. view: what Pacemaker says; quorate: whether Corosync has quorum when
-    nobody leads; tells: whether a member can speak, as those of older versions cannot.
+    """Return this member's role in sending notifications.
+
+    Args:
+        own: This node's name.
+        view: Pacemaker's status, or None if it is unavailable.
+        quorate: Returns whether Corosync has quorum; used while Pacemaker has no controller.
+        tells: Returns whether a member can send notifications, which older versions cannot.
     """
     if view is None or not view.quorate:
         return "wait" if quorate() else "own"

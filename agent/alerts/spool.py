@@ -23,7 +23,7 @@ from agent.core.wait import look_until
 
 FOLDER = Path("/var/spool/dma")
 SECONDS = 30.0
-# dma logs this when a server has rejected a message for good.
+# dma logs this when a server has rejected a message permanently.
 BOUNCED = "delivery failed"
 LOG_LINES = 3
 
@@ -38,7 +38,7 @@ def find_oldest() -> float | None:
 
 
 def stop_retries() -> None:
-    """End dma's retrying processes, which keep the settings that they started with.
+    """Terminate dma's retrying processes, which keep the settings that they started with.
 
     Their messages stay queued, and slipway-mail.timer sends them with the current settings.
     """

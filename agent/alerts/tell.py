@@ -1,4 +1,7 @@
-"""One round: who speaks looks at what is wrong, and people hear what is new."""
+"""Sends notifications about new, escalated and resolved problems.
+
+One elected member notifies for the cluster. Without quorum, each node notifies for itself.
+"""
 
 from __future__ import annotations
 
@@ -33,26 +36,32 @@ from agent.overview.model import Overview, Problem
 from agent.overview.problems import value
 from agent.overview.problems.health import of_health
 
-# What passes so quickly is no news.
+# Seconds until a change is checked again, so that transient problems cause no notification.
 SECOND_LOOK = 4.0
-# A member that has just started looks for the others first.
+# Seconds that a newly started member waits for quorum before it notifies for itself.
 PATIENCE = 300.0
 log = logging.getLogger(__name__)
 
 
 def ways(chosen: Settings) -> dict[str, Send]:
-    """How people are told."""
-    found: dict[str, Send] = {}
+    """Return the send function of each configured channel."""
+    channels: dict[str, Send] = {}
     if chosen.mail:
-        found["mail"] = partial(smtp.submit if chosen.smarthost else mail.send, settings=chosen)
+        channels["mail"] = partial(smtp.submit if chosen.smarthost else mail.send, settings=chosen)
     if chosen.webhook:
-        found["webhook"] = partial(web.post, url=chosen.webhook, kind=chosen.webhook_format)
-    return found
+        channels["webhook"] = partial(web.post, url=chosen.webhook, kind=chosen.webhook_format)
+    return channels
 
 
 @dataclass
 class Teller:
-    """Keeps what must not be asked again each round. look: asks the cluster what is wrong."""
+    """Runs notification rounds, and caches what does not change between them.
+
+    Attributes:
+        own: This node's name.
+        look: Polls the cluster for its current problems.
+        begun: The monotonic time at which this notifier started.
+    """
 
     own: str
     look: Callable[[], Overview]
@@ -65,32 +74,32 @@ class Teller:
     _tells: dict[str, bool] = field(default_factory=dict)
     _members: tuple[str, ...] = ()
     _configured: Settings | None = None
-    # What was notified but could not be recorded, because of a full disk or a lost quorum.
+    # Alerts that were sent but not recorded, because of a full disk or a lost quorum.
     _unrecorded: Mapping[str, Known] | None = None
 
     def round(self, now: float) -> None:
-        """Tell what is new, and what still waits. Raises SlipwayError, OSError, ValueError."""
+        """Notify about changes, then flush the outbox. Raises SlipwayError, OSError, ValueError."""
         try:
             self._notify(now)
         finally:
             self.outbox.flush(ways(settings.load()))
 
     def _notify(self, now: float) -> None:
-        doing = self.role()
-        together = doing in ("all", "other")
-        texts = Cib().texts() if together else self.files.texts()
+        current_role = self.role()
+        quorate = current_role in ("all", "other")
+        texts = Cib().texts() if quorate else self.files.texts()
         with _logging_failure("the alert settings cannot be synchronized"):
-            agreed = together and settings.agree(texts, settings.cluster_key())
-            if doing == "all" and not agreed:
+            synchronized = quorate and settings.agree(texts, settings.cluster_key())
+            if current_role == "all" and not synchronized:
                 settings.update_cluster(Cib(), lambda same: same, settings.cluster_key())
         chosen = settings.load()
         with _logging_failure("the alert settings cannot be applied"):
             self._apply(chosen)
-        if doing in ("all", "own"):
-            self.speak(Cib() if doing == "all" else self.files, texts, chosen, now)
-        if together:
+        if current_role in ("all", "own"):
+            self.speak(Cib() if current_role == "all" else self.files, texts, chosen, now)
+        if quorate:
             self.files.clear()
-        if doing == "other":
+        if current_role == "other":
             self._unrecorded = None
             metrics.remove(self.metrics)
 
@@ -102,42 +111,46 @@ class Teller:
             self._configured = chosen
 
     def role(self) -> Role:
-        """What this node does now."""
+        """Return this node's current role in sending notifications."""
         if not local.configured():
             return "own"
         view = monitor.read_pacemaker()
         if view is not None and view.online != self._members:
             self._members, self._tells = view.online, {}
-        doing = role(self.own, view, has_quorum, self._can_tell)
-        if doing == "own" and time.monotonic() - self.begun < PATIENCE:
+        current_role = role(self.own, view, has_quorum, self._can_notify)
+        if current_role == "own" and time.monotonic() - self.begun < PATIENCE:
             return "wait"
-        return doing
+        return current_role
 
-    def _can_tell(self, member: str) -> bool:
-        """Members of versions that tell nobody do not look at their machines, either."""
+    def _can_notify(self, member: str) -> bool:
+        """Versions without notifications are recognized by their missing health report."""
         if member not in self._tells:
-            said = fetch(member, "node")
-            self._tells[member] = bool(said.error) or "health" in said.parts
+            report = fetch(member, "node")
+            self._tells[member] = bool(report.error) or "health" in report.parts
         return self._tells[member]
 
     def speak(self, place: Store, texts: Mapping[str, str], chosen: Settings, now: float) -> None:
-        """Tell what is new. texts: what the place has. Raises as `round`."""
+        """Queue a notification of all changes, save the alert state and send the heartbeat.
+
+        `texts` are the records of the store `place`. Raises the same errors as `round`.
+        """
         before = memory.recall(texts)
-        # What this node told while it was alone ends here, too.
+        # Include the alerts that this node sent while it was isolated, so that they are resolved
+        # too.
         known = memory.joined(memory.recall(self.files.texts()), before)
         if self._unrecorded is not None:
             known = known.model_copy(update={"known": self._unrecorded})
-        found = self.look()
-        message, after = plan(found.problems, unheard(found), known, now)
+        overview = self.look()
+        message, after = plan(overview.problems, unheard(overview), known, now)
         if message:
             self.sleep(SECOND_LOOK)
             with one_look():
-                first, found = found.problems, self.look()
-            agreed = confirmed(first, found.problems, known.known)
-            message, after = plan(agreed, unheard(found), known, now)
-        # Written down first: who loses power here tells it twice, and not never.
+                first, overview = overview.problems, self.look()
+            stable = confirmed(first, overview.problems, known.known)
+            message, after = plan(stable, unheard(overview), known, now)
+        # Queue before saving the state: a power failure here repeats the alert but never loses it.
         if message:
-            self._queue(letter(message, found, now), ways(chosen))
+            self._queue(letter(message, overview, now), ways(chosen))
             with _logging_failure("the event cannot be recorded"):
                 for event in events(message, now):
                     history.note(event, self.history)
@@ -145,9 +158,9 @@ class Teller:
         # Only commands write silences, so that none is lost that was set during this round.
         memory.keep(place, before, before.model_copy(update={"known": after.known}))
         self._unrecorded = None
-        metrics.write(found, self.metrics)
-        wrong = (*found.problems, *self._outbox_problems(now))
-        if chosen.heartbeat and all_is_well(wrong, after.silences):
+        metrics.write(overview, self.metrics)
+        problems = (*overview.problems, *self._outbox_problems(now))
+        if chosen.heartbeat and all_is_well(problems, after.silences):
             with _logging_failure("heartbeat"):
                 web.beat(chosen.heartbeat)
 
@@ -183,7 +196,10 @@ def _logging_failure(what: str) -> Iterator[None]:
 def confirmed(
     first: Iterable[Problem], second: Iterable[Problem], known: Collection[str]
 ) -> tuple[Problem, ...]:
-    """What two looks agree on: new is what both saw, over is what both did not."""
+    """Return the problems that two polls confirm.
+
+    A problem is new only if both polls saw it, and resolved only if neither did.
+    """
     one, two = ({each.name: each for each in look} for look in (first, second))
     return tuple(
         two.get(name) or one[name]
@@ -193,12 +209,12 @@ def confirmed(
 
 
 def all_is_well(found: Iterable[Problem], silences: Collection[str]) -> bool:
-    """Nothing needs a person at once."""
+    """Return whether every critical problem, if there is any, is silenced."""
     return not any(each.level == "danger" and not silenced(each.name, silences) for each in found)
 
 
 def events(message: Message, now: float) -> Iterator[Event]:
-    """What is new, for the history."""
+    """Yield the event log entries for new, escalated and resolved alerts."""
     for problem in (*message.begun, *message.worse):
         yield Event(time=now, kind=problem.level, what=problem.what)
     for each in message.ended:
@@ -206,7 +222,7 @@ def events(message: Message, now: float) -> Iterator[Event]:
 
 
 def letter(message: Message, found: Overview, now: float) -> Letter:
-    """The message for people, with the name of cluster or node."""
+    """Format the notification. Its title starts with the name of the cluster or node."""
     name = (value(found.cluster, "cluster") or {}).get("name", found.node)
     new = [each.level for each in (*message.begun, *message.worse, *message.lasting)]
     worst = max(new, key=BADNESS.__getitem__, default="info")

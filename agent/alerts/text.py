@@ -1,4 +1,4 @@
-"""A message for people."""
+"""Formats the subject and body of notifications."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 
 from agent.alerts.model import Letter, Message
 
-# Characters of a title, and of the problem that it names.
+# Maximum length of a title, and of the problem that it names, in characters.
 TITLE_LENGTH, PROBLEM_LENGTH = 200, 150
 SHORTENED = "\n[shortened; run: slipway problems]\n"
 
@@ -21,29 +21,29 @@ def one_line(words: str, length: int = TITLE_LENGTH) -> str:
 def shorten(letter: Letter, size: int) -> Letter:
     """The message with a title of one line, and at most this many bytes of title and text."""
     subject = _cut(one_line(letter.title), size // 2)
-    room, body = size - len(subject.encode()), letter.text
-    if len(body.encode()) > room:
-        body = _cut(body, room - len(SHORTENED)) + SHORTENED
+    available, body = size - len(subject.encode()), letter.text
+    if len(body.encode()) > available:
+        body = _cut(body, available - len(SHORTENED)) + SHORTENED
     return letter.model_copy(update={"title": subject, "text": body})
 
 
-def _cut(words: str, size: int) -> str:
-    return words.encode()[:size].decode(errors="ignore")
+def _cut(content: str, size: int) -> str:
+    return content.encode()[:size].decode(errors="ignore")
 
 
 def title(message: Message) -> str:
-    """One line: what is new and worst, and how much more there is."""
-    first = (
+    """Format the subject: the most important change, and the number of further changes."""
+    changes = (
         *(problem.what for problem in (*message.begun, *message.worse)),
         *(f"over: {each.what}" for each in message.ended),
         *(f"still: {problem.what}" for problem in message.lasting),
     )
-    more = f" (and {len(first) - 1} more)" if len(first) > 1 else ""
-    return f"{one_line(first[0], PROBLEM_LENGTH)}{more}"
+    more = f" (and {len(changes) - 1} more)" if len(changes) > 1 else ""
+    return f"{one_line(changes[0], PROBLEM_LENGTH)}{more}"
 
 
 def text(message: Message) -> str:
-    """All of it, with what to do."""
+    """Format the body: every change, with the suggested action."""
     whole = "\n".join(_lines(message)).strip() + "\n"
     # A tool's output may contain bytes that are not UTF-8.
     return whole.encode(errors="replace").decode()

@@ -22,7 +22,7 @@ SECONDS = 20
 READ_BYTES = 4096
 # These statuses reject the message itself, so sending it again cannot help.
 BAD_MESSAGE = (400, 413, 415, 422)
-# With these a proxy says that it cannot, or will not, reach the server.
+# A proxy returns these statuses when it cannot, or will not, reach the server.
 NOT_FORWARDED = (403, 407, 502, 503, 504)
 # Parts of a URL with at least this many characters may be tokens.
 TOKEN_LENGTH = 6
@@ -30,7 +30,7 @@ TOKEN_LENGTH = 6
 
 @dataclass(frozen=True)
 class _Reply:
-    """status: None when there was no response; summary: for the user, without secrets."""
+    """An HTTP result. `status` is None without a response; `summary` contains no secrets."""
 
     status: int | None
     summary: str
@@ -42,7 +42,7 @@ def post(letter: Letter, url: str, kind: WebhookFormat = "auto") -> str:
 
 
 def beat(url: str) -> None:
-    """Report that nothing is critical. Raises Retry."""
+    """Send the heartbeat, which reports that no alert is critical. Raises Retry."""
     _call(url, None)
 
 

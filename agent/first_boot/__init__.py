@@ -1,1 +1,1 @@
-"""The agent proper: it takes an installed disk to a working node, step by step."""
+"""The boot-time agent, which runs the steps that turn an installed system into a working node."""

@@ -1,4 +1,4 @@
-"""The login banner: what console and SSH show before and after somebody logs in.
+"""The login banner for the console and SSH.
 
 The package links it into /etc/issue.d and /etc/motd.d.
 """
@@ -16,10 +16,7 @@ PATH = Path("/run/slipway/banner")
 
 
 def show(status: Status, path: Path) -> None:
-    """Write the banner; consoles where nobody is logged in show it at once.
-
-    Raises OSError, ToolMissing.
-    """
+    """Write the banner and refresh the login prompts. Raises OSError, ToolMissing."""
     text = render("agent/run/slipway/banner", status=status)
     if path.exists() and path.read_text() == text:
         return

@@ -21,8 +21,7 @@ class ConsoleHandler(logging.Handler):
 
 
 def set_up() -> None:
-    """Send the agent's messages to consoles, and with every detail to standard output, which is
-    the system's journal."""
+    """Log to the consoles and, with debug messages, to standard output (the systemd journal)."""
     logger = logging.getLogger("agent")
     logger.setLevel(logging.DEBUG)
     logger.addHandler(logging.StreamHandler(sys.stdout))

@@ -1,6 +1,6 @@
-"""The loop that runs the steps until the node is what its configuration says.
+"""Runs the steps until the node matches its configuration.
 
-What to do is decided in agent.plan; here it is done, recorded, and reported.
+`agent.first_boot.plan` decides what to do; this module executes, records and reports it.
 """
 
 from __future__ import annotations
@@ -23,10 +23,11 @@ log = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class Pace:
-    """How patient a run is.
+    """The retry timing of a run.
 
-    budget: seconds after which no step is tried again; monotonic, sleep: the time, in seconds;
-    jitter: picks the wait from between two lengths, so that many nodes do not try in step.
+    Attributes:
+        budget: Seconds after which no step is retried.
+        jitter: Picks a delay between two bounds, so that nodes do not retry simultaneously.
     """
 
     budget: float = 600.0
@@ -36,7 +37,7 @@ class Pace:
 
 
 class Run:
-    """One run over all steps. progress holds, by name and in order, how far each one is."""
+    """One run of all steps. `progress` holds each step's state by name, in order."""
 
     def __init__(
         self,
@@ -45,7 +46,7 @@ class Run:
         changed: Callable[[Mapping[str, Progress]], None],
         pace: Pace = Pace(),
     ) -> None:
-        """changed: called at every change of the progress."""
+        """`changed` is called whenever the progress changes."""
         self.steps = {step.name: step for step in steps}
         self.journal = journal
         self.changed = changed
@@ -53,7 +54,7 @@ class Run:
         self.progress = {step.name: Progress() for step in steps}
 
     def converge(self) -> Mapping[str, Progress]:
-        """Run every step until all are done, a person is needed, or the time is used up."""
+        """Run the steps until all are done, an administrator must act, or the budget is spent."""
         orders = [Order(step.name, step.needs) for step in self.steps.values()]
         end = self.pace.monotonic() + self.pace.budget
         self.changed(self.progress)
@@ -70,15 +71,15 @@ class Run:
         attempts = before.attempts + 1
         started = self.pace.monotonic()
         log.info("step %s started", step.name)
-        self._note(step, Progress("in progress", attempts=attempts, obstacle=before.obstacle))
+        self._set_progress(step, Progress("in progress", attempts=attempts, obstacle=before.obstacle))
         try:
             note = self._perform(step)
         except Exception as error:
-            self._failed(step, error, attempts, self.pace.monotonic() - started)
+            self._record_failure(step, error, attempts, self.pace.monotonic() - started)
             return
         seconds = self.pace.monotonic() - started
         self.journal.done(step.name, step.checksum(), seconds, attempts, note)
-        self._note(step, Progress("done", note, seconds, attempts))
+        self._set_progress(step, Progress("done", note, seconds, attempts))
         log.info("step %s done (%.1f s)%s", step.name, seconds, f": {note}" if note else "")
 
     def _perform(self, step: Step) -> str:
@@ -92,7 +93,7 @@ class Run:
             self.journal.acted(step.name)
         return step.prove()
 
-    def _failed(self, step: Step, error: Exception, attempts: int, seconds: float) -> None:
+    def _record_failure(self, step: Step, error: Exception, attempts: int, seconds: float) -> None:
         state: Literal["failed", "waiting"]
         state = "waiting" if isinstance(error, WaitForOperator) else "failed"
         obstacle = obstacle_of(error)
@@ -103,23 +104,23 @@ class Run:
             wait = self.pace.jitter(limit / 2, limit)
             retry_at, later = self.pace.monotonic() + wait, f" (next try in {wait:.0f} s)"
         self.journal.failed(step.name, state, seconds, attempts, reason)
-        self._note(step, Progress(state, reason, seconds, attempts, retry_at, obstacle))
+        self._set_progress(step, Progress(state, reason, seconds, attempts, retry_at, obstacle))
         log.error("step %s %s: %s%s", step.name, state, reason, later)
         if not isinstance(error, SlipwayError):
             log.debug("step %s", step.name, exc_info=error)
 
-    def _note(self, step: Step, progress: Progress) -> None:
+    def _set_progress(self, step: Step, progress: Progress) -> None:
         self.progress[step.name] = progress
         self.changed(self.progress)
 
 
 def may_pass(error: Exception) -> bool:
-    """A later try can succeed: not after a Fatal, and not after an error of the program."""
+    """Return whether a retry can succeed. It cannot after a fatal error or a programming error."""
     return isinstance(error, SlipwayError | OSError) and not isinstance(
         error, Fatal | WaitForOperator
     )
 
 
 def describe(error: Exception) -> str:
-    """The error in one line for a person, with what to do about it."""
+    """Format an error and its hint as one line."""
     return str(obstacle_of(error))

@@ -1,4 +1,4 @@
-"""Facts about this node that a person wants to see."""
+"""The node's identity and capabilities, as shown in its status."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ KVM = Path("/dev/kvm")
 
 
 def kvm_present(device: Path = KVM) -> bool:
-    """The kernel hands out hardware virtualization: its device can be opened, not only seen."""
+    """Return whether KVM is usable. Its device may exist and still fail to open."""
     try:
         os.close(os.open(device, os.O_RDWR | os.O_CLOEXEC))
     except OSError:
@@ -22,7 +22,7 @@ def kvm_present(device: Path = KVM) -> bool:
 
 
 def facts(fqdn: str, interface: str) -> Node:
-    """The node as the status shows it. Raises ToolMissing."""
+    """Read the node's address and KVM support. Raises ToolMissing."""
     address = address_of(interface)
     return Node(
         fqdn=fqdn,

@@ -1,7 +1,7 @@
-"""The agent's memory: which step did what, kept through crashes and power cuts.
+"""The persistent record of what each step did, which survives crashes and power failures.
 
-The journal never replaces looking: a step acts when the node shows that something is missing.
-It adds what cannot be seen, such as an act that began and did not end.
+The journal does not replace observation: a step acts when the node lacks something. The journal
+adds what cannot be observed, such as an action that was interrupted.
 """
 
 from __future__ import annotations
@@ -24,11 +24,14 @@ log = logging.getLogger(__name__)
 
 
 class Record(BaseModel):
-    """What is known about one step.
+    """The journal entry of one step.
 
-    input: checksum of the input it last worked on; seconds: how long the last try took;
-    attempts: tries of the last run; acted: how often it changed the node, ever;
-    unfinished: an act began and did not return.
+    Attributes:
+        input: The checksum of the input that the step last worked on.
+        seconds: The duration of the last attempt.
+        attempts: The number of attempts in the last run.
+        acted: How often the step has changed the node since the installation.
+        unfinished: An action began and did not return.
     """
 
     model_config = ConfigDict(frozen=True, extra="forbid")
@@ -52,21 +55,19 @@ class _Content(BaseModel):
 
 
 class Journal:
-    """The records of all steps; every change is on disk before the method returns, if
-    there is space.
-    """
+    """The records of all steps. Each change is written at once, unless the disk is full."""
 
     def __init__(self, path: Path) -> None:
-        """Read the journal. One that is damaged is put aside: the node itself is the truth."""
+        """Read the journal. A damaged file is renamed, because the node's state is what counts."""
         self.path = path
         self._content = _read(path)
 
     def record(self, step: str) -> Record:
-        """What is known about the step."""
+        """Return the step's record, which is empty if it has never run."""
         return self._content.steps.get(step, Record())
 
     def begin(self, step: str, checksum: str) -> None:
-        """Note that the step is about to act on this input."""
+        """Record that the step is about to act on this input."""
         before = self.record(step)
         self._change(
             step,
@@ -80,11 +81,11 @@ class Journal:
         )
 
     def acted(self, step: str) -> None:
-        """Note that the act came to its end."""
+        """Record that the step's action has finished."""
         self._change(step, unfinished=False)
 
     def done(self, step: str, checksum: str, seconds: float, attempts: int, note: str) -> None:
-        """Note that the step is proved. One that was so before keeps its record untouched."""
+        """Record that the step is verified. An unchanged result is not written again."""
         before = self.record(step)
         if (before.state, before.input, before.reason) == ("done", checksum, note):
             return
@@ -98,7 +99,7 @@ class Journal:
         attempts: int,
         reason: str,
     ) -> None:
-        """Note that a try did not succeed, and why."""
+        """Record a failed attempt and its reason."""
         self._change(step, **_end(state, seconds, attempts, reason))
 
     def _change(self, step: str, **update: object) -> None:
@@ -108,7 +109,7 @@ class Journal:
         try:
             write_atomically(self.path, text, mode=0o600)
         except OSError as error:
-            # On a full disk the node is looked after all the same, and /run has the status.
+            # The steps must still run on a full disk. The status remains available in /run.
             log.error("the journal cannot be written: %s", error.strerror)
 
 

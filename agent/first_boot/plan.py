@@ -1,4 +1,4 @@
-"""Deciding: which step comes next, and whether it has to act. Pure: no clock, no disk, no bus."""
+"""Decides which step runs next, and whether it must act. Pure."""
 
 from __future__ import annotations
 
@@ -11,12 +11,14 @@ from agent.first_boot.journal import Record, State
 
 @dataclass(frozen=True)
 class Progress:
-    """How far a step is in this run of the agent.
+    """The state of a step in the current run of the agent.
 
-    reason: why it is not done, or what a person should know when it is;
-    seconds: how long the last try took; attempts: tries in this run;
-    retry_at: when to try again, in the run's monotonic seconds; None when nothing would change;
-    obstacle: the reason why the last try failed, apart from what helps.
+    Attributes:
+        reason: Why the step is not done or, if it is, a note for the administrator.
+        seconds: The duration of the last attempt.
+        attempts: The number of attempts in this run.
+        retry_at: The monotonic time of the next attempt; None if a retry cannot help.
+        obstacle: The error of the last attempt, with its hint in a separate field.
     """
 
     state: State = "pending"
@@ -29,7 +31,7 @@ class Progress:
 
 @dataclass(frozen=True)
 class Order:
-    """A step's place: its name and what must be done before it."""
+    """A step's name and the steps that it depends on."""
 
     name: str
     needs: tuple[str, ...] = ()
@@ -38,15 +40,14 @@ class Order:
 def next_step(
     orders: Sequence[Order], progress: Mapping[str, Progress], now: float
 ) -> tuple[str, float] | None:
-    """The step to run next and the instant from which it may run; None when none can.
+    """Return the next step and its earliest start time, or None if no step can run.
 
-    A step that is due comes before one that waits for its time, one tried less often before one
-    tried more often; apart from that the given order holds. A step whose needs are not done does
-    not run.
+    Steps are ordered by due time, then by fewest attempts, then as given. A step does not run until
+    its dependencies are done.
     """
     candidates = [
-        (max(now, retry_at), progress[order.name].attempts, place, order.name)
-        for place, order in enumerate(orders)
+        (max(now, retry_at), progress[order.name].attempts, position, order.name)
+        for position, order in enumerate(orders)
         if progress[order.name].state != "done"
         and (retry_at := progress[order.name].retry_at) is not None
         and all(progress[need].state == "done" for need in order.needs)
@@ -58,7 +59,7 @@ def next_step(
 
 
 def reasons_to_act(record: Record, checksum: str, missing: Sequence[str]) -> tuple[str, ...]:
-    """Why the step must act; empty when it only has to prove that all still holds."""
+    """Return why the step must act. Without a reason, it only needs to be verified."""
     reasons = list(missing)
     if record.unfinished:
         reasons.append("it did not finish")
@@ -68,5 +69,5 @@ def reasons_to_act(record: Record, checksum: str, missing: Sequence[str]) -> tup
 
 
 def backoff_limit(attempts: int, *, base: float = 2.0, cap: float = 60.0) -> float:
-    """The longest wait in seconds before try number attempts + 1: doubling, never above cap."""
+    """Return the maximum delay before the next attempt, which doubles up to `cap` seconds."""
     return float(min(cap, base * 2 ** min(attempts - 1, 16)))

@@ -1,4 +1,4 @@
-"""The stack's probes, run for real: does what a role offers answer?"""
+"""Runs the probes that verify that each role's services respond."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from agent.node import hypervisor
 from agent.node.stack import HttpsProbe, LibvirtProbe, PoolProbe, Probe, TcpProbe
 
 CONNECT_SECONDS = 10.0
-# The web server makes its certificate when it is asked for the first time.
+# Cockpit generates its certificate on the first request.
 HTTPS_SECONDS = 60.0
 
 
 def check(probe: Probe) -> None:
-    """Run the probe. Raises Retry that says what did not answer, and how."""
+    """Run a probe. Raises Retry if the service does not respond."""
     match probe:
         case TcpProbe():
             _tcp(probe)
@@ -32,7 +32,7 @@ def check(probe: Probe) -> None:
 
 
 def failures(probes: tuple[Probe, ...]) -> tuple[str, ...]:
-    """Why probes failed, one line each; empty when all of them succeeded."""
+    """Run the probes, and return one error message for each that fails."""
     lines = []
     for probe in probes:
         try:
@@ -53,7 +53,7 @@ def _https(probe: HttpsProbe) -> None:
     import ssl
     from urllib import request
 
-    # The node asks itself, and its certificate is its own: there is nothing to verify.
+    # The node connects to itself, so there is no need to verify the certificate.
     context = ssl.create_default_context()
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE

@@ -1,4 +1,4 @@
-"""Reporting: every change of the agent's progress becomes the published status and the banner."""
+"""Publishes each change of the agent's progress in the status file and the login banner."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from agent.node.config import NodeConfig
 
 
 def build(progress: Mapping[str, Progress], journal: Journal) -> status.Status:
-    """The status that this progress adds up to, without facts about the node."""
+    """Build the status from the steps' progress, without the node's facts."""
     stage = status.stage_of(progress)
     return status.Status(
         stage=stage,
@@ -36,8 +36,10 @@ def build(progress: Mapping[str, Progress], journal: Journal) -> status.Status:
 
 
 class Reporter:
-    """Publishes the status of one run. Facts that may still change are read until they are known,
-    and all of them once more when the node is ready."""
+    """Publishes the status of one run.
+
+    The node's facts are read until its address is known, and once more when it is ready.
+    """
 
     def __init__(
         self,
@@ -47,7 +49,7 @@ class Reporter:
         banner_path: Path,
         tell: Callable[[status.Status], None] = lambda _: None,
     ) -> None:
-        """tell: told every status as well."""
+        """`tell` is called with every published status."""
         self.config = config
         self.journal = journal
         self.status_path = status_path

@@ -1,7 +1,7 @@
-"""The one status object: what the agent reached since the machine was started.
+"""The agent's status since the last boot.
 
-It is the same in /run/slipway/status.json, `slipway status`, and the login banner. /run is
-empty after a start, so a node is never ready because it once was.
+/run/slipway/status.json, `slipway status` and the login banner show the same object. /run is empty
+after a boot, so an earlier boot's "ready" is never reported.
 """
 
 from __future__ import annotations
@@ -25,9 +25,12 @@ Clock = Literal["synchronized", "not synchronized", "unknown"]
 
 
 class StepStatus(Model):
-    """One step since the start of the machine; acted counts over the node's whole life.
+    """The state of one step since the last boot.
 
-    reason: in one line; obstacle: the same with what helps apart, when a try has failed.
+    Attributes:
+        reason: The error or note, in one line.
+        acted: How often the step has changed the node since the installation.
+        obstacle: The error of a failed attempt, with its hint in a separate field.
     """
 
     state: State
@@ -38,7 +41,7 @@ class StepStatus(Model):
 
 
 class Node(Model):
-    """Who and where the node is. address and web_url are empty while it has no address."""
+    """The node's identity. `address` and `web_url` are empty while it has no IP address."""
 
     fqdn: str
     address: str
@@ -48,8 +51,12 @@ class Node(Model):
 
 
 class Status(Model):
-    """ready means that every step is done; unmet says, for each that is not, what is missing;
-    obstacle: why no step could begin.
+    """The agent's status.
+
+    Attributes:
+        ready: Every step is done.
+        unmet: One line for each step that is not done.
+        obstacle: The error that kept all steps from starting.
     """
 
     schema_version: Literal[1] = 1
@@ -70,7 +77,7 @@ NOT_STARTED = Status(
 
 
 def stage_of(progress: Mapping[str, Progress]) -> Stage:
-    """The stage that the steps add up to; what needs a person most wins."""
+    """Return the overall stage. The state that most needs an administrator takes precedence."""
     states = {step.state for step in progress.values()}
     if states <= {"done"}:
         return "ready"
@@ -91,12 +98,12 @@ def unmet_of(progress: Mapping[str, Progress]) -> tuple[str, ...]:
 
 
 def publish(status: Status, path: Path) -> None:
-    """Write the status where everybody may read it. Raises OSError."""
+    """Write the world-readable status file. Raises OSError."""
     write_atomically(path, status.model_dump_json(indent=2) + "\n")
 
 
 def load(path: Path) -> Status:
-    """The status as last published; NOT_STARTED when there is none that can be read."""
+    """Read the status file. Returns `NOT_STARTED` if it is missing or invalid."""
     try:
         return Status.model_validate_json(path.read_bytes())
     except (FileNotFoundError, ValidationError):

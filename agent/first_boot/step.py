@@ -1,4 +1,4 @@
-"""What a step of the agent is."""
+"""The base class of the agent's steps."""
 
 from __future__ import annotations
 
@@ -8,10 +8,13 @@ from abc import ABC, abstractmethod
 
 
 class Step(ABC):
-    """One part of the way from an installed disk to a working node.
+    """One idempotent part of setting up a node.
 
-    name: as journal and status show it. needs: names of the steps that must be done before.
-    Each method may raise Retry, WaitForOperator or Fatal; any other SlipwayError counts as Retry.
+    Each method may raise Retry, WaitForOperator or Fatal. Any other SlipwayError counts as Retry.
+
+    Attributes:
+        name: The step's name in the journal and the status.
+        needs: The names of the steps that must be done first.
     """
 
     name: str
@@ -19,19 +22,19 @@ class Step(ABC):
 
     @abstractmethod
     def desired(self) -> object:
-        """The input of the step as JSON-able data without secrets."""
+        """Return the step's input as JSON-serializable data without secrets."""
 
     @abstractmethod
     def observe(self) -> tuple[str, ...]:
-        """What is missing, in words for a person; empty when nothing is. Changes nothing."""
+        """Describe each thing that is missing on the node, without changing anything."""
 
     @abstractmethod
     def act(self) -> None:
-        """Bring about what is missing. Safe to repeat after an interruption at any instant."""
+        """Create what is missing. This must be safe to repeat after any interruption."""
 
     @abstractmethod
     def prove(self) -> str:
-        """Show that it works, at every boot. Returns what a person should know, or nothing."""
+        """Verify the result, at every boot. Returns a note for the administrator, or ""."""
 
     def checksum(self) -> str:
         """SHA-256 of the step's input, in hexadecimal."""

@@ -1,7 +1,7 @@
-"""Telling the answer file's [webhook] how the node comes up, until it is ready.
+"""Posts the agent's status to the answer file's [webhook] until the node is ready.
 
-The installer leaves address and token among the secrets, so they are gone when all is done. The
-server is told the status object; of those that it has not got yet only the newest counts.
+The installer stores the URL and token with the secrets, so they are deleted after the last step. A
+newer status replaces one that has not been delivered yet.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ log = logging.getLogger(__name__)
 
 
 class Target(BaseModel):
-    """Where to POST. fingerprint: SHA-256 of the server's certificate, hexadecimal, or empty."""
+    """The webhook's endpoint. `fingerprint` is the certificate's SHA-256 in hexadecimal, or ""."""
 
     model_config = ConfigDict(frozen=True, extra="forbid")
     url: str
@@ -35,8 +35,13 @@ class Target(BaseModel):
 
 @dataclass(frozen=True)
 class Patience:
-    """All in seconds. request: for one try; first, longest: pauses between tries, which double;
-    close: how long the end of the agent's run waits for the server.
+    """Timeouts and retry delays, in seconds.
+
+    Attributes:
+        request: The timeout of one request.
+        first: The first retry delay, which doubles after each failure.
+        longest: The maximum retry delay.
+        close: How long the agent waits for the last delivery before it exits.
     """
 
     request: float = 30
@@ -46,53 +51,53 @@ class Patience:
 
 
 class Webhook:
-    """Posts the newest status from a thread of its own. Nothing here raises an error."""
+    """Posts the newest status from a background thread. Its methods never raise."""
 
     def __init__(self, target: Target, patience: Patience = Patience()) -> None:
         self._target = target
         self._patience = patience
-        self._news = threading.Condition()
+        self._changed = threading.Condition()
         self._newest: Status | None = None
-        self._ended = self._given_up = False
+        self._closed = self._abandoned = False
         self._thread = threading.Thread(target=self._deliver, daemon=True)
         self._thread.start()
 
     def tell(self, status: Status) -> None:
-        """Deliver this status, in place of an older one that is still waiting."""
-        with self._news:
+        """Queue this status, replacing an older one that has not been delivered."""
+        with self._changed:
             self._newest = status
-            self._news.notify_all()
+            self._changed.notify_all()
 
     def close(self) -> None:
-        """No more statuses come: wait a moment for the last one."""
-        with self._news:
-            self._ended = True
-            self._news.notify_all()
+        """Wait a limited time for the last status to be delivered, then stop."""
+        with self._changed:
+            self._closed = True
+            self._changed.notify_all()
         self._thread.join(self._patience.close)
         if self._thread.is_alive():
-            self._given_up = True
+            self._abandoned = True
             log.warning("the webhook was not told how this run ended")
 
     def _deliver(self) -> None:
         pause = self._patience.first
-        while not self._given_up and (status := self._next()):
+        while not self._abandoned and (status := self._next()):
             if self._post(status):
                 pause = self._patience.first
                 continue
-            with self._news:
+            with self._changed:
                 self._newest = self._newest or status
             time.sleep(pause)
             pause = min(2 * pause, self._patience.longest)
 
     def _next(self) -> Status | None:
-        """The newest status that is not delivered; none when no more come."""
-        with self._news:
-            self._news.wait_for(lambda: self._newest or self._ended)
+        """Wait for an undelivered status. Returns None after `close`."""
+        with self._changed:
+            self._changed.wait_for(lambda: self._newest or self._closed)
             status, self._newest = self._newest, None
             return status
 
     def _post(self, status: Status) -> bool:
-        """Whether the server has it now, or refuses it for good."""
+        """Return True if the server accepted the status or rejected it permanently."""
         fingerprint, token = self._target.fingerprint, self._target.token.get_secret_value()
         try:
             with requests.Session() as session:
@@ -107,7 +112,7 @@ class Webhook:
                     verify=not fingerprint,
                 )
         except requests.RequestException as error:
-            # The words of the error itself may hold the address, and that may be secret.
+            # The error's message may contain the URL, which may be secret.
             log.warning("the webhook cannot be told: %s", type(error).__name__)
             return False
         if not reply.ok:
@@ -117,7 +122,7 @@ class Webhook:
 
 @contextmanager
 def webhook(path: Path = WEBHOOK, patience: Patience = Patience()) -> Iterator[Webhook | None]:
-    """The webhook of this node for one run of the agent, or None where there is none."""
+    """Open the node's webhook for one run of the agent. Yields None if none is configured."""
     target = _load(path)
     if target is None:
         yield None

@@ -1,1 +1,1 @@
-"""How this machine is: facts that nobody else collects."""
+"""Hardware and operating system health checks of this node."""

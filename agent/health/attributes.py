@@ -41,14 +41,14 @@ def count_pending(table: Sequence[Attribute]) -> int:
 
 def estimate_wear(table: Sequence[Attribute]) -> int | None:
     """The percentage of an SSD's endurance that is used; None when no attribute has it."""
-    left = [_percent_left(row) for row in table if LIFE_LEFT.fullmatch(row.get("name", ""))]
+    remaining = [_percent_left(row) for row in table if LIFE_LEFT.fullmatch(row.get("name", ""))]
     # A value of 0 here is an attribute without a normalized value. Number 230 counts upwards.
-    left = [value for value in left if value <= 100] or [
+    remaining = [value for value in remaining if value <= 100] or [
         row["value"]
         for row in table
         if row.get("name") in DEFAULT_NAMES and row["id"] != 230 and 0 < row["value"] <= 100
     ]
-    return 100 - min(left) if left else None
+    return 100 - min(remaining) if remaining else None
 
 
 def _percent_left(row: Attribute) -> int:

@@ -1,4 +1,4 @@
-"""Certificates that end: the member's own, and what people gave Cockpit."""
+"""Expiry dates of the node certificate, the cluster CA and custom Cockpit certificates."""
 
 from __future__ import annotations
 
@@ -12,22 +12,22 @@ from agent.health.isolation import isolated
 from agent.health.model import Certificate, Health
 
 COCKPIT = Path("/etc/cockpit/ws-certs.d")
-# Cockpit renews its own.
+# Cockpit renews its self-signed certificate automatically.
 OWN = "0-self-signed"
 
 
 def read(_before: Health, _now: float) -> tuple[Certificate, ...]:
-    """All that are there."""
+    """Return the expiry date of each monitored certificate."""
     folder = Folder()
-    given = (x for x in sorted(COCKPIT.glob("*.c*rt")) if not x.name.startswith(OWN))
-    return ends((folder.certificate, folder.authority, *given))
+    custom = (x for x in sorted(COCKPIT.glob("*.c*rt")) if not x.name.startswith(OWN))
+    return ends((folder.certificate, folder.authority, *custom))
 
 
 def ends(paths: Iterable[Path]) -> tuple[Certificate, ...]:
-    """The first certificate of each file that is there."""
-    found = []
+    """Return the expiry date of the first certificate in each existing file."""
+    certificates = []
     for path in filter(Path.exists, paths):
         with isolated(f"the certificate {path}"):
             first = x509.load_pem_x509_certificate(path.read_bytes())
-            found.append(Certificate(path=str(path), ends=first.not_valid_after_utc.timestamp()))
-    return tuple(found)
+            certificates.append(Certificate(path=str(path), ends=first.not_valid_after_utc.timestamp()))
+    return tuple(certificates)

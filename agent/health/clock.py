@@ -1,4 +1,4 @@
-"""The clock, as chrony sees it."""
+"""Clock synchronization status, from chrony."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ POLLS, LONGEST_POLL, SHORTEST_WAIT = 8, 1024.0, 600.0
 
 
 def read(before: Health, now: float) -> Clock:
-    """As it is now. Raises CommandFailed while chrony does not run."""
+    """Query chrony. Raises CommandFailed if it is not running."""
     line = run(["chronyc", "-c", "tracking"], timeout=SECONDS).stdout
     sources = run(["chronyc", "-c", "sources"], timeout=SECONDS).stdout
     start = time.time() - time.clock_gettime(time.CLOCK_BOOTTIME)
@@ -27,7 +27,7 @@ def read(before: Health, now: float) -> Clock:
 
 
 def is_reachable(sources: str) -> bool:
-    """Whether the source that chrony has selected still replies. sources: chronyc's list."""
+    """Return whether the selected source in the output of `chronyc sources` still replies."""
     rows = (line.split(",") for line in sources.splitlines())
     return any(row[STATE] == "*" and int(row[REACH], 8) for row in rows if len(row) > REACH)
 
@@ -35,29 +35,34 @@ def is_reachable(sources: str) -> bool:
 def parse(
     line: str, before: Clock | None, now: float, start: float, reachable: bool = False
 ) -> Clock:
-    """From chronyc's line. start: of the machine, by the clock as it is; reachable: its source
-    is known to reply, even if chrony has discarded the latest samples.
+    """Parse the output of `chronyc -c tracking`.
 
-    chrony may ask its servers four times an hour. Meanwhile a clock that is set shows by the start.
+    chrony may poll its servers only four times an hour. Between polls, a step of the clock is
+    detected by the change in the calculated boot time.
+
+    Args:
+        before: The previous result.
+        start: The boot time according to the current clock.
+        reachable: The source is known to reply, even if chrony has discarded the latest samples.
     """
     columns, before = line.strip().split(","), before or Clock()
-    alone = columns[LEAP] == "Not synchronised"
-    measured = before.measured if alone else float(columns[MEASURED])
-    known = start if before.start is None or measured != before.measured else before.start
-    internal = not alone and int(columns[STRATUM]) >= INTERNAL
-    # In the time of a clock that was not set.
-    steady = now - (start - known)
-    lost = (before.lost or steady) if alone else None
-    # Once chrony has synchronized, it says "Normal" for ever after its sources are gone.
-    patience = max(POLLS * min(float(columns[INTERVAL]), LONGEST_POLL), SHORTEST_WAIT)
-    if not (alone or internal or reachable) and steady - measured >= patience:
+    unsynced = columns[LEAP] == "Not synchronised"
+    measured = before.measured if unsynced else float(columns[MEASURED])
+    last_boot = start if before.start is None or measured != before.measured else before.start
+    internal = not unsynced and int(columns[STRATUM]) >= INTERNAL
+    # The current time without any step of the clock.
+    steady = now - (start - last_boot)
+    lost = (before.lost or steady) if unsynced else None
+    # Once chrony has synchronized, it keeps reporting "Normal" even after its sources are gone.
+    timeout = max(POLLS * min(float(columns[INTERVAL]), LONGEST_POLL), SHORTEST_WAIT)
+    if not (unsynced or internal or reachable) and steady - measured >= timeout:
         lost = measured
     return Clock(
-        offset=0.0 if alone else float(columns[OFFSET]),
+        offset=0.0 if unsynced else float(columns[OFFSET]),
         lost=lost,
         measured=measured,
-        start=known,
-        moved=start - known,
+        start=last_boot,
+        moved=start - last_boot,
         internal=internal,
-        had_server=before.had_server or not (alone or internal),
+        had_server=before.had_server or not (unsynced or internal),
     )

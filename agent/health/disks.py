@@ -1,4 +1,4 @@
-"""Disks as they see themselves: SMART, with smartctl."""
+"""SMART data of the disks, from smartctl."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ NVME_TEMPERATURE, SCSI_TEMPERATURE = 0x02, (0x0B, 0x01)
 
 @dataclass
 class Smart:
-    """Asks a few disks each time, in turn: a node with many pays no more than one with few."""
+    """Polls a few disks per round, in turn, so that the cost is independent of their number."""
 
     _scanned: float = float("-inf")
     _all: tuple[str, ...] = ()
@@ -33,11 +33,11 @@ class Smart:
     _failures: dict[str, list[str]] = field(default_factory=dict)
 
     def read(self, before: Health, now: float) -> tuple[Disk, ...]:
-        """All disks that tell something. One that sleeps is not woken: it is as it was."""
+        """Return all disks with SMART data. A disk in standby is not woken and keeps its state."""
         if abs(now - self._scanned) >= SCAN_SECONDS:
             with isolated("the list of disks"):
-                found = devices(_ask("--scan"))
-                self._all = tuple(f"{path} {kind}" if "," in kind else path for path, kind in found)
+                scanned = devices(_run_smartctl("--scan"))
+                self._all = tuple(f"{path} {kind}" if "," in kind else path for path, kind in scanned)
                 self._scanned = now
         self._waiting = self._waiting or list(self._all)
         known: dict[str, Disk | None] = {disk.path: disk for disk in before.disks}
@@ -46,24 +46,24 @@ class Smart:
             path, _, kind = name.partition(" ")
             device = ("--device", kind) if kind else ()
             with collecting_failures() as self._failures[name], isolated(f"the disk {name}"):
-                known[name] = parse(_ask(*LOOK, *device, path), name, known.get(name), now)
+                known[name] = parse(_run_smartctl(*LOOK, *device, path), name, known.get(name), now)
         for name in self._all:
             report_failures(self._failures.get(name, ()))
         return tuple(filter(None, map(known.get, self._all)))
 
 
 def devices(scan: dict[str, Any]) -> Iterator[tuple[str, str]]:
-    """Paths and kinds. Of disks behind a controller of RAID the kind says which one is meant."""
+    """Yield each device's path and type. Behind a RAID controller, the type selects the disk."""
     for device in scan.get("devices", ()):
         yield device["name"], device["type"]
 
 
 def parse(told: dict[str, Any], path: str, before: Disk | None, now: float) -> Disk | None:
-    """From smartctl's answer; what was known before when it says nothing."""
+    """Parse smartctl's JSON output `told`. Returns `before` if it has no SMART status."""
     if "smart_status" not in told:
         return before
     serial = told.get("serial_number", "")
-    same = before if before and before.serial == serial else None
+    previous = before if before and before.serial == serial else None
     failing, overheated = _read_status(told)
     return Disk(
         path=path,
@@ -74,17 +74,17 @@ def parse(told: dict[str, Any], path: str, before: Disk | None, now: float) -> D
         celsius=told.get("temperature", {}).get("current"),
         pending=attributes.count_pending(_table(told))
         + told.get("scsi_pending_defects", {}).get("count", 0),
-        damaged=_count(same.damaged if same else None, _damaged(told), now) or Count(),
-        uncorrected=_count(same.uncorrected if same else None, _uncorrected(told), now),
+        damaged=_count(previous.damaged if previous else None, _damaged(told), now) or Count(),
+        uncorrected=_count(previous.uncorrected if previous else None, _uncorrected(told), now),
         overheated=overheated,
         hot_at=HOT_NVME if NVME_LOG in told else HOT_SSD if _is_ssd(told) else HOT_HDD,
     )
 
 
-def _read_status(told: dict[str, Any]) -> tuple[bool, bool]:
-    """Whether the disk reports that it is failing, and whether that it is too hot."""
-    status = told["smart_status"]
-    bits = status.get("nvme", {}).get("value") or told.get(NVME_LOG, {}).get("critical_warning")
+def _read_status(report: dict[str, Any]) -> tuple[bool, bool]:
+    """Return whether the disk reports that it is failing, and whether it reports overheating."""
+    status = report["smart_status"]
+    bits = status.get("nvme", {}).get("value") or report.get(NVME_LOG, {}).get("critical_warning")
     if bits:
         return bool(bits & ~NVME_TEMPERATURE), bool(bits & NVME_TEMPERATURE)
     sense = status.get("scsi", {})
@@ -94,50 +94,50 @@ def _read_status(told: dict[str, Any]) -> tuple[bool, bool]:
 
 
 def _count(before: Count | None, total: int | None, now: float) -> Count | None:
-    """Only growth is news. A counter that cannot be read this time keeps its value."""
+    """Update a counter, whose first reading is the baseline. An unreadable one keeps its value."""
     if total is None:
         return before and before.at(before.total, now)
     return (before or Count(total=total)).at(total, now)
 
 
-def _damaged(told: dict[str, Any]) -> int | None:
+def _damaged(report: dict[str, Any]) -> int | None:
     counts = [
-        told.get(NVME_LOG, {}).get("media_errors"),
-        told.get("scsi_grown_defect_list"),
-        attributes.count_damaged(_table(told)) if _table(told) else None,
+        report.get(NVME_LOG, {}).get("media_errors"),
+        report.get("scsi_grown_defect_list"),
+        attributes.count_damaged(_table(report)) if _table(report) else None,
     ]
     return next((int(count) for count in counts if count is not None), None)
 
 
-def _uncorrected(told: dict[str, Any]) -> int | None:
-    kinds = told.get("scsi_error_counter_log", {}).values()
+def _uncorrected(report: dict[str, Any]) -> int | None:
+    kinds = report.get("scsi_error_counter_log", {}).values()
     return sum(kind.get("total_uncorrected_errors", 0) for kind in kinds) if kinds else None
 
 
-def _wear(told: dict[str, Any]) -> int | None:
+def _wear(report: dict[str, Any]) -> int | None:
     """The percentage of its endurance that is used; None when the disk does not report it."""
-    pages = told.get("ata_device_statistics", {}).get("pages", ())
+    pages = report.get("ata_device_statistics", {}).get("pages", ())
     rows = (row for page in pages for row in page.get("table", ()))
-    said = [
-        told.get(NVME_LOG, {}).get("percentage_used"),
-        told.get("scsi_percentage_used_endurance_indicator"),
+    candidates = [
+        report.get(NVME_LOG, {}).get("percentage_used"),
+        report.get("scsi_percentage_used_endurance_indicator"),
         *(row.get("value") for row in rows if row.get("name") == WORN),
-        None if told.get("rotation_rate") else attributes.estimate_wear(_table(told)),
+        None if report.get("rotation_rate") else attributes.estimate_wear(_table(report)),
     ]
-    return next((int(value) for value in said if value is not None), None)
+    return next((int(value) for value in candidates if value is not None), None)
 
 
-def _table(told: dict[str, Any]) -> Sequence[attributes.Attribute]:
-    table: Sequence[attributes.Attribute] = told.get("ata_smart_attributes", {}).get("table", ())
+def _table(report: dict[str, Any]) -> Sequence[attributes.Attribute]:
+    table: Sequence[attributes.Attribute] = report.get("ata_smart_attributes", {}).get("table", ())
     return table
 
 
-def _is_ssd(told: dict[str, Any]) -> bool:
-    return told.get("rotation_rate") == 0
+def _is_ssd(report: dict[str, Any]) -> bool:
+    return report.get("rotation_rate") == 0
 
 
-def _ask(*words: str) -> dict[str, Any]:
-    # Its status is a set of flags, of which most are findings.
-    answer = run(["smartctl", "--json", *words], check=False, timeout=SECONDS).stdout
-    told: dict[str, Any] = json.loads(answer or "{}")
-    return told
+def _run_smartctl(*arguments: str) -> dict[str, Any]:
+    # smartctl's exit status is a bit mask, and most bits are findings rather than errors.
+    output = run(["smartctl", "--json", *arguments], check=False, timeout=SECONDS).stdout
+    report: dict[str, Any] = json.loads(output or "{}")
+    return report

@@ -1,7 +1,7 @@
-"""Looks at the machine again and again, and keeps what it saw in a file.
+"""Runs the periodic health checks and saves their results in a file.
 
-All of it runs in one process that stays: to start Python each time would cost more than all the
-looks. What costs more than a moment is looked at less often.
+All checks run in one long-lived process, because starting Python each time would cost more than the
+checks do. Expensive checks run less often.
 """
 
 from __future__ import annotations
@@ -31,19 +31,20 @@ from agent.health.model import Health
 
 PATH = Path("/run/slipway/health.json")
 TEN_MINUTES, HALF_DAY = 600.0, 43200.0
-# Given what was known and the time, what is so now. Any exception is reported as a failure.
+# Takes the previous results and the time, and returns the new value. Any exception is reported as a
+# failure.
 Read = Callable[[Health, float], object]
 
 
 @dataclass(frozen=True)
 class Look:
-    """seconds: from one to the next; without them it is taken each time."""
+    """A health check. `seconds` is its interval; 0 runs it in every round."""
 
     read: Read
     seconds: float = 0.0
 
 
-# By the field of Health that each gives.
+# The key is the field of `Health` that the check fills.
 LOOKS: Mapping[str, Look] = {
     "disks": Look(disks.Smart().read),
     "pools": Look(pools.read),
@@ -64,32 +65,32 @@ LOOKS: Mapping[str, Look] = {
 
 @dataclass
 class Watcher:
-    """Knows when each look is due. seen: what was known before it began."""
+    """Schedules the health checks. `seen` holds the latest results."""
 
     seen: Health = Health()
     looks: Mapping[str, Look] = field(default_factory=lambda: LOOKS)
     _due: dict[str, float] = field(default_factory=dict)
 
     def look(self, now: float) -> Health:
-        """Look at what is due, and remember it. What fails stays as it was."""
-        found: dict[str, object] = {"time": now}
+        """Run the checks that are due. A check that fails keeps its previous result."""
+        results: dict[str, object] = {"time": now}
         failed = dict(self.seen.failed)
-        for name, look in self.looks.items():
+        for name, check in self.looks.items():
             # The clock may have been set back.
-            if now < self._due.get(name, now) <= now + look.seconds:
+            if now < self._due.get(name, now) <= now + check.seconds:
                 continue
-            self._due[name] = now + look.seconds
+            self._due[name] = now + check.seconds
             failed.pop(name, None)
             with collecting_failures() as failures:
-                found[name] = look.read(self.seen, now)
+                results[name] = check.read(self.seen, now)
             if failures:
                 failed[name] = "; ".join(failures)
-        self.seen = self.seen.model_copy(update={**found, "failed": failed})
+        self.seen = self.seen.model_copy(update={**results, "failed": failed})
         return self.seen
 
 
 def load(path: Path = PATH) -> Health:
-    """What the last look saw; nothing when there was none since the start."""
+    """Read the latest results, which are empty if no check has run since the boot."""
     try:
         return Health.model_validate_json(path.read_bytes())
     except (OSError, ValidationError):
@@ -97,5 +98,5 @@ def load(path: Path = PATH) -> Health:
 
 
 def save(seen: Health, path: Path = PATH) -> None:
-    """Replace the file, which lies in memory. Raises OSError."""
+    """Write the results to their file on tmpfs. Raises OSError."""
     write_atomically(path, seen.model_dump_json())

@@ -1,4 +1,4 @@
-"""Memory: what is left, whom the kernel killed for it, and errors of its modules."""
+"""Available RAM, OOM kills and ECC errors."""
 
 from __future__ import annotations
 
@@ -13,19 +13,19 @@ LIMITED = ("lxc.payload.*", "*.slice/*")
 
 
 def read(before: Health, now: float, root: Path = ROOT) -> Memory:
-    """As it is now."""
+    """Read the available RAM and the OOM kill counters."""
     rows = (line.split() for line in (root / "proc/meminfo").read_text().splitlines())
     bytes = {row[0].rstrip(":"): int(row[1]) * 1024 for row in rows}
-    counted = (line.split() for line in (root / "proc/vmstat").read_text().splitlines())
-    killed = next((int(value) for name, value in counted if name == "oom_kill"), 0)
-    known = before.memory
-    limits, limited = _read_limits(known.limits, now, root / "sys/fs/cgroup")
-    limited += known.killed_by_limits
+    counters = (line.split() for line in (root / "proc/vmstat").read_text().splitlines())
+    killed = next((int(value) for name, value in counters if name == "oom_kill"), 0)
+    previous = before.memory
+    limits, limited = _read_limits(previous.limits, now, root / "sys/fs/cgroup")
+    limited += previous.killed_by_limits
     return Memory(
         available=bytes["MemAvailable"],
         size=bytes["MemTotal"],
         # The kernel's counter includes kills for a limit, and may lag behind those just read.
-        killed=known.killed.at(max(killed - limited, known.killed.total), now),
+        killed=previous.killed.at(max(killed - limited, previous.killed.total), now),
         killed_by_limits=limited,
         limits=limits,
     )
@@ -40,19 +40,19 @@ def _read_limits(
     its processes that were killed for any cause.
     """
     # A container that has stopped is still reported for a day.
-    found = {name: MemoryLimit(killed=_add(x.killed, 0, now)) for name, x in before.items()}
-    found = {name: limit for name, limit in found.items() if limit.killed.lately}
+    limits = {name: MemoryLimit(killed=_add(x.killed, 0, now)) for name, x in before.items()}
+    limits = {name: limit for name, limit in limits.items() if limit.killed.lately}
     explained = 0
     for path in (path for pattern in LIMITED for path in cgroups.glob(f"{pattern}/memory.events")):
         name, (ooms, kills) = path.parent.name, _read_events(path)
         if ooms or kills:
-            known = before.get(name, MemoryLimit())
+            previous = before.get(name, MemoryLimit())
             # Lower counters are those of a cgroup that was created again.
-            last = known if ooms >= known.ooms and kills >= known.kills else MemoryLimit()
+            last = previous if ooms >= previous.ooms and kills >= previous.kills else MemoryLimit()
             new = kills - last.kills if ooms > last.ooms else 0
-            found[name] = MemoryLimit(ooms=ooms, kills=kills, killed=_add(known.killed, new, now))
+            limits[name] = MemoryLimit(ooms=ooms, kills=kills, killed=_add(previous.killed, new, now))
             explained += new
-    return found, explained
+    return limits, explained
 
 
 def _read_events(path: Path) -> tuple[int, int]:
@@ -69,14 +69,14 @@ def _add(count: Count, more: int, now: float) -> Count:
 
 
 def read_ecc(before: Health, now: float, root: Path = ROOT) -> Ecc:
-    """The kernel's counters; zero on machines without ECC."""
+    """Read the kernel's EDAC counters, which are zero on servers without ECC."""
 
     def total(name: str) -> int:
         files = (root / "sys/devices/system/edac/mc").glob(f"mc*/{name}")
         return sum(int(file.read_text()) for file in files)
 
-    known = before.ecc
+    previous = before.ecc
     return Ecc(
-        corrected=known.corrected.at(total("ce_count"), now),
-        lost=known.lost.at(total("ue_count"), now),
+        corrected=previous.corrected.at(total("ce_count"), now),
+        lost=previous.lost.at(total("ue_count"), now),
     )

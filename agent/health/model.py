@@ -1,4 +1,4 @@
-"""What a node says of its own machine. Times are seconds since 1970."""
+"""Results of a node's health checks. Times are Unix timestamps."""
 
 from __future__ import annotations
 
@@ -8,43 +8,46 @@ from agent.core.model import Tolerant
 
 DAY = 86400.0
 FIVE_MINUTES = 300.0
-# A disk that wakes up for one request says nothing about requests.
+# The minimum number of requests or packets. The latency of a disk that spins up for one request is
+# not representative.
 ENOUGH = 100
 # In °C. An NVMe disk usually reports its own, lower limit first.
 HOT_HDD, HOT_SSD, HOT_NVME = 60, 70, 85
 
 
 class Count(Tolerant):
-    """A number that only grows, and when it did in the last day, by how much."""
+    """A monotonic counter. `growth` has the time and size of each increase in the last day."""
 
     total: int = 0
     growth: tuple[tuple[float, int], ...] = ()
 
     def at(self, total: int, now: float) -> Count:
-        """The same, counted again. A smaller number is one of another machine or start."""
+        """Return the counter after a new reading. A lower total means a reboot or a new device."""
         kept = tuple(step for step in self.growth if step[0] > now - DAY)
         new = ((now, total - self.total),) if total > self.total else ()
         return Count(total=total, growth=(*kept, *new))
 
     @property
     def lately(self) -> int:
-        """By how much it grew in the last day."""
+        """The increase in the last 24 hours."""
         return sum(step for _, step in self.growth)
 
     def since(self, then: float) -> int:
-        """By how much it grew since then, at most a day ago."""
+        """Return the increase since `then`, which is at most 24 hours ago."""
         return sum(step for time, step in self.growth if time > then)
 
 
 class Ratio(Tolerant):
-    """By how much a number grew for each one of another, in the last five minutes. steps: both
-    numbers at their times.
+    """The ratio between the increases of two counters over the last five minutes.
+
+    Attributes:
+        steps: Samples of time, numerator and denominator.
     """
 
     steps: tuple[tuple[float, int, int], ...] = ()
 
     def at(self, number: int, other: int, now: float) -> Ratio:
-        """The same, counted again. Smaller numbers are those of another device or start."""
+        """Return the ratio after a new sample. Lower values mean a reboot or a new device."""
         new = (now, number, other)
         grown = self.steps and all(old <= now for old, now in zip(self.steps[-1], new, strict=True))
         steps = (*self.steps, new) if grown else (new,)
@@ -54,7 +57,7 @@ class Ratio(Tolerant):
 
     @property
     def value(self) -> float:
-        """0 while not enough is known to say it."""
+        """The ratio, or 0 while there are too few samples."""
         if not self.steps:
             return 0.0
         seconds, grown, others = (
@@ -64,10 +67,16 @@ class Ratio(Tolerant):
 
 
 class Disk(Tolerant):
-    """A disk, as it sees itself. failing: it says so; wear: percent of what its maker promises;
-    pending: sectors that it cannot read now; damaged: those that it has given up, or lost data of;
-    uncorrected: a SAS disk's failed reads and writes; overheated: it reports that it is too hot;
-    hot_at: the temperature from which a disk of its kind is too hot, in °C.
+    """The SMART data of a disk.
+
+    Attributes:
+        failing: The disk's self-assessment has failed.
+        wear: The percentage of its rated endurance that is used.
+        pending: Sectors that cannot be read at present.
+        damaged: Sectors that were reallocated, or whose data was lost.
+        uncorrected: Failed reads and writes of a SAS disk.
+        overheated: The disk reports that it is too hot.
+        hot_at: The warning temperature for this type of disk, in °C.
     """
 
     path: str
@@ -84,9 +93,14 @@ class Disk(Tolerant):
 
 
 class Pool(Tolerant):
-    """Disks that stand in for each other. path: what its tool calls it; state: what is wrong, empty
-    when nothing is; errors: of reading, writing and checksums; read_through: when all of it was
-    last read, None when nobody knows; faulted: failed disks on which no data depends.
+    """A ZFS pool, md array or btrfs file system.
+
+    Attributes:
+        path: The identifier that its management tool uses.
+        state: The fault, or "" if the pool is healthy.
+        errors: Read, write and checksum errors.
+        read_through: When the last scrub finished; None if unknown.
+        faulted: Failed disks on which no data depends.
     """
 
     kind: Literal["zfs", "md", "btrfs"]
@@ -99,7 +113,7 @@ class Pool(Tolerant):
 
 
 class Space(Tolerant):
-    """A file system of the node itself, in bytes."""
+    """The usage of one of the node's own file systems, in bytes."""
 
     path: str
     used: int
@@ -107,8 +121,12 @@ class Space(Tolerant):
 
 
 class MemoryLimit(Tolerant):
-    """A cgroup that has reached its own memory limit. ooms, kills: the kernel's counters for it;
-    killed: those of the kills that this limit caused.
+    """A cgroup that has reached its own memory limit.
+
+    Attributes:
+        ooms: The cgroup's "oom" counter.
+        kills: The cgroup's "oom_kill" counter.
+        killed: The kills that this limit caused.
     """
 
     ooms: int = 0
@@ -117,8 +135,12 @@ class MemoryLimit(Tolerant):
 
 
 class Memory(Tolerant):
-    """In bytes. killed: processes killed because the node was out of memory; killed_by_limits:
-    those killed because of a cgroup's limit; limits: by the cgroup's name.
+    """RAM usage in bytes, and OOM kills.
+
+    Attributes:
+        killed: Processes killed because the node was out of memory.
+        killed_by_limits: Processes killed because of a cgroup's limit.
+        limits: The affected cgroups by name.
     """
 
     available: int = 0
@@ -129,16 +151,19 @@ class Memory(Tolerant):
 
 
 class Ecc(Tolerant):
-    """Errors of memory modules: corrected ones, and those that were not."""
+    """ECC errors of the memory modules. `lost` counts the uncorrectable ones."""
 
     corrected: Count = Count()
     lost: Count = Count()
 
 
 class Uplink(Tolerant):
-    """A bridge or bond, and the network cards below it with a link and without.
+    """A bridge or bond and its NICs.
 
-    unaggregated: those with a link that are not in the LACP group of their bond.
+    Attributes:
+        up: NICs with a link.
+        down: NICs without a link.
+        unaggregated: NICs with a link that are not in their bond's LACP group.
     """
 
     name: str
@@ -148,10 +173,16 @@ class Uplink(Tolerant):
 
 
 class Clock(Tolerant):
-    """offset: seconds to the time servers; lost: since when it is not synchronized; measured:
-    when chrony last compared it; start: of the machine, by the clock as it was then; moved: seconds
-    by which something else has set it since; internal: it follows a member and no time server;
-    had_server: it has followed a time server since the boot.
+    """The synchronization status of the system clock.
+
+    Attributes:
+        offset: The offset from the time servers, in seconds.
+        lost: When synchronization was lost; None while the clock is synchronized.
+        measured: The time of chrony's last measurement.
+        start: The boot time according to the clock at that measurement.
+        moved: Seconds by which another program has stepped the clock since then.
+        internal: The clock follows a cluster member instead of a time server.
+        had_server: The clock has followed a time server since the boot.
     """
 
     offset: float = 0.0
@@ -164,15 +195,19 @@ class Clock(Tolerant):
 
 
 class Certificate(Tolerant):
-    """A certificate that people or members see."""
+    """A certificate file. `ends` is its expiry time."""
 
     path: str
     ends: float
 
 
 class Updates(Tolerant):
-    """security: packages of which a safer version is known; since: when the first was seen;
-    kernel: the installed one that waits for a restart, empty when it runs.
+    """Pending updates.
+
+    Attributes:
+        security: Packages for which a security update is available.
+        since: When the first of these updates was seen.
+        kernel: An installed kernel that requires a reboot, or "".
     """
 
     security: tuple[str, ...] = ()
@@ -181,8 +216,13 @@ class Updates(Tolerant):
 
 
 class Backlog(Tolerant):
-    """A channel with undelivered alerts. since: the time of the oldest; error: why it waits;
-    rejected: when an alert was last set aside; reason: why it was.
+    """A channel with undelivered notifications.
+
+    Attributes:
+        since: The time of the oldest one.
+        error: Why the last delivery failed.
+        rejected: When a notification was last set aside as undeliverable.
+        reason: Why it was set aside.
     """
 
     channel: str
@@ -193,8 +233,11 @@ class Backlog(Tolerant):
 
 
 class Delivery(Tolerant):
-    """The state of alert delivery. spooled: the time of the oldest mail in dma's queue;
-    alerts_in_spool: alerts go through that queue, and not only the system's own mail.
+    """The state of notification delivery.
+
+    Attributes:
+        spooled: The time of the oldest mail in dma's queue.
+        alerts_in_spool: That queue carries alerts, and not only system mail.
     """
 
     backlogs: tuple[Backlog, ...] = ()
@@ -204,9 +247,15 @@ class Delivery(Tolerant):
 
 
 class Health(Tolerant):
-    """All of it. waits: milliseconds for a request, by disk; errors: damaged packets for each one,
-    by network card; hot, beyond: sensors beyond the machine's own limits, with what they say;
-    restarts: failures by Pacemaker's resource; failed: what could not be looked at, and why.
+    """The results of all health checks.
+
+    Attributes:
+        waits: The latency per request in milliseconds, by disk.
+        errors: The share of packets with errors, by NIC.
+        hot: Readings of hwmon sensors above their critical temperature.
+        beyond: Readings of BMC sensors that report a fault.
+        restarts: Failures by Pacemaker resource.
+        failed: The error of each check that failed.
     """
 
     time: float = 0.0

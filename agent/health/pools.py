@@ -1,7 +1,7 @@
-"""Pools of disks: ZFS, md and btrfs.
+"""The state of ZFS pools, md arrays and btrfs file systems.
 
-Which disk is missing, `agent.node.disk.sets` says. Of btrfs and ZFS that takes programs, which this
-does without: the kernel has a file for each disk of a btrfs, and ZFS sums its disks up itself.
+`agent.node.disk.sets` identifies missing disks, but runs several programs for btrfs and ZFS. This
+module is cheaper: sysfs has a file for each btrfs device, and ZFS reports a summary.
 """
 
 from __future__ import annotations
@@ -23,8 +23,8 @@ ROOT = Path("/")
 
 
 def read(_before: Health, _now: float, root: Path = ROOT) -> tuple[Pool, ...]:
-    """All that are in use. A pool that cannot be read keeps its last state."""
-    found: list[Pool] = []
+    """Return all active pools. A pool that cannot be read keeps its last state."""
+    result: list[Pool] = []
     for kind, reader in (("md", of_md), ("btrfs", of_btrfs), ("zfs", _read_zfs)):
         pools: dict[str, Pool] = {}
         with collecting_failures() as failures, isolated(f"the {kind} pools"):
@@ -32,8 +32,8 @@ def read(_before: Health, _now: float, root: Path = ROOT) -> tuple[Pool, ...]:
         if failures:
             report_failures(failures)
             pools = {pool.path: pool for pool in _before.pools if pool.kind == kind} | pools
-        found += pools.values()
-    return tuple(found)
+        result += pools.values()
+    return tuple(result)
 
 
 def _read_zfs(root: Path) -> Iterator[Pool]:
@@ -42,7 +42,7 @@ def _read_zfs(root: Path) -> Iterator[Pool]:
 
 
 def of_zfs(told: dict[str, Any]) -> Iterator[Pool]:
-    """From `zpool status`."""
+    """Parse the JSON output of `zpool status`."""
     for name, pool in told.get("pools", {}).items():
         with isolated(f"the zfs pool {name}"):
             yield _zfs_pool(name, pool)
@@ -58,7 +58,7 @@ def _zfs_pool(name: str, pool: Mapping[str, Any]) -> Pool:
         path=name,
         # A pool may stay ONLINE when a disk of its log has failed.
         state=state or ("degraded" if any(role not in EXPENDABLE for role, _ in bad) else ""),
-        # What is above the disks counts the same errors again.
+        # Count only leaf devices, because their parent vdevs repeat the same errors.
         errors=int(pool.get("error_count", 0)) + sum(_errors(disk) for _, disk in disks),
         read_through=float(scan["end_time"]) if scan.get("state") == "FINISHED" else None,
         faulted=tuple(
@@ -74,7 +74,7 @@ def _errors(disk: Mapping[str, Any]) -> int:
 
 
 def of_md(root: Path = ROOT) -> Iterator[Pool]:
-    """From the kernel's files."""
+    """Read the md arrays from sysfs."""
     for folder in sorted((root / "sys/block").glob("md*/md")):
         with isolated(f"the md array {folder.parent.name}"):
             if group := md_set(folder, {}):
@@ -95,7 +95,7 @@ def _md_pool(folder: Path, group: DiskSet) -> Pool:
 
 
 def of_btrfs(root: Path = ROOT) -> Iterator[Pool]:
-    """From the kernel's files: what is mounted. btrfs-progs notes when all was read."""
+    """Read the mounted btrfs file systems from sysfs, and their last scrub from btrfs-progs."""
     for folder in sorted((root / "sys/fs/btrfs").glob("*-*")):
         with isolated(f"the btrfs pool {folder.name}"):
             yield _btrfs_pool(folder, root / f"var/lib/btrfs/scrub.status.{folder.name}")
@@ -103,15 +103,15 @@ def of_btrfs(root: Path = ROOT) -> Iterator[Pool]:
 
 def _btrfs_pool(folder: Path, scrub: Path) -> Pool:
     devices = sorted((folder / "devinfo").iterdir())
-    gone = [device for device in devices if int((device / "missing").read_text())]
-    # Of one that is pulled while in use btrfs knows nothing, and keeps a link to nowhere.
-    gone += [link for link in (folder / "devices").glob("*") if not link.exists()]
+    missing = [device for device in devices if int((device / "missing").read_text())]
+    # btrfs does not notice a disk that is removed while in use, but its symlink dangles.
+    missing += [link for link in (folder / "devices").glob("*") if not link.exists()]
     rows = [line.split() for each in devices for line in _lines(each / "error_stats")]
     return Pool(
         kind="btrfs",
         name=(folder / "label").read_text(errors="replace").strip() or folder.name,
         path=folder.name,
-        state="degraded" if gone else "",
+        state="degraded" if missing else "",
         errors=sum(int(row[1]) for row in rows if len(row) == 2),
         read_through=scrub.stat().st_mtime if scrub.exists() else None,
     )

@@ -1,4 +1,4 @@
-"""What Pacemaker had to start again on this node, because it had failed."""
+"""Failure counts of the Pacemaker resources on this node."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from agent.cluster.pacemaker import monitor
 from agent.core.errors import CommandFailed, CommandTimeout
 from agent.health.model import Count, Health
 
-# Pacemaker's word for a resource that it does not start again.
+# The fail count of a resource that Pacemaker no longer restarts.
 INFINITY = 1000000
 
 
 def read(before: Health, now: float) -> dict[str, Count]:
-    """Failures by resource; those known before while Pacemaker does not run."""
+    """Return the failures by resource, or the previous counts while Pacemaker is not running."""
     if not local.configured():
         return {}
     try:
@@ -25,7 +25,7 @@ def read(before: Health, now: float) -> dict[str, Count]:
 
 
 def parse(xml: str, own: str, before: Health, now: float) -> dict[str, Count]:
-    """From crm_mon's XML. Pacemaker forgets failures after a while."""
+    """Parse crm_mon's XML for the node `own`. Pacemaker expires its fail counts after a while."""
     histories = ElementTree.fromstring(xml).iterfind(
         f"node_history/node[@name='{own}']/resource_history"
     )

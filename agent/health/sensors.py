@@ -1,4 +1,4 @@
-"""What the machine's own sensors say is beyond its limits."""
+"""Hardware sensors (hwmon and IPMI) that report a fault."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from agent.health.model import Health
 
 ROOT = Path("/")
 SECONDS = 60
-# Disks tell their temperature with SMART. Who asked them each minute would keep them awake.
+# Disk temperatures come from SMART. Polling these drivers would keep the disks from sleeping.
 DISKS = ("drivetemp", "nvme")
-# The device of a management controller (BMC). Who has one may install ipmitool.
+# The BMC's device. ipmitool is optional; the administrator may install it.
 CONTROLLER = Path("/dev/ipmi0")
 LIST = ("ipmitool", "sdr", "elist")
-# ipmitool's words for readings beyond a critical limit.
+# ipmitool's status codes for readings beyond a critical threshold.
 BEYOND = re.compile("[lu]?(cr|nr)")
 # A discrete sensor's status is "ok" whenever it can be read, and boards file such sensors under any
 # entity. Only the names of the asserted states, from the IPMI specification, say what is wrong.
@@ -34,32 +34,32 @@ FAULT = re.compile(
 
 
 def read_heat(_before: Health, _now: float, root: Path = ROOT) -> dict[str, str]:
-    """Chips that are hotter than they may be, by name, with what they say."""
-    return dict(_hot(root / "sys/class/hwmon"))
+    """Return the reading of each hwmon sensor at or above its critical temperature."""
+    return dict(_find_overheated(root / "sys/class/hwmon"))
 
 
-def _hot(folder: Path) -> Iterator[tuple[str, str]]:
+def _find_overheated(folder: Path) -> Iterator[tuple[str, str]]:
     for limit in sorted(folder.glob("hwmon*/temp*_crit")):
         chip, sensor = limit.parent, limit.name.removesuffix("_crit")
         try:
             kind = (chip / "name").read_text().strip()
             if kind in DISKS:
                 continue
-            now, most = (int((chip / f"{sensor}_{x}").read_text()) for x in ("input", "crit"))
+            current, critical = (int((chip / f"{sensor}_{x}").read_text()) for x in ("input", "crit"))
         except (OSError, ValueError):
-            # One that sleeps, or is not connected.
+            # The sensor is suspended or not connected.
             continue
-        if 0 < most <= now:
+        if 0 < critical <= current:
             label = chip / f"{sensor}_label"
             name = label.read_text().strip() if label.exists() else sensor
-            yield f"{kind} {name}", f"{now // 1000} °C"
+            yield f"{kind} {name}", f"{current // 1000} °C"
 
 
 def read_controller(_before: Health, _now: float) -> dict[str, str]:
-    """The same from the management controller: temperatures, fans, voltages and power supplies."""
+    """Return the BMC's faulty sensors: temperatures, fans, voltages and power supplies."""
     if not CONTROLLER.exists() or not shutil.which(LIST[0]):
         return {}
-    # ipmitool ends with status 1 when one sensor cannot be read, and still lists the others.
+    # ipmitool exits with status 1 when one sensor cannot be read, but still lists the others.
     result = run(LIST, check=False, timeout=SECONDS)
     if result.status and "|" not in result.stdout:
         raise CommandFailed(result.argv, result.status, result.stderr.strip())

@@ -1,4 +1,4 @@
-"""Space of the node itself. Storages for guests tell their own."""
+"""Usage of the node's own file systems. Guest storages report theirs separately."""
 
 from __future__ import annotations
 
@@ -8,19 +8,19 @@ from collections.abc import Sequence
 from agent.health.isolation import isolated
 from agent.health.model import Health, Space
 
-# Where a node writes by itself. Those on one file system are told once.
+# Directories that the system writes to. Each file system is reported once.
 PLACES = ("/", "/var", "/var/log", "/home", "/srv")
 
 
 def read(_before: Health, _now: float, places: Sequence[str] = PLACES) -> tuple[Space, ...]:
-    """Each file system by its uppermost place."""
-    found: dict[int, Space] = {}
-    for place in filter(os.path.isdir, places):
-        with isolated(f"the file system {place}"):
-            about = os.statvfs(place)
-            size = about.f_blocks * about.f_frsize
-            used = size - about.f_bfree * about.f_frsize
-            # What root alone may fill counts as used, as with df.
-            usable = used + about.f_bavail * about.f_frsize
-            found.setdefault(os.stat(place).st_dev, Space(path=place, used=used, size=usable))
-    return tuple(found.values())
+    """Return the usage of each file system, under the first of `places` that is on it."""
+    by_device: dict[int, Space] = {}
+    for path in filter(os.path.isdir, places):
+        with isolated(f"the file system {path}"):
+            stats = os.statvfs(path)
+            size = stats.f_blocks * stats.f_frsize
+            used = size - stats.f_bfree * stats.f_frsize
+            # Blocks reserved for root are not counted as available, as in df.
+            usable = used + stats.f_bavail * stats.f_frsize
+            by_device.setdefault(os.stat(path).st_dev, Space(path=path, used=used, size=usable))
+    return tuple(by_device.values())

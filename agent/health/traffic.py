@@ -1,4 +1,4 @@
-"""What disks and network cards do: how long a request takes, and how many packets are damaged."""
+"""Disk latency and NIC packet error rates."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ READS, READING, WRITES, WRITING = 3, 6, 7, 10
 
 
 def read_waits(before: Health, now: float, root: Path = ROOT) -> dict[str, Ratio]:
-    """Milliseconds for each request, by disk. What is made of disks waits for them."""
+    """Return the latency per request in milliseconds, by physical disk.
+
+    Stacked devices are skipped, because their latency is that of their disks.
+    """
     rows = (line.split() for line in (root / "proc/diskstats").read_text().splitlines())
     return {
         row[2]: before.waits.get(row[2], Ratio()).at(
@@ -25,17 +28,17 @@ def read_waits(before: Health, now: float, root: Path = ROOT) -> dict[str, Ratio
 
 
 def read_errors(before: Health, now: float, root: Path = ROOT) -> dict[str, Ratio]:
-    """Damaged packets for each one, by network card."""
-    found = {}
-    for card in sorted((root / "sys/class/net").iterdir()):
-        if (card / "device").exists():
-            with isolated(f"the network card {card.name}"):
-                damaged = _counted(card, "errors")
-                known = before.errors.get(card.name, Ratio())
-                found[card.name] = known.at(damaged, damaged + _counted(card, "packets"), now)
-    return found
+    """Return the share of packets with errors, by NIC."""
+    rates = {}
+    for nic in sorted((root / "sys/class/net").iterdir()):
+        if (nic / "device").exists():
+            with isolated(f"the network card {nic.name}"):
+                damaged = _read_counter(nic, "errors")
+                previous = before.errors.get(nic.name, Ratio())
+                rates[nic.name] = previous.at(damaged, damaged + _read_counter(nic, "packets"), now)
+    return rates
 
 
-def _counted(card: Path, what: str) -> int:
-    """In both directions."""
-    return sum(int((card / f"statistics/{way}_{what}").read_text()) for way in ("rx", "tx"))
+def _read_counter(nic: Path, counter: str) -> int:
+    """Return the sum of the receive and transmit counters."""
+    return sum(int((nic / f"statistics/{direction}_{counter}").read_text()) for direction in ("rx", "tx"))

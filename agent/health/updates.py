@@ -1,4 +1,4 @@
-"""Updates for Debian that wait, and a kernel that waits for a restart."""
+"""Pending Debian security updates, and a kernel that requires a reboot."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ SECURITY = re.compile(r"^Inst (\S+) .*Debian-Security", re.MULTILINE)
 
 
 def read(before: Health, now: float) -> Updates:
-    """From the lists that apt has: it fetches none."""
-    said = run(ARGV, timeout=SECONDS).stdout
+    """Simulate an upgrade with apt's current package lists, without downloading new ones."""
+    simulation = run(ARGV, timeout=SECONDS).stdout
     kernels = installed_kernels(ROOT)
     bootable = select_with_zfs(ROOT, kernels) or kernels
     unusable = kernels[: kernels.index(bootable[0])] if kernels else []
-    return compose(said, bootable, os.uname().release, before.updates, now, unusable)
+    return compose(simulation, bootable, os.uname().release, before.updates, now, unusable)
 
 
 def compose(
@@ -39,8 +39,12 @@ def compose(
     now: float,
     unusable: Sequence[str] = (),
 ) -> Updates:
-    """said: what apt would do; kernels: those that can boot, the newest first; unusable: newer
-    ones that lack the ZFS module, and so wait for a release.
+    """Determine the pending updates.
+
+    Args:
+        said: The output of apt's simulation.
+        kernels: The bootable kernel versions, newest first.
+        unusable: Newer kernels that lack the ZFS module, and so need a new Slipway release.
     """
     waiting = (*SECURITY.findall(said), *(f"linux-image-{version}" for version in unusable))
     return Updates(

@@ -1,1 +1,1 @@
-"""All of the cluster on one page: each node tells the others what only it knows."""
+"""The cluster overview: each node reports its local state, and any node can combine the reports."""

@@ -1,4 +1,4 @@
-"""Asking every node, all at once, each with a limit: a dead one holds nobody up."""
+"""Polls all nodes in parallel, with timeouts, so that a dead node does not delay the others."""
 
 from __future__ import annotations
 
@@ -15,25 +15,25 @@ from agent.core import ports
 from agent.overview.model import Answer, Overview, Subject
 from agent.overview.problems import alone, problems
 
-# The server collects for at most half a minute. The tunnel gives a dead node up after 5 seconds.
+# The server collects for at most 30 seconds. The tunnel to a dead node times out after 5.
 ANSWER_SECONDS = 35.0
-# A page shows what has come so far at most so often.
+# The minimum interval between two updates of the dashboard.
 PAUSE_SECONDS = 0.5
-# Behind a node's name: what it says of its backups, for which nothing else waits.
+# The key suffix of a node's backup report, which is polled separately because it may be slow.
 BACKUPS = " backups"
 Fetch = Callable[[str, Subject], Answer]
 
 
 def fetch(host: str, subject: Subject) -> Answer:
-    """What a node says; its error when it says nothing. host: an address of it."""
+    """Request a report from the node at `host`. A failure is returned in the report's `error`."""
     url = f"http://{ports.endpoint(host, ports.OVERVIEW)}/{subject}"
     with requests.Session() as session:
-        # Members are reached directly, whatever proxy there is for the rest of the world.
+        # Connect to members directly, even if a proxy is configured.
         session.trust_env = False
         try:
-            answer = session.get(url, timeout=ANSWER_SECONDS)
-            answer.raise_for_status()
-            return Answer.model_validate_json(answer.content)
+            response = session.get(url, timeout=ANSWER_SECONDS)
+            response.raise_for_status()
+            return Answer.model_validate_json(response.content)
         except requests.Timeout:
             return Answer(error=f"does not answer within {ANSWER_SECONDS:g} seconds")
         except (requests.RequestException, ValidationError):
@@ -42,7 +42,7 @@ def fetch(host: str, subject: Subject) -> Answer:
 
 @dataclass
 class Watch:
-    """What is known so far. own: this node's name."""
+    """Polls the nodes and keeps their latest reports. `own` is this node's name."""
 
     own: str
     fetch: Fetch = fetch
@@ -51,63 +51,63 @@ class Watch:
     _errors: dict[str, str] = field(default_factory=dict)
 
     def follow(self, seconds: float) -> Generator[Overview, None, None]:
-        """The overview as often as something new is known. seconds: between two looks at a node."""
-        asking: dict[str, Future[Answer]] = {}
+        """Yield the overview whenever a report arrives. `seconds` is the polling interval."""
+        pending: dict[str, Future[Answer]] = {}
         due: dict[str, float] = {}
         with ThreadPoolExecutor(max_workers=64) as pool:
             while True:
-                for name, (host, subject) in _questions(self.places()).items():
-                    if name not in asking and self.clock() >= due.get(name, 0):
+                for name, (host, subject) in _add_backup_requests(self.places()).items():
+                    if name not in pending and self.clock() >= due.get(name, 0):
                         due[name] = self.clock() + seconds
-                        asking[name] = pool.submit(self.fetch, host, subject)
-                wait(asking.values(), timeout=PAUSE_SECONDS)
-                ended = [name for name, answer in asking.items() if answer.done()]
-                for name in ended:
-                    self.take(name, asking.pop(name).result())
-                if ended and self._knows_itself():
+                        pending[name] = pool.submit(self.fetch, host, subject)
+                wait(pending.values(), timeout=PAUSE_SECONDS)
+                finished = [name for name, answer in pending.items() if answer.done()]
+                for name in finished:
+                    self.take(name, pending.pop(name).result())
+                if finished and self._has_local_reports():
                     yield self.overview()
-                if not asking:
+                if not pending:
                     time.sleep(PAUSE_SECONDS)
 
     def once(self) -> Overview:
-        """Ask everybody once."""
+        """Poll the cluster and every node once."""
         first = self.places()
         with ThreadPoolExecutor(max_workers=64) as pool:
-            self._ask(pool, first)
+            self._poll(pool, first)
             # The members are known now.
-            self._ask(pool, {k: v for k, v in self.places().items() if k not in first})
+            self._poll(pool, {k: v for k, v in self.places().items() if k not in first})
         return self.overview()
 
     def nodes_of(self, cluster: Answer) -> Overview:
-        """Ask every node once. cluster: what this one knows of that."""
+        """Poll every node once, using a cluster report that the caller has already collected."""
         self.take("", cluster)
         with ThreadPoolExecutor(max_workers=64) as pool:
-            self._ask(pool, {name: place for name, place in self.places().items() if name})
+            self._poll(pool, {name: target for name, target in self.places().items() if name})
         return self.overview()
 
     def places(self) -> dict[str, tuple[str, Subject]]:
-        """Whom to ask for what: this node for the cluster (""), and every node for itself."""
-        found: dict[str, tuple[str, Subject]] = {"": ("127.0.0.1", "cluster")}
-        found[self.own] = ("127.0.0.1", "node")
+        """Return the address and subject to poll for each node, and for the cluster (key "")."""
+        targets: dict[str, tuple[str, Subject]] = {"": ("127.0.0.1", "cluster")}
+        targets[self.own] = ("127.0.0.1", "node")
         for member in self._members():
             if member["name"] != self.own and member["addresses"]:
-                found[member["name"]] = (member["addresses"][0], "node")
-        return found
+                targets[member["name"]] = (member["addresses"][0], "node")
+        return targets
 
     def take(self, name: str, answer: Answer) -> None:
-        """Remember what a node said. Of one that is silent the last words are kept."""
+        """Store a node's report. If the request failed, the previous report is kept."""
         self._errors[name] = answer.error
         if not answer.error:
             self._heard[name] = (self.clock(), answer)
 
     def overview(self) -> Overview:
-        """All of it."""
-        nodes = {name: self._answer(name) for name in self.places() if name}
-        cluster = self._answer("")
-        found = Overview(node=self.own, alone=alone(cluster), cluster=cluster, nodes=nodes)
-        return found.model_copy(update={"problems": problems(found)})
+        """Combine the latest reports and evaluate their problems."""
+        nodes = {name: self._latest_report(name) for name in self.places() if name}
+        cluster = self._latest_report("")
+        overview = Overview(node=self.own, alone=alone(cluster), cluster=cluster, nodes=nodes)
+        return overview.model_copy(update={"problems": problems(overview)})
 
-    def _answer(self, name: str) -> Answer:
+    def _latest_report(self, name: str) -> Answer:
         error = self._errors.get(name, "")
         if name not in self._heard:
             return Answer(error=error)
@@ -116,23 +116,21 @@ class Watch:
         parts = answer.parts | backups.parts
         return Answer(parts=parts, error=error, heard=round(self.clock() - at, 1))
 
-    def _knows_itself(self) -> bool:
+    def _has_local_reports(self) -> bool:
         return "" in self._errors and self.own in self._errors
 
     def _members(self) -> list[dict[str, Any]]:
-        part = self._answer("").parts.get("cluster")
+        part = self._latest_report("").parts.get("cluster")
         return part.value["members"] if part and part.value else []
 
-    def _ask(self, pool: ThreadPoolExecutor, places: dict[str, tuple[str, Subject]]) -> None:
-        questions = _questions(places).items()
-        asking = {name: pool.submit(self.fetch, *place) for name, place in questions}
-        for name, answer in asking.items():
+    def _poll(self, pool: ThreadPoolExecutor, targets: dict[str, tuple[str, Subject]]) -> None:
+        questions = _add_backup_requests(targets).items()
+        pending = {name: pool.submit(self.fetch, *target) for name, target in questions}
+        for name, answer in pending.items():
             self.take(name, answer.result())
 
 
-def _questions(places: dict[str, tuple[str, Subject]]) -> dict[str, tuple[str, Subject]]:
-    """What each place is asked, and every node for its backups too. Older ones tell them with the
-    rest.
-    """
-    nodes = {name: host for name, (host, subject) in places.items() if subject == "node"}
-    return places | {name + BACKUPS: (host, "backups") for name, host in nodes.items()}
+def _add_backup_requests(targets: dict[str, tuple[str, Subject]]) -> dict[str, tuple[str, Subject]]:
+    """Add a backup status request for each node. Older versions put it in the node report."""
+    nodes = {name: host for name, (host, subject) in targets.items() if subject == "node"}
+    return targets | {name + BACKUPS: (host, "backups") for name, host in nodes.items()}

@@ -1,4 +1,4 @@
-"""What is passed between nodes, and what the page is given."""
+"""The reports that nodes exchange, and the overview that the dashboard displays."""
 
 from __future__ import annotations
 
@@ -7,18 +7,21 @@ from typing import Any, Literal, get_args
 from agent.core.model import Tolerant
 from agent.core.obstacle import Obstacle
 
-# "node": what only this node knows; "backups": the same of other machines, which may be slow;
-# "cluster": what every member knows; "maintenance": what would happen to the guests of this node,
-# for whoever wants to empty it; "events": what happened, as this node remembers it; "upgrade":
-# what this node lacks for one.
+# "node": local state. "backups": backup status, which may wait for remote servers. "cluster": state
+# that all members share. "maintenance": the plan for draining this node. "events": this node's
+# event log. "upgrade": this node's upgrade checks and installed versions.
 Subject = Literal["node", "backups", "cluster", "maintenance", "events", "upgrade"]
 SUBJECTS: tuple[Subject, ...] = get_args(Subject)
 Level = Literal["danger", "warning", "info"]
 
 
 class Part(Tolerant):
-    """What one command printed with --json; error: why it printed nothing; obstacle: the same with
-    what helps apart, when the command said so.
+    """The result of one command in a report.
+
+    Attributes:
+        value: The command's JSON output.
+        error: Why there is no output.
+        obstacle: The same error with its hint in a separate field, if the command provided one.
     """
 
     value: Any = None
@@ -27,8 +30,11 @@ class Part(Tolerant):
 
 
 class Answer(Tolerant):
-    """What a node said of a subject. error: why it said nothing; heard: seconds since it last
-    did, None when it never has.
+    """A node's report on one subject.
+
+    Attributes:
+        error: Why the latest request failed.
+        heard: Seconds since the last successful request; None if there was none.
     """
 
     parts: dict[str, Part] = {}
@@ -37,9 +43,13 @@ class Answer(Tolerant):
 
 
 class Problem(Tolerant):
-    """Something a person should know. todo: what helps, empty when nothing has to be done; name:
-    the same for as long as it lasts, like "node1/storage/local/space"; since: seconds since 1970,
-    None when nobody knows.
+    """A condition that the administrator should know about.
+
+    Attributes:
+        what: The description.
+        todo: The suggested action, or "" if none is needed.
+        name: A stable identifier, such as "node1/storage/local/space".
+        since: When the problem began, as a Unix timestamp; None if unknown.
     """
 
     level: Level
@@ -51,7 +61,12 @@ class Problem(Tolerant):
 
 
 class Overview(Tolerant):
-    """Everything. node: which one asked the others; alone: it belongs to no cluster."""
+    """The reports of the cluster and all nodes, and the problems found in them.
+
+    Attributes:
+        node: The node that polled the others.
+        alone: That node is not in a cluster.
+    """
 
     schema_version: Literal[1] = 1
     node: str

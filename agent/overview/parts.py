@@ -1,9 +1,9 @@
-"""The parts of what a node says: each is what a command of Slipway prints with --json.
+"""Collects a node's report. Each section is the JSON output of one Slipway command.
 
-A command that may hang, on a server of storage that is gone, say, runs in a process of its own: it
-is ended, and takes no other with it. Those that wait for the same share a process, and ask
-Pacemaker once. Processes are forked and not started anew: to start Python takes longer than most
-commands.
+A command that may hang, for example on an unreachable storage server, runs in its own process,
+which can be killed without affecting the others. Commands that wait for the same service share a
+process and its cached Pacemaker queries. Processes are forked, because starting Python takes longer
+than most commands.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from agent.core.errors import SlipwayError
 from agent.core.obstacle import obstacle_of
 from agent.overview.model import Part, Subject
 
-# Runs a command line of Slipway, prints, and gives the exit status; raises SlipwayError, OSError.
+# Runs a Slipway command line and returns its exit status. Raises SlipwayError, OSError.
 Main = Callable[[Sequence[str]], int]
 COMMANDS: dict[Subject, dict[str, tuple[str, ...]]] = {
     "node": {
@@ -47,12 +47,12 @@ COMMANDS: dict[Subject, dict[str, tuple[str, ...]]] = {
     "events": {"events": ("events", "--here", "--json")},
     "upgrade": {"checks": ("upgrade", "node"), "installation": ("upgrade", "installed")},
 }
-# Those of a subject that share a process: they read files, or wait for Pacemaker.
+# These commands share a process, because they only read files or query Pacemaker.
 TOGETHER: dict[Subject, tuple[str, ...]] = {
     "node": ("status", "templates", "health"),
     "cluster": tuple(COMMANDS["cluster"]),
 }
-# pcs alone takes ten on a machine that is overloaded.
+# pcs alone can take ten seconds on an overloaded server.
 SECONDS = 30.0
 
 
@@ -63,23 +63,26 @@ def collect(
     clock: Callable[[], float] = time.monotonic,
     together: Collection[str] = (),
 ) -> dict[str, Part]:
-    """Run all of them at once. seconds: after which one that has not ended is killed; together:
-    those that one process runs, one after the other.
+    """Run the commands in parallel and return their results.
+
+    Args:
+        seconds: The timeout after which an unfinished command is killed.
+        together: Commands that run sequentially in one process.
     """
     context = multiprocessing.get_context("fork")
     running = []
     for names in filter(None, (tuple(together), *((x,) for x in commands if x not in together))):
-        ours, theirs = context.Pipe(duplex=False)
+        receiver, sender = context.Pipe(duplex=False)
         lines = [commands[name] for name in names]
-        process = context.Process(target=_say, args=(theirs, main, lines))
+        process = context.Process(target=_run_in_child, args=(sender, main, lines))
         process.start()
-        theirs.close()
-        running.append((names, process, ours))
+        sender.close()
+        running.append((names, process, receiver))
     end = clock() + seconds
     parts = {}
     for names, process, pipe in running:
         for name in names:
-            parts[name] = _hear(pipe, commands[name], max(0.0, end - clock()), seconds)
+            parts[name] = _receive(pipe, commands[name], max(0.0, end - clock()), seconds)
         pipe.close()
         process.kill()
         process.join()
@@ -87,55 +90,55 @@ def collect(
 
 
 def collect_here(subject: Subject, main: Main) -> dict[str, Part]:
-    """In this process, for who stays and waits for the same programs anyway."""
-    return {name: _run(main, words) for name, words in COMMANDS[subject].items()}
+    """Run a subject's commands in this process, for a daemon that waits for them anyway."""
+    return {name: _run(main, arguments) for name, arguments in COMMANDS[subject].items()}
 
 
-def _say(pipe: Connection, main: Main, lines: Iterable[Sequence[str]]) -> None:
-    """In a process of its own: run the commands, and send what came of each."""
+def _run_in_child(pipe: Connection, main: Main, lines: Iterable[Sequence[str]]) -> None:
+    """Run the commands, and send each result to the parent process."""
     with one_look():
-        for words in lines:
-            pipe.send(_run(main, words))
+        for arguments in lines:
+            pipe.send(_run(main, arguments))
 
 
-def _run(main: Main, words: Sequence[str]) -> Part:
+def _run(main: Main, arguments: Sequence[str]) -> Part:
     out, err = io.StringIO(), io.StringIO()
     try:
         # argparse exits for a command that this version does not have.
         with redirect_stdout(out), redirect_stderr(err), suppress(SystemExit):
-            main(words)
-        return part(_line(words), out.getvalue(), err.getvalue())
+            main(arguments)
+        return part(_format_command(arguments), out.getvalue(), err.getvalue())
     except (SlipwayError, OSError) as error:
         return Part(error=str(error), obstacle=obstacle_of(error))
     except Exception:
         traceback.print_exc()
-        return Part(error=_failed(words))
+        return Part(error=_format_failure(arguments))
 
 
-def _line(words: Sequence[str]) -> str:
-    return f"slipway {' '.join(words)}"
+def _format_command(arguments: Sequence[str]) -> str:
+    return f"slipway {' '.join(arguments)}"
 
 
-def _hear(pipe: Connection, words: Sequence[str], left: float, seconds: float) -> Part:
+def _receive(pipe: Connection, arguments: Sequence[str], remaining: float, seconds: float) -> Part:
     try:
-        if not pipe.poll(left):
-            return Part(error=f"{_line(words)} did not end within {seconds:g} seconds")
-        said: Part = pipe.recv()
+        if not pipe.poll(remaining):
+            return Part(error=f"{_format_command(arguments)} did not end within {seconds:g} seconds")
+        result: Part = pipe.recv()
     except EOFError:
-        return Part(error=_failed(words))
-    return said
+        return Part(error=_format_failure(arguments))
+    return result
 
 
-def _failed(words: Sequence[str]) -> str:
-    return f"{_line(words)} failed; see: journalctl -b -u slipway-overview"
+def _format_failure(arguments: Sequence[str]) -> str:
+    return f"{_format_command(arguments)} failed; see: journalctl -b -u slipway-overview"
 
 
 def part(line: str, out: str, err: str) -> Part:
-    """From what a command printed. line: the command, for a person."""
+    """Parse a command's output. `line` is the command line, for error messages."""
     try:
         return Part(value=json.loads(out))
     except ValueError:
-        said = err.strip().removeprefix("slipway: ")
-        if "invalid choice" in said or "unrecognized arguments" in said:
-            said = f"this version of Slipway has no: {line}"
-        return Part(error=said or f"{line} printed nothing")
+        message = err.strip().removeprefix("slipway: ")
+        if "invalid choice" in message or "unrecognized arguments" in message:
+            message = f"this version of Slipway has no: {line}"
+        return Part(error=message or f"{line} printed nothing")

@@ -1,11 +1,11 @@
-"""Answers this node's own page and the other members: GET of a subject, and nothing else.
+"""The read-only HTTP server that serves this node's reports to the dashboard and other members.
 
-It listens on this machine only; members come through the cluster's tunnel. It changes nothing and
-tells no secret, so every account of the node may ask. What was collected a moment ago is told
-again, so many pages cost no more than one.
+It listens on loopback only; members connect through the cluster's tunnel. Reports contain no
+secrets, so every local account may request them. They are cached briefly, so that many open
+dashboards cost no more than one.
 
-Each request has a process of its own: who asks for one subject does not wait for the other, and a
-process without threads may fork the parts.
+Each request runs in its own process. A slow subject therefore does not delay another, and the
+process has no threads, so it can safely fork the collectors.
 """
 
 from __future__ import annotations
@@ -24,25 +24,25 @@ from socketserver import ForkingMixIn
 from agent.overview.model import SUBJECTS, Answer, Part, Subject
 
 Collect = Callable[[Subject], dict[str, Part]]
-# systemd makes it when the server starts, and removes it when it ends.
+# systemd creates this directory when the server starts, and deletes it when the server exits.
 FOLDER = Path("/run/slipway-overview")
 FRESH_SECONDS = 3.0
-# Whoever asks for backups reads folders on other machines.
+# The backup report is cached longer, because it reads directories on remote servers.
 FRESH_BACKUPS_SECONDS = 300.0
-# Without a request for so long the server ends; systemd starts it with the next one. Who tells
-# people what is wrong asks more often: to start again each time would cost more than to stay.
+# The server exits after this idle time, and systemd starts it again on the next request. The
+# notifier polls more often than this, because a restart costs more than staying up.
 IDLE_SECONDS = 150.0
-# A client that sends nothing for so long is given up.
+# The timeout for a client that sends nothing.
 CLIENT_SECONDS = 5.0
 
 
 def forget(subject: Subject) -> None:
-    """What was collected is out of date. Raises OSError."""
+    """Delete the cached report on a subject. Raises OSError."""
     (FOLDER / subject).unlink(missing_ok=True)
 
 
 class Server(ForkingMixIn, HTTPServer):
-    """The server on a socket that listens already. folder: where documents are kept, its own."""
+    """An HTTP server on an already listening socket. `folder` is its private cache directory."""
 
     def __init__(self, listening: socket.socket, collect: Collect, folder: Path) -> None:
         super().__init__(listening.getsockname()[:2], Handler, bind_and_activate=False)
@@ -54,46 +54,46 @@ class Server(ForkingMixIn, HTTPServer):
         self._idle = False
 
     def answer(self, subject: Subject) -> bytes:
-        """The document about a subject, which is not older than it may be."""
-        fresh = FRESH_BACKUPS_SECONDS if subject == "backups" else FRESH_SECONDS
-        with open(self._folder / subject, "a+b") as kept:
-            fcntl.flock(kept, fcntl.LOCK_EX)
-            status = os.fstat(kept.fileno())
+        """Return the JSON report on a subject, from the cache unless that has expired."""
+        max_age = FRESH_BACKUPS_SECONDS if subject == "backups" else FRESH_SECONDS
+        with open(self._folder / subject, "a+b") as cache:
+            fcntl.flock(cache, fcntl.LOCK_EX)
+            status = os.fstat(cache.fileno())
             # The clock may have been set back.
-            if status.st_size and abs(time.time() - status.st_mtime) < fresh:
-                kept.seek(0)
-                return kept.read()
+            if status.st_size and abs(time.time() - status.st_mtime) < max_age:
+                cache.seek(0)
+                return cache.read()
             document = Answer(parts=self._collect(subject), heard=0).model_dump_json().encode()
-            kept.truncate(0)
-            kept.write(document)
+            cache.truncate(0)
+            cache.write(document)
             return document
 
     def handle_timeout(self) -> None:
-        """Nobody has asked for a while."""
+        """Mark the server as idle unless a request is still running."""
         super().handle_timeout()
         self._idle = not self.active_children
 
     def serve_until_idle(self) -> None:
-        """Answer until nobody asks any more."""
+        """Handle requests until none has arrived for `IDLE_SECONDS`."""
         while not self._idle:
             self.handle_request()
             self.collect_children()
 
 
 class Handler(BaseHTTPRequestHandler):
-    """One request."""
+    """Handles one request for a report."""
 
     timeout = CLIENT_SECONDS
     server: Server
 
     def do_GET(self) -> None:
-        """Answer with a document."""
+        """Send the report that the path names."""
         subject = next((each for each in SUBJECTS if self.path == f"/{each}"), None)
         if subject is None:
             self.send_error(HTTPStatus.NOT_FOUND)
             return
         document = self.server.answer(subject)
-        # Who asked may have given up.
+        # The client may have disconnected.
         with suppress(ConnectionError):
             self.send_response(HTTPStatus.OK)
             self.send_header("Content-Type", "application/json")
@@ -102,4 +102,4 @@ class Handler(BaseHTTPRequestHandler):
             self.wfile.write(document)
 
     def log_message(self, format: str, *arguments: object) -> None:
-        """Requests come every few seconds: they are not logged."""
+        """Log nothing, because requests arrive every few seconds."""

@@ -1,4 +1,4 @@
-"""The way from an installed disk to a working node, one module per step."""
+"""The steps that turn an installed system into a working node, one per module."""
 
 from __future__ import annotations
 
@@ -18,15 +18,18 @@ from agent.node.config import NodeConfig
 from agent.node.stack import Stack
 from agent.node.systemd import Systemd
 
-# A node on its own works with a wrong clock; it only waits a moment for a right one. Members
-# compare their clocks when one joins, so that a rack without a time server forms a cluster too.
+# A standalone node works with a wrong clock, so it waits only briefly for synchronization. Members
+# compare their clocks during a join, so that a rack without a time server can also form a cluster.
 CLOCK_SECONDS = 5.0
 CLUSTER_CLOCK_SECONDS = 30.0
 
 
 def all_steps(config: NodeConfig, stack: Stack) -> tuple[Step, ...]:
-    """Every step in its order. A step runs once those it needs are done; the others do not
-    keep it, so a node that waits for something still has its services."""
+    """Return all steps in order.
+
+    A step waits only for its own dependencies, so services start even while another step is
+    blocked.
+    """
     systemd = Systemd()
     clock_seconds = CLOCK_SECONDS if config.cluster.mode == "none" else CLUSTER_CLOCK_SECONDS
     work = (

@@ -1,4 +1,4 @@
-"""Cluster: the node is a member, as its configuration says, and takes part at every start."""
+"""The cluster step: creates or joins the configured cluster, and verifies it at every boot."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ log = logging.getLogger(__name__)
 
 
 class ClusterStep(Step):
-    """Create a cluster or join one; nothing on a node that is to stay alone and does."""
+    """Creates or joins a cluster. It does nothing on a standalone node."""
 
     name = "cluster"
     needs = ("network", "time")
@@ -39,7 +39,7 @@ class ClusterStep(Step):
         kit: Path = CLUSTER_KIT,
         token: Path = JOIN_TOKEN,
     ) -> None:
-        """folder, kit, token: where the node keeps its membership, and what the installer left."""
+        """`folder` holds the membership state. The installer wrote `kit` and `token`."""
         self.config = config
         self.systemd = systemd
         self.folder = folder
@@ -51,7 +51,7 @@ class ClusterStep(Step):
 
     @property
     def alone(self) -> bool:
-        """The node belongs to no cluster and is not to. `slipway join` makes it a member later."""
+        """Whether the node is, and should stay, standalone until `slipway join` is run."""
         return (
             (self.config.cluster.mode == "none" or self.folder.left.exists())
             and joined(self.folder) is None
@@ -74,7 +74,7 @@ class ClusterStep(Step):
         if joined(self.folder) is None:
             self._become_member()
         else:
-            # Before an upgrade there was no such certificate.
+            # A node that was upgraded from an older version lacks this certificate.
             serving.stand_in(self.folder)
         members.refresh(self.systemd)
         self.systemd.bring_up((*local.UNITS, *units.SERVICES))
@@ -102,8 +102,8 @@ class ClusterStep(Step):
         if waiting is not None:
             join(waiting, self.systemd, self.folder, say, clash.own())
             return
-        places = cluster.links or (self.config.management_interface,)
-        links = resolve(places, own_addresses(), cluster.ipv4_links)
+        interfaces = cluster.links or (self.config.management_interface,)
+        links = resolve(interfaces, own_addresses(), cluster.ipv4_links)
         if cluster.mode == "join":
             request = JoinRequest(token=self._token(), node=self.config.name, links=links)
             join(request, self.systemd, self.folder, say)
@@ -136,5 +136,5 @@ class ClusterStep(Step):
 
 
 def say(text: str) -> None:
-    """Tell the console what is being done."""
+    """Log a progress message to the consoles."""
     log.info("cluster: %s", text)

@@ -1,7 +1,7 @@
-"""First boot: the program of the answer file has run, and has ended with status 0.
+"""The first-boot step: waits for the answer file's first-boot program to succeed.
 
-systemd runs it, in a unit of its own with a time limit; the installer wrote that unit. It removes
-the program after status 0, and starts it again at the next start of the machine until then.
+The installer wrote a systemd unit that runs the program with a timeout. The unit deletes the
+program once it exits with status 0, and otherwise runs it again at the next boot.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ UNITS = (FIRST_BOOT_UNIT,)
 
 
 class FirstBoot(Step):
-    """The program is not there any more, because it has succeeded."""
+    """Done when the program has been deleted, which means that it succeeded."""
 
     name = "first-boot"
 
@@ -28,7 +28,7 @@ class FirstBoot(Step):
         needs: tuple[str, ...],
         program: Path = FIRST_BOOT,
     ) -> None:
-        """needs: the steps that a program waits for which runs when the node is up."""
+        """`needs` are the steps that the program waits for if its ordering is "fully-up"."""
         self.ordering = ordering
         self.systemd = systemd
         self.needs = needs if ordering == "fully-up" else ()
@@ -41,7 +41,7 @@ class FirstBoot(Step):
         return ("the program has not succeeded yet",) if self.program.exists() else ()
 
     def act(self) -> None:
-        # One that has failed since the machine was started runs again when a person says so.
+        # After a failure in this boot, only an administrator restarts the program.
         if self.program.exists():
             (unit,) = self.systemd.units(UNITS)
             if unit.settled and unit.active_state == "inactive":

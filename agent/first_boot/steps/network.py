@@ -1,4 +1,4 @@
-"""Network: the node can be reached at its management interface. NetworkManager does the work."""
+"""The network step: verifies the management interface, which NetworkManager configures."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ log = logging.getLogger(__name__)
 
 
 class Network(Step):
-    """Wait until the node can be reached; a card that was replaced gets its profile."""
+    """Waits for an address and a link, and assigns a replaced NIC's profile to its successor."""
 
     name = "network"
 
@@ -30,7 +30,7 @@ class Network(Step):
         return tuple(map(str, cards.due()))
 
     def act(self) -> None:
-        """The installer wrote the profiles that NetworkManager applies."""
+        """Update the installer's NetworkManager profiles for replaced NICs."""
         for each in cards.due():
             log.info("network: %s", each)
             perform(each.commands, undo=False)
@@ -42,18 +42,17 @@ class Network(Step):
                 hint="check the cable and the settings in Cockpit, nmtui or nmcli",
             )
         if not look_until(bool, lambda: cards.connected(self.interface), WAIT_SECONDS):
-            raise Retry(_why(self.interface), hint=_todo(self.interface))
+            raise Retry(_format_no_link(self.interface), hint=_format_hint(self.interface))
         cards.remember()
         return ""
 
 
-def _why(interface: str) -> str:
-    """Why nobody reaches the node."""
+def _format_no_link(interface: str) -> str:
     names = ", ".join(sorted(cards.below(interface)))
     return f"{names} has no link" if names else f"no network card is a port of {interface}"
 
 
-def _todo(interface: str) -> str:
+def _format_hint(interface: str) -> str:
     free = [card.name for card in cards.read() if not card.profile]
     if cards.below(interface) or not free:
         return "check the cable and the switch"

@@ -1,4 +1,4 @@
-"""Secrets: what the installer left for the first boot is erased once nothing needs it."""
+"""The secrets step: deletes the secrets that the installer left for the first boot."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from agent.node.config import SECRETS
 
 
 class Secrets(Step):
-    """No secret of the answer file is left on the node."""
+    """Done when no secret from the answer file is left on the node."""
 
     name = "secrets"
 
     def __init__(self, needs: tuple[str, ...], folder: Path = SECRETS) -> None:
-        """needs: every step that may use a secret."""
+        """`needs` lists every step that may use a secret."""
         self.needs = needs
         self.folder = folder
 

@@ -1,4 +1,4 @@
-"""Services: the units of every role run, and what each role offers answers."""
+"""The services step: starts the units of every role and runs their probes."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from agent.node.systemd import Systemd
 
 
 class Services(Step):
-    """All roles at once, so that systemd starts their units in parallel."""
+    """Starts all roles together, so that systemd starts their units in parallel."""
 
     name = "services"
 

@@ -1,4 +1,4 @@
-"""Storage: libvirt and LXC know where guests live."""
+"""The storage step: configures the local guest storage for libvirt and LXC."""
 
 from __future__ import annotations
 
@@ -21,16 +21,16 @@ from agent.storages import data_pools, system_space, thin, use, zvols
 from agent.storages.data_pools import DATA_POOLS
 from agent.storages.images import POOL_PATH, Images
 
-# Starting to listen is enough: systemd starts libvirt with the first connection.
+# The socket is enough: systemd starts libvirt on the first connection.
 UNITS = ("libvirtd.socket",)
 POOL = "local"
-# OpenZFS' own. Debian has cron do it, which nodes do not have.
+# These timers come with OpenZFS. Debian uses cron instead, which nodes do not have.
 ZFS_TIMERS = ("zfs-scrub-monthly@{}.timer", "zfs-trim-monthly@{}.timer")
 LXC_CONFIGURATION = Path("/etc/lxc/lxc.conf")
 
 
 class StorageStep(Step):
-    """libvirt's pools over the node's storage and extra pools, and LXC's default backing store."""
+    """Defines libvirt's pools on the local storage, and sets LXC's default backing store."""
 
     name = "storage"
 
@@ -146,7 +146,7 @@ def _thin_pools(data_pools: Mapping[str, GuestStorage]) -> Iterator[Images]:
 
 
 def backing_store_exists(storage: GuestStorage) -> bool:
-    """What the installer made for guests is there. Raises ToolMissing."""
+    """Return whether the guest storage that the installer created exists. Raises ToolMissing."""
     match storage:
         case LvmThin(volume_group=group, thin_pool=""):
             return run(["vgs", group], check=False).status == 0

@@ -1,4 +1,4 @@
-"""Storages: those that the node was told of are in use, or waited for without keeping it."""
+"""The storages step: connects the configured storages, without blocking on unreachable ones."""
 
 from __future__ import annotations
 
@@ -8,13 +8,15 @@ from agent.node.systemd import Systemd
 from agent.storages import reach, registry, use
 from agent.storages.model import Storage
 
-# It goes on trying those whose servers do not answer, and ends with the last.
+# This unit retries the unreachable storages, and exits when all are connected.
 UNIT = "slipway-storages.service"
 
 
 class Storages(Step):
-    """Every declared storage whose server answers is a pool of libvirt. A node is ready without
-    the others, and says so; they are taken into use when they come.
+    """Connects each storage whose server responds as a libvirt pool.
+
+    The node becomes ready without the others and notes them in its status. They are connected when
+    their servers respond.
     """
 
     name = "storages"
@@ -29,8 +31,8 @@ class Storages(Step):
 
     def observe(self) -> tuple[str, ...]:
         declared = self._declared()
-        there = [name for name in use.unused() if reach.answering(declared[name]) is not None]
-        return tuple(f"the storage {name} is not in use" for name in there)
+        reachable = [name for name in use.unused() if reach.answering(declared[name]) is not None]
+        return tuple(f"the storage {name} is not in use" for name in reachable)
 
     def act(self) -> None:
         use.connect_all()

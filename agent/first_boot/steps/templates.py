@@ -1,7 +1,7 @@
-"""Templates: the node has those of its configuration, or goes on fetching them.
+"""The templates step: starts the download of the configured container templates.
 
-A unit of its own fetches, and tries again until it has succeeded; a source that is down does not
-keep the node from being ready.
+A separate unit downloads them and retries until it succeeds, so an unreachable source does not keep
+the node from becoming ready.
 """
 
 from __future__ import annotations
@@ -14,12 +14,12 @@ from agent.node.systemd import Systemd
 
 UNITS = ("slipway-templates.service",)
 WAIT_SECONDS = 60.0
-# How systemd calls a service that failed and will be started again.
+# systemd's sub-states of a service that has failed and will be restarted.
 AGAIN = ("auto-restart", "auto-restart-queued")
 
 
 class Templates(Step):
-    """The templates that the answer file asked for."""
+    """Waits a limited time for the templates that the answer file lists."""
 
     name = "templates"
     needs = ("network",)

@@ -1,4 +1,4 @@
-"""Time: chrony runs; a cluster also needs the clock to be synchronized before it starts."""
+"""The time step: starts chrony and waits for the clock to synchronize."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ UNITS = ("chrony.service",)
 
 
 class Time(Step):
-    """The clock is right, or is at least being set."""
+    """Starts chrony, and waits up to `wait_seconds` for synchronization."""
 
     name = "time"
 
@@ -25,7 +25,7 @@ class Time(Step):
         required: bool,
         wait_seconds: float,
     ) -> None:
-        """required: a clock that is not synchronized keeps the step from being done."""
+        """If `required` is set, the step fails while the clock is not synchronized."""
         self.systemd = systemd
         self.synchronized = synchronized
         self.required = required

@@ -1,4 +1,4 @@
-"""What is wrong in the cluster, and what to do about it. Pure, from what the commands printed."""
+"""Evaluates the reports and lists the problems, each with a suggested action. Pure."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ ORDER = {"danger": 0, "warning": 1, "info": 2}
 
 
 def problems(found: Overview) -> tuple[Problem, ...]:
-    """Everything that is wrong, the worst first."""
-    said = [*_isolate(of_cluster(found), "cluster"), *_isolate(of_upgrade(found), "upgrade")]
+    """Return all problems, the most severe first."""
+    detected = [*_isolate(of_cluster(found), "cluster"), *_isolate(of_upgrade(found), "upgrade")]
     for name, answer in found.nodes.items():
-        said += _isolate(of_node(name, answer, _state(found, name)), name, node=name)
+        detected += _isolate(of_node(name, answer, _state(found, name)), name, node=name)
     known = (value(found.cluster, "alerts") or {}).get("known", {})
-    dated = (each.model_copy(update={"since": _since(known, each)}) for each in said)
+    dated = (each.model_copy(update={"since": _since(known, each)}) for each in detected)
     return tuple(sorted(dated, key=lambda problem: ORDER[problem.level]))
 
 
@@ -33,18 +33,18 @@ def _isolate(source: Iterable[Problem], name: str, node: str = "") -> Iterator[P
     try:
         yield from source
     except Exception as error:
-        of = f"the report of {name} cannot be evaluated: "
-        yield obstructed(f"{name}{UNEVALUATED}", "warning", of, obstacle_of(error), node)
+        prefix = f"the report of {name} cannot be evaluated: "
+        yield obstructed(f"{name}{UNEVALUATED}", "warning", prefix, obstacle_of(error), node)
 
 
 def _since(known: dict[str, Any], problem: Problem) -> float | None:
-    """As who tells people remembers it."""
+    """Return when the problem began, according to the notifier's state."""
     since: float | None = known.get(problem.name, {}).get("since")
     return since
 
 
 def alone(cluster: Answer) -> bool:
-    """The node that said this belongs to no cluster."""
+    """Return whether this cluster report comes from a standalone node."""
     part = cluster.parts.get("cluster")
     return part is not None and obstacle(part.obstacle, part.error).what.startswith(NO_CLUSTER)
 

@@ -1,4 +1,4 @@
-"""What is wrong with the cluster: what every member knows."""
+"""Problems in the cluster report: quorum, membership, fencing, HA and replication."""
 
 from __future__ import annotations
 
@@ -9,14 +9,14 @@ from typing import Any
 from agent.overview.model import Level, Overview, Problem
 from agent.overview.problems.said import obstacle, obstructed, value
 
-# A replica that is older than so many intervals was missed.
+# The age of a replica, in replication intervals, that causes a warning and a critical alert.
 LATE, VERY_LATE = 2, 10
-# A node that was shut down, to start again most often, may take so many seconds.
+# Seconds that a node may stay offline after a clean shutdown, which is usually a reboot.
 RESTART_SECONDS = 1800
 
 
 def of_cluster(found: Overview) -> Iterator[Problem]:
-    """All of it."""
+    """Yield the problems in the cluster report."""
     if found.cluster.error:
         yield Problem(
             name=f"{found.node}/overview",
@@ -32,35 +32,35 @@ def of_cluster(found: Overview) -> Iterator[Problem]:
     planned = value(found.cluster, "maintenance") or {}
     maintained, leaving = planned.get("nodes", {}), planned.get("leaving", {})
     if state := value(found.cluster, "cluster"):
-        yield from _of_members(found, state, maintained, leaving)
-        yield from (link for member in state["members"] for link in _of_links(member))
-        yield from map(_of_fenced, state.get("fenced", ()))
-        yield from _of_notes(found.node, state)
+        yield from _evaluate_members(found, state, maintained, leaving)
+        yield from (link for member in state["members"] for link in _evaluate_links(member))
+        yield from map(_evaluate_fenced, state.get("fenced", ()))
+        yield from _evaluate_notes(found.node, state)
     for guest in (value(found.cluster, "ha") or {}).get("guests", ()):
-        yield from _of_guest(guest)
+        yield from _evaluate_guest(guest)
     for job in (value(found.cluster, "replicas") or {}).get("jobs", ()):
         if job["target"] not in maintained | leaving:
-            yield from _of_replica(job)
-    for left in (value(found.cluster, "replicas") or {}).get("newer", ()):
-        yield _of_newer(left)
+            yield from _evaluate_replica(job)
+    for diverged in (value(found.cluster, "replicas") or {}).get("newer", ()):
+        yield _evaluate_newer(diverged)
 
 
-def _of_members(
-    found: Overview, state: dict[str, Any], maintained: dict[str, Any], leaving: dict[str, int]
+def _evaluate_members(
+    overview: Overview, state: dict[str, Any], maintained: dict[str, Any], leaving: dict[str, int]
 ) -> Iterator[Problem]:
-    """leaving: nodes that were shut down, and how many seconds ago."""
-    # Who is off because people want it, and what is said of it.
+    """`leaving` has the seconds since the shutdown of each node that was shut down."""
+    # Nodes that are offline on purpose, with the text to display for each.
     expected = {node: "restarts" for node, age in leaving.items() if age < RESTART_SECONDS}
-    yield from _of_quorum(state, "info" if expected else "warning")
+    yield from _evaluate_quorum(state, "info" if expected else "warning")
     expected |= dict.fromkeys(maintained, "is off")
     for member in filter(_is_missing, state["members"]):
-        answer = found.nodes.get(member["name"])
-        yield _of_member(member, expected, leaving, runs=bool(answer and not answer.error))
-    yield from (_of_maintenance(name, seen) for name, seen in maintained.items())
+        answer = overview.nodes.get(member["name"])
+        yield _evaluate_member(member, expected, leaving, runs=bool(answer and not answer.error))
+    yield from (_evaluate_maintenance(name, record) for name, record in maintained.items())
 
 
-def _of_quorum(state: dict[str, Any], level: Level) -> Iterator[Problem]:
-    """level: of the news that no node may fail."""
+def _evaluate_quorum(state: dict[str, Any], level: Level) -> Iterator[Problem]:
+    """`level` applies to the problem that one more failure would lose quorum."""
     quorum = state["quorum"]
     if not quorum["quorate"]:
         missing = [one["name"] for one in filter(_is_missing, state["members"])]
@@ -79,7 +79,7 @@ def _of_quorum(state: dict[str, Any], level: Level) -> Iterator[Problem]:
         yield obstructed("cluster/fencing", "warning", "HA is off: ", off)
 
 
-def _of_notes(own: str, state: dict[str, Any]) -> Iterator[Problem]:
+def _evaluate_notes(own: str, state: dict[str, Any]) -> Iterator[Problem]:
     for line in state["advice"]:
         yield Problem(name="cluster/advice", level="info", what=line)
     for title in state["guests"]["stale"]:
@@ -87,7 +87,7 @@ def _of_notes(own: str, state: dict[str, Any]) -> Iterator[Problem]:
         yield Problem(name=f"{own}/copy/{title}", level="info", what=what, node=own)
 
 
-def _of_guest(guest: dict[str, Any]) -> Iterator[Problem]:
+def _evaluate_guest(guest: dict[str, Any]) -> Iterator[Problem]:
     if guest["state"] == "failed":
         kind, name = guest["kind"], guest["name"]
         yield Problem(
@@ -102,20 +102,20 @@ def _is_missing(member: dict[str, Any]) -> bool:
     return bool(member["state"] != "online")
 
 
-def _of_maintenance(node: str, seen: dict[str, Any]) -> Problem:
+def _evaluate_maintenance(node: str, record: dict[str, Any]) -> Problem:
     name = f"{node}/maintenance"
     todo = f"when it may take guests again: slipway maintenance off {node}"
-    if seen["why"]:
-        what = f"{node} cannot be emptied: {seen['why']}"
+    if record["why"]:
+        what = f"{node} cannot be emptied: {record['why']}"
         return Problem(name=name, level="warning", what=what, todo=todo, node=node)
     what = f"{node} is in maintenance"
     return Problem(name=name, level="info", what=what, todo=todo, node=node)
 
 
-def _of_member(
+def _evaluate_member(
     member: dict[str, Any], expected: Mapping[str, str], leaving: Collection[str], *, runs: bool
 ) -> Problem:
-    """leaving: nodes that were shut down; runs: the node itself answers."""
+    """`leaving` names the nodes that were shut down. `runs` means that the node responds."""
     node, state = member["name"], member["state"]
     name = f"{node}/member"
     if node in expected and state == "offline":
@@ -131,7 +131,7 @@ def _of_member(
     return Problem(name=name, level="danger", what=what, todo=todo, node=node)
 
 
-def _of_links(member: dict[str, Any]) -> Iterator[Problem]:
+def _evaluate_links(member: dict[str, Any]) -> Iterator[Problem]:
     node, addresses = member["name"], ", ".join(member["addresses"])
     for link in member["lost_links"]:
         yield Problem(
@@ -143,13 +143,13 @@ def _of_links(member: dict[str, Any]) -> Iterator[Problem]:
         )
 
 
-def _of_fenced(node: str) -> Problem:
+def _evaluate_fenced(node: str) -> Problem:
     what = f"{node} was reset by the other members since yesterday"
     todo = f"find out why: journalctl -b -1 -u corosync -u sbd, on {node}"
     return Problem(name=f"{node}/fenced", level="warning", what=what, todo=todo, node=node)
 
 
-def _of_replica(job: dict[str, Any]) -> Iterator[Problem]:
+def _evaluate_replica(job: dict[str, Any]) -> Iterator[Problem]:
     guest, node = job["guest"], job["source"]
     name, what = f"replica/{guest}/{job['target']}", f"replication of {guest} to {job['target']}"
     todo = f"slipway replicate run {guest}"
@@ -161,10 +161,10 @@ def _of_replica(job: dict[str, Any]) -> Iterator[Problem]:
         yield Problem(name=name, level=level, what=f"{what} is late", todo=todo, node=node)
 
 
-def _of_newer(left: dict[str, Any]) -> Problem:
-    guest, lost, node = left["guest"], left["lost"], left["node"]
+def _evaluate_newer(diverged: dict[str, Any]) -> Problem:
+    guest, lost, node = diverged["guest"], diverged["lost"], diverged["node"]
     age = "" if lost is None else f" that was {timedelta(seconds=lost)} old"
-    kept = ", ".join(left["kept"])
+    kept = ", ".join(diverged["kept"])
     todo = f"{node} keeps the newer disk: start it, and replication sets the disk aside"
     if kept:
         todo = f"take what is missing from {kept} on {node}, then remove it with zfs destroy -r"

@@ -11,10 +11,10 @@ OUTBOX_OVERDUE, SPOOL_OVERDUE = 300.0, 3600.0
 
 
 def of_delivery(seen: Health) -> Found:
-    """Stuck queues, rejected messages and ignored settings."""
+    """Yield problems for stuck queues, rejected messages and ignored settings."""
     delivery = seen.delivery
     for backlog in delivery.backlogs:
-        yield from _of_backlog(backlog, seen.time)
+        yield from _evaluate_backlog(backlog, seen.time)
     if delivery.spooled is not None and seen.time - delivery.spooled >= SPOOL_OVERDUE:
         level: Level = "danger" if delivery.alerts_in_spool else "warning"
         what = "mail has been waiting in dma's queue for more than an hour"
@@ -24,7 +24,7 @@ def of_delivery(seen: Health) -> Found:
         yield "alerts/settings", "warning", what, "slipway alerts set KEY VALUE"
 
 
-def _of_backlog(backlog: Backlog, now: float) -> Found:
+def _evaluate_backlog(backlog: Backlog, now: float) -> Found:
     name, channel = f"alerts/{backlog.channel}", backlog.channel
     # After the clock was set back, an old message lies in the future.
     if backlog.since is not None and abs(now - backlog.since) >= OUTBOX_OVERDUE:

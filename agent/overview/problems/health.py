@@ -1,4 +1,4 @@
-"""What is wrong with a node's machine, from what slipway-watch has seen."""
+"""Problems in the results of a node's health checks, which slipway-watch collects."""
 
 from __future__ import annotations
 
@@ -12,22 +12,22 @@ from agent.overview.problems.delivery import of_delivery
 from agent.overview.problems.said import UNEVALUATED, Found, fullness
 
 HOUR = 3600.0
-# Percent of what a disk's maker promises.
+# Percentages of a disk's rated endurance.
 WORN, WORN_OUT = 80, 100
-# The timers read all of a pool once a month.
+# The timers scrub each pool once a month.
 READ_THROUGH = 35 * DAY
-# The part of memory that should be left.
+# The minimum share of RAM that should be available.
 LEFT = 0.1
-# Errors of memory modules that were corrected, in a day.
+# The number of corrected ECC errors per day that causes a warning.
 CORRECTED = 10
 OFF_SECONDS = 0.05
 # More than a leap second.
 MOVED_SECONDS = 2
-# After a start chrony needs a while.
+# chrony needs some time to synchronize after a boot.
 PATIENCE = HOUR / 6
-# Milliseconds that a disk may take for a request, and the share of packets that may be damaged.
+# Warning thresholds for disk latency in milliseconds, and for the packet error rate.
 SLOW, DAMAGED = 100, 0.01
-# How often a guest under HA may fail in an hour.
+# The number of failures per hour of an HA-managed guest that causes a warning.
 RESTARTS = 2
 ENDS, ENDS_SOON = 30 * DAY, 7 * DAY
 SECURITY = 14 * DAY
@@ -35,32 +35,32 @@ NAMED_UPDATES = 12
 
 
 def of_health(node: str, seen: Health) -> Iterator[Problem]:
-    """All of it."""
+    """Yield the problems in a node's health report."""
     for part in PARTS:
         for name, level, what, todo in _evaluate(part, seen):
             what, name = f"{node}: {what}", f"{node}/{name}"
             yield Problem(name=name, level=level, what=what, todo=todo, node=node)
 
 
-def _evaluate(part: Callable[[Health], Found], seen: Health) -> Found:
+def _evaluate(part: Callable[[Health], Found], health: Health) -> Found:
     """An exception in one part must not hide the problems of the others."""
     try:
-        yield from part(seen)
+        yield from part(health)
     except Exception as error:
-        name = part.__name__.rpartition("of_")[2]
+        name = part.__name__.rpartition("_")[2]
         yield f"health/{name}{UNEVALUATED}", "warning", obstacle_of(
             error
         ).what, "slipway watch show"
 
 
-def _of_disks(seen: Health) -> Found:
-    for disk in seen.disks:
+def _evaluate_disks(health: Health) -> Found:
+    for disk in health.disks:
         name = f"disk/{disk.serial or disk.path.rpartition('/')[2]}"
         what = f"the disk {disk.path} ({' '.join(filter(None, (disk.model, disk.serial)))})"
-        if said := list(_defects(disk)):
+        if defects := list(_defects(disk)):
             lost = disk.damaged.lately or disk.uncorrected and disk.uncorrected.lately
             level: Level = "danger" if disk.failing or lost else "warning"
-            yield name, level, f"{what} {', '.join(said)}", "slipway disk replace"
+            yield name, level, f"{what} {', '.join(defects)}", "slipway disk replace"
         if disk.overheated or disk.celsius is not None and disk.celsius >= disk.hot_at:
             heat = "is too hot" if disk.celsius is None else f"has {disk.celsius} °C"
             yield f"{name}/heat", "warning", f"{what} {heat}", "look at the fans"
@@ -79,24 +79,24 @@ def _defects(disk: Disk) -> Iterator[str]:
         yield "is worn out" if disk.wear >= WORN_OUT else f"is worn by more than {WORN} %"
 
 
-def _of_pools(seen: Health) -> Found:
-    for pool in seen.pools:
+def _evaluate_pools(health: Health) -> Found:
+    for pool in health.pools:
         # The label of a btrfs may be that of another pool.
         name, what = f"pool/{pool.path.rpartition('/')[2]}", f"the {pool.kind} pool {pool.name}"
         if pool.state:
-            yield name, "danger", f"{what} is {pool.state}", _look_at(pool)
+            yield name, "danger", f"{what} is {pool.state}", _format_pool_hint(pool)
         if pool.faulted:
             failed = f"{what} has failed disks that hold no needed data: {', '.join(pool.faulted)}"
-            yield f"{name}/faulted", "warning", failed, _look_at(pool).partition(";")[0]
+            yield f"{name}/faulted", "warning", failed, _format_pool_hint(pool).partition(";")[0]
         if pool.errors:
-            yield f"{name}/errors", "warning", f"disks of {what} had errors", _look_at(pool)
-        if pool.read_through is not None and seen.time - pool.read_through > READ_THROUGH:
-            days = (seen.time - pool.read_through) // DAY
+            yield f"{name}/errors", "warning", f"disks of {what} had errors", _format_pool_hint(pool)
+        if pool.read_through is not None and health.time - pool.read_through > READ_THROUGH:
+            days = (health.time - pool.read_through) // DAY
             todo = "systemctl list-timers '*scrub*'"
             yield f"{name}/scrub", "warning", f"{what} was last scrubbed {days:.0f} days ago", todo
 
 
-def _look_at(pool: Pool) -> str:
+def _format_pool_hint(pool: Pool) -> str:
     match pool.kind:
         case "zfs":
             return f"zpool status -v {pool.name}; for a new disk: slipway disk replace"
@@ -105,8 +105,8 @@ def _look_at(pool: Pool) -> str:
     return f"btrfs filesystem show {pool.path}; for a new disk: slipway disk replace"
 
 
-def _of_memory(seen: Health) -> Found:
-    memory, ecc = seen.memory, seen.ecc
+def _evaluate_memory(health: Health) -> Found:
+    memory, ecc = health.memory, health.ecc
     if memory.killed.lately:
         todo = "journalctl -k --grep 'Killed process'; give guests less memory, or move some"
         yield "memory/killed", "danger", "processes were killed for want of memory", todo
@@ -127,65 +127,65 @@ def _of_memory(seen: Health) -> Found:
         yield "ecc", "warning", what, "replace the module: journalctl -k --grep EDAC"
 
 
-def _of_space(seen: Health) -> Found:
-    for space in seen.spaces:
+def _evaluate_space(health: Health) -> Found:
+    for space in health.spaces:
         if full := fullness(space.used, space.size):
-            level, how = full
-            what = f"the file system {space.path} is {how}"
+            level, usage = full
+            what = f"the file system {space.path} is {usage}"
             yield f"space{space.path}", level, what, f"du -xh {space.path} | sort -h | tail"
 
 
-def _of_uplinks(seen: Health) -> Found:
-    for uplink in seen.uplinks:
+def _evaluate_uplinks(health: Health) -> Found:
+    for uplink in health.uplinks:
         if uplink.down:
             level: Level = "warning" if uplink.up else "danger"
-            yield f"uplink/{uplink.name}", level, _without_link(uplink), "check cables and switch"
+            yield f"uplink/{uplink.name}", level, _format_link_down(uplink), "check cables and switch"
         if uplink.unaggregated:
             what = f"{uplink.name} has no LACP aggregation on {', '.join(uplink.unaggregated)}"
             todo = f"check the switch's LACP group; cat /proc/net/bonding/{uplink.name}"
             yield f"uplink/{uplink.name}/lacp", "warning", what, todo
 
 
-def _without_link(uplink: Uplink) -> str:
-    cards = ", ".join(uplink.down)
-    return f"{cards} of {uplink.name} {'has' if len(uplink.down) == 1 else 'have'} no link"
+def _format_link_down(uplink: Uplink) -> str:
+    nics = ", ".join(uplink.down)
+    return f"{nics} of {uplink.name} {'has' if len(uplink.down) == 1 else 'have'} no link"
 
 
-def _of_traffic(seen: Health) -> Found:
-    for disk, wait in seen.waits.items():
+def _evaluate_traffic(health: Health) -> Found:
+    for disk, wait in health.waits.items():
         if wait.value >= SLOW:
             what = f"the disk {disk} takes more than {SLOW} ms for a request"
             todo = f"smartctl -a /dev/{disk}; give it less to do: move guests to other storages"
             yield f"disk/{disk}/slow", "warning", what, todo
-    for card, errors in seen.errors.items():
+    for nic, errors in health.errors.items():
         if errors.value >= DAMAGED:
-            what = f"{card} gets or sends damaged packets"
-            yield f"card/{card}", "warning", what, f"change its cable; ethtool -S {card}"
+            what = f"{nic} gets or sends damaged packets"
+            yield f"card/{nic}", "warning", what, f"change its cable; ethtool -S {nic}"
 
 
-def _of_sensors(seen: Health) -> Found:
-    for name, said in {**seen.hot, **seen.beyond}.items():
-        what = f"the sensor {name} reports a fault: {said}"
+def _evaluate_sensors(health: Health) -> Found:
+    for name, reading in {**health.hot, **health.beyond}.items():
+        what = f"the sensor {name} reports a fault: {reading}"
         yield f"sensor/{name}", "danger", what, "look at fans and power supplies"
 
 
-def _of_restarts(seen: Health) -> Found:
-    for name, failures in seen.restarts.items():
-        if failures.since(seen.time - HOUR) >= RESTARTS:
+def _evaluate_restarts(health: Health) -> Found:
+    for name, failures in health.restarts.items():
+        if failures.since(health.time - HOUR) >= RESTARTS:
             what = f"{name} has failed {RESTARTS} times in an hour, and was started again"
             yield f"restarts/{name}", "warning", what, "journalctl -b -u pacemaker"
 
 
-def _of_clock(seen: Health) -> Found:
-    clock = seen.clock
+def _evaluate_clock(health: Health) -> Found:
+    clock = health.clock
     if clock is None:
         return
     if abs(clock.moved) >= MOVED_SECONDS:
         what = f"the clock was set by {clock.moved:+.0f} seconds"
         yield "clock/set", "warning", what, "systemctl restart chrony"
-    alone = 0.0 if clock.lost is None else seen.time - clock.moved - clock.lost
-    if alone >= PATIENCE:
-        level: Level = "danger" if alone >= HOUR else "warning"
+    unsynced_for = 0.0 if clock.lost is None else health.time - clock.moved - clock.lost
+    if unsynced_for >= PATIENCE:
+        level: Level = "danger" if unsynced_for >= HOUR else "warning"
         yield "clock", level, "the clock is not synchronized", "chronyc sources"
     elif abs(clock.offset) >= OFF_SECONDS:
         yield "clock", "warning", "the clock is off by more than 50 ms", "chronyc tracking"
@@ -194,20 +194,20 @@ def _of_clock(seen: Health) -> Found:
         yield "clock/server", "warning" if clock.had_server else "info", what, "chronyc sources"
 
 
-def _of_ends(seen: Health) -> Found:
-    for certificate in seen.certificates:
-        left = certificate.ends - seen.time
-        if left < ENDS:
-            level: Level = "danger" if left < ENDS_SOON else "warning"
+def _evaluate_ends(health: Health) -> Found:
+    for certificate in health.certificates:
+        remaining = certificate.ends - health.time
+        if remaining < ENDS:
+            level: Level = "danger" if remaining < ENDS_SOON else "warning"
             day = datetime.fromtimestamp(certificate.ends, UTC).date()
             what = f"the certificate {certificate.path} ends on {day}"
             yield f"certificate{certificate.path}", level, what, "replace it"
 
 
-def _of_updates(seen: Health) -> Found:
-    updates = seen.updates
+def _evaluate_updates(health: Health) -> Found:
+    updates = health.updates
     if updates.security:
-        old = updates.since is not None and seen.time - updates.since >= SECURITY
+        old = updates.since is not None and health.time - updates.since >= SECURITY
         kernel = any(name.startswith("linux-image-") for name in updates.security)
         # The kernel comes first, so that a long list never hides it.
         names = sorted(updates.security, key=lambda name: not name.startswith("linux-image-"))
@@ -220,23 +220,23 @@ def _of_updates(seen: Health) -> Found:
         yield "restart", "info", what, "systemctl reboot"
 
 
-def _of_failures(seen: Health) -> Found:
-    for name, why in seen.failed.items():
+def _evaluate_failures(health: Health) -> Found:
+    for name, why in health.failed.items():
         yield f"health/{name}", "warning", why, "journalctl -b -u slipway-watch"
 
 
 PARTS = (
-    _of_disks,
-    _of_pools,
-    _of_memory,
-    _of_space,
-    _of_uplinks,
-    _of_traffic,
-    _of_sensors,
-    _of_restarts,
-    _of_clock,
-    _of_ends,
-    _of_updates,
+    _evaluate_disks,
+    _evaluate_pools,
+    _evaluate_memory,
+    _evaluate_space,
+    _evaluate_uplinks,
+    _evaluate_traffic,
+    _evaluate_sensors,
+    _evaluate_restarts,
+    _evaluate_clock,
+    _evaluate_ends,
+    _evaluate_updates,
     of_delivery,
-    _of_failures,
+    _evaluate_failures,
 )

@@ -1,4 +1,4 @@
-"""What is wrong with a node: what it alone knows."""
+"""Problems in a node's own report."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from agent.overview.problems.said import UNEVALUATED, fullness, obstacle, obstru
 
 
 def of_node(node: str, answer: Answer, state: str) -> Iterator[Problem]:
-    """All of it. state: as a member; empty when nobody knows."""
+    """Yield a node's problems. `state` is its membership state, or "" if that is unknown."""
     if answer.error:
-        # Pacemaker has told already of a node that is off.
+        # An offline node is already reported from Pacemaker's status.
         if state in ("", "online"):
             what = f"{node} {answer.error}"
             yield Problem(name=f"{node}/member", level="warning", what=what, node=node)
@@ -28,15 +28,15 @@ def of_node(node: str, answer: Answer, state: str) -> Iterator[Problem]:
             why = obstacle(part.obstacle, part.error)
             yield obstructed(f"{node}/{name}", "warning", f"{node}: ", why, node)
     status = value(answer, "status") or {}
-    yield from _of_agent(node, status)
+    yield from _evaluate_agent(node, status)
     try:
-        seen = Health.model_validate(value(answer, "health") or {})
+        health = Health.model_validate(value(answer, "health") or {})
     except ValidationError as error:
-        seen, why = Health(), obstacle_of(error)
+        health, why = Health(), obstacle_of(error)
         yield obstructed(f"{node}/health{UNEVALUATED}", "warning", f"{node}: ", why, node)
-    yield from of_health(node, seen)
-    # Its agent looked at the clock once, at the start.
-    if seen.clock is None and status.get("clock") == "not synchronized":
+    yield from of_health(node, health)
+    # Without a clock check, fall back to the agent's single check at boot.
+    if health.clock is None and status.get("clock") == "not synchronized":
         yield Problem(
             name=f"{node}/clock",
             level="warning",
@@ -44,15 +44,15 @@ def of_node(node: str, answer: Answer, state: str) -> Iterator[Problem]:
             todo="chronyc sources",
             node=node,
         )
-    yield from _of_backups(node, (value(answer, "backups") or {}).get("guests", ()))
+    yield from _evaluate_backups(node, (value(answer, "backups") or {}).get("guests", ()))
     for storage in (value(answer, "storages") or {}).get("storages", ()):
-        yield from _of_storage(node, storage)
+        yield from _evaluate_storage(node, storage)
 
 
-def _of_backups(node: str, rows: Sequence[dict[str, Any]]) -> Iterator[Problem]:
-    bare = [row["guest"] for row in rows if not row["schedules"]]
-    if bare:
-        what = f"{node}: no schedule backs up {', '.join(bare)}"
+def _evaluate_backups(node: str, rows: Sequence[dict[str, Any]]) -> Iterator[Problem]:
+    unscheduled = [row["guest"] for row in rows if not row["schedules"]]
+    if unscheduled:
+        what = f"{node}: no schedule backs up {', '.join(unscheduled)}"
         todo = "slipway backup schedule nightly --on daily --to STORAGE"
         yield Problem(name=f"{node}/unscheduled", level="info", what=what, todo=todo, node=node)
     for row in rows:
@@ -70,38 +70,38 @@ def _of_backups(node: str, rows: Sequence[dict[str, Any]]) -> Iterator[Problem]:
             )
 
 
-def _of_agent(node: str, status: dict[str, Any]) -> Iterator[Problem]:
-    """status: a status object."""
+def _evaluate_agent(node: str, status: dict[str, Any]) -> Iterator[Problem]:
+    """`status` is the output of `slipway status --json`."""
     level: Level = "danger" if status.get("stage") == "failed" else "warning"
     steps = status.get("steps", {})
     for line in () if steps else status.get("unmet", ()):
         why = obstacle(status.get("obstacle"), line)
         yield obstructed(f"{node}/agent", level, f"{node}: ", why, node)
-    for step, seen in steps.items():
-        # One that is pending waits for another, which is named.
-        if seen["state"] not in ("done", "pending"):
-            why = obstacle(seen.get("obstacle"), seen["reason"] or seen["state"])
-            worst: Level = "danger" if seen["state"] == "waiting" else level
-            # A first try: each start of a node has them.
-            if seen["state"] == "in progress" and not seen.get("obstacle"):
+    for step, progress in steps.items():
+        # A pending step only waits for another step, which is reported instead.
+        if progress["state"] not in ("done", "pending"):
+            why = obstacle(progress.get("obstacle"), progress["reason"] or progress["state"])
+            worst: Level = "danger" if progress["state"] == "waiting" else level
+            # First attempts are normal during every boot.
+            if progress["state"] == "in progress" and not progress.get("obstacle"):
                 worst = "info"
             yield obstructed(f"{node}/agent/{step}", worst, f"{node}: {step}: ", why, node)
 
 
-def _of_storage(node: str, storage: dict[str, Any]) -> Iterator[Problem]:
+def _evaluate_storage(node: str, storage: dict[str, Any]) -> Iterator[Problem]:
     name, what = f"{node}/storage/{storage['name']}", f"{node}: the storage {storage['name']}"
     if not storage["in_use"]:
         what = f"{what} is not in use"
         yield Problem(name=name, level="warning", what=what, todo="slipway status", node=node)
         return
-    yield from _of_space(
+    yield from _evaluate_space(
         f"{name}/space",
         node,
         what,
         (storage["used_bytes"], storage["capacity_bytes"]),
         "remove what is not needed, or move disks: guests on a full storage are paused",
     )
-    yield from _of_space(
+    yield from _evaluate_space(
         f"{name}/metadata",
         node,
         f"{what}: the metadata of its thin pool",
@@ -110,10 +110,10 @@ def _of_storage(node: str, storage: dict[str, Any]) -> Iterator[Problem]:
     )
 
 
-def _of_space(
-    name: str, node: str, what: str, room: tuple[int, int], todo: str
+def _evaluate_space(
+    name: str, node: str, what: str, usage: tuple[int, int], todo: str
 ) -> Iterator[Problem]:
-    """room: used, and of how much."""
-    if full := fullness(*room):
-        level, how = full
-        yield Problem(name=name, level=level, what=f"{what} is {how}", todo=todo, node=node)
+    """`usage` is the used and the total size."""
+    if full := fullness(*usage):
+        level, share = full
+        yield Problem(name=name, level=level, what=f"{what} is {share}", todo=todo, node=node)

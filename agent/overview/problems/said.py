@@ -1,4 +1,4 @@
-"""What the parts of an answer say, and why one says nothing."""
+"""Helpers shared by the problem evaluators."""
 
 from __future__ import annotations
 
@@ -8,16 +8,17 @@ from typing import Any
 from agent.core.obstacle import Obstacle
 from agent.overview.model import Answer, Level, Problem
 
-# Parts of a space that are used when a person should know, and when it is urgent.
+# The usage that causes a warning and a critical alert.
 FULL, VERY_FULL = 0.85, 0.95
-# Ends the name of the problem that a report raised an exception, so that others may be missing.
+# The name suffix of the problem that an evaluator raised an exception. Other problems may then be
+# missing.
 UNEVALUATED = "/evaluation"
-# The problems of a node: each with its name, its level, what is wrong, and what to do.
+# A node's problems, each as name, level, description and suggested action.
 Found = Iterator[tuple[str, Level, str, str]]
 
 
 def fullness(used: int, size: int) -> tuple[Level, str] | None:
-    """How bad it is, and in words; None while there is room."""
+    """Return the alert level and a description of the usage, or None below the threshold."""
     share = used / size if size else 0
     if share < FULL:
         return None
@@ -25,16 +26,16 @@ def fullness(used: int, size: int) -> tuple[Level, str] | None:
 
 
 def value(answer: Answer, name: str) -> Any:
-    """What a command printed; None when it did not."""
+    """Return the JSON output in a section of a report, or None if there is none."""
     part = answer.parts.get(name)
     return part.value if part else None
 
 
 def obstacle(told: Obstacle | dict[str, str] | None, line: str) -> Obstacle:
-    """What stands in the way. line: the same in one, for members of older versions."""
+    """Return the structured error `told`, or build one from `line`, which older versions send."""
     return Obstacle.model_validate(told) if told else Obstacle(what=line)
 
 
 def obstructed(name: str, level: Level, of: str, found: Obstacle, node: str = "") -> Problem:
-    """The problem that something is in the way. of: of what, with a colon."""
+    """Build a problem from an error. `of` is a prefix for its description, such as "node1: "."""
     return Problem(name=name, level=level, what=f"{of}{found.what}", todo=found.todo, node=node)

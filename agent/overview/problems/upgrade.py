@@ -1,4 +1,4 @@
-"""What keeps an upgrade from going on."""
+"""Problems that block a rolling upgrade."""
 
 from __future__ import annotations
 
@@ -11,19 +11,19 @@ RESUME = "slipway upgrade resume"
 
 
 def of_upgrade(found: Overview) -> Iterator[Problem]:
-    """Nodes that are as they were, and others that wait for a person."""
+    """Yield problems for nodes whose upgrade failed, and for a paused upgrade."""
     state = value(found.cluster, "upgrade") or {}
     nodes, release = state.get("nodes", {}), state.get("release")
-    for node, seen in nodes.items():
-        if seen["step"] == "failed":
+    for node, progress in nodes.items():
+        if progress["step"] == "failed":
             yield Problem(
                 name=f"{node}/upgrade",
                 level="warning",
-                what=f"{node} has not gone to release {release}: {seen['why']}",
+                what=f"{node} has not gone to release {release}: {progress['why']}",
                 todo=f"mend it, then: {RESUME}; or without it: {RESUME} --skip {node}",
                 node=node,
             )
-    steps = {seen["step"] for seen in nodes.values()}
+    steps = {progress["step"] for progress in nodes.values()}
     if state.get("pause") and steps == {"done", "waiting"}:
         what = f"the upgrade to release {release} waits for a person"
         yield Problem(name="cluster/upgrade", level="info", what=what, todo=RESUME)
