@@ -82,7 +82,7 @@ def check_url(value: str) -> str:
         parts = urlsplit(value)
         if re.fullmatch(r"https?://[!-~]+", value) and parts.hostname and parts.port != 0:
             return value
-    raise refuse("an address that starts with http:// or https:// and names a server")
+    raise refuse("a URL that starts with http:// or https:// and names a server")
 
 
 Recipient = Annotated[str, AfterValidator(check_recipient)]

@@ -120,7 +120,7 @@ class _Queue:
             error = self._send(waiting[0], send)
             if error is None:
                 continue
-            log.warning("alerts wait: %s", error)
+            log.warning("alert delivery failed and will be retried: %s", error)
             attempts = self._record_failure(waiting[0], error)
             if not self._probe(waiting[1:], attempts, send):
                 return
@@ -167,7 +167,7 @@ class _Queue:
         return None
 
     def _set_aside(self, path: Path, error: str) -> None:
-        log.error("an alert for %s was set aside: %s", self.channel, error)
+        log.error("an alert for %s is undeliverable and was set aside: %s", self.channel, error)
         record = RejectedLetter(error=error, content=path.read_text(errors="replace"))
         try:
             write_atomically(self._rejected / path.name, record.model_dump_json(), mode=0o600)

@@ -98,8 +98,8 @@ class _Session:
             fingerprint = hashlib.sha256(client.sock.getpeercert(binary_form=True) or b"").hexdigest()
             if expected not in ("", fingerprint):
                 raise Retry(
-                    f"{server} has a certificate with another fingerprint: {fingerprint}",
-                    hint="If it is the right one, run: slipway alerts set smarthost-fingerprint",
+                    f"{server} has a certificate with a different fingerprint: {fingerprint}",
+                    hint="If you trust it, run: slipway alerts set smarthost-fingerprint",
                 )
         elif expected or self.settings.smarthost_user:
             raise Retry(
@@ -162,7 +162,7 @@ class _Session:
             for secret in (plain, _encode(password), password):
                 text = text.replace(secret, HIDDEN)
         summary = one_line(f"{reply[0]} {text}", REPLY_LENGTH)
-        return f"{self.settings.smarthost} answers {subject} with: {summary}"
+        return f"{self.settings.smarthost} replied to {subject} with: {summary}"
 
 
 def _encode(text: str) -> str:

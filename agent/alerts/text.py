@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 
 from agent.alerts.model import Letter, Message
+from agent.overview.model import format_level
 
 # Maximum length of a title, and of the problem that it names, in characters.
 TITLE_LENGTH, PROBLEM_LENGTH = 200, 150
@@ -35,8 +36,8 @@ def title(message: Message) -> str:
     """Format the subject: the most important change, and the number of further changes."""
     changes = (
         *(problem.what for problem in (*message.begun, *message.worse)),
-        *(f"over: {each.what}" for each in message.ended),
-        *(f"still: {problem.what}" for problem in message.lasting),
+        *(f"resolved: {each.what}" for each in message.ended),
+        *(f"still active: {problem.what}" for problem in message.lasting),
     )
     more = f" (and {len(changes) - 1} more)" if len(changes) > 1 else ""
     return f"{one_line(changes[0], PROBLEM_LENGTH)}{more}"
@@ -52,14 +53,14 @@ def text(message: Message) -> str:
 def _lines(message: Message) -> Iterator[str]:
     for heading, problems in (
         ("New:", message.begun),
-        ("Worse:", message.worse),
-        ("Still so:", message.lasting),
+        ("Escalated:", message.worse),
+        ("Still active:", message.lasting),
     ):
         yield from ["", heading] if problems else []
         for problem in problems:
-            yield f"  {problem.level}: {problem.what}"
-            yield from [f"    what to do: {problem.todo}"] if problem.todo else []
-    yield from ["", "Over:"] if message.ended else []
+            yield f"  {format_level(problem.level)}: {problem.what}"
+            yield from [f"    action: {problem.todo}"] if problem.todo else []
+    yield from ["", "Resolved:"] if message.ended else []
     for each in message.ended:
         yield f"  {each.what}"
         yield f"    since {datetime.fromtimestamp(each.since, UTC):%Y-%m-%d %H:%M} UTC"

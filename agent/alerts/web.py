@@ -57,7 +57,7 @@ def _call(url: str, payload: Payload | None) -> str:
     if reply.status in range(200, 300):
         return summary
     if reply.status in range(300, 400):
-        raise Retry(summary, hint="Redirects are not followed. Configure the final address.")
+        raise Retry(summary, hint="Redirects are not followed. Configure the final URL.")
     raise (Rejected if reply.status in BAD_MESSAGE else Retry)(summary)
 
 
@@ -84,7 +84,7 @@ def _request(url: str, payload: Payload | None, proxy: str) -> _Reply:
             status, body = response.status_code, _read_excerpt(response, url)
     except (requests.RequestException, ValueError) as error:
         return _Reply(None, f"{server} cannot be reached: {_root_cause(error)}")
-    return _Reply(status, f"{server} answers with HTTP status {status}{body and ': '}{body}")
+    return _Reply(status, f"{server} responded with HTTP status {status}{body and ': '}{body}")
 
 
 def _read_excerpt(response: requests.Response, url: str) -> str:

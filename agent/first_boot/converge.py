@@ -102,7 +102,7 @@ class Run:
         if may_pass(error):
             limit = backoff_limit(attempts)
             wait = self.pace.jitter(limit / 2, limit)
-            retry_at, later = self.pace.monotonic() + wait, f" (next try in {wait:.0f} s)"
+            retry_at, later = self.pace.monotonic() + wait, f" (retrying in {wait:.0f} s)"
         self.journal.failed(step.name, state, seconds, attempts, reason)
         self._set_progress(step, Progress(state, reason, seconds, attempts, retry_at, obstacle))
         log.error("step %s %s: %s%s", step.name, state, reason, later)

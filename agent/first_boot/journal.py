@@ -131,5 +131,5 @@ def _read(path: Path) -> _Content:
     except ValidationError:
         aside = path.with_suffix(".damaged")
         os.replace(path, aside)
-        log.warning("the journal was damaged and is now %s", aside)
+        log.warning("the journal is damaged and was moved to %s", aside)
         return _Content()

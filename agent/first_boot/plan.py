@@ -62,7 +62,7 @@ def reasons_to_act(record: Record, checksum: str, missing: Sequence[str]) -> tup
     """Return why the step must act. Without a reason, it only needs to be verified."""
     reasons = list(missing)
     if record.unfinished:
-        reasons.append("it did not finish")
+        reasons.append("its last action did not finish")
     if record.input not in ("", checksum):
         reasons.append("its input has changed")
     return tuple(reasons)

@@ -46,7 +46,7 @@ def _tcp(probe: TcpProbe) -> None:
     try:
         socket.create_connection((probe.address, probe.port), CONNECT_SECONDS).close()
     except OSError as error:
-        raise Retry(f"{probe.address} port {probe.port} does not answer: {error}") from error
+        raise Retry(f"{probe.address} port {probe.port} does not respond: {error}") from error
 
 
 def _https(probe: HttpsProbe) -> None:
@@ -61,4 +61,4 @@ def _https(probe: HttpsProbe) -> None:
     try:
         direct.open(probe.url, timeout=HTTPS_SECONDS).close()
     except OSError as error:
-        raise Retry(f"{probe.url} does not answer: {error}") from error
+        raise Retry(f"{probe.url} does not respond: {error}") from error

@@ -72,7 +72,7 @@ class Status(Model):
 NOT_STARTED = Status(
     stage="not started",
     ready=False,
-    unmet=("the agent has not started since the machine was started",),
+    unmet=("the agent has not started since the last boot",),
 )
 
 

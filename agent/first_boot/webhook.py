@@ -76,7 +76,7 @@ class Webhook:
         self._thread.join(self._patience.close)
         if self._thread.is_alive():
             self._abandoned = True
-            log.warning("the webhook was not told how this run ended")
+            log.warning("the final status could not be delivered to the webhook")
 
     def _deliver(self) -> None:
         pause = self._patience.first
@@ -113,10 +113,10 @@ class Webhook:
                 )
         except requests.RequestException as error:
             # The error's message may contain the URL, which may be secret.
-            log.warning("the webhook cannot be told: %s", type(error).__name__)
+            log.warning("the webhook request failed: %s", type(error).__name__)
             return False
         if not reply.ok:
-            log.warning("the webhook answers with HTTP status %d", reply.status_code)
+            log.warning("the webhook responded with HTTP status %d", reply.status_code)
         return reply.status_code < 500 and reply.status_code not in (408, 425, 429)
 
 
@@ -140,5 +140,5 @@ def _load(path: Path) -> Target | None:
     except FileNotFoundError:
         return None
     except (OSError, ValidationError):
-        log.warning("%s cannot be read: the webhook is not told", path)
+        log.warning("%s cannot be read, so the webhook is disabled", path)
         return None

@@ -32,7 +32,7 @@ def read_errors(before: Health, now: float, root: Path = ROOT) -> dict[str, Rati
     rates = {}
     for nic in sorted((root / "sys/class/net").iterdir()):
         if (nic / "device").exists():
-            with isolated(f"the network card {nic.name}"):
+            with isolated(f"the NIC {nic.name}"):
                 damaged = _read_counter(nic, "errors")
                 previous = before.errors.get(nic.name, Ratio())
                 rates[nic.name] = previous.at(damaged, damaged + _read_counter(nic, "packets"), now)

@@ -35,9 +35,9 @@ def fetch(host: str, subject: Subject) -> Answer:
             response.raise_for_status()
             return Answer.model_validate_json(response.content)
         except requests.Timeout:
-            return Answer(error=f"does not answer within {ANSWER_SECONDS:g} seconds")
+            return Answer(error=f"does not respond within {ANSWER_SECONDS:g} seconds")
         except (requests.RequestException, ValidationError):
-            return Answer(error="does not answer")
+            return Answer(error="does not respond")
 
 
 @dataclass

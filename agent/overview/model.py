@@ -13,6 +13,12 @@ from agent.core.obstacle import Obstacle
 Subject = Literal["node", "backups", "cluster", "maintenance", "events", "upgrade"]
 SUBJECTS: tuple[Subject, ...] = get_args(Subject)
 Level = Literal["danger", "warning", "info"]
+_DISPLAY_NAMES = {"danger": "critical", "over": "resolved"}
+
+
+def format_level(level: str) -> str:
+    """Return the display name of a stored alert level or event kind."""
+    return _DISPLAY_NAMES.get(level, level)
 
 
 class Part(Tolerant):

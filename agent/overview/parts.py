@@ -122,7 +122,7 @@ def _format_command(arguments: Sequence[str]) -> str:
 def _receive(pipe: Connection, arguments: Sequence[str], remaining: float, seconds: float) -> Part:
     try:
         if not pipe.poll(remaining):
-            return Part(error=f"{_format_command(arguments)} did not end within {seconds:g} seconds")
+            return Part(error=f"{_format_command(arguments)} timed out after {seconds:g} seconds")
         result: Part = pipe.recv()
     except EOFError:
         return Part(error=_format_failure(arguments))
@@ -140,5 +140,5 @@ def part(line: str, out: str, err: str) -> Part:
     except ValueError:
         message = err.strip().removeprefix("slipway: ")
         if "invalid choice" in message or "unrecognized arguments" in message:
-            message = f"this version of Slipway has no: {line}"
+            message = f"this version of Slipway does not support: {line}"
         return Part(error=message or f"{line} printed nothing")

@@ -1,4 +1,4 @@
-/* Starting, stopping and migrating guests, and emptying nodes: one command each, errors kept until the next one. */
+/* Starts, stops and migrates guests, and drains nodes. An error is displayed until the next action. */
 
 import { ask, choice, tick } from "./dialog.js";
 import { run } from "./role.js";
@@ -7,7 +7,7 @@ export class Actions {
     busy = new Map();
     errors = new Map();
 
-    /* role: a function that gives the person's role; onChange: called when something is to be shown. */
+    /* role() returns the user's role. onChange is called when the page must be redrawn. */
     constructor(role, onChange) {
         this.role = role;
         this.onChange = onChange;
@@ -21,11 +21,11 @@ export class Actions {
         const answer = await ask({
             title: `Stop ${guest.name}?`,
             text: guest.ha
-                ? "It is shut down, and HA does not start it again until you do."
-                : `It is shut down on ${guest.node}.`,
+                ? "The guest will be shut down. HA will not restart it until you start it."
+                : `The guest will be shut down on ${guest.node}.`,
             yes: "Stop",
             danger: true,
-            fields: guest.ha ? [] : [tick("force", "Take its power away at once; what it has not written is lost")],
+            fields: guest.ha ? [] : [tick("force", "Force power off (unsaved data is lost)")],
         });
         if (!answer)
             return;
@@ -36,24 +36,24 @@ export class Actions {
     async migrate(guest, nodes) {
         const answer = await ask({
             title: `Migrate ${guest.name}?`,
-            text: `It moves from ${guest.node} to another node while it runs.`,
+            text: `The VM will be live-migrated from ${guest.node} to another node.`,
             yes: "Migrate",
-            fields: [choice("node", "To", nodes)],
+            fields: [choice("node", "Target node", nodes)],
         });
         if (answer)
-            await this.#do(guest, `moving to ${answer.node}`, ["migrate", guest.name, answer.node]);
+            await this.#do(guest, `migrating to ${answer.node}`, ["migrate", guest.name, answer.node]);
     }
 
     async empty(name) {
         const answer = await ask({
-            title: `Empty ${name}?`,
-            text: "Its guests move to other nodes while they run. Containers outside of HA are shut down, and start " +
-                "again when it takes guests.",
-            yes: "Empty",
-            fields: [tick("stay", "What moves does not come back")],
+            title: `Drain ${name}?`,
+            text: "Its guests will migrate to other nodes. Containers that are not HA-managed will be shut down, " +
+                "and will start again when maintenance ends.",
+            yes: "Drain",
+            fields: [tick("stay", "Do not migrate guests back afterwards")],
         });
         if (answer)
-            await this.#do({ id: `node-${name}`, name }, "emptying",
+            await this.#do({ id: `node-${name}`, name }, "draining",
                            ["maintenance", "on", ...(answer.stay ? ["--stay"] : []), name]);
     }
 

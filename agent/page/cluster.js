@@ -3,11 +3,11 @@
 import { card, facts, failure, label, link, quiet } from "./parts.js";
 import { count, duration } from "./words.js";
 
-/* The release that all nodes have, or how far each is on its way there. */
+/* The installed release or, during an upgrade, each node's progress. */
 function progress({ release, nodes }) {
     const steps = Object.entries(nodes).map(([name, { step }]) => `${name} ${step}`);
-    const over = Object.values(nodes).every(({ step }) => step === "done");
-    return over ? release : [label("blue", "upgrade"), ` to ${release}: ${steps.join(", ")}`];
+    const finished = Object.values(nodes).every(({ step }) => step === "done");
+    return finished ? release : [label("blue", "upgrade"), ` to ${release}: ${steps.join(", ")}`];
 }
 
 export function cluster(overview) {
@@ -15,17 +15,17 @@ export function cluster(overview) {
     const state = part?.value;
     if (!state)
         return card("cluster", "Quorum and fencing", false,
-                    failure(part, overview.alone ? "info" : "warning") ?? quiet("Not known yet."));
+                    failure(part, overview.alone ? "info" : "warning") ?? quiet("No data yet."));
     const { quorum, fencing } = state;
     const pairs = [
         ["Quorum", quorum.quorate ? label("green", "quorate") : label("red", "no quorum")],
         ["Nodes online", `${quorum.online} of ${quorum.nodes}, ${quorum.needed} needed`],
-        ["May fail now", count(quorum.may_fail, "node")],
+        ["Failures tolerated", count(quorum.may_fail, "node")],
         ["Fencing", fencing.running
             ? `${fencing.watchdog || "no watchdog"}; a node is reset after ${duration(fencing.watchdog_seconds)}, ` +
-              `its guests may start elsewhere after ${duration(fencing.fencing_seconds)}`
-            : label("orange", "off")],
-        ["HA", state.ha ? label("green", "on") : [label("orange", "off"), ` ${state.why_off}`]],
+              `its guests fail over after ${duration(fencing.fencing_seconds)}`
+            : label("orange", "disabled")],
+        ["HA", state.ha ? label("green", "enabled") : [label("orange", "disabled"), ` ${state.why_off}`]],
     ];
     const upgrade = overview.cluster.parts.upgrade?.value;
     if (upgrade?.release)
@@ -34,10 +34,10 @@ export function cluster(overview) {
     if (own?.address) {
         const host = own.address.split("/")[0];
         const url = `https://${host.includes(":") ? `[${host}]` : host}:9090/slipway`;
-        pairs.push(["Address of its page", [link(host, url), own.node ? `, at ${own.node} now` : ", at no node now"]]);
+        pairs.push(["Virtual IP", [link(host, url), own.node ? `, on ${own.node}` : ", not active"]]);
     }
     const ends = state.credentials.certificate_ends;
     if (ends)
-        pairs.push(["Certificate", `until ${ends.slice(0, 10)}, renewed before`]);
+        pairs.push(["Certificate", `expires ${ends.slice(0, 10)}, renewed automatically`]);
     return card("cluster", "Quorum and fencing", false, facts(pairs));
 }

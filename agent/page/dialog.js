@@ -1,9 +1,9 @@
-/* A question before something is done. */
+/* Confirmation dialogs. */
 
 import { h } from "./dom.js";
 import { button } from "./parts.js";
 
-/* Resolves with the form's values when the person agrees, with null when not.
+/* Resolves with the form's values if the user confirms, and with null otherwise.
  * fields: elements with a name; danger: the button is red. */
 export function ask({ title, text, yes, danger = false, fields = [] }) {
     const opener = document.activeElement;

@@ -1,10 +1,10 @@
-/* Making elements, and bringing what is shown to what should be shown. */
+/* Creates DOM elements, and updates the displayed tree to match a new one. */
 
 const SVG = "http://www.w3.org/2000/svg";
 const SVG_TAGS = ["svg", "path"];
 
-/* An element. Properties: attributes, on… handlers, and style as an object (the page's policy allows
- * no style attributes). Children: elements, texts, lists of them; null and false are left out. */
+/* Create an element. Properties are attributes, on… handlers, and style as an object (the Content Security
+ * Policy forbids style attributes). Children are elements, strings or lists; null and false are skipped. */
 export function h(tag, properties = {}, ...children) {
     const element = SVG_TAGS.includes(tag)
         ? document.createElementNS(SVG, tag)
@@ -19,13 +19,13 @@ export function h(tag, properties = {}, ...children) {
         else
             element.setAttribute(name, value === true ? "" : value);
     }
-    const left = child => child === null || child === undefined || child === false;
-    element.append(...children.flat(Infinity).filter(child => !left(child)));
+    const isEmpty = child => child === null || child === undefined || child === false;
+    element.append(...children.flat(Infinity).filter(child => !isEmpty(child)));
     return element;
 }
 
-/* Make what is in the document like what was made anew, touching only what differs: what a person
- * has focused, selected or opened stays. Children with an id are found by it, others by their place. */
+/* Update the displayed tree, changing only what differs, so that focus, selection and open details are
+ * preserved. Children are matched by id or, if they have none, by position. */
 export function patch(shown, wanted) {
     if (shown.nodeType === Node.TEXT_NODE) {
         if (shown.data !== wanted.data)
@@ -39,7 +39,7 @@ export function patch(shown, wanted) {
 
 function patchAttributes(shown, wanted) {
     for (const { name } of [...shown.attributes]) {
-        if (!wanted.hasAttribute(name) && !isOfPerson(shown, name))
+        if (!wanted.hasAttribute(name) && !isSetByUser(shown, name))
             shown.removeAttribute(name);
     }
     for (const { name, value } of wanted.attributes) {
@@ -52,12 +52,12 @@ function patchAttributes(shown, wanted) {
     }
 }
 
-function isOfPerson(element, name) {
+function isSetByUser(element, name) {
     return element.tagName === "DETAILS" && name === "open";
 }
 
 function patchChildren(shown, wanted) {
-    // First, or what follows would be moved before it, and lose the focus.
+    // Remove obsolete children first. Otherwise their siblings would be moved, and lose the focus.
     const stays = new Set([...wanted.children].map(one => one.id));
     for (const one of [...shown.children]) {
         if (one.id && !stays.has(one.id))

@@ -1,4 +1,4 @@
-/* Guests of all nodes, with what can be done to each. */
+/* The guests of all nodes, with their actions. */
 
 import { alert, button, card, failure, label, link, quiet, table } from "./parts.js";
 import { h } from "./dom.js";
@@ -7,8 +7,8 @@ import { LOOK } from "./role.js";
 
 const COLORS = { running: "green", paused: "orange", failed: "red", unknown: "orange" };
 
-/* Every guest: what its node says of it, what HA says, and to whom it belongs.
- * Gives { kind, name, node, state, ha, known }, node being null when none has it. */
+/* Merge each guest's owner, its node's report and its HA status.
+ * Returns a list of { id, kind, name, node, state, ha, seen }; seen is the node's report on the guest. */
 export function all(overview) {
     const found = new Map();
     const key = (kind, name) => `${kind}-${name}`;
@@ -21,10 +21,10 @@ export function all(overview) {
     for (const [node, answer] of Object.entries(overview.nodes)) {
         for (const guest of answer.parts.guests?.value?.guests ?? []) {
             const before = found.get(key(guest.kind, guest.name));
-            // A silent node's last words count for nothing against those of another.
+            // The last report of an unreachable node never overrides another node's report.
             if (answer.error && before?.seen)
                 continue;
-            // Two nodes may both have a definition; the guest is where it is on.
+            // Two nodes may both have a definition; prefer the one that runs the guest.
             if (before?.seen && !before.silent && guest.state === "stopped")
                 continue;
             put(guest.kind, guest.name, {
@@ -35,7 +35,7 @@ export function all(overview) {
     }
     for (const ha of overview.cluster.parts.ha?.value?.guests ?? []) {
         const before = found.get(key(ha.kind, ha.name));
-        // Where a guest under HA is, Pacemaker knows better than a node that had it before.
+        // For an HA-managed guest, Pacemaker's location overrides the report of its previous node.
         const seen = before?.seen && !before.silent && (ha.node === null || ha.node === before.node);
         const state = ha.state === "started" ? "running" : ha.state;
         put(ha.kind, ha.name, { ha, ...(!seen && { node: ha.node ?? before?.node, state }) });
@@ -43,7 +43,7 @@ export function all(overview) {
     return [...found.values()].sort((one, other) => one.id.localeCompare(other.id));
 }
 
-/* actions: Actions; role: of the person. */
+/* actions is an Actions object; role is the user's role. */
 export function guests(overview, actions, role) {
     const found = all(overview);
     const show = error => alert("danger", error.what, h("pre", {}, error.message));
@@ -53,7 +53,7 @@ export function guests(overview, actions, role) {
             id: guest.id,
             cells: [
                 guest.name,
-                guest.kind,
+                guest.kind === "machine" ? "VM" : guest.kind,
                 guest.node ?? "",
                 label(COLORS[guest.state] ?? "grey", guest.state),
                 underHa(guest.ha),
@@ -63,9 +63,9 @@ export function guests(overview, actions, role) {
             below: error && show(error),
         };
     });
-    // The guest itself may be gone: then that is what was wrong.
+    // An action may have failed because its guest no longer exists, so the error has no row.
     const gone = [...actions.errors].filter(([id]) => !found.some(guest => guest.id === id));
-    const columns = ["Guest", "Kind", "Node", "State", "HA", "Size", "Actions"];
+    const columns = ["Guest", "Type", "Node", "State", "HA", "Size", "Actions"];
     return card("guests", "Guests", true,
                 !overview.alone && failure(overview.cluster.parts.ha),
                 gone.map(([, error]) => show(error)),
@@ -75,7 +75,7 @@ export function guests(overview, actions, role) {
 function underHa(ha) {
     if (!ha)
         return "no";
-    return [ha.group ?? "yes", `, ${ha.wanted}`, ha.failback ? ", goes back" : ""];
+    return [ha.group ?? "yes", `, ${ha.wanted}`, ha.failback ? ", failback" : ""];
 }
 
 function size(seen) {
@@ -86,7 +86,7 @@ function size(seen) {
 function buttons(overview, guest, actions, role) {
     if (role === LOOK)
         return [];
-    // A guest that is not under HA is run by its own node alone.
+    // A guest that is not HA-managed can be controlled only from its own node.
     if (!guest.ha && guest.node !== overview.node) {
         const url = overview.nodes[guest.node]?.parts.status?.value?.node?.web_url;
         return url ? [link(`on ${guest.node}`, `${url}/slipway`)] : [];
@@ -95,7 +95,7 @@ function buttons(overview, guest, actions, role) {
     if (busy)
         return [label("blue", busy)];
     const stopped = guest.ha ? guest.ha.wanted === "stopped" : guest.state === "stopped";
-    // LXC cannot move what runs.
+    // LXC has no live migration.
     const moves = guest.kind === "machine" && guest.state === "running";
     const members = overview.cluster.parts.cluster?.value?.members ?? [];
     const online = members.filter(one => one.state === "online").map(one => one.name);

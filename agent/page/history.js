@@ -1,9 +1,9 @@
-/* What was wrong and what people did: `slipway events`, asked when somebody opens the card. */
+/* The event log of alerts and commands, loaded on request from `slipway events`. */
 
 /* global cockpit */
 
 import { h } from "./dom.js";
-import { alert, button, card, quiet, table } from "./parts.js";
+import { alert, button, card, levelName, quiet, table } from "./parts.js";
 
 const COMMAND = ["slipway", "events", "--json", "--last", "100"];
 
@@ -29,17 +29,17 @@ export class History {
     }
 
     card() {
-        return card("history", "What happened", true,
+        return card("history", "Event log", true,
                     this.#error && alert("danger", this.#error),
-                    this.#events?.length === 0 && quiet("Nothing"),
-                    this.#events?.length > 0 && table("What happened", ["When", "What", "Who"], this.#events.map(rows)),
-                    h("div", {}, button(this.#events ? "Ask again" : "Show the last 90 days", () => this.#ask(),
+                    this.#events?.length === 0 && quiet("No events."),
+                    this.#events?.length > 0 && table("Event log", ["Time", "Event", "Source"], this.#events.map(rows)),
+                    h("div", {}, button(this.#events ? "Refresh" : "Show the last 90 days", () => this.#ask(),
                                         { id: "history-ask" })));
     }
 }
 
 function rows(event, index) {
     const when = new Date(event.time * 1000).toLocaleString("en-GB", { dateStyle: "medium", timeStyle: "short" });
-    const what = event.kind === "done" ? event.what : `${event.kind}: ${event.what}`;
+    const what = event.kind === "done" ? event.what : `${levelName(event.kind)}: ${event.what}`;
     return { id: `event-${index}`, cells: [when, what, event.who || event.node] };
 }

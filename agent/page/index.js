@@ -1,4 +1,4 @@
-/* The cluster page: what `slipway overview` knows, and what a person may do about it. */
+/* The cluster dashboard: displays `slipway overview`, with the actions that the user's role allows. */
 
 import { Actions } from "./actions.js";
 import { cluster } from "./cluster.js";
@@ -21,7 +21,7 @@ let overview = null;
 let error = null;
 let role = roles.LOOK;
 
-/* People count node2 before node10. */
+/* Natural order: node2 comes before node10. */
 const byName = ([one], [other]) => one.localeCompare(other, "en", { numeric: true });
 
 const watch = new Watch(
@@ -47,8 +47,8 @@ function show() {
     const fresh = h("section", { class: page.className, id: page.id, "aria-busy": String(!overview), "data-role": role },
                     h("h1", { class: "pf-v6-c-title pf-m-2xl", id: "title" }, name ? `Cluster ${name}` : "Cluster"),
                     h("div", { id: "error", role: "status" },
-                      error && alert("danger", "The node does not say how the cluster is", h("pre", {}, error))),
-                    overview ? cards() : quiet("Asking the nodes …"));
+                      error && alert("danger", "The cluster status cannot be loaded", h("pre", {}, error))),
+                    overview ? cards() : quiet("Loading the cluster status …"));
     patch(page, fresh);
 }
 

@@ -1,4 +1,4 @@
-/* The nodes: whether each is there, what its agent says, and whether it has given its guests away. */
+/* The nodes, with their membership, agent status and maintenance state. */
 
 import { h } from "./dom.js";
 import { alert, button, card, label, link, table } from "./parts.js";
@@ -7,8 +7,9 @@ import { duration } from "./words.js";
 
 const COLORS = { online: "green", joining: "blue", offline: "red", "to be fenced": "red" };
 const STAGES = { ready: "green", failed: "red", "waiting for operator": "red" };
+const DRAIN = { emptying: "draining", empty: "drained" };
 
-/* actions: Actions; role: of the person. */
+/* actions is an Actions object; role is the user's role. */
 export function nodes(overview, actions, role) {
     const members = overview.cluster.parts.cluster?.value?.members ?? [];
     const rows = Object.entries(overview.nodes).map(([name, answer]) => {
@@ -19,8 +20,8 @@ export function nodes(overview, actions, role) {
         return {
             id: `node-${name}`,
             cells: [
-                [name, name === overview.node ? " (this one)" : "", member?.controller ? " (controller)" : ""],
-                [member ? label(COLORS[member.state], member.state) : label("grey", "alone"), " ",
+                [name, name === overview.node ? " (this node)" : "", member?.controller ? " (controller)" : ""],
+                [member ? label(COLORS[member.state], member.state) : label("grey", "standalone"), " ",
                  maintenance(overview, name)],
                 agent(answer, status),
                 heard(answer),
@@ -31,7 +32,7 @@ export function nodes(overview, actions, role) {
             below: error && alert("danger", error.what, h("pre", {}, error.message)),
         };
     });
-    const columns = ["Node", "In the cluster", "Agent", "Heard", "Address", "Clock, virtualization", "Actions"];
+    const columns = ["Node", "Membership", "Agent", "Last seen", "Address", "Clock, virtualization", "Actions"];
     return card("nodes", "Nodes", true, table("Nodes", columns, rows));
 }
 
@@ -41,7 +42,9 @@ function stateOf(overview, name) {
 
 function maintenance(overview, name) {
     const state = stateOf(overview, name);
-    return state ? label(state.why ? "red" : "orange", state.why ? `not empty: ${state.why}` : state.state) : "";
+    if (!state)
+        return "";
+    return state.why ? label("red", `not drained: ${state.why}`) : label("orange", DRAIN[state.state] ?? state.state);
 }
 
 function change(overview, name, actions) {
@@ -49,11 +52,12 @@ function change(overview, name, actions) {
     if (busy)
         return label("blue", busy);
     if (stateOf(overview, name))
-        return button("Take guests", () => actions.fill(name), { id: `node-${name}-fill`, title: `Let ${name} take guests` });
-    return button("Empty", () => actions.empty(name), { id: `node-${name}-empty`, title: `Empty ${name}` });
+        return button("End maintenance", () => actions.fill(name),
+                      { id: `node-${name}-fill`, title: `End maintenance of ${name}` });
+    return button("Drain", () => actions.empty(name), { id: `node-${name}-empty`, title: `Drain ${name}` });
 }
 
-/* What a silent node last said of itself is not true any more. */
+/* The last status of an unreachable node is out of date. */
 function agent(answer, status) {
     if (answer.error)
         return label("grey", "unknown");

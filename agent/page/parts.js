@@ -1,4 +1,4 @@
-/* PatternFly's components, as far as the page needs them. */
+/* The PatternFly components that the dashboard uses. */
 
 import { h } from "./dom.js";
 
@@ -15,7 +15,7 @@ export function card(id, title, wide, ...body) {
              h("div", { class: "pf-v6-c-card__body slipway-stack" }, ...body));
 }
 
-/* columns: headings; rows: { id, cells, below }, below being shown under the row over its whole width. */
+/* columns: headings; rows: { id, cells, below }, where below spans the full width under the row. */
 export function table(label, columns, rows) {
     const heading = name => h("th", { class: "pf-v6-c-table__th", scope: "col", role: "columnheader" }, name);
     const cell = (content, index) => h("td", {
@@ -42,6 +42,11 @@ export function label(color, text) {
                h("span", { class: "pf-v6-c-label__text" }, text)));
 }
 
+/* The display name of a stored alert level or event kind. */
+export function levelName(level) {
+    return { danger: "critical", over: "resolved" }[level] ?? level;
+}
+
 /* level: danger, warning, info or success. */
 export function alert(level, title, ...description) {
     const icon = level === "success" ? CHECK : EXCLAMATION;
@@ -51,7 +56,7 @@ export function alert(level, title, ...description) {
                    viewBox: "0 0 24 24", width: "1em", height: "1em", fill: "currentColor", "aria-hidden": "true",
                }, h("path", { d: icon }))),
              h("p", { class: "pf-v6-c-alert__title" },
-               h("span", { class: "pf-v6-screen-reader" }, `${level}: `), title),
+               h("span", { class: "pf-v6-screen-reader" }, `${levelName(level)}: `), title),
              description.some(Boolean) &&
                  h("div", { class: "pf-v6-c-alert__description" }, ...description.filter(Boolean)));
 }
@@ -94,7 +99,7 @@ export function quiet(text) {
     return h("p", { class: "slipway-quiet" }, text);
 }
 
-/* What a command said instead of what was asked of it, and its hint; nothing when it worked. */
+/* A command's error and hint, or null if the command succeeded. */
 export function failure(part, level = "warning") {
     if (!part?.error)
         return null;

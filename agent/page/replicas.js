@@ -13,9 +13,9 @@ export function replicas(overview) {
         ],
         below: job.error && failure(job),
     }));
-    const columns = ["Guest", "From and to", "Schedule", "Age", "Last sent"];
+    const columns = ["Guest", "Source and target", "Schedule", "Age", "Last sent"];
     return card("replicas", "Replication", false, !overview.alone && failure(part),
-                rows.length ? table("Replication", columns, rows) : quiet("Nothing is replicated."));
+                rows.length ? table("Replication", columns, rows) : quiet("There are no replication jobs."));
 }
 
 function age(job) {

@@ -1,4 +1,4 @@
-/* What the person who is signed in may do: look, run guests, or everything. */
+/* The role of the logged-in user: viewer, guest operator or administrator. */
 
 /* global cockpit */
 
@@ -8,24 +8,24 @@ export const LOOK = "look";
 export const OPERATE = "operate";
 export const ADMINISTER = "administer";
 
-/* Calls with the role, now and whenever administrative access is given or taken away. */
+/* Call onRole with the role, now and whenever administrative access is turned on or off. */
 export function follow(onRole) {
     const permission = cockpit.permission({ admin: true });
     let operates = false;
-    const tell = () => {
+    const notify = () => {
         if (permission.allowed)
             onRole(ADMINISTER);
         else
             onRole(operates ? OPERATE : LOOK);
     };
-    permission.addEventListener("changed", tell);
+    permission.addEventListener("changed", notify);
     mayOperate().then(answer => {
         operates = answer;
-        tell();
+        notify();
     });
 }
 
-/* sudo knows: Cockpit does not tell the groups that come from a directory. */
+/* Query sudo, because Cockpit does not report groups that come from a directory service. */
 async function mayOperate() {
     try {
         await cockpit.spawn(["sudo", "-n", "-l", SLIPWAY, "guest", "start", "machine", "any"], { err: "ignore" });
@@ -35,7 +35,7 @@ async function mayOperate() {
     }
 }
 
-/* Run a command of Slipway with the powers of a role. Operators have a rule of sudo for just these. */
+/* Run a Slipway command with a role's privileges. A sudo rule allows operators only certain commands. */
 export function run(role, words) {
     const command = [SLIPWAY, ...words];
     if (role === ADMINISTER)

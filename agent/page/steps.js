@@ -20,7 +20,7 @@ export function steps(overview) {
                  h("summary", {}, `${name}: ${status?.stage ?? "unknown"}, ${seconds.toFixed(1)} s`),
                  rows.length
                      ? table(`Steps of ${name}`, ["Step", "State", "Time", "Reason"], rows)
-                     : quiet(answer.error || "The agent has not run since the node was started."));
+                     : quiet(answer.error || "The agent has not run since the last boot."));
     });
     return card("steps", "Agent", false, ...nodes);
 }

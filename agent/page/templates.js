@@ -1,4 +1,4 @@
-/* Templates of containers, and which nodes have them. */
+/* Container templates, and which nodes have them. */
 
 import { card, quiet, table } from "./parts.js";
 import { bytes } from "./words.js";
@@ -17,6 +17,6 @@ export function templates(overview) {
     }));
     return card("templates", "Templates", false,
                 rows.length
-                    ? table("Templates", ["Template", "Size", "On"], rows)
-                    : quiet("No node has a template: slipway template fetch NAME"));
+                    ? table("Templates", ["Template", "Size", "Nodes"], rows)
+                    : quiet("There are no templates. To download one, run: slipway template fetch NAME"));
 }

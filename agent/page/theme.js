@@ -1,4 +1,4 @@
-/* Light or dark: as the person has chosen in Cockpit's menu, or as the system is. */
+/* Follows the light or dark theme that is selected in Cockpit's menu, or the system's preference. */
 
 const KEY = "shell:style";
 const system = window.matchMedia("(prefers-color-scheme: dark)");

@@ -1,4 +1,4 @@
-/* What the node knows, again and again while somebody looks: `slipway overview --follow`. */
+/* Streams `slipway overview --follow` while the page is visible. */
 
 /* global cockpit */
 
@@ -9,14 +9,14 @@ export class Watch {
     #process = null;
     #retry = null;
 
-    /* onOverview is called with each overview, onError with why there is none. */
+    /* onOverview is called with each overview, onError with the message if the command fails. */
     constructor(onOverview, onError) {
         this.onOverview = onOverview;
         this.onError = onError;
         cockpit.addEventListener("visibilitychange", () => this.refresh());
     }
 
-    /* Begin anew, to see at once what has changed. */
+    /* Restart the command, so that a change is displayed immediately. */
     refresh() {
         window.clearTimeout(this.#retry);
         const old = this.#process;

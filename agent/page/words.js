@@ -1,4 +1,4 @@
-/* Figures as people read them. */
+/* Formats sizes, durations and counts for display. */
 
 const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
 

@@ -56,10 +56,10 @@ class Person:
         assert words in self.listed()
         self.page.shows("problems", words)
         cure()
-        over = self.mailbox.wait_for(words, "Over")
+        over = self.mailbox.wait_for(words, "Resolved")
         self.page.wait(lambda: words not in self.page.text("problems"), f"the end of {words}")
         assert words not in self.listed()
-        assert len(self.mailbox.having(words)) == len(self.mailbox.having(words, "Over")) == 1
+        assert len(self.mailbox.having(words)) == len(self.mailbox.having(words, "Resolved")) == 1
         record(test=f"told: {words}", begun=begun, over=over)
 
 
@@ -79,7 +79,7 @@ def members(lab: Laboratory, mailbox: Mailbox) -> Members:
         program.chmod(0o755)
         disk_is(node, "healthy")
     watch(made, mailbox)
-    mailbox.wait_for("HA is off")
+    mailbox.wait_for("HA is disabled")
     return made
 
 
@@ -116,7 +116,7 @@ def test_at_rest_nothing_is_told(members: Members, mailbox: Mailbox) -> None:
 def test_a_disk_that_turns_bad(person: Person, members: Members) -> None:
     node = members[2]
     cause, cure = lambda: disk_is(node, "failing"), lambda: disk_is(node, "healthy")
-    person.hears_of("says that it is failing", cause, cure)
+    person.hears_of("reports that it is failing", cause, cure)
 
 
 def test_ten_certificates_near_their_end_are_one_mail(person: Person, members: Members) -> None:
@@ -140,7 +140,7 @@ def test_a_backup_that_fails(person: Person, members: Members) -> None:
         node.run(["systemctl", "start", "slipway-backup-nightly.service"], check=False)
 
     person.hears_of(
-        "web has no fresh backup",
+        "web has no recent backup",
         lambda: comes_due(lambda: place.rename(away)),
         lambda: comes_due(lambda: away.rename(place)),
     )
@@ -148,7 +148,7 @@ def test_a_backup_that_fails(person: Person, members: Members) -> None:
 
 def test_a_cable_that_is_pulled(person: Person, lab: Laboratory) -> None:
     person.hears_of(
-        "node3 is not reached on link 1",
+        "node3 is unreachable on link 1",
         lambda: lab.switch.cut(3, connected=False, links=[1]),
         lambda: lab.switch.cut(3, connected=True, links=[1]),
     )
@@ -158,7 +158,7 @@ def test_who_takes_over_from_a_dead_node_repeats_nothing(person: Person, members
     first = members[0]
     assert leader(first) == first.name
     person.hears_of("node1 is ", first.power_off, first.boot)
-    assert len(person.mailbox.having("HA is off")) == 1
+    assert len(person.mailbox.having("HA is disabled")) == 1
 
 
 def test_a_member_without_quorum_changes_nothing_and_still_alerts(

@@ -64,7 +64,7 @@ def test_nothing_is_lost_and_nothing_comes_twice(lab: Laboratory, mailbox: Mailb
         record(test="mail server down", seconds=down, then=time.monotonic() - begin - down)
         rounds(node, 2)
     for words in ("given-1.crt", "given-2.crt"):
-        assert len(mailbox.having(words)) == len(mailbox.having(words, "Over")) == 1
+        assert len(mailbox.having(words)) == len(mailbox.having(words, "Resolved")) == 1
     assert stuck not in problems(node)
 
 

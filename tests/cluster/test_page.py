@@ -65,7 +65,7 @@ def test_every_node_is_shown_with_what_only_it_knows(cluster: Cluster) -> None:
     page.shows("cluster", "quorate")
     page.shows("cluster", "1 node")
     page.shows("cluster", "HA")
-    page.shows("problems", "HA is off")
+    page.shows("problems", "HA is disabled")
     page.shows("problems", "slipway ha enable")
     # What is under nobody's hand here is done on its own node's page.
     assert not page.has("machine-db-stop")
@@ -163,7 +163,7 @@ def test_a_node_dies_and_the_page_lives(cluster: Cluster) -> None:
         page.shows("node-node3", DEAD)
         record(test="page: a dead node is offline", seconds=time.monotonic() - begin)
         page.shows("problems", f"node3 is {DEAD}")
-        page.shows("problems", "no node may fail now")
+        page.shows("problems", "one more node failure will lose quorum")
         page.shows("cluster", "2 of 3")
         page.shows("node-node3", "ago")
         page.shows("machine-mail", "unknown")

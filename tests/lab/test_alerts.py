@@ -59,7 +59,7 @@ losetup --detach-all
 rm /srv/{md,zfs,btrfs,thin}.img
 """
 POOLS = tuple(f"{pool} is degraded" for pool in ("md pool md9", "zfs pool pair", "btrfs pool pair"))
-FULL, CLOCK = "the storage small is 9", "the clock was set"
+FULL, CLOCK = "the storage small is 9", "the clock was stepped"
 
 
 def type_in(host: InstalledHost, script: str) -> None:
@@ -111,8 +111,8 @@ def test_pools_and_the_clock(home_host: InstalledHost, mailbox: Mailbox, disk: P
     assert shown() == {True}
     host.machine.plug_usb("half", disk, writable=True)
     type_in(host, f"{MEND}lvremove --yes small/filler; date --set '5 minutes ago'")
-    wait_for_mail("Over")
+    wait_for_mail("Resolved")
     assert shown() == {False}
-    assert {len(mailbox.having(x, heading)) for x in everything for heading in ("New", "Over")} == {
+    assert {len(mailbox.having(x, heading)) for x in everything for heading in ("New", "Resolved")} == {
         1
     }

@@ -56,7 +56,7 @@ def test_what_comes_back(host: InstalledHost, containers: Containers) -> None:
     with host.timed("power cut: ready without the storage"):
         host.cut_power()
     status = host.run("slipway", "status")
-    assert ": ready" in status and "the storage nas is not in use" in status
+    assert ": ready" in status and "the storage nas is not connected" in status
     with host.timed("power cut: the guests after that"):
         check_that_they_run(host, containers)
     running = host.guests.virsh("list", "--name").split()

@@ -88,12 +88,12 @@ class ClusterStep(Step):
             wait_until(lambda: local.takes_part(name), local.ONLINE_SECONDS, "the cluster")
         except Retry:
             state, _ = status.read_cluster(name)
-            raise status.not_yet("the node does not take part in the cluster", state) from None
+            raise status.not_yet("the node is not online in the cluster", state) from None
         self.systemd.prove(units.SERVICES)
         members.refresh(self.systemd)
         state, _ = status.read_cluster(name)
         if sbd.read(self.systemd).enabled and not state.ha:
-            raise status.not_yet("HA is off", state)
+            raise status.not_yet("HA is disabled", state)
         return "; ".join(state.advice)
 
     def _become_member(self) -> None:
@@ -117,7 +117,7 @@ class ClusterStep(Step):
             return Token.decode(self.token.read_text())
         except FileNotFoundError as error:
             raise WaitForOperator(
-                "the join token is gone", hint="make one on a member, then: slipway join TOKEN"
+                "the join token is missing", hint="create one on a member, then run: slipway join TOKEN"
             ) from error
 
     def _kit(self) -> tuple[str | None, tuple[Record, ...]]:
@@ -130,8 +130,8 @@ class ClusterStep(Step):
         if joined(self.folder) is not None and not local.configured():
             raise WaitForOperator(
                 "this node was removed from its cluster",
-                hint="make a token on a member, then: slipway join TOKEN; or have the node live on "
-                "alone: slipway cluster leave",
+                hint="to rejoin, create a token on a member and run: slipway join TOKEN; to make "
+                "the node standalone, run: slipway cluster leave",
             )
 
 

@@ -56,7 +56,7 @@ class FirstBoot(Step):
         if self.program.exists():
             raise WaitForOperator(
                 f"the program failed: {self.systemd.ending(unit.name)}",
-                hint=f"see: journalctl -b -u {unit.name} - it runs again at the next start of the "
-                f"machine, or now with: systemctl restart {unit.name} slipway-agent",
+                hint=f"see: journalctl -b -u {unit.name} - it runs again at the next boot, "
+                f"or now with: systemctl restart {unit.name} slipway-agent",
             )
         return ""

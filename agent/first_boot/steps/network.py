@@ -38,7 +38,7 @@ class Network(Step):
     def prove(self) -> str:
         if not look_until(bool, lambda: address_of(self.interface), WAIT_SECONDS):
             raise Retry(
-                f"{self.interface} has no address",
+                f"{self.interface} has no IP address",
                 hint="check the cable and the settings in Cockpit, nmtui or nmcli",
             )
         if not look_until(bool, lambda: cards.connected(self.interface), WAIT_SECONDS):
@@ -49,7 +49,7 @@ class Network(Step):
 
 def _format_no_link(interface: str) -> str:
     names = ", ".join(sorted(cards.below(interface)))
-    return f"{names} has no link" if names else f"no network card is a port of {interface}"
+    return f"{names} has no link" if names else f"no NIC is a port of {interface}"
 
 
 def _format_hint(interface: str) -> str:
@@ -57,4 +57,4 @@ def _format_hint(interface: str) -> str:
     if cards.below(interface) or not free:
         return "check the cable and the switch"
     join = f"nmcli connection add type bridge-slave ifname {free[0]} master {interface}"
-    return f"on the node's console: {join}; cards without a profile: {', '.join(free)}"
+    return f"on the node's console: {join}; NICs without a profile: {', '.join(free)}"

@@ -31,5 +31,5 @@ class Secrets(Step):
 
     def prove(self) -> str:
         if self.folder.exists():
-            raise Fatal(f"{self.folder} cannot be erased", hint="remove it by hand")
+            raise Fatal(f"{self.folder} cannot be deleted", hint="delete it manually")
         return ""

@@ -76,15 +76,15 @@ class StorageStep(Step):
         ]
         missing += [line for images in self.images for line in images.missing()]
         missing += [
-            f"volumes of {dataset} are not thin"
+            f"volumes of {dataset} are not thin-provisioned"
             for dataset in self.datasets
             if not zvols.are_thin(dataset)
         ]
         system = system_space.system_dataset()
         if system and not system_space.is_kept(system):
-            missing.append(f"guests can take all space of {system}")
+            missing.append(f"no space is reserved for {system}")
         missing += [
-            f"the thin pool {group}/{pool} does not grow"
+            f"the thin pool {group}/{pool} is not extended automatically"
             for group, pool in self.thin_pools
             if backing_store_exists(LvmThin(volume_group=group, thin_pool=pool))
             if not thin.grows(group, pool)
@@ -93,7 +93,7 @@ class StorageStep(Step):
             line for name in self.pools for line in hypervisor.pool_missing(name)
         ]
         if not self._lxc_is_configured():
-            missing.append(f"{self.lxc_configuration} is not what it should be")
+            missing.append(f"{self.lxc_configuration} is missing or out of date")
         return tuple(missing)
 
     def act(self) -> None:
@@ -123,7 +123,7 @@ class StorageStep(Step):
         for storage in (self.storage, *self.data_pools.values()):
             if not backing_store_exists(storage):
                 raise WaitForOperator(
-                    f"the storage of the node's configuration is missing: {storage!r}",
+                    f"the configured guest storage is missing: {storage!r}",
                     hint="check the disks, then run: systemctl restart slipway-agent",
                 )
         try:

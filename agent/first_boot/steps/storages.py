@@ -32,7 +32,7 @@ class Storages(Step):
     def observe(self) -> tuple[str, ...]:
         declared = self._declared()
         reachable = [name for name in use.unused() if reach.answering(declared[name]) is not None]
-        return tuple(f"the storage {name} is not in use" for name in reachable)
+        return tuple(f"the storage {name} is not connected" for name in reachable)
 
     def act(self) -> None:
         use.connect_all()
@@ -43,12 +43,12 @@ class Storages(Step):
         failed = use.connect_all()
         if failed:
             self.systemd.bring_up((UNIT,))
-        return "; ".join(f"the storage {name} is not in use: {why}" for name, why in failed.items())
+        return "; ".join(f"the storage {name} is not connected: {why}" for name, why in failed.items())
 
     def _declared(self) -> dict[str, Storage]:
         try:
             return registry.load()
         except SlipwayError as error:
             raise WaitForOperator(
-                error.message, where=error.where, hint="correct the file, or remove it"
+                error.message, where=error.where, hint="correct or delete the file"
             ) from error

@@ -40,7 +40,7 @@ class Templates(Step):
         return self.wanted.model_dump(mode="json")
 
     def observe(self) -> tuple[str, ...]:
-        return tuple(f"the template {name} is not there" for name in self._missing())
+        return tuple(f"the template {name} is missing" for name in self._missing())
 
     def act(self) -> None:
         self.systemd.bring_up(UNITS)
@@ -48,7 +48,7 @@ class Templates(Step):
     def prove(self) -> str:
         look_until(bool, lambda: not self._missing() or self._failed(), self.wait_seconds)
         if missing := self._missing():
-            return f"not fetched yet: {', '.join(missing)}; see: journalctl -b -u {UNITS[0]}"
+            return f"not downloaded yet: {', '.join(missing)}; see: journalctl -b -u {UNITS[0]}"
         return ""
 
     def _failed(self) -> bool:

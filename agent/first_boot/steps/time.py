@@ -48,7 +48,7 @@ class Time(Step):
     def _not_synchronized(self) -> str:
         if self.required:
             raise Retry(
-                "the clock is not synchronized, and a cluster needs it to be",
-                hint="see which time servers answer: chronyc sources",
+                "the clock is not synchronized, which a cluster requires",
+                hint="to see which time servers respond, run: chronyc sources",
             )
         return "the clock is not synchronized yet"

@@ -7,7 +7,7 @@ from datetime import timedelta
 from typing import Any
 
 from agent.overview.model import Level, Overview, Problem
-from agent.overview.problems.said import obstacle, obstructed, value
+from agent.overview.problems.said import format_guest, obstacle, obstructed, value
 
 # The age of a replica, in replication intervals, that causes a warning and a critical alert.
 LATE, VERY_LATE = 2, 10
@@ -21,7 +21,7 @@ def of_cluster(found: Overview) -> Iterator[Problem]:
         yield Problem(
             name=f"{found.node}/overview",
             level="danger",
-            what=f"this node's own service {found.cluster.error}",
+            what=f"this node's overview service {found.cluster.error}",
             todo="journalctl -b -u slipway-overview.socket -u slipway-overview",
         )
     if found.alone:
@@ -50,9 +50,9 @@ def _evaluate_members(
 ) -> Iterator[Problem]:
     """`leaving` has the seconds since the shutdown of each node that was shut down."""
     # Nodes that are offline on purpose, with the text to display for each.
-    expected = {node: "restarts" for node, age in leaving.items() if age < RESTART_SECONDS}
+    expected = {node: "is rebooting" for node, age in leaving.items() if age < RESTART_SECONDS}
     yield from _evaluate_quorum(state, "info" if expected else "warning")
-    expected |= dict.fromkeys(maintained, "is off")
+    expected |= dict.fromkeys(maintained, "is offline for maintenance")
     for member in filter(_is_missing, state["members"]):
         answer = overview.nodes.get(member["name"])
         yield _evaluate_member(member, expected, leaving, runs=bool(answer and not answer.error))
@@ -69,21 +69,22 @@ def _evaluate_quorum(state: dict[str, Any], level: Level) -> Iterator[Problem]:
             level="danger",
             what=f"the cluster has no quorum: {quorum['online']} of {quorum['nodes']} nodes are "
             "online",
-            todo=f"start {', '.join(missing)}" if missing else state["why_off"],
+            todo=f"boot {', '.join(missing)}" if missing else state["why_off"],
         )
         return
     if not quorum["may_fail"] and quorum["nodes"] > 1:
-        yield Problem(name="cluster/quorum", level=level, what="no node may fail now")
+        what = "no redundancy: one more node failure will lose quorum"
+        yield Problem(name="cluster/quorum", level=level, what=what)
     if not state["ha"]:
         off = obstacle(state.get("obstacle"), state["why_off"])
-        yield obstructed("cluster/fencing", "warning", "HA is off: ", off)
+        yield obstructed("cluster/fencing", "warning", "HA is disabled: ", off)
 
 
 def _evaluate_notes(own: str, state: dict[str, Any]) -> Iterator[Problem]:
     for line in state["advice"]:
         yield Problem(name="cluster/advice", level="info", what=line)
     for title in state["guests"]["stale"]:
-        what = f"{own}: the copy of {title} is stale, so it does not start here"
+        what = f"{own}: the copy of {title} is out of date, so the guest cannot start here"
         yield Problem(name=f"{own}/copy/{title}", level="info", what=what, node=own)
 
 
@@ -93,7 +94,7 @@ def _evaluate_guest(guest: dict[str, Any]) -> Iterator[Problem]:
         yield Problem(
             name=f"{kind}/{name}/ha",
             level="danger",
-            what=f"{kind} {name} has failed",
+            what=f"{format_guest(kind, name)} has failed",
             todo="pcs resource cleanup",
         )
 
@@ -104,11 +105,11 @@ def _is_missing(member: dict[str, Any]) -> bool:
 
 def _evaluate_maintenance(node: str, record: dict[str, Any]) -> Problem:
     name = f"{node}/maintenance"
-    todo = f"when it may take guests again: slipway maintenance off {node}"
+    todo = f"to return it to service: slipway maintenance off {node}"
     if record["why"]:
-        what = f"{node} cannot be emptied: {record['why']}"
+        what = f"{node} cannot be drained: {record['why']}"
         return Problem(name=name, level="warning", what=what, todo=todo, node=node)
-    what = f"{node} is in maintenance"
+    what = f"{node} is in maintenance mode"
     return Problem(name=name, level="info", what=what, todo=todo, node=node)
 
 
@@ -123,11 +124,11 @@ def _evaluate_member(
     if state == "joining":
         return Problem(name=name, level="info", what=f"{node} is joining", node=node)
     off = " --off" if state == "to be fenced" else ""
-    start = f"on {node}: systemctl start pacemaker" if runs else "start it"
-    todo = f"{start}; if it is gone for good: slipway cluster remove {node}{off}"
+    start = f"on {node}: systemctl start pacemaker" if runs else "boot it"
+    todo = f"{start}; if it is permanently lost: slipway cluster remove {node}{off}"
     what = f"{node} is {state}"
     if node in leaving and state == "offline":
-        what = f"{node} was shut down or restarted, and is not back"
+        what = f"{node} was shut down or rebooted and has not rejoined"
     return Problem(name=name, level="danger", what=what, todo=todo, node=node)
 
 
@@ -137,15 +138,15 @@ def _evaluate_links(member: dict[str, Any]) -> Iterator[Problem]:
         yield Problem(
             name=f"{node}/link/{link}",
             level="warning",
-            what=f"{node} is not reached on link {link} of {addresses}",
-            todo="check cables and switch: once all its links are lost, the node is fenced",
+            what=f"{node} is unreachable on link {link} (its addresses: {addresses})",
+            todo="check the cables and the switch; a node that loses all its links is fenced",
             node=node,
         )
 
 
 def _evaluate_fenced(node: str) -> Problem:
-    what = f"{node} was reset by the other members since yesterday"
-    todo = f"find out why: journalctl -b -1 -u corosync -u sbd, on {node}"
+    what = f"{node} was fenced in the last 24 hours"
+    todo = f"to find the cause, run on {node}: journalctl -b -1 -u corosync -u sbd"
     return Problem(name=f"{node}/fenced", level="warning", what=what, todo=todo, node=node)
 
 
@@ -158,15 +159,15 @@ def _evaluate_replica(job: dict[str, Any]) -> Iterator[Problem]:
         yield Problem(name=name, level="danger", what=what, todo=todo, node=node)
     elif job["age"] is not None and job["age"] > LATE * job["every"]:
         level: Level = "danger" if job["age"] > VERY_LATE * job["every"] else "warning"
-        yield Problem(name=name, level=level, what=f"{what} is late", todo=todo, node=node)
+        yield Problem(name=name, level=level, what=f"{what} is overdue", todo=todo, node=node)
 
 
 def _evaluate_newer(diverged: dict[str, Any]) -> Problem:
     guest, lost, node = diverged["guest"], diverged["lost"], diverged["node"]
     age = "" if lost is None else f" that was {timedelta(seconds=lost)} old"
     kept = ", ".join(diverged["kept"])
-    todo = f"{node} keeps the newer disk: start it, and replication sets the disk aside"
+    todo = f"{node} has the newer disk; boot it, and replication will keep a copy of that disk"
     if kept:
-        todo = f"take what is missing from {kept} on {node}, then remove it with zfs destroy -r"
+        todo = f"recover missing data from {kept} on {node}, then delete it with zfs destroy -r"
     what, name = f"{guest} has started from a replica{age}", f"replica/{guest}/{node}/newer"
     return Problem(name=name, level="warning", what=what, todo=todo, node=node)

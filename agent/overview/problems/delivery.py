@@ -31,5 +31,5 @@ def _evaluate_backlog(backlog: Backlog, now: float) -> Found:
         what = f"alerts cannot be delivered by {channel}: {backlog.error or 'the queue is stuck'}"
         yield name, "danger", what, "slipway alerts test"
     if backlog.rejected is not None and now - backlog.rejected < DAY:
-        what = f"an alert for {channel} was set aside: {backlog.reason}"
+        what = f"an alert for {channel} is undeliverable and was set aside: {backlog.reason}"
         yield f"{name}/rejected", "warning", what, "ls /var/lib/slipway/alerts/outbox/rejected"

@@ -62,21 +62,21 @@ def _evaluate_disks(health: Health) -> Found:
             level: Level = "danger" if disk.failing or lost else "warning"
             yield name, level, f"{what} {', '.join(defects)}", "slipway disk replace"
         if disk.overheated or disk.celsius is not None and disk.celsius >= disk.hot_at:
-            heat = "is too hot" if disk.celsius is None else f"has {disk.celsius} °C"
-            yield f"{name}/heat", "warning", f"{what} {heat}", "look at the fans"
+            heat = "is too hot" if disk.celsius is None else f"is at {disk.celsius} °C"
+            yield f"{name}/heat", "warning", f"{what} {heat}", "check the fans"
 
 
 def _defects(disk: Disk) -> Iterator[str]:
     if disk.failing:
-        yield "says that it is failing"
+        yield "reports that it is failing"
     if disk.damaged.lately:
-        yield "has lost sectors since yesterday"
+        yield "has new bad sectors in the last 24 hours"
     if disk.uncorrected and disk.uncorrected.lately:
-        yield "has had uncorrected errors since yesterday"
+        yield "has had uncorrected errors in the last 24 hours"
     if disk.pending:
-        yield "has sectors that it cannot read"
+        yield "has unreadable sectors"
     if disk.wear is not None and disk.wear >= WORN:
-        yield "is worn out" if disk.wear >= WORN_OUT else f"is worn by more than {WORN} %"
+        yield "is worn out" if disk.wear >= WORN_OUT else f"has used {WORN} % of its endurance"
 
 
 def _evaluate_pools(health: Health) -> Found:
@@ -89,7 +89,7 @@ def _evaluate_pools(health: Health) -> Found:
             failed = f"{what} has failed disks that hold no needed data: {', '.join(pool.faulted)}"
             yield f"{name}/faulted", "warning", failed, _format_pool_hint(pool).partition(";")[0]
         if pool.errors:
-            yield f"{name}/errors", "warning", f"disks of {what} had errors", _format_pool_hint(pool)
+            yield f"{name}/errors", "warning", f"{what} has disk errors", _format_pool_hint(pool)
         if pool.read_through is not None and health.time - pool.read_through > READ_THROUGH:
             days = (health.time - pool.read_through) // DAY
             todo = "systemctl list-timers '*scrub*'"
@@ -99,17 +99,17 @@ def _evaluate_pools(health: Health) -> Found:
 def _format_pool_hint(pool: Pool) -> str:
     match pool.kind:
         case "zfs":
-            return f"zpool status -v {pool.name}; for a new disk: slipway disk replace"
+            return f"zpool status -v {pool.name}; to replace a disk: slipway disk replace"
         case "md":
-            return f"mdadm --detail {pool.path}; for a new disk: slipway disk replace"
-    return f"btrfs filesystem show {pool.path}; for a new disk: slipway disk replace"
+            return f"mdadm --detail {pool.path}; to replace a disk: slipway disk replace"
+    return f"btrfs filesystem show {pool.path}; to replace a disk: slipway disk replace"
 
 
 def _evaluate_memory(health: Health) -> Found:
     memory, ecc = health.memory, health.ecc
     if memory.killed.lately:
-        todo = "journalctl -k --grep 'Killed process'; give guests less memory, or move some"
-        yield "memory/killed", "danger", "processes were killed for want of memory", todo
+        todo = "journalctl -k --grep 'Killed process'; reduce guest RAM or migrate guests"
+        yield "memory/killed", "danger", "out of memory: the kernel killed processes", todo
     for cgroup, limit in memory.limits.items():
         if limit.killed.lately:
             guest = cgroup.removeprefix("lxc.payload.")
@@ -117,13 +117,13 @@ def _evaluate_memory(health: Health) -> Found:
             what = f"processes of {owner} were killed because it reached its memory limit"
             yield f"memory/limit/{guest}", "warning", what, "raise its limit, or reduce its load"
     if memory.available < LEFT * memory.size:
-        what = f"less than {LEFT:.0%} of the memory is left"
-        yield "memory", "warning", what, "give guests less memory, or move some"
+        what = f"less than {LEFT:.0%} of the RAM is available"
+        yield "memory", "warning", what, "reduce guest RAM or migrate guests"
     if ecc.lost.lately:
-        what = "a memory module had errors that were not corrected"
+        what = "a memory module has uncorrectable ECC errors"
         yield "ecc", "danger", what, "replace the module: journalctl -k --grep EDAC"
     elif ecc.corrected.lately >= CORRECTED:
-        what = "a memory module has errors, which were corrected"
+        what = "a memory module has corrected ECC errors"
         yield "ecc", "warning", what, "replace the module: journalctl -k --grep EDAC"
 
 
@@ -139,7 +139,7 @@ def _evaluate_uplinks(health: Health) -> Found:
     for uplink in health.uplinks:
         if uplink.down:
             level: Level = "warning" if uplink.up else "danger"
-            yield f"uplink/{uplink.name}", level, _format_link_down(uplink), "check cables and switch"
+            yield f"uplink/{uplink.name}", level, _format_link_down(uplink), "check the cables and the switch"
         if uplink.unaggregated:
             what = f"{uplink.name} has no LACP aggregation on {', '.join(uplink.unaggregated)}"
             todo = f"check the switch's LACP group; cat /proc/net/bonding/{uplink.name}"
@@ -154,25 +154,25 @@ def _format_link_down(uplink: Uplink) -> str:
 def _evaluate_traffic(health: Health) -> Found:
     for disk, wait in health.waits.items():
         if wait.value >= SLOW:
-            what = f"the disk {disk} takes more than {SLOW} ms for a request"
-            todo = f"smartctl -a /dev/{disk}; give it less to do: move guests to other storages"
+            what = f"the disk {disk} has a latency of more than {SLOW} ms"
+            todo = f"smartctl -a /dev/{disk}; to reduce its load, move guests to other storages"
             yield f"disk/{disk}/slow", "warning", what, todo
     for nic, errors in health.errors.items():
         if errors.value >= DAMAGED:
-            what = f"{nic} gets or sends damaged packets"
-            yield f"card/{nic}", "warning", what, f"change its cable; ethtool -S {nic}"
+            what = f"{nic} has packet errors"
+            yield f"card/{nic}", "warning", what, f"replace its cable; ethtool -S {nic}"
 
 
 def _evaluate_sensors(health: Health) -> Found:
     for name, reading in {**health.hot, **health.beyond}.items():
         what = f"the sensor {name} reports a fault: {reading}"
-        yield f"sensor/{name}", "danger", what, "look at fans and power supplies"
+        yield f"sensor/{name}", "danger", what, "check the fans and power supplies"
 
 
 def _evaluate_restarts(health: Health) -> Found:
     for name, failures in health.restarts.items():
         if failures.since(health.time - HOUR) >= RESTARTS:
-            what = f"{name} has failed {RESTARTS} times in an hour, and was started again"
+            what = f"{name} has failed {RESTARTS} times in an hour and was restarted"
             yield f"restarts/{name}", "warning", what, "journalctl -b -u pacemaker"
 
 
@@ -181,7 +181,7 @@ def _evaluate_clock(health: Health) -> Found:
     if clock is None:
         return
     if abs(clock.moved) >= MOVED_SECONDS:
-        what = f"the clock was set by {clock.moved:+.0f} seconds"
+        what = f"the clock was stepped by {clock.moved:+.0f} seconds"
         yield "clock/set", "warning", what, "systemctl restart chrony"
     unsynced_for = 0.0 if clock.lost is None else health.time - clock.moved - clock.lost
     if unsynced_for >= PATIENCE:
@@ -190,7 +190,7 @@ def _evaluate_clock(health: Health) -> Found:
     elif abs(clock.offset) >= OFF_SECONDS:
         yield "clock", "warning", "the clock is off by more than 50 ms", "chronyc tracking"
     elif clock.internal:
-        what = "the clock follows the cluster, which reaches no time server"
+        what = "the clock follows another member because no time server is reachable"
         yield "clock/server", "warning" if clock.had_server else "info", what, "chronyc sources"
 
 
@@ -200,8 +200,8 @@ def _evaluate_ends(health: Health) -> Found:
         if remaining < ENDS:
             level: Level = "danger" if remaining < ENDS_SOON else "warning"
             day = datetime.fromtimestamp(certificate.ends, UTC).date()
-            what = f"the certificate {certificate.path} ends on {day}"
-            yield f"certificate{certificate.path}", level, what, "replace it"
+            what = f"the certificate {certificate.path} expires on {day}"
+            yield f"certificate{certificate.path}", level, what, "renew the certificate"
 
 
 def _evaluate_updates(health: Health) -> Found:
@@ -216,7 +216,7 @@ def _evaluate_updates(health: Health) -> Found:
         todo = "build a release with ./build.sh --refresh, then run: slipway upgrade start"
         yield "updates", "warning" if old or kernel else "info", what, todo
     if updates.kernel:
-        what = f"the kernel {updates.kernel} waits for a restart"
+        what = f"the kernel {updates.kernel} is installed and requires a reboot"
         yield "restart", "info", what, "systemctl reboot"
 
 

@@ -12,7 +12,7 @@ from agent.core.obstacle import obstacle_of
 from agent.health.model import Health
 from agent.overview.model import Answer, Level, Problem
 from agent.overview.problems.health import of_health
-from agent.overview.problems.said import UNEVALUATED, fullness, obstacle, obstructed, value
+from agent.overview.problems.said import UNEVALUATED, format_guest, fullness, obstacle, obstructed, value
 
 
 def of_node(node: str, answer: Answer, state: str) -> Iterator[Problem]:
@@ -52,19 +52,19 @@ def of_node(node: str, answer: Answer, state: str) -> Iterator[Problem]:
 def _evaluate_backups(node: str, rows: Sequence[dict[str, Any]]) -> Iterator[Problem]:
     unscheduled = [row["guest"] for row in rows if not row["schedules"]]
     if unscheduled:
-        what = f"{node}: no schedule backs up {', '.join(unscheduled)}"
+        what = f"{node}: no backup schedule includes {', '.join(unscheduled)}"
         todo = "slipway backup schedule nightly --on daily --to STORAGE"
         yield Problem(name=f"{node}/unscheduled", level="info", what=what, todo=todo, node=node)
     for row in rows:
         failure = row.get("failure")
         if row["schedules"] and (row["late"] or row["error"] or failure):
             age = row["age"]
-            last = "there is none" if age is None else f"the last is {timedelta(seconds=age)} old"
-            why = f"the last has failed: {failure}" if failure else row["error"] or last
+            last = "none exists" if age is None else f"the latest is {timedelta(seconds=age)} old"
+            why = f"the last run failed: {failure}" if failure else row["error"] or last
             yield Problem(
                 name=f"{row['kind']}/{row['guest']}/backup",
                 level="danger" if failure or row.get("very_late") else "warning",
-                what=f"{row['kind']} {row['guest']} has no fresh backup: {why}",
+                what=f"{format_guest(row['kind'], row['guest'])} has no recent backup: {why}",
                 todo=f"journalctl -u slipway-backup-{row['schedules'][0]}",
                 node=node,
             )
@@ -91,7 +91,7 @@ def _evaluate_agent(node: str, status: dict[str, Any]) -> Iterator[Problem]:
 def _evaluate_storage(node: str, storage: dict[str, Any]) -> Iterator[Problem]:
     name, what = f"{node}/storage/{storage['name']}", f"{node}: the storage {storage['name']}"
     if not storage["in_use"]:
-        what = f"{what} is not in use"
+        what = f"{what} is not connected"
         yield Problem(name=name, level="warning", what=what, todo="slipway status", node=node)
         return
     yield from _evaluate_space(
@@ -99,14 +99,14 @@ def _evaluate_storage(node: str, storage: dict[str, Any]) -> Iterator[Problem]:
         node,
         what,
         (storage["used_bytes"], storage["capacity_bytes"]),
-        "remove what is not needed, or move disks: guests on a full storage are paused",
+        "delete unused data or move disks; guests on a full storage are paused",
     )
     yield from _evaluate_space(
         f"{name}/metadata",
         node,
         f"{what}: the metadata of its thin pool",
         (storage.get("metadata_used_bytes", 0), storage.get("metadata_bytes", 0)),
-        "remove snapshots, or: lvextend --poolmetadatasize +1G GROUP/POOL",
+        "delete snapshots, or run: lvextend --poolmetadatasize +1G GROUP/POOL",
     )
 
 

@@ -17,6 +17,11 @@ UNEVALUATED = "/evaluation"
 Found = Iterator[tuple[str, Level, str, str]]
 
 
+def format_guest(kind: str, name: str) -> str:
+    """Name a guest for display. The stored kind "machine" is shown as "VM"."""
+    return f"{'VM' if kind == 'machine' else kind} {name}"
+
+
 def fullness(used: int, size: int) -> tuple[Level, str] | None:
     """Return the alert level and a description of the usage, or None below the threshold."""
     share = used / size if size else 0

@@ -19,11 +19,11 @@ def of_upgrade(found: Overview) -> Iterator[Problem]:
             yield Problem(
                 name=f"{node}/upgrade",
                 level="warning",
-                what=f"{node} has not gone to release {release}: {progress['why']}",
-                todo=f"mend it, then: {RESUME}; or without it: {RESUME} --skip {node}",
+                what=f"{node} failed to upgrade to release {release}: {progress['why']}",
+                todo=f"fix the cause, then run: {RESUME}; to skip it: {RESUME} --skip {node}",
                 node=node,
             )
     steps = {progress["step"] for progress in nodes.values()}
     if state.get("pause") and steps == {"done", "waiting"}:
-        what = f"the upgrade to release {release} waits for a person"
+        what = f"the upgrade to release {release} is paused"
         yield Problem(name="cluster/upgrade", level="info", what=what, todo=RESUME)

@@ -94,5 +94,5 @@ def test_the_test_shows_what_each_server_answers(tmp_path, capsys):
         assert dispatch(["alerts", "test"]) == 1
         second = capsys.readouterr().out
     assert "mail: failed" in first and "553 5.7.1" in first and "alerts set sender" in first
-    assert "webhook: sent: 127.0.0.1 answers with HTTP status 200: ok" in first
+    assert "webhook: sent: 127.0.0.1 responded with HTTP status 200: ok" in first
     assert "mail: sent" in second and "Queued as 42" in second and "404: no hook" in second

@@ -17,7 +17,7 @@ GUESTS = {"guests": [{"name": "web", "kind": "machine", "state": "running"}]}
 
 
 def test_problems_nodes_storages_and_guests(tmp_path: Path) -> None:
-    found = overview(node2=node(guests=GUESTS), node3=Answer(error="does not answer"))
+    found = overview(node2=node(guests=GUESTS), node3=Answer(error="does not respond"))
     path = tmp_path / "exporter/slipway.prom"
     metrics.write(found, path)
     assert not path.parent.exists()

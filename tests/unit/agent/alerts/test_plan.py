@@ -107,7 +107,7 @@ def test_a_node_that_is_silent_has_not_mended_anything() -> None:
 def test_who_did_not_say_everything() -> None:
     assert unheard(overview()) == frozenset()
     broken = Answer(parts=node().parts | {"storages": Part(error="libvirt failed")})
-    found = overview(node2=Answer(error="does not answer"), node3=broken)
+    found = overview(node2=Answer(error="does not respond"), node3=broken)
     assert unheard(found) == {"node2", "node3"}
     obstacle = Obstacle(what="pcs failed")
     ha = about_cluster().parts | {"ha": Part(error="pcs failed", obstacle=obstacle)}
@@ -121,6 +121,6 @@ def test_a_message_says_what_to_do_and_since_when() -> None:
     bad = problem("a/disk").model_copy(update={"todo": "slipway disk replace"})
     people.hear(0, problem("b/disk"))
     assert text(people.hear(60, bad)) == (
-        "New:\n  warning: a/disk is bad\n    what to do: slipway disk replace\n\n"
-        "Over:\n  b/disk is bad\n    since 1970-01-01 00:00 UTC\n"
+        "New:\n  warning: a/disk is bad\n    action: slipway disk replace\n\n"
+        "Resolved:\n  b/disk is bad\n    since 1970-01-01 00:00 UTC\n"
     )

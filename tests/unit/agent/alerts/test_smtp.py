@@ -34,7 +34,7 @@ def test_common_submission_servers(tls, method, tmp_path, monkeypatch):
         ({"smarthost_user": ""}, "530 5.7.0"),
         ({"sender": ""}, "root@node1.example.org with: 553 5.7.1 Sender is not owned"),
         ({"mail": ("gone@example.org",)}, "550 5.1.1 No such user"),
-        ({"smarthost_fingerprint": "ab" * 32}, "another fingerprint"),
+        ({"smarthost_fingerprint": "ab" * 32}, "a different fingerprint"),
     ],
 )
 def test_wrong_settings_show_the_reply_and_lose_nothing(changes, words, tmp_path):

@@ -107,10 +107,10 @@ def test_who_takes_over_repeats_nothing(tmp_path: Path, sendmail: Sendmail) -> N
     assert titles(sendmail) == [
         "node1: local is full",
         "node1: node3 is offline",
-        "node1: over: local is full",
+        "node1: resolved: local is full",
     ]
     to, message = sendmail.got[1]
-    assert to == ["root", "ops@example.org"] and "danger: node3 is offline" in message.get_content()
+    assert to == ["root", "ops@example.org"] and "critical: node3 is offline" in message.get_content()
 
 
 def test_while_mail_fails_everything_waits_and_comes_once(
@@ -139,7 +139,7 @@ def test_what_passes_in_a_moment_is_no_news(tmp_path: Path, sendmail: Sendmail) 
     assert titles(sendmail) == ["node1: local is full"]
     members.wrong = []
     members.minute(180)
-    assert titles(sendmail)[1:] == ["node1: over: local is full"]
+    assert titles(sendmail)[1:] == ["node1: resolved: local is full"]
 
 
 def test_without_quorum_each_speaks_and_later_one(tmp_path: Path, sendmail: Sendmail) -> None:
@@ -151,7 +151,7 @@ def test_without_quorum_each_speaks_and_later_one(tmp_path: Path, sendmail: Send
     assert len(sendmail.got) == 2
     members.wrong = []
     members.minute(120, "node1")
-    assert titles(sendmail)[2:] == ["node1: over: node3 is offline"]
+    assert titles(sendmail)[2:] == ["node1: resolved: node3 is offline"]
     members.minute(180, "node1")
     assert len(sendmail.got) == 3
 
@@ -174,7 +174,7 @@ def test_a_web_server_that_was_away_gets_all_once_and_in_order(
         "node3 is offline",
     ]
     assert "node3 is offline" in said[-1]["text"] and said[-1]["priority"] == 8
-    assert "127.0.0.1 answers with HTTP status 503" in caplog.text
+    assert "127.0.0.1 responded with HTTP status 503" in caplog.text
     assert "s3cret" not in caplog.text
     assert sendmail.got == []
 

@@ -75,7 +75,7 @@ def test_https_answers_with_an_error(https: str) -> None:
 
 def test_http_is_not_https(server: http.server.ThreadingHTTPServer) -> None:
     url = f"https://127.0.0.1:{server.server_address[1]}/"
-    with pytest.raises(Retry, match="does not answer"):
+    with pytest.raises(Retry, match="does not respond"):
         probes.check(HttpsProbe(kind="https", url=url))
 
 
@@ -88,7 +88,7 @@ def free_port() -> int:
 
 def test_tcp(free_port: int) -> None:
     probe = TcpProbe(kind="tcp", address="127.0.0.1", port=free_port)
-    with pytest.raises(Retry, match=f"port {free_port} does not answer: .*refused"):
+    with pytest.raises(Retry, match=f"port {free_port} does not respond: .*refused"):
         probes.check(probe)
     with socket.create_server(("127.0.0.1", free_port)):
         probes.check(probe)

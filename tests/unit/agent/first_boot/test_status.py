@@ -124,7 +124,7 @@ def test_the_banner_follows_the_stage(fake: FakeNode, reporter: Reporter) -> Non
     reporter.changed({"storage": RETRIED})
     text = reporter.banner_path.read_text()
     assert "node1.example.org: retrying\n" in text
-    assert "no address yet" in text and "slipway status" in text
+    assert "no IP address yet" in text and "slipway status" in text
     fake.address = "192.0.2.10"
     reporter.changed({"storage": DONE})
     text = reporter.banner_path.read_text()

@@ -63,7 +63,7 @@ def test_another_certificate_is_not_told_the_token(
             assert hook
             hook.tell(READY)
     assert server.asked == []
-    assert "was not told how this run ended" in caplog.text
+    assert "final status could not be delivered" in caplog.text
     assert "secret-token" not in caplog.text
 
 

@@ -118,7 +118,7 @@ def test_many_disks_take_turns(monkeypatch: pytest.MonkeyPatch) -> None:
         asked.append(words[-1])
         return recorded(there[words[-1]])
 
-    monkeypatch.setattr(disks, "_ask", smartctl)
+    monkeypatch.setattr(disks, "_run_smartctl", smartctl)
     smart = disks.Smart()
     seen = Health(disks=smart.read(Health(), 0))
     assert asked == [*"abcd"]
@@ -240,7 +240,7 @@ def test_a_disk_that_cannot_be_checked_hides_no_other(error, monkeypatch):
             raise error
         return recorded("failing")
 
-    monkeypatch.setattr(disks, "_ask", smartctl)
+    monkeypatch.setattr(disks, "_run_smartctl", smartctl)
     watcher = Watcher(looks={"disks": Look(disks.Smart().read)})
     for now in (1, 2):
         assert "the disk a cannot be checked" in watcher.look(now).failed["disks"]

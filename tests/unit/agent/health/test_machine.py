@@ -11,7 +11,7 @@ import pytest
 from agent.cluster.trust.authority import AUTHORITY_LIFETIME, Authority
 from agent.health import cards, certificates, clock, memory, space, updates
 from agent.health.model import DAY, Health, Updates
-from agent.overview.problems.health import _of_updates, of_health
+from agent.overview.problems.health import _evaluate_updates, of_health
 from tests.unit.agent.health.test_pools import write
 
 # chronyc 4.6.1, of a chronyd without a server, and of one with a clock that it takes for right.
@@ -213,5 +213,5 @@ def test_a_kernel_without_zfs_waits_for_a_release_and_not_for_a_reboot(tmp_path,
     monkeypatch.setattr(updates.os, "uname", lambda: SimpleNamespace(release=running))
     found = updates.read(Health(), 100)
     assert found == Updates(security=(f"linux-image-{newer}",), since=100)
-    ((_, level, what, todo),) = _of_updates(Health(time=100, updates=found))
+    ((_, level, what, todo),) = _evaluate_updates(Health(time=100, updates=found))
     assert level == "warning" and newer in what and "slipway upgrade start" in todo

@@ -31,7 +31,7 @@ class Nodes:
             return Answer(parts={"backups": Part(value={"guests": []})})
         if host in self.silent:
             assert self.release.wait(LIMIT)
-            return Answer(error="does not answer")
+            return Answer(error="does not respond")
         return node()
 
 
@@ -56,10 +56,10 @@ def test_who_knows_the_cluster_asks_the_nodes_alone() -> None:
 
 def test_a_node_alone() -> None:
     nodes = Nodes()
-    nodes.cluster = Answer(error="does not answer")
+    nodes.cluster = Answer(error="does not respond")
     found = Watch("node1", nodes.fetch).once()
     assert list(found.nodes) == ["node1"]
-    assert found.cluster.error == "does not answer"
+    assert found.cluster.error == "does not respond"
 
 
 def test_a_dead_node_holds_nobody_up() -> None:
@@ -94,9 +94,9 @@ def test_the_last_words_of_a_silent_node_are_kept_with_their_age() -> None:
     watch = Watch("node1", Nodes().fetch, clock=lambda: now[0])
     watch.once()
     now[0] += 40
-    watch.take("node2", Answer(error="does not answer"))
+    watch.take("node2", Answer(error="does not respond"))
     found = watch.overview().nodes["node2"]
-    assert (found.heard, found.error) == (40, "does not answer")
+    assert (found.heard, found.error) == (40, "does not respond")
     assert found.parts == node(backups={"guests": []}).parts
 
 

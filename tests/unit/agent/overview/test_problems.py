@@ -60,10 +60,10 @@ def test_a_node_that_is_off_is_named_once_with_what_to_do() -> None:
     state = cluster()
     state["members"][1]["state"] = "offline"
     state["quorum"].update(online=2, may_fail=0)
-    found = overview(state, node2=Answer(error="does not answer"))
+    found = overview(state, node2=Answer(error="does not respond"))
     assert said(found) == [
         ("danger", "node2 is offline"),
-        ("warning", "no node may fail now"),
+        ("warning", "no redundancy: one more node failure will lose quorum"),
     ]
     assert "slipway cluster remove node2" in problems(found)[0].todo
 
@@ -71,7 +71,7 @@ def test_a_node_that_is_off_is_named_once_with_what_to_do() -> None:
 def test_a_node_in_maintenance_may_be_off() -> None:
     state = cluster()
     state["members"][1]["state"] = "offline"
-    found = overview(state, node2=Answer(error="does not answer"))
+    found = overview(state, node2=Answer(error="does not respond"))
     empty = {"state": "empty", "since": 0, "stay": False, "why": ""}
     stuck = {**empty, "why": "machine db cannot move"}
     nodes = Part(value={"nodes": {"node2": empty, "node3": stuck}, "away": {}})
@@ -79,9 +79,9 @@ def test_a_node_in_maintenance_may_be_off() -> None:
         update={"cluster": Answer(parts={**found.cluster.parts, "maintenance": nodes})}
     )
     assert said(found) == [
-        ("warning", "node3 cannot be emptied: machine db cannot move"),
-        ("info", "node2 is off"),
-        ("info", "node2 is in maintenance"),
+        ("warning", "node3 cannot be drained: machine db cannot move"),
+        ("info", "node2 is offline for maintenance"),
+        ("info", "node2 is in maintenance mode"),
     ]
 
 
@@ -89,18 +89,18 @@ def test_a_node_that_restarts_is_no_news_until_it_takes_too_long() -> None:
     state = cluster()
     state["members"][1]["state"] = "offline"
     state["quorum"].update(online=2, may_fail=0)
-    found = overview(state, node2=Answer(error="does not answer"))
-    late = {"replicas": Part(value={"jobs": [job(age=600, error="node2 does not answer")]})}
+    found = overview(state, node2=Answer(error="does not respond"))
+    late = {"replicas": Part(value={"jobs": [job(age=600, error="node2 does not respond")]})}
 
     def after(seconds: int) -> list[tuple[str, str]]:
         nodes = Part(value={"nodes": {}, "away": {}, "leaving": {"node2": seconds}})
         parts = {**found.cluster.parts, **late, "maintenance": nodes}
         return said(found.model_copy(update={"cluster": Answer(parts=parts)}))
 
-    assert after(1799) == [("info", "no node may fail now"), ("info", "node2 restarts")]
+    assert after(1799) == [("info", "no redundancy: one more node failure will lose quorum"), ("info", "node2 is rebooting")]
     assert after(1800) == [
-        ("danger", "node2 was shut down or restarted, and is not back"),
-        ("warning", "no node may fail now"),
+        ("danger", "node2 was shut down or rebooted and has not rejoined"),
+        ("warning", "no redundancy: one more node failure will lose quorum"),
     ]
 
 
@@ -115,7 +115,7 @@ def test_a_node_whose_pacemaker_was_stopped() -> None:
 def test_a_link_that_is_lost_while_another_carries_on() -> None:
     state = cluster()
     state["members"][2]["lost_links"] = [1]
-    said_of_it = "node3 is not reached on link 1 of 192.0.2.3, 198.51.100.3"
+    said_of_it = "node3 is unreachable on link 1 (its addresses: 192.0.2.3, 198.51.100.3)"
     assert said(overview(state)) == [("warning", said_of_it)]
 
 
@@ -126,13 +126,13 @@ def test_a_node_that_was_fenced_is_told_for_a_day() -> None:
     found = [lately_fenced(view, fenced + timedelta(hours=hours)) for hours in (0, 23, 24)]
     assert found == [("node3",), ("node3",), ()]
     state = cluster() | {"fenced": ["node3"]}
-    said_of_it = "node3 was reset by the other members since yesterday"
+    said_of_it = "node3 was fenced in the last 24 hours"
     assert said(overview(state)) == [("warning", said_of_it)]
 
 
 def test_a_node_that_takes_part_and_does_not_answer() -> None:
-    found = overview(node3=Answer(error="does not answer"))
-    assert said(found) == [("warning", "node3 does not answer")]
+    found = overview(node3=Answer(error="does not respond"))
+    assert said(found) == [("warning", "node3 does not respond")]
 
 
 def test_without_quorum_the_missing_nodes_are_named() -> None:
@@ -143,7 +143,7 @@ def test_without_quorum_the_missing_nodes_are_named() -> None:
     state.update(ha=False, why_off="the cluster has no quorum, node2, node3 is missing")
     first = problems(overview(state))[0]
     assert first.what == "the cluster has no quorum: 1 of 3 nodes are online"
-    assert first.todo == "start node2, node3"
+    assert first.todo == "boot node2, node3"
 
 
 def test_why_ha_is_off_and_how_it_is_switched_on() -> None:
@@ -151,7 +151,7 @@ def test_why_ha_is_off_and_how_it_is_switched_on() -> None:
     off = {"what": "fencing is off", "todo": "slipway ha enable"}
     state.update(ha=False, why_off="fencing is off - slipway ha enable", obstacle=off)
     (problem,) = problems(overview(state))
-    assert problem.what == "HA is off: fencing is off"
+    assert problem.what == "HA is disabled: fencing is off"
     assert problem.todo == "slipway ha enable"
 
 
@@ -175,7 +175,7 @@ def test_a_node_that_belongs_to_no_cluster_is_no_problem() -> None:
             "danger",
             "local: the metadata of its thin pool is 96% full",
         ),
-        ("storages", {"storages": [storage(in_use=False)]}, "warning", "is not in use"),
+        ("storages", {"storages": [storage(in_use=False)]}, "warning", "is not connected"),
         (
             "status",
             {"stage": "ready", "unmet": [], "clock": "not synchronized"},
@@ -228,8 +228,8 @@ def test_an_agent_that_cannot_begin() -> None:
     [
         (job(120), []),
         (job(None), []),
-        (job(121), [("warning", "replication of web to node2 is late")]),
-        (job(601), [("danger", "replication of web to node2 is late")]),
+        (job(121), [("warning", "replication of web to node2 is overdue")]),
+        (job(601), [("danger", "replication of web to node2 is overdue")]),
         (job(error="no space"), [("danger", "replication of web to node2: no space")]),
     ],
 )
@@ -255,9 +255,9 @@ def test_a_guest_without_a_fresh_backup_is_a_problem() -> None:
     older = old | {"guest": "db", "very_late": True}
     rows = {"backups": {"guests": [fresh, old, bare, older]}}
     assert said(overview(node2=node(**rows))) == [
-        ("danger", "machine db has no fresh backup: the last is 3 days, 0:00:00 old"),
-        ("warning", "machine web has no fresh backup: the last is 3 days, 0:00:00 old"),
-        ("info", "node2: no schedule backs up mail"),
+        ("danger", "VM db has no recent backup: the latest is 3 days, 0:00:00 old"),
+        ("warning", "VM web has no recent backup: the latest is 3 days, 0:00:00 old"),
+        ("info", "node2: no backup schedule includes mail"),
     ]
 
 
@@ -286,8 +286,8 @@ def test_an_upgrade_that_waits_for_a_person() -> None:
 
     assert said(upgrade(False, node1="done", node2="installing", node3="waiting")) == []
     assert said(upgrade(True, node1="done", node2="done", node3="waiting")) == [
-        ("info", "the upgrade to release 2.0 waits for a person")
+        ("info", "the upgrade to release 2.0 is paused")
     ]
     assert said(upgrade(False, node1="done", node2="failed")) == [
-        ("warning", "node2 has not gone to release 2.0: it burns")
+        ("warning", "node2 failed to upgrade to release 2.0: it burns")
     ]

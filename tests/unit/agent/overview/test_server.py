@@ -153,7 +153,7 @@ def test_each_part_is_what_its_command_prints() -> None:
 
 def test_a_command_that_this_version_does_not_have() -> None:
     found = parts.collect({"x": ("teleport", "--json")}, main)
-    assert found["x"] == Part(error="this version of Slipway has no: slipway teleport --json")
+    assert found["x"] == Part(error="this version of Slipway does not support: slipway teleport --json")
 
 
 def commands(words: Sequence[str]) -> int:
@@ -175,7 +175,7 @@ def test_one_that_hangs_or_dies_takes_no_other_with_it(capfd: pytest.CaptureFixt
     clock = iter([0.0, 0.0, 0.0, LIMIT]).__next__
     words = {name: (name,) for name in ("fails", "works", "hangs")}
     found = parts.collect(words, commands, LIMIT, clock)
-    assert found["hangs"].error == "slipway hangs did not end within 300 seconds"
+    assert found["hangs"].error == "slipway hangs timed out after 300 seconds"
     assert found["fails"].error.startswith("slipway fails failed")
     assert found["works"].value == {"fine": True}
     assert "never told" in capfd.readouterr().err
@@ -191,7 +191,7 @@ def test_those_that_share_a_process_are_heard_one_after_the_other(
     assert list(found) == list(words)
     assert found["fails"].error.startswith("slipway fails failed")
     assert found["works"].value == {"fine": True}
-    assert found["hangs"].error == "slipway hangs did not end within 300 seconds"
+    assert found["hangs"].error == "slipway hangs timed out after 300 seconds"
     assert "never told" in capfd.readouterr().err
 
 

@@ -116,7 +116,7 @@ def test_join_with_the_token_of_the_answer(tmp_path: Path, done: list[Any]) -> N
 
 
 def test_a_join_without_its_token_needs_a_person(tmp_path: Path, done: list[Any]) -> None:
-    with pytest.raises(WaitForOperator, match="token is gone"):
+    with pytest.raises(WaitForOperator, match="token is missing"):
         step(tmp_path, mode="join").act()
     assert done == []
 

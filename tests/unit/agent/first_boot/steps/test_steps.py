@@ -76,7 +76,7 @@ def test_a_node_that_nobody_reaches_is_not_ready(monkeypatch: pytest.MonkeyPatch
     monkeypatch.setattr(network, "WAIT_SECONDS", 0.0)
     monkeypatch.setattr(network, "address_of", lambda _interface: "192.0.2.10")
     monkeypatch.setattr(cards, "read", lambda: (free,))
-    with pytest.raises(Retry, match="no network card is a port of vmbr0") as raised:
+    with pytest.raises(Retry, match="no NIC is a port of vmbr0") as raised:
         Network("vmbr0").prove()
     assert "ifname enp1s0 master vmbr0" in str(raised.value)
 
@@ -84,7 +84,7 @@ def test_a_node_that_nobody_reaches_is_not_ready(monkeypatch: pytest.MonkeyPatch
 def test_network_without_an_address(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(network, "WAIT_SECONDS", 0.0)
     monkeypatch.setattr(network, "address_of", lambda _interface: "")
-    with pytest.raises(Retry, match="vmbr0 has no address"):
+    with pytest.raises(Retry, match="vmbr0 has no IP address"):
         Network("vmbr0").prove()
 
 
@@ -105,7 +105,7 @@ def test_only_a_cluster_needs_a_synchronized_clock(machine: Machine, manager: Sy
     machine.systemd.fakes["chrony.service"] = FakeUnit("active")
     alone = time_step(manager, synchronized=False, required=False)
     assert alone.prove() == "the clock is not synchronized yet"
-    with pytest.raises(Retry, match="a cluster needs it"):
+    with pytest.raises(Retry, match="which a cluster requires"):
         time_step(manager, synchronized=False, required=True).prove()
 
 
@@ -151,7 +151,7 @@ def test_services_name_the_role_that_does_not_answer(machine: Machine, manager: 
     with socket.create_server(("127.0.0.1", 0)) as closed:
         port = closed.getsockname()[1]
     step = services(manager, TcpProbe(kind="tcp", address="127.0.0.1", port=port))
-    with pytest.raises(Retry, match=f"^web: 127.0.0.1 port {port} does not answer"):
+    with pytest.raises(Retry, match=f"^web: 127.0.0.1 port {port} does not respond"):
         step.prove()
 
 
@@ -193,7 +193,7 @@ def test_storage_registers_with_libvirt_and_lxc(
     assert step.prove() == ""
     assert pools.pools == {"local": Directory(path=tmp_path)}
     configuration.write_text("edited")
-    assert step.observe() == (f"{configuration} is not what it should be",)
+    assert step.observe() == (f"{configuration} is missing or out of date",)
 
 
 def test_an_extra_pool_is_attached_and_registered(
@@ -224,7 +224,7 @@ def test_an_extra_pool_is_attached_and_registered(
         Directory(path=tmp_path), {"tank": tank}, manager, lxc_configuration=configuration
     )
     assert "the pool tank is not attached" in step.observe()
-    assert "volumes of tank are not thin" in step.observe()
+    assert "volumes of tank are not thin-provisioned" in step.observe()
     step.act()
     assert step.observe() == ()
     assert imported == ["tank"]

@@ -65,7 +65,7 @@ def node(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Node:
 def test_ready_without_the_server(node: Node) -> None:
     assert node.step.observe() == ()
     note = node.step.prove()
-    assert note == "the storage nas is not in use: no server of 192.0.2.9:/guests answers"
+    assert note == "the storage nas is not connected: no server of 192.0.2.9:/guests answers"
     assert node.waiting == [UNIT]
     assert node.ran == []
 
@@ -81,7 +81,7 @@ def test_taken_into_use_when_the_server_is_back(node: Node) -> None:
 
 def test_a_server_that_is_there_is_used_at_once(node: Node) -> None:
     node.answers = True
-    assert node.step.observe() == ("the storage nas is not in use",)
+    assert node.step.observe() == ("the storage nas is not connected",)
     node.step.act()
     assert node.step.observe() == ()
     assert node.step.prove() == ""

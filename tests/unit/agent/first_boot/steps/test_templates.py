@@ -38,7 +38,7 @@ def step(machine: Machine, store: Store, monkeypatch: pytest.MonkeyPatch) -> Tem
 
 def test_what_is_there_is_not_fetched(step: Templates, store: Store) -> None:
     keep(store, "debian/13/amd64")
-    assert step.observe() == ("the template alpine/3.22/amd64 is not there",)
+    assert step.observe() == ("the template alpine/3.22/amd64 is missing",)
     keep(store, "alpine/3.22/amd64")
     assert step.observe() == ()
     assert step.prove() == ""
@@ -51,7 +51,7 @@ def test_the_unit_fetches_and_goes_on_with_it(step: Templates, machine: Machine)
 
 def test_a_source_that_is_down_keeps_nobody(step: Templates, store: Store) -> None:
     keep(store, "debian/13/amd64")
-    assert step.prove() == (f"not fetched yet: alpine/3.22/amd64; see: journalctl -b -u {UNIT}")
+    assert step.prove() == (f"not downloaded yet: alpine/3.22/amd64; see: journalctl -b -u {UNIT}")
 
 
 def test_the_step_waits_no_longer_than_for_the_first_failure(
@@ -59,4 +59,4 @@ def test_the_step_waits_no_longer_than_for_the_first_failure(
 ) -> None:
     step.wait_seconds = 60.0
     machine.systemd.fakes[UNIT].active = "failed"
-    assert "not fetched yet" in step.prove()
+    assert "not downloaded yet" in step.prove()
