@@ -1,0 +1,59 @@
+"""`slipway watch run` keeps sending alerts when it cannot save the health report."""
+
+from __future__ import annotations
+
+import argparse
+from functools import partial
+from types import SimpleNamespace
+
+import pytest
+
+from agent.alerts import settings, tell
+from agent.alerts.memory import Files
+from agent.alerts.outbox import Outbox
+from agent.alerts.settings import Settings
+from agent.cluster import local
+from agent.commands import watch
+from agent.health import look
+from agent.overview.model import Problem
+from tests.unit.agent.overview.world import overview
+
+OFFLINE = Problem(name="node3/member", level="danger", what="node3 is offline", node="node3")
+
+
+class RoundFinished(BaseException):
+    """Ends the endless loop."""
+
+
+def test_alerts_are_sent_when_the_health_report_cannot_be_saved(tmp_path, monkeypatch, caplog):
+    (tmp_path / "run").write_text("a file, so that nothing can be created below it")
+    monkeypatch.setattr(look, "save", partial(look.save, path=tmp_path / "run/health.json"))
+    monkeypatch.setattr(look, "load", partial(look.load, tmp_path / "run/health.json"))
+    monkeypatch.setattr(look, "LOOKS", {})
+    monkeypatch.setattr(watch, "check_delivery", lambda before, _now: before.delivery)
+    monkeypatch.setattr(watch, "own_name", lambda: "node1")
+    monkeypatch.setattr(local, "configured", lambda: False)
+    monkeypatch.setattr(settings, "load", Settings)
+    monkeypatch.setattr(tell, "configure_mailer", lambda _settings: None)
+    sent = []
+    monkeypatch.setattr(tell, "ways", lambda _settings: {"mail": sent.append})
+    notifier = tell.Teller(
+        "node1",
+        lambda: overview().model_copy(update={"problems": (OFFLINE,)}),
+        Files(tmp_path / "state"),
+        Outbox(tmp_path / "outbox"),
+        tmp_path / "events",
+        tmp_path / "slipway.prom",
+        sleep=lambda _seconds: None,
+    )
+    monkeypatch.setattr(watch, "Teller", lambda *_: notifier)
+
+    def sleep(seconds):
+        if seconds != watch.OTHERS_SECONDS:
+            raise RoundFinished
+
+    monkeypatch.setattr(watch, "time", SimpleNamespace(time=lambda: 1.8e9, sleep=sleep))
+    with pytest.raises(RoundFinished):
+        watch.run(argparse.Namespace())
+    assert "this node's health cannot be checked" in caplog.text
+    assert [letter.title for letter in sent] == ["node1: node3 is offline"]
