@@ -61,7 +61,10 @@ def texts(settings: Settings, name: str) -> dict[str, str]:
         "password": settings.smarthost_password,
         "smtps": port == SMTPS,
     }
-    return {file_name: render(f"agent/etc/dma/{file_name}", **values) for file_name in ("dma.conf", "auth.conf")}
+    return {
+        file_name: render(f"agent/etc/dma/{file_name}", **values)
+        for file_name in ("dma.conf", "auth.conf")
+    }
 
 
 def configure(settings: Settings, name: str, folder: Path = FOLDER) -> bool:

@@ -87,7 +87,9 @@ class Outbox:
     def backlogs(self) -> tuple[Backlog, ...]:
         """The state of each channel that has undelivered messages. Raises OSError."""
         backlogs = (_Queue(self.folder, channel).backlog() for channel in CHANNELS)
-        return tuple(each for each in backlogs if each.since is not None or each.rejected is not None)
+        return tuple(
+            each for each in backlogs if each.since is not None or each.rejected is not None
+        )
 
     def forget_failure(self, channel: str) -> None:
         """Clear a channel's failure record after a success or a change of settings.

@@ -26,7 +26,9 @@ def plan(
     silences = {name: end for name, end in before.silences.items() if end > now}
     current = {problem.name: problem for problem in found if BADNESS[problem.level]}
     kept, ended = _split_resolved(before, current, unheard)
-    unsilenced = {name: problem for name, problem in current.items() if not silenced(name, silences)}
+    unsilenced = {
+        name: problem for name, problem in current.items() if not silenced(name, silences)
+    }
     begun = [name for name in unsilenced if name not in kept or kept[name].told is None]
     worse = [
         name
@@ -34,7 +36,9 @@ def plan(
         if name not in begun and BADNESS[unsilenced[name].level] > BADNESS[kept[name].level]
     ]
     # One daily reminder covers all active alerts.
-    notified_at = [each.told for name, each in kept.items() if name in unsilenced and each.told is not None]
+    notified_at = [
+        each.told for name, each in kept.items() if name in unsilenced and each.told is not None
+    ]
     due = bool(notified_at) and now - min(notified_at) >= DAY
     reminders = [name for name in unsilenced if due and name not in begun and name not in worse]
     for name, problem in current.items():

@@ -46,7 +46,9 @@ def detect_format(url: str) -> WebhookFormat:
         return "ntfy"
     parts = urlsplit(url)
     address = f"{parts.hostname}{parts.path}"
-    return next((kind for kind, form in ADDRESSES.items() if re.fullmatch(form, address)), "generic")
+    return next(
+        (kind for kind, form in ADDRESSES.items() if re.fullmatch(form, address)), "generic"
+    )
 
 
 def build_payload(letter: Letter, url: str, kind: WebhookFormat = "auto") -> Payload:

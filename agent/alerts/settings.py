@@ -93,7 +93,9 @@ def salvage(text: str | bytes) -> tuple[Settings, tuple[str, ...]]:
         invalid = {each["loc"]: each["msg"] for each in error.errors(include_input=False)}
     valid = {name: value for name, value in given.items() if (name,) not in invalid}
     if "mail" in valid:
-        valid["mail"] = [x for index, x in enumerate(valid["mail"]) if ("mail", index) not in invalid]
+        valid["mail"] = [
+            x for index, x in enumerate(valid["mail"]) if ("mail", index) not in invalid
+        ]
     errors = (f"{str(location[0]).replace('_', '-')}: {why}" for location, why in invalid.items())
     return Settings.model_validate(valid), tuple(errors)
 

@@ -95,7 +95,9 @@ class _Session:
             client.starttls(context=self.tls)
             client.ehlo_or_helo_if_needed()
         if isinstance(client.sock, ssl.SSLSocket):
-            fingerprint = hashlib.sha256(client.sock.getpeercert(binary_form=True) or b"").hexdigest()
+            fingerprint = hashlib.sha256(
+                client.sock.getpeercert(binary_form=True) or b""
+            ).hexdigest()
             if expected not in ("", fingerprint):
                 raise Retry(
                     f"{server} has a certificate with a different fingerprint: {fingerprint}",

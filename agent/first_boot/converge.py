@@ -71,7 +71,9 @@ class Run:
         attempts = before.attempts + 1
         started = self.pace.monotonic()
         log.info("step %s started", step.name)
-        self._set_progress(step, Progress("in progress", attempts=attempts, obstacle=before.obstacle))
+        self._set_progress(
+            step, Progress("in progress", attempts=attempts, obstacle=before.obstacle)
+        )
         try:
             note = self._perform(step)
         except Exception as error:

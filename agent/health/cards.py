@@ -27,7 +27,9 @@ def read(_before: Health, _now: float, root: Path = ROOT) -> tuple[Uplink, ...]:
 
 def _read_uplink(master: Path, nics: Sequence[Path]) -> Uplink:
     # With ARP monitoring, a bond also takes a port down that has a carrier.
-    up = [x for x in nics if has_link(x) and _read_attribute(x / "bonding_slave/mii_status") != "down"]
+    up = [
+        x for x in nics if has_link(x) and _read_attribute(x / "bonding_slave/mii_status") != "down"
+    ]
     lacp = _read_attribute(master / "bonding/mode").startswith("802.3ad")
     return Uplink(
         name=master.name,
@@ -41,7 +43,8 @@ def _is_aggregated(nic: Path, bond: Path) -> bool:
     port = nic / "bonding_slave"
     state = _read_attribute(port / "ad_actor_oper_port_state")
     return (
-        _read_attribute(port / "ad_aggregator_id") == _read_attribute(bond / "bonding/ad_aggregator")
+        _read_attribute(port / "ad_aggregator_id")
+        == _read_attribute(bond / "bonding/ad_aggregator")
         and _read_attribute(bond / "bonding/ad_partner_mac") != NO_PARTNER
         and (not state.isdecimal() or bool(int(state) & DISTRIBUTING))
     )

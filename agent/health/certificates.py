@@ -29,5 +29,7 @@ def ends(paths: Iterable[Path]) -> tuple[Certificate, ...]:
     for path in filter(Path.exists, paths):
         with isolated(f"the certificate {path}"):
             first = x509.load_pem_x509_certificate(path.read_bytes())
-            certificates.append(Certificate(path=str(path), ends=first.not_valid_after_utc.timestamp()))
+            certificates.append(
+                Certificate(path=str(path), ends=first.not_valid_after_utc.timestamp())
+            )
     return tuple(certificates)

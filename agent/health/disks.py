@@ -37,7 +37,9 @@ class Smart:
         if abs(now - self._scanned) >= SCAN_SECONDS:
             with isolated("the list of disks"):
                 scanned = devices(_run_smartctl("--scan"))
-                self._all = tuple(f"{path} {kind}" if "," in kind else path for path, kind in scanned)
+                self._all = tuple(
+                    f"{path} {kind}" if "," in kind else path for path, kind in scanned
+                )
                 self._scanned = now
         self._waiting = self._waiting or list(self._all)
         known: dict[str, Disk | None] = {disk.path: disk for disk in before.disks}

@@ -50,7 +50,9 @@ def _read_limits(
             # Lower counters are those of a cgroup that was created again.
             last = previous if ooms >= previous.ooms and kills >= previous.kills else MemoryLimit()
             new = kills - last.kills if ooms > last.ooms else 0
-            limits[name] = MemoryLimit(ooms=ooms, kills=kills, killed=_add(previous.killed, new, now))
+            limits[name] = MemoryLimit(
+                ooms=ooms, kills=kills, killed=_add(previous.killed, new, now)
+            )
             explained += new
     return limits, explained
 

@@ -45,7 +45,9 @@ def _find_overheated(folder: Path) -> Iterator[tuple[str, str]]:
             kind = (chip / "name").read_text().strip()
             if kind in DISKS:
                 continue
-            current, critical = (int((chip / f"{sensor}_{x}").read_text()) for x in ("input", "crit"))
+            current, critical = (
+                int((chip / f"{sensor}_{x}").read_text()) for x in ("input", "crit")
+            )
         except (OSError, ValueError):
             # The sensor is suspended or not connected.
             continue

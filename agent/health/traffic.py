@@ -41,4 +41,6 @@ def read_errors(before: Health, now: float, root: Path = ROOT) -> dict[str, Rati
 
 def _read_counter(nic: Path, counter: str) -> int:
     """Return the sum of the receive and transmit counters."""
-    return sum(int((nic / f"statistics/{direction}_{counter}").read_text()) for direction in ("rx", "tx"))
+    return sum(
+        int((nic / f"statistics/{direction}_{counter}").read_text()) for direction in ("rx", "tx")
+    )

@@ -113,6 +113,6 @@ def test_pools_and_the_clock(home_host: InstalledHost, mailbox: Mailbox, disk: P
     type_in(host, f"{MEND}lvremove --yes small/filler; date --set '5 minutes ago'")
     wait_for_mail("Resolved")
     assert shown() == {False}
-    assert {len(mailbox.having(x, heading)) for x in everything for heading in ("New", "Resolved")} == {
-        1
-    }
+    assert {
+        len(mailbox.having(x, heading)) for x in everything for heading in ("New", "Resolved")
+    } == {1}

@@ -117,7 +117,8 @@ class ClusterStep(Step):
             return Token.decode(self.token.read_text())
         except FileNotFoundError as error:
             raise WaitForOperator(
-                "the join token is missing", hint="create one on a member, then run: slipway join TOKEN"
+                "the join token is missing",
+                hint="create one on a member, then run: slipway join TOKEN",
             ) from error
 
     def _kit(self) -> tuple[str | None, tuple[Record, ...]]:

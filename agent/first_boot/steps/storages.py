@@ -43,7 +43,9 @@ class Storages(Step):
         failed = use.connect_all()
         if failed:
             self.systemd.bring_up((UNIT,))
-        return "; ".join(f"the storage {name} is not connected: {why}" for name, why in failed.items())
+        return "; ".join(
+            f"the storage {name} is not connected: {why}" for name, why in failed.items()
+        )
 
     def _declared(self) -> dict[str, Storage]:
         try:

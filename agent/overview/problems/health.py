@@ -139,7 +139,9 @@ def _evaluate_uplinks(health: Health) -> Found:
     for uplink in health.uplinks:
         if uplink.down:
             level: Level = "warning" if uplink.up else "danger"
-            yield f"uplink/{uplink.name}", level, _format_link_down(uplink), "check the cables and the switch"
+            yield f"uplink/{uplink.name}", level, _format_link_down(
+                uplink
+            ), "check the cables and the switch"
         if uplink.unaggregated:
             what = f"{uplink.name} has no LACP aggregation on {', '.join(uplink.unaggregated)}"
             todo = f"check the switch's LACP group; cat /proc/net/bonding/{uplink.name}"

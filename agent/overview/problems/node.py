@@ -12,7 +12,14 @@ from agent.core.obstacle import obstacle_of
 from agent.health.model import Health
 from agent.overview.model import Answer, Level, Problem
 from agent.overview.problems.health import of_health
-from agent.overview.problems.said import UNEVALUATED, format_guest, fullness, obstacle, obstructed, value
+from agent.overview.problems.said import (
+    UNEVALUATED,
+    format_guest,
+    fullness,
+    obstacle,
+    obstructed,
+    value,
+)
 
 
 def of_node(node: str, answer: Answer, state: str) -> Iterator[Problem]:

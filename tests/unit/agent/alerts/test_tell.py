@@ -110,7 +110,9 @@ def test_who_takes_over_repeats_nothing(tmp_path: Path, sendmail: Sendmail) -> N
         "node1: resolved: local is full",
     ]
     to, message = sendmail.got[1]
-    assert to == ["root", "ops@example.org"] and "critical: node3 is offline" in message.get_content()
+    assert (
+        to == ["root", "ops@example.org"] and "critical: node3 is offline" in message.get_content()
+    )
 
 
 def test_while_mail_fails_everything_waits_and_comes_once(

@@ -75,8 +75,16 @@ def test_a_node_that_is_already_as_desired_is_left_alone() -> None:
     ("record", "missing", "reasons"),
     [
         (Record(state="done", input="abc"), ("the pool",), ("the pool",)),
-        (Record(state="in progress", input="abc", unfinished=True), (), ("its last action did not finish",)),
-        (Record(state="failed", input="abc", unfinished=True), (), ("its last action did not finish",)),
+        (
+            Record(state="in progress", input="abc", unfinished=True),
+            (),
+            ("its last action did not finish",),
+        ),
+        (
+            Record(state="failed", input="abc", unfinished=True),
+            (),
+            ("its last action did not finish",),
+        ),
         (Record(state="failed", input="abc"), (), ()),
         (Record(state="done", input="old"), (), ("its input has changed",)),
     ],

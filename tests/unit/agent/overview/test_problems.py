@@ -97,7 +97,10 @@ def test_a_node_that_restarts_is_no_news_until_it_takes_too_long() -> None:
         parts = {**found.cluster.parts, **late, "maintenance": nodes}
         return said(found.model_copy(update={"cluster": Answer(parts=parts)}))
 
-    assert after(1799) == [("info", "no redundancy: one more node failure will lose quorum"), ("info", "node2 is rebooting")]
+    assert after(1799) == [
+        ("info", "no redundancy: one more node failure will lose quorum"),
+        ("info", "node2 is rebooting"),
+    ]
     assert after(1800) == [
         ("danger", "node2 was shut down or rebooted and has not rejoined"),
         ("warning", "no redundancy: one more node failure will lose quorum"),
@@ -240,7 +243,7 @@ def test_a_replica_may_miss_one_turn(row: Any, expected: list[tuple[str, str]]) 
 
 def test_a_guest_that_started_from_a_replica_is_told_with_its_age() -> None:
     newer = {"guest": "web", "node": "node2", "started": "", "lost": 660, "kept": []}
-    for kept, todo in (([], "start it"), (["tank/web.returned-1"], "zfs destroy -r")):
+    for kept, todo in (([], "boot it"), (["tank/web.returned-1"], "zfs destroy -r")):
         about = about_cluster(replicas={"jobs": [], "newer": [newer | {"kept": kept}]})
         (problem,) = problems(overview().model_copy(update={"cluster": about}))
         assert problem.what == "web has started from a replica that was 0:11:00 old"

@@ -153,7 +153,9 @@ def test_each_part_is_what_its_command_prints() -> None:
 
 def test_a_command_that_this_version_does_not_have() -> None:
     found = parts.collect({"x": ("teleport", "--json")}, main)
-    assert found["x"] == Part(error="this version of Slipway does not support: slipway teleport --json")
+    assert found["x"] == Part(
+        error="this version of Slipway does not support: slipway teleport --json"
+    )
 
 
 def commands(words: Sequence[str]) -> int:

@@ -51,7 +51,9 @@ def done(monkeypatch: pytest.MonkeyPatch) -> list[Any]:
     monkeypatch.setattr(fencing, "prepare", lambda: Watchdog("x", hardware=True))
     monkeypatch.setattr(members, "refresh", lambda _systemd: None)
     monkeypatch.setattr(module, "own_addresses", lambda: {})
-    monkeypatch.setattr(module, "resolve", lambda places, _, ipv4_links: tuple(f"at {x}" for x in places))
+    monkeypatch.setattr(
+        module, "resolve", lambda places, _, ipv4_links: tuple(f"at {x}" for x in places)
+    )
     monkeypatch.setattr(local, "configured", lambda: True)
     return calls
 

@@ -84,9 +84,7 @@ def test_a_backup_that_fails_is_a_problem_until_one_works(
     back_up("--all", "--to", str(place), failed=("db: write: no space left",))
     back_up("web", "--to", str(place))
     back_up("db", "--to", str(tmp_path))
-    assert dangers() == [
-        "VM db has no recent backup: the last run failed: write: no space left"
-    ]
+    assert dangers() == ["VM db has no recent backup: the last run failed: write: no space left"]
     back_up("db", "--to", str(place))
     assert dangers() == []
 
