@@ -248,9 +248,10 @@ class DiskLayout(Table):
             raise conflict(f"{self.option_table}.raid is needed")
         if self.disk_list is not None:
             _check_disk_list(self.disk_list, self.raid)
-            width = self.zfs.vdev_width if self.zfs else None
-            if width and len(self.disk_list) % width:
-                raise conflict(f"{len(self.disk_list)} disks do not divide into vdevs of {width}")
+        count = self.select.count if self.select else len(self.disk_list or ())
+        width = self.zfs.vdev_width if self.zfs else None
+        if count and width and count % width:
+            raise conflict(f"{count} disks do not divide into vdevs of {width}")
         return self
 
 

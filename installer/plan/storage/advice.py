@@ -45,6 +45,11 @@ def _check_width(table: DiskLayout, width: int) -> Iterator[str]:
     # The raid1 of btrfs keeps two copies however many disks it has.
     if table.raid == "raid1" and not table.btrfs and width > WIDEST_MIRROR:
         yield f"a raid1 of {width} disks keeps {width} copies and has the capacity of one disk"
+    if table.raid == "raid10" and table.zfs and width > WIDEST_MIRROR:
+        yield (
+            f"each mirror of {width} disks keeps {width} copies and has the capacity of one disk; "
+            "with raid10, zfs.vdev-width is the number of disks in each mirror"
+        )
 
 
 def _check_unused_space(table: DiskLayout, disks: Sequence[Disk], layout: Layout) -> Iterator[str]:

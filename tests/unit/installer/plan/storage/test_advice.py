@@ -4,6 +4,7 @@ import pytest
 from pydantic import ValidationError
 
 from agent.core.errors import SlipwayError
+from installer.answers.disks import DiskSetup
 from installer.plan.storage import plan_storage
 from installer.plan.storage_actions import CreateZpool
 from tests.unit.installer.plan.storage.machines import content, disk, machine, setup
@@ -47,6 +48,18 @@ def test_the_width_groups_disks_into_vdevs(plan, raid, word, width):
     planned = plan(disks_of(*[32] * 24), "zfs", raid=raid, vdev_width=width)
     assert vdevs_of(planned) == " ".join([word + " d" * width] * (24 // width))
     assert planned.warnings == ()
+
+
+def test_wide_mirrors_of_a_raid10_are_a_warning(plan):
+    (warning,) = plan(disks_of(*[32] * 12), "zfs", raid="raid10", vdev_width=6).warnings
+    assert "each mirror of 6 disks keeps 6 copies" in warning
+
+
+def test_a_count_that_cannot_fill_the_vdevs_is_an_error_of_the_answer():
+    table = {"filesystem": "zfs", "zfs": {"raid": "raidz-2", "vdev-width": 4}}
+    assert DiskSetup.model_validate(table | {"select": {"count": 8}})
+    with pytest.raises(ValidationError, match="6 disks do not divide into vdevs of 4"):
+        DiskSetup.model_validate(table | {"select": {"count": 6}})
 
 
 def test_disks_must_fill_their_vdevs_and_match_within_each(plan):
