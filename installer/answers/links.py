@@ -205,7 +205,10 @@ def _check_vlans(text: str) -> str:
 
 
 VlanList = Annotated[
-    str, Field(max_length=4096), BeforeValidator(_join_vlans), AfterValidator(_check_vlans)
+    str,
+    Field(max_length=4096),
+    BeforeValidator(_join_vlans, json_schema_input_type=str | int | list[str | int]),
+    AfterValidator(_check_vlans),
 ]
 
 

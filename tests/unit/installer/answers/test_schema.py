@@ -55,6 +55,12 @@ def test_refuses_what_the_loader_refuses(path: str, value: object) -> None:
     assert not validator().is_valid(changed(path, value))
 
 
+@pytest.mark.parametrize("vlans", ["10,20-29", [10, "20-29"], 10])
+def test_accepts_every_form_of_a_vlan_list(vlans: object) -> None:
+    bridge = {"name": "vmbr1", "vlan-aware": True, "vlans": vlans}
+    validator().validate(changed("network.bridges", [bridge]))
+
+
 def test_proposes_keys_in_kebab_case_only() -> None:
     schema = validator().schema
     tables = [schema, *schema["$defs"].values()]
