@@ -1,1 +1,1 @@
-"""The answer file: where one may be, what it may say, and what is wrong with it."""
+"""Find, parse and validate the answer file."""

@@ -1,4 +1,4 @@
-"""Types of the values in [network]: addresses, names of links, hardware addresses."""
+"""Value types of [network]: IP addresses, interface names and MAC addresses."""
 
 from __future__ import annotations
 
@@ -28,18 +28,18 @@ from installer.answers.table import OneOrMany
 Interface = IPv4Interface | IPv6Interface
 Subnet = IPv4Network | IPv6Network
 
-# Longest name of a link: the kernel's IFNAMSIZ (16) less the terminating zero.
+# The maximum length of an interface name: the kernel's IFNAMSIZ (16) minus the terminating zero.
 LINK_NAME_LENGTH = 15
-# The kernel refuses "/", ":" and white space; the rest is kept plain, because names become file
-# names, sysctl keys and words of other tools' configuration.
+# The kernel only rejects "/", ":" and white space. This pattern is stricter, because the names are
+# used in file names, sysctl keys and other tools' configuration.
 LINK_NAME = r"^[A-Za-z][A-Za-z0-9_.-]*$"
-# Names with a meaning of their own below /proc/sys/net and /sys/class/net.
+# These names have a special meaning in /proc/sys/net and /sys/class/net.
 RESERVED_LINK_NAMES = ("all", "default", "lo", "bonding_masters")
 MAC = r"^[0-9A-Fa-f]{2}(:[0-9A-Fa-f]{2}){5}$"
 
 
 def parse_interface(value: object) -> Interface:
-    """An address with the length of its network's prefix. Raises PydanticCustomError."""
+    """Parse a host address in CIDR notation. Raises PydanticCustomError."""
     text, slash, prefix = value.partition("/") if isinstance(value, str) else ("", "", "")
     if not slash or not re.fullmatch(r"[0-9]{1,3}", prefix):
         raise refuse('an address with a prefix length, like "192.0.2.10/24"')
@@ -57,7 +57,7 @@ def parse_interface(value: object) -> Interface:
 
 
 def parse_subnet(value: object) -> Subnet:
-    """A network without host bits. Raises PydanticCustomError."""
+    """Parse a network address that has no host bits set. Raises PydanticCustomError."""
     try:
         return ip_network(value if isinstance(value, str) else "")
     except ValueError as error:
@@ -65,14 +65,14 @@ def parse_subnet(value: object) -> Subnet:
 
 
 def check_link_name(name: str) -> str:
-    """The name of a link that the kernel and every tool accept. Raises PydanticCustomError."""
+    """Return the interface name, or raise PydanticCustomError if it is reserved."""
     if name in RESERVED_LINK_NAMES:
         raise refuse(f"a name that is free; {name} is reserved")
     return name
 
 
 def check_fqdn(name: str) -> str:
-    """A full host name: two labels or more, the first not all digits. Raises as above."""
+    """Return the FQDN, or raise PydanticCustomError if it has no domain or a numeric host name."""
     labels = check_domain(name).split(".")
     if len(labels) < 2:
         raise refuse('a full name with a domain, like "node1.example.com"')

@@ -1,4 +1,4 @@
-"""Who is told when something is wrong with the node."""
+"""The [alerts] table: where the node sends notifications."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ SecretAddress = Annotated[SecretStr, _secret(fields.check_url)]
 
 
 class Alerts(Table):
-    """Who is told when something is wrong. In a cluster its first node's table counts."""
+    """Notification settings. A cluster uses the settings of its first node."""
 
     mail: tuple[Recipient, ...] | None = Field(
         None, description="E-mail addresses; default: `mailto`. An empty list for no mail"

@@ -1,6 +1,6 @@
-"""What the JSON Schema of the answer file allows at each place, in words.
+"""Look up and describe the values that a JSON Schema allows for each key.
 
-Messages take it from there, so that they, editors and the reference page say the same.
+Error messages use the schema, so that they agree with editors and the reference page.
 """
 
 from __future__ import annotations
@@ -17,13 +17,13 @@ Node = Mapping[str, Any]
 
 
 class Allowed:
-    """What the JSON Schema allows at each place."""
+    """An index of a JSON Schema by key path."""
 
     def __init__(self, schema: Node) -> None:
         self._schema = schema
 
     def at(self, path: KeyPath) -> tuple[Node, ...]:
-        """All alternatives for what stands at `path`; older spellings of keys are known."""
+        """Return the alternative schemas for `path`. Keys may be spelled in snake_case."""
         nodes = tuple(self._alternatives(self._schema))
         for step in path:
             nodes = tuple(
@@ -35,15 +35,15 @@ class Allowed:
         return nodes
 
     def keys(self, path: KeyPath) -> frozenset[str]:
-        """The keys that any table at `path` may have."""
+        """Return the keys that a table at `path` may have."""
         return frozenset(key for node in self.at(path) for key in node.get("properties", ()))
 
     def is_secret(self, path: KeyPath) -> bool:
-        """Whether a value at `path`, or anything below it, must not be shown."""
+        """Return whether the value at `path`, or any of its items, is a secret."""
         return any(self._holds_secret(node) for node in self.at(path))
 
     def meaning(self, path: KeyPath) -> str:
-        """The description of what stands at `path`, or nothing."""
+        """Return the description of the key at `path`, or an empty string."""
         return next((str(x["description"]) for x in self.at(path) if "description" in x), "")
 
     def _alternatives(self, node: Node) -> Iterator[Node]:
@@ -79,7 +79,7 @@ def _children(node: Node, step: str | int) -> Iterator[Node]:
 
 
 def describe(nodes: Sequence[Node]) -> str:
-    """What the alternatives allow, as a noun phrase; empty when they say nothing."""
+    """Describe the allowed values as a noun phrase. It is empty if the schemas set no type."""
     choices = choices_of(nodes)
     if len(choices) > SHOWN_CHOICES:
         return "one of the names that the schema lists"
@@ -89,7 +89,7 @@ def describe(nodes: Sequence[Node]) -> str:
 
 
 def choices_of(nodes: Sequence[Node]) -> list[object]:
-    """All values of the alternatives that allow certain values only."""
+    """Return all `enum` and `const` values of the schemas."""
     return [
         choice
         for node in nodes

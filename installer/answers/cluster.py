@@ -1,4 +1,4 @@
-"""The [cluster] and [stack] tables, all Slipway's."""
+"""The [cluster] and [stack] tables, which are extensions of the Proxmox format."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from installer.answers.table import Line, Table, WebAddress, conflict
 
 # Corosync's transport knet has links 0 to 7.
 MAXIMUM_LINKS = 8
-# The largest cluster that is planned for; a kit has a token for every node but the first.
+# The largest supported cluster. A kit has a join token for every node except the first.
 MAXIMUM_NODES = 32
 LINK_WORD = re.compile(LINK_NAME)
 
 
-def _place(value: str) -> str:
-    """An address, a network or a link's name. Raises PydanticCustomError."""
+def _normalize_link(value: str) -> str:
+    """Normalize an IP address, a network or an interface name. Raises PydanticCustomError."""
     if LINK_WORD.fullmatch(value) and len(value) <= LINK_NAME_LENGTH:
         return check_link_name(value)
     for parse in (parse_address, parse_subnet):
@@ -30,18 +30,18 @@ def _place(value: str) -> str:
     raise refuse('an address, a network or a link, like "192.0.2.1", "192.0.2.0/24" or "eno2"')
 
 
-Place = Annotated[str, AfterValidator(_place)]
+Place = Annotated[str, AfterValidator(_normalize_link)]
 
 
 class QuorumDevice(Table):
-    """A third party that votes where the members are evenly split (corosync-qnetd)."""
+    """Always rejected. Run `slipway cluster qdevice add` once the cluster has two members."""
 
     host: Host = Field(description="Address or name of the server")
     algorithm: Literal["ffsplit", "lms"] = Field("ffsplit", description="How it votes")
 
 
 class Cluster(Table):
-    """What the node does about a cluster."""
+    """The node's cluster membership."""
 
     mode: Literal["none", "create", "join"] = Field(
         "none", description="Stay alone, create a new cluster, or join one"
@@ -99,7 +99,7 @@ class Cluster(Table):
 
 
 class AptSource(Table):
-    """One source of packages, written to the node in deb822 form."""
+    """An APT source. Always rejected: add sources on the installed node."""
 
     name: Name = Field(description="Name of the file below /etc/apt/sources.list.d")
     types: tuple[Literal["deb", "deb-src"], ...] = Field(
@@ -116,7 +116,7 @@ class AptSource(Table):
 
 
 class Stack(Table):
-    """The software of the node."""
+    """The node's software stack. Any value other than the default is rejected."""
 
     profile: Name = Field(
         "kvm-ha", description="The stack on the installation medium, which has one"

@@ -1,4 +1,4 @@
-"""Addresses of answer servers that the network tells: DHCP options and DNS TXT records."""
+"""Discover answer servers through DHCP options and DNS TXT records."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ import dns.exception
 import dns.resolver
 from dns.rdtypes.txtbase import TXTBase
 
-# NetworkManager's names of the options 250 and 251. It does not ask for them: the server has to
-# send them unasked (dnsmasq: dhcp-option-force, Kea: always-send).
+# NetworkManager's names for options 250 and 251. It does not request them, so the DHCP server must
+# always send them (dnsmasq: dhcp-option-force, Kea: always-send).
 ADDRESS_OPTION, FINGERPRINT_OPTION = "private_250", "private_251"
 # NetworkManager shows private options as bytes: "68:74:74:70".
 BYTES = re.compile(r"[0-9a-fA-F]{2}(?::[0-9a-fA-F]{2})*")
-# The second is the Proxmox installer's, so that an existing record serves both.
+# The second name is that of the Proxmox installer, so that an existing record serves both.
 RECORDS = ("slipway-answer", "proxmox-auto-installer")
 FINGERPRINT_SUFFIX = "-cert-fingerprint"
 DNS_SECONDS = 10.0
@@ -23,14 +23,16 @@ DNS_SECONDS = 10.0
 
 @dataclass(frozen=True)
 class Hint:
-    """An address and, where the same source gives one, the fingerprint of its certificate."""
+    """The URL of an answer server, and its certificate fingerprint if the source has one."""
 
     url: str
     fingerprint: str = ""
 
 
 def parse_dhcp_options(nmcli: str) -> Hint | None:
-    """What `nmcli --terse --fields DHCP4 device show` says: the first lease with an address."""
+    """Return the first answer server in the output of `nmcli --terse --fields DHCP4 device
+    show`.
+    """
     for record in nmcli.strip().split("\n\n"):
         options: dict[str, str] = {}
         for line in record.splitlines():
@@ -49,27 +51,28 @@ def _decode(value: str) -> str:
 
 
 def look_up_records(resolver: dns.resolver.Resolver | None = None) -> Hint | None:
-    """Ask for the TXT records in each search domain, one after the other.
+    """Query the TXT records in each search domain. A failed query counts as a missing record.
 
-    resolver: default is the one that /etc/resolv.conf describes. What cannot be asked is not there.
+    Args:
+        resolver: The default is configured by /etc/resolv.conf.
     """
     try:
         resolver = resolver or dns.resolver.Resolver()
     except dns.exception.DNSException:
         return None
-    for name, domain in _names(resolver):
-        if url := _text(resolver, f"{name}.{domain}"):
-            return Hint(url, _text(resolver, f"{name}{FINGERPRINT_SUFFIX}.{domain}"))
+    for name, domain in _record_names(resolver):
+        if url := _query_txt(resolver, f"{name}.{domain}"):
+            return Hint(url, _query_txt(resolver, f"{name}{FINGERPRINT_SUFFIX}.{domain}"))
     return None
 
 
-def _names(resolver: dns.resolver.Resolver) -> Iterator[tuple[str, str]]:
+def _record_names(resolver: dns.resolver.Resolver) -> Iterator[tuple[str, str]]:
     for domain in resolver.search or [resolver.domain]:
         if domain.labels not in ((), (b"",)):
             yield from ((name, domain.to_text()) for name in RECORDS)
 
 
-def _text(resolver: dns.resolver.Resolver, name: str) -> str:
+def _query_txt(resolver: dns.resolver.Resolver, name: str) -> str:
     try:
         records = resolver.resolve(name, "TXT", lifetime=DNS_SECONDS)
     except dns.exception.DNSException:

@@ -1,7 +1,7 @@
-"""The [disk-setup] table: which disks carry the node, and how.
+"""The [disk-setup] table: which disks the node is installed on, and their layout.
 
-`disk-list`, `filter`, `filter-match` and the option tables are those of the Proxmox format;
-`select`, `data` and `lvm.raid` are Slipway's.
+`disk-list`, `filter`, `filter-match` and the option tables come from the Proxmox format. `select`,
+`data` and `lvm.raid` are extensions.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ SIZE = re.compile(r"(>=|<=|>|<|=)\s*(\d{1,6}(?:\.\d{1,6})?)\s*([KMGTP]i?)B?")
 
 @dataclass(frozen=True)
 class SizeCondition:
-    """A comparison with a disk's size: operator is one of >= <= > < =, size in bytes."""
+    """A comparison with a disk's size. The operator is one of >= <= > < =."""
 
     operator: str
     size_bytes: int
@@ -70,7 +70,7 @@ Sizes = Annotated[
 
 
 class DiskMatch(Table):
-    """Conditions on one disk. All that are given must hold; a list of globs holds if one does."""
+    """Conditions that a disk must all meet. A list of globs matches if any glob matches."""
 
     name: Lines | None = Field(None, description="Globs on the kernel name or a /dev path of it")
     serial: Lines | None = Field(None, description="Globs on the serial number")
@@ -107,7 +107,7 @@ class DiskMatch(Table):
 
 
 class DiskSelect(DiskMatch):
-    """Conditions that choose disks, how many of those that fit, and which of them first."""
+    """Conditions that select disks, with an optional count and sort order."""
 
     count: int | None = Field(
         None,
@@ -206,7 +206,7 @@ class BtrfsOptions(Table):
 
 
 class DiskLayout(Table):
-    """Disks and the options for what is made on them; `kind` says which options fit."""
+    """A selection of disks and the options for the storage that is created on them."""
 
     disk_list: tuple[Line, ...] | None = Field(
         None,
@@ -227,12 +227,12 @@ class DiskLayout(Table):
 
     @property
     def option_table(self) -> Literal["lvm", "zfs", "btrfs"]:
-        """The name of the one option table that fits."""
+        """The name of the option table that applies to this layout."""
         raise NotImplementedError
 
     @property
     def raid(self) -> ZfsRaid | BtrfsRaid | None:
-        """The level of redundancy; None is one disk."""
+        """The RAID level, or None for a single disk."""
         options = self.zfs or self.btrfs or self.lvm
         return options.raid if options else None
 
@@ -265,7 +265,7 @@ def _check_disk_list(names: tuple[str, ...], raid: str | None) -> None:
 
 
 class DataPool(DiskLayout):
-    """A `[[disk-setup.data]]` table: a pool for guests on further disks."""
+    """A `[[disk-setup.data]]` table: a storage pool for guests on additional disks."""
 
     name: Name = Field(description="Name of the pool, the volume group or the zpool")
     layout: Literal["lvm-thin", "zfs", "btrfs"] = Field(description="What the pool is made of")

@@ -1,4 +1,4 @@
-"""The words for each error that pydantic finds in an answer file."""
+"""Turn pydantic's validation errors into messages about the answer file."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from installer.answers.allowed import Allowed, choices_of, describe
 from installer.answers.positions import KeyPath
 from installer.answers.problems import Problem, shown, suggestion
 
-# More known keys than these are not listed after an unknown one.
+# An unknown-key error lists the valid keys only if there are at most this many.
 LISTED_KEYS = 20
 
 
 def explain(error: ErrorDetails, data: object, allowed: Allowed) -> Problem:
-    """Say where in `data` the error is, what was given and what is allowed instead."""
+    """Describe an error: its key in `data`, the given value, and the allowed values."""
     explainer = EXPLAINERS.get(error["type"], _explain_value)
     if error["loc"][-1:] == ("[key]",):
         explainer = _explain_name
@@ -24,7 +24,7 @@ def explain(error: ErrorDetails, data: object, allowed: Allowed) -> Problem:
 
 
 def locate(data: object, location: tuple[str | int, ...]) -> KeyPath:
-    """The path in `data` of pydantic's location, which also names the members of unions."""
+    """Convert pydantic's error location to a key path, dropping the names of union members."""
     path: KeyPath = ()
     for step in location:
         if isinstance(data, dict) and step in data:
@@ -56,7 +56,7 @@ def _missing(path: KeyPath, allowed: Allowed) -> Problem:
 def _explain_unknown_tag(error: ErrorDetails, data: object, allowed: Allowed) -> Problem:
     tag = error["ctx"]["discriminator"].strip("'")
     path = (*locate(data, error["loc"]), tag)
-    return _refused(path, error["ctx"]["tag"], allowed)
+    return _invalid_value(path, error["ctx"]["tag"], allowed)
 
 
 def _explain_unknown(error: ErrorDetails, data: object, allowed: Allowed) -> Problem:
@@ -83,7 +83,7 @@ def _explain_conflict(error: ErrorDetails, data: object, allowed: Allowed) -> Pr
 
 def _explain_refused(error: ErrorDetails, data: object, allowed: Allowed) -> Problem:
     path = locate(data, error["loc"])
-    return _refused(path, error["input"], allowed, str(error["ctx"]["allowed"]))
+    return _invalid_value(path, error["input"], allowed, str(error["ctx"]["allowed"]))
 
 
 def _explain_name(error: ErrorDetails, data: object, allowed: Allowed) -> Problem:
@@ -92,10 +92,10 @@ def _explain_name(error: ErrorDetails, data: object, allowed: Allowed) -> Proble
 
 def _explain_value(error: ErrorDetails, data: object, allowed: Allowed) -> Problem:
     path = locate(data, error["loc"])
-    return _refused(path, error["input"], allowed, describe(allowed.at(path)) or error["msg"])
+    return _invalid_value(path, error["input"], allowed, describe(allowed.at(path)) or error["msg"])
 
 
-def _refused(path: KeyPath, given: Any, allowed: Allowed, expected: str = "") -> Problem:
+def _invalid_value(path: KeyPath, given: Any, allowed: Allowed, expected: str = "") -> Problem:
     nodes = allowed.at(path)
     secret = allowed.is_secret(path)
     choices = [str(choice) for choice in choices_of(nodes)]

@@ -1,4 +1,4 @@
-"""Fetching an answer file over HTTP: who is told what, and which answers count."""
+"""Download an answer file from an HTTP server."""
 
 from __future__ import annotations
 
@@ -14,15 +14,16 @@ from installer.core.web import Patience, Reply, TryAgain, WebError, check_status
 
 HEADERS = {"Accept": "application/json, application/toml;q=0.5"}
 SUCCESS = (200, 201)
-# Servers of plain files know no POST: 405 by the standard, 501 from Python's http.server.
+# Static file servers do not support POST. The standard status is 405; Python's http.server sends
+# 501.
 NO_POST = (405, 501)
-# What a server says, with this status, to a machine whose node is to stay.
+# With this status and body, an answer server tells a host to keep its installed node.
 HAS_NODE = HTTPStatus.CONFLICT
 START_FROM_DISK = {"start": "disk"}
 
 
 class StartFromDisk(SlipwayError):
-    """There is no answer for this machine: it is to start the node that is on its disks."""
+    """The answer server told this host to boot the node that is installed on its disks."""
 
 
 def fetch(
@@ -31,9 +32,9 @@ def fetch(
     report: Callable[[str], None],
     patience: Patience = Patience(),
 ) -> tuple[bytes, Format]:
-    """Ask the server for the answer file of the machine that `identity` describes.
+    """Request the answer file for the host that `identity` describes.
 
-    Failures that may pass are retried, each with a line to `report`. Raises SourceError,
+    Transient failures are retried, and each is passed to `report`. Raises SourceError or
     StartFromDisk.
     """
 
@@ -41,7 +42,7 @@ def fetch(
         report(f"{place}: {reason}; trying again in {wait:.1f} s")
 
     try:
-        reply = persist(lambda: _ask(place, identity), retrying, patience)
+        reply = persist(lambda: _request_answer(place, identity), retrying, patience)
     except WebError as error:
         raise SourceError(error.message, where=str(place), hint=error.hint) from None
     if len(reply.content) > MAXIMUM_BYTES:
@@ -50,12 +51,12 @@ def fetch(
     return reply.content, "json" if reply.kind.startswith("application/json") else "toml"
 
 
-def _ask(place: Web, identity: Mapping[str, object]) -> Reply:
-    # Over plain HTTP the serial numbers would be told to everyone, and a pinned answer is the same
-    # for every machine anyway.
+def _request_answer(place: Web, identity: Mapping[str, object]) -> Reply:
+    # Plain HTTP would expose the serial numbers, and an answer file with a pinned digest is the
+    # same for every host anyway.
     if place.url.startswith("https:") or place.insecure:
         reply = request(place, "POST", MAXIMUM_BYTES, document=identity, headers=HEADERS)
-        if reply.status == HAS_NODE and _says(reply.content, START_FROM_DISK):
+        if reply.status == HAS_NODE and _has_json_fields(reply.content, START_FROM_DISK):
             raise StartFromDisk("this machine has a node, which is to start", where=str(place))
         if reply.status not in NO_POST:
             check_status(reply, place, SUCCESS)
@@ -65,10 +66,10 @@ def _ask(place: Web, identity: Mapping[str, object]) -> Reply:
     return reply
 
 
-def _says(content: bytes, words: Mapping[str, str]) -> bool:
-    """Whether a reply is JSON that has these fields."""
+def _has_json_fields(content: bytes, words: Mapping[str, str]) -> bool:
+    """Return whether the body is a JSON object with these fields and values."""
     try:
-        said = json.loads(content)
+        body = json.loads(content)
     except ValueError:
         return False
-    return isinstance(said, dict) and words.items() <= said.items()
+    return isinstance(body, dict) and words.items() <= body.items()

@@ -1,6 +1,7 @@
-"""What runs or is told besides the installation.
+"""The tables for the first-boot program and for webhooks.
 
-[first-boot] and [post-installation-webhook] are of the Proxmox format, [webhook] is Slipway's.
+[first-boot] and [post-installation-webhook] come from the Proxmox format. [webhook] is an
+extension.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ class FirstBoot(Table):
 
 
 class PostInstallationWebhook(Table):
-    """A POST that reports a finished installation."""
+    """A Proxmox-compatible webhook that reports a successful installation."""
 
     url: WebAddress = Field(description="Where to")
     cert_fingerprint: Fingerprint | None = Field(
@@ -52,7 +53,7 @@ class PostInstallationWebhook(Table):
 
 
 class Webhook(Table):
-    """POSTs when an installation starts, has succeeded, or has failed."""
+    """A webhook that reports the start, success or failure of an installation."""
 
     url: WebAddress = Field(description="Where to")
     cert_fingerprint: Fingerprint | None = Field(

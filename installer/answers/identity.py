@@ -1,6 +1,6 @@
-"""Who this machine is: the document that an answer server gets to choose an answer by.
+"""The description of this host that an answer server uses to select an answer file.
 
-The fields up to network_interfaces are those of the Proxmox installer's request, version 1.0.
+The fields up to network_interfaces match the Proxmox installer's request, version 1.0.
 """
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from __future__ import annotations
 from agent import __version__
 from installer.inventory.model import Inventory
 
-# The document's names for the files of /sys/class/dmi/id.
+# Maps each field of the request to its file in /sys/class/dmi/id.
 DMI_FILES = {
     "system": {
         "serial": "product_serial",
@@ -30,7 +30,7 @@ DMI_FILES = {
 
 
 def identity(inventory: Inventory) -> dict[str, object]:
-    """The document for this machine. Sizes are in bytes, memory in MiB."""
+    """Build the request body for this host. Disk sizes are in bytes, and memory is in MiB."""
     return {
         "$schema": {"version": "1.0"},
         "product": {"fullname": "Slipway", "product": "slipway", "enable_btrfs": True},

@@ -1,4 +1,4 @@
-"""Links of the node in [network]: which NIC, bonds, VLANs, bridges."""
+"""The interface tables of [network]: NIC matches, bonds, VLANs and bridges."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from pydantic import (
     Field,
     StrictBool,
     Tag,
+    WithJsonSchema,
     field_validator,
     model_validator,
 )
@@ -27,7 +28,7 @@ from installer.answers.addresses import (
 )
 from installer.answers.table import Table, conflict
 
-# More links or routes than this are a mistake, or an attempt to keep the planner busy.
+# More interfaces or routes than this are a mistake, or an attempt to overload the planner.
 MOST = 256
 # VLAN 1 is the untagged VLAN of a bridge's ports.
 TAGGED_VLANS = range(2, 4095)
@@ -45,7 +46,7 @@ BondMode = Literal[
     "balance-alb",
 ]
 HashPolicy = Literal["layer2", "layer2+3", "layer3+4", "encap2+3", "encap3+4", "vlan+srcmac"]
-# The bonding options that only some modes know (kernel: Documentation/networking/bonding.rst).
+# Bonding options that only some modes support (kernel: Documentation/networking/bonding.rst).
 BOND_OPTION_MODES: dict[str, tuple[BondMode, ...]] = {
     "lacp_rate": ("802.3ad",),
     "ad_select": ("802.3ad",),
@@ -56,7 +57,7 @@ BOND_OPTION_MODES: dict[str, tuple[BondMode, ...]] = {
 
 
 class InterfaceMatch(Table):
-    """Chooses NICs by what they are. Values are globs; a NIC must match all that are given."""
+    """Selects NICs by their attributes. Values are globs, and a NIC must match all of them."""
 
     name: Pattern | None = Field(None, description="Name, pinned or as the kernel has it")
     mac: Pattern | None = Field(None, description="Hardware address, upper or lower case")
@@ -83,7 +84,7 @@ def _kind_of_choice(value: object) -> str:
     return "match" if isinstance(value, (dict, InterfaceMatch)) else "name"
 
 
-# A link by its name, or NICs by what they are.
+# Either an interface name or a table that matches NICs by their attributes.
 LinkChoice = Annotated[
     Annotated[LinkName, Tag("name")] | Annotated[InterfaceMatch, Tag("match")],
     Discriminator(_kind_of_choice),
@@ -112,7 +113,7 @@ Routes = Annotated[tuple[Route, ...], Field(max_length=MOST)]
 
 
 class Link(Table):
-    """What every link of the node can have besides the management address."""
+    """The keys that bonds, VLANs and bridges have in common."""
 
     name: LinkName = Field(description="Name of the link on the node")
     cidr: HostInterfaces = Field((), description="Addresses with prefix length")
@@ -127,7 +128,7 @@ class Link(Table):
 
 
 class Bond(Link):
-    """Several NICs as one link. Times are in milliseconds."""
+    """A bond of several NICs. Times are in milliseconds."""
 
     mode: BondMode = Field(description="How the NICs share the work")
     interfaces: tuple[LinkChoice, ...] = Field(
@@ -175,14 +176,14 @@ class Bond(Link):
 
 
 class Vlan(Link):
-    """A tagged network on another link."""
+    """A tagged VLAN interface."""
 
     id: VlanId = Field(description="VLAN tag")
     interface: LinkName = Field(description="NIC, bond or bridge that carries it")
 
 
 def vlan_ids(text: str) -> frozenset[int]:
-    """The VLAN IDs in a list such as "10,20-29". Spaces separate too, as in `bridge-vids`."""
+    """Parse a VLAN list such as "10,20-29". Spaces also separate entries, as in `bridge-vids`."""
     ids: set[int] = set()
     for word in text.replace(",", " ").split() or [""]:
         found = VLAN_RANGE.fullmatch(word)
@@ -194,7 +195,7 @@ def vlan_ids(text: str) -> frozenset[int]:
 
 
 def _join_vlans(value: object) -> object:
-    """One text for a single ID, or for an array of IDs and ranges."""
+    """Convert a single ID, or an array of IDs and ranges, to a comma-separated string."""
     items = value if isinstance(value, (list, tuple)) else [value]
     return ",".join(map(str, items)) if all(type(x) in (int, str) for x in items) else value
 
@@ -204,16 +205,18 @@ def _check_vlans(text: str) -> str:
     return text
 
 
+_VLAN_FORMS = [{"type": "string", "maxLength": 4096}, {"type": "integer"}]
 VlanList = Annotated[
     str,
     Field(max_length=4096),
-    BeforeValidator(_join_vlans, json_schema_input_type=str | int | list[str | int]),
+    BeforeValidator(_join_vlans),
     AfterValidator(_check_vlans),
+    WithJsonSchema({"anyOf": [*_VLAN_FORMS, {"type": "array", "items": {"anyOf": _VLAN_FORMS}}]}),
 ]
 
 
 class Bridge(Link):
-    """A switch in the node that guests are connected to. It may have no ports."""
+    """A bridge that guests connect to. Ports are optional."""
 
     kind: Literal["linux", "openvswitch"] = Field(
         "linux",

@@ -1,4 +1,4 @@
-"""Reading an answer file: bytes in, a checked `Answer` or all that is wrong with it out."""
+"""Load an answer file: return a validated `Answer`, or report all of its errors."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ from installer.answers.schema import Answer, json_schema
 from installer.answers.spelling import respell
 from installer.answers.system import SSH_KEY
 
-# A file of nonsense can have some hundred thousand errors, and explaining one takes a while.
+# An invalid file can have hundreds of thousands of errors, and explaining each one is slow.
 MAXIMUM_EXPLAINED = 1000
 
 
 @dataclass(frozen=True)
 class Loaded:
-    """A valid answer, and what its author should know nevertheless."""
+    """A valid answer file and the warnings about it."""
 
     answer: Answer
     warnings: tuple[str, ...]
@@ -42,9 +42,10 @@ def read_answer(path: Path) -> bytes:
 
 
 def load_answer(text: bytes, name: str, format: Format = "toml") -> Loaded:
-    """Parse and check an answer file; `name` stands for it in messages.
+    """Parse and validate an answer file. `name` identifies the file in messages.
 
-    Raises AnswerError with all that is wrong.
+    Raises:
+        AnswerError: The file is invalid. The error lists all problems.
     """
     document = parse(text, name, format)
     allowed = allowed_in_answers()
@@ -57,20 +58,20 @@ def load_answer(text: bytes, name: str, format: Format = "toml") -> Loaded:
     if surplus := [Problem(path, "is not a known key") for path, key in spellings if not key]:
         raise document.error(surplus)
     warnings = [Problem(path, f"is the older spelling of {key}") for path, key in spellings]
-    return Loaded(answer, tuple(document.lines([*warnings, *_remarks(answer)])))
+    return Loaded(answer, tuple(document.lines([*warnings, *_collect_warnings(answer)])))
 
 
 @cache
 def allowed_in_answers() -> Allowed:
-    """What the schema of the answer file allows at each place."""
+    """Return the index of the answer file's JSON Schema."""
     return Allowed(json_schema())
 
 
 def explain_all(error: ValidationError, document: Document, allowed: Allowed) -> AnswerError:
-    """All that a model, described by `allowed`, finds wrong with a document."""
-    errors = _without_consequences(error.errors(include_url=False))
+    """Convert a validation error to an AnswerError. `allowed` is the model's schema index."""
+    errors = _drop_follow_up_errors(error.errors(include_url=False))
     errors.sort(key=lambda e: document.positions.offset(locate(document.data, e["loc"])))
-    # Members of a union may each say the same.
+    # Several members of a union may report the same problem.
     problems = dict.fromkeys(
         explain(details, document.data, allowed) for details in errors[:MAXIMUM_EXPLAINED]
     )
@@ -78,8 +79,8 @@ def explain_all(error: ValidationError, document: Document, allowed: Allowed) ->
     return document.error(list(problems), total)
 
 
-def _without_consequences(errors: list[ErrorDetails]) -> list[ErrorDetails]:
-    """Without the errors of lists that are too short only because their items are wrong."""
+def _drop_follow_up_errors(errors: list[ErrorDetails]) -> list[ErrorDetails]:
+    """Drop the errors of lists that are too short only because their items are invalid."""
     parents = {error["loc"][:depth] for error in errors for depth in range(len(error["loc"]))}
     return [e for e in errors if e["type"] != "too_short" or e["loc"] not in parents]
 
@@ -87,9 +88,10 @@ def _without_consequences(errors: list[ErrorDetails]) -> list[ErrorDetails]:
 def _other_spellings(
     data: object, allowed: Allowed, path: KeyPath = ()
 ) -> Iterator[tuple[KeyPath, str]]:
-    """The keys that are spelled as the models' attributes are, and how they should be.
+    """Yield each key that is spelled like a model attribute, and its correct spelling.
 
-    That is the older snake_case of the Proxmox format, or nothing: global_ was never a key.
+    Such a key is normally the Proxmox format's older snake_case. Otherwise the correct spelling is
+    empty: global_ was never a key.
     """
     if isinstance(data, list):
         for number, item in enumerate(data):
@@ -103,7 +105,7 @@ def _other_spellings(
             yield from _other_spellings(value, allowed, (*path, key))
 
 
-def _remarks(answer: Answer) -> Iterator[Problem]:
+def _collect_warnings(answer: Answer) -> Iterator[Problem]:
     if answer.global_.subscription_key is not None:
         yield Problem(("global", "subscription-key"), "is not used: there are no subscriptions")
     for number, key in enumerate(answer.global_.root_ssh_keys):

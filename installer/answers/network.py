@@ -1,7 +1,7 @@
-"""The [network] table of the answer file, and the node's name as far as the network gives it.
+"""The [network] table, and the setting that takes the node's FQDN from DHCP.
 
-The peer's keys are `source`, `cidr`, `dns`, `gateway`, `filter` and `interface-name-pinning`;
-they mean what they mean there. The rest is ours.
+`source`, `cidr`, `dns`, `gateway`, `filter` and `interface-name-pinning` have the same meaning as
+in the Proxmox format. The other keys are extensions.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from installer.answers.addresses import (
 from installer.answers.links import MOST, Bond, Bridge, Link, LinkChoice, Pattern, Routes, Vlan
 from installer.answers.table import Table, conflict
 
-# What the management address is on unless the answer file says otherwise.
+# The default interface for the management address.
 MANAGEMENT_BRIDGE = "vmbr0"
 
 
@@ -46,7 +46,7 @@ Gateways = Annotated[HostAddresses, AfterValidator(_one_for_each_version)]
 
 
 class FqdnFromDhcp(Table):
-    """The host name of the lease (option 12). `domain` wins over the lease's domain."""
+    """Use the host name of the DHCP lease (option 12). `domain` overrides the lease's domain."""
 
     source: Literal["from-dhcp"] = Field(description="Where the host name comes from")
     domain: Domain | Literal[""] = Field(
@@ -55,7 +55,7 @@ class FqdnFromDhcp(Table):
 
 
 class InterfaceNamePinning(Table):
-    """Names of NICs by hardware address. NICs that are not in the mapping become nic0, nic1 …"""
+    """Fixed NIC names by MAC address. NICs that are not in the mapping become nic0, nic1 …"""
 
     enabled: StrictBool = Field(description="Pin the names of all NICs")
     mapping: dict[MacAddress, Annotated[LinkName, AfterValidator(_at_least_two)]] = Field(
@@ -72,7 +72,7 @@ class InterfaceNamePinning(Table):
 
 
 class NetworkTable(Table):
-    """What all sources of addresses have in common."""
+    """The keys of [network] that apply to every address source."""
 
     filter: dict[str, Pattern] | None = Field(
         None,
@@ -104,7 +104,7 @@ class NetworkTable(Table):
 
     @property
     def links(self) -> tuple[Link, ...]:
-        """Every link that the answer file makes, in its order."""
+        """All bonds, VLANs and bridges that the answer file defines."""
         return (*self.bonds, *self.vlans, *self.bridges)
 
     @model_validator(mode="after")
@@ -128,7 +128,7 @@ class NetworkTable(Table):
 
 
 class NetworkFromDhcp(NetworkTable):
-    """The lease that the installer got, written as static configuration."""
+    """Write the installer's DHCP lease to the node as a static configuration."""
 
     source: Literal["from-dhcp"] = Field(description="Where the addresses come from")
 
@@ -150,7 +150,7 @@ class NetworkFromAnswer(NetworkTable):
 
 
 class NetworkDhcp(NetworkTable):
-    """Stay dynamic: DHCP for IPv4, and for IPv6 what the router advertises."""
+    """Use DHCP for IPv4 and router advertisements for IPv6 on the installed node."""
 
     source: Literal["dhcp"] = Field(description="Where the addresses come from")
     cidr: HostInterfaces = Field(

@@ -1,4 +1,4 @@
-"""From the bytes of an answer file to its data, within limits of size, depth and time."""
+"""Parse the bytes of an answer file, with limits on size, nesting depth and time."""
 
 from __future__ import annotations
 
@@ -24,20 +24,20 @@ from installer.answers.problems import SHOWN_PROBLEMS, AnswerError, Problem, key
 MAXIMUM_BYTES = 1 << 20
 # Real files have 6 levels.
 MAXIMUM_DEPTH = 32
-# tomllib needs minutes for one key of many thousand parts, so these never reach it. No text that
-# is not a key looks like this.
+# tomllib takes minutes to parse a key with thousands of parts, so such keys are rejected first.
+# Only a key can match this pattern in practice.
 MAXIMUM_PARTS = 100
 LONG_KEY = re.compile(
     r"(?<![A-Za-z0-9_-])(?:(?:[A-Za-z0-9_-]++|\"[^\"\n]*+\"|'[^'\n]*+')[ \t]*+\.[ \t]*+)"
     f"{{{MAXIMUM_PARTS}}}"
 )
 TOO_DEEP = f"tables and lists are nested more than {MAXIMUM_DEPTH} levels deep"
-# TOML's and JSON's readers take longer ones than any program after them.
+# The TOML and JSON parsers accept larger integers than the programs that use the values.
 MAXIMUM_INTEGER = 2**63 - 1
-# Tabs and line ends may stand in keys and scripts; nothing here needs another one of these.
+# SSH keys and scripts may contain tabs and line breaks. No value needs other control characters.
 CONTROL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f\ud800-\udfff]")
-# Spaces, dashes, quotes and characters without width: what word processors and chats put in the
-# place of plain ones.
+# Unicode categories of the spaces, dashes, quotes and zero-width characters that word processors
+# and chat programs substitute for ASCII.
 LOOKALIKES = ("Zs", "Pd", "Pi", "Pf", "Ps", "Cf")
 PLAIN = " -([{"
 TOML_PLACE = re.compile(r" \(at (?:line (\d+), column (\d+)|end of document)\)$")
@@ -45,27 +45,27 @@ TOML_PLACE = re.compile(r" \(at (?:line (\d+), column (\d+)|end of document)\)$"
 
 @dataclass(frozen=True)
 class Document:
-    """A parsed answer file, still unchecked."""
+    """A parsed answer file that has not been validated yet."""
 
     name: str
     data: Any
     positions: Positions
 
     def error(self, problems: Sequence[Problem], total: int = 0) -> AnswerError:
-        """The error that tells these problems. total: how many there are, if not these alone."""
+        """Build an error for these problems. `total` is the full count if the list is truncated."""
         return AnswerError(self.name, self.lines(problems), total or len(problems), problems)
 
     def lines(self, problems: Sequence[Problem]) -> list[str]:
-        """One line for each problem, in their order in the file; long lists are cut."""
-        told = []
+        """Format one line per problem, in file order. Long lists are truncated."""
+        formatted = []
         ordered = sorted(problems, key=lambda problem: self.positions.offset(problem.path))
         for problem in ordered[:SHOWN_PROBLEMS]:
             place = line_and_column(self.positions.text, self.positions.offset(problem.path))
             key = key_text(problem.path)
-            told.append(
+            formatted.append(
                 _line(self.name, place, f"{key}: {problem.message}" if key else problem.message)
             )
-        return told
+        return formatted
 
 
 def _line(name: str, place: tuple[int, int], message: str) -> str:
@@ -78,7 +78,7 @@ def too_large(name: str, limit: int = MAXIMUM_BYTES) -> AnswerError:
 
 
 def parse(content: bytes, name: str, format: Format, limit: int = MAXIMUM_BYTES) -> Document:
-    """Parse TOML or JSON. Raises AnswerError for what is not, and for what is beyond limits."""
+    """Parse TOML or JSON. Raises AnswerError for invalid syntax or an exceeded limit."""
     if len(content) > limit:
         raise too_large(name, limit)
     text = _decode(content, name)
@@ -96,7 +96,8 @@ def parse(content: bytes, name: str, format: Format, limit: int = MAXIMUM_BYTES)
 
 def _decode(content: bytes, name: str) -> str:
     try:
-        # Some systems save "ü" as two characters, and keyboards type one: a password would differ.
+        # Some systems save "ü" as two code points, while a keyboard types one. Without
+        # normalization, a password would not match.
         return unicodedata.normalize("NFC", plain_text(content))
     except UnicodeDecodeError as error:
         before = content[: error.start].decode("utf-8-sig", errors="replace")
@@ -115,17 +116,17 @@ def _parse_toml(text: str, name: str) -> object:
     except RecursionError:
         raise AnswerError(name, [_line(name, (1, 1), TOO_DEEP)], 1) from None
     except ValueError as error:
-        said = str(error)
-        found = TOML_PLACE.search(said)
+        reason = str(error)
+        found = TOML_PLACE.search(reason)
         place = line_and_column(text, len(text))
         if found and found[1]:
             place = int(found[1]), int(found[2])
-        message = f"not valid TOML: {TOML_PLACE.sub('', said)}{_cause(text, place[0])}"
+        message = f"not valid TOML: {TOML_PLACE.sub('', reason)}{_syntax_hint(text, place[0])}"
         raise AnswerError(name, [_line(name, place, message)], 1) from None
 
 
-def _cause(text: str, line: int) -> str:
-    """What a person cannot see, or would not suspect, on a line that is no TOML."""
+def _syntax_hint(text: str, line: int) -> str:
+    """Point out a Markdown fence or a lookalike character on a line with a syntax error."""
     content = text.split("\n")[line - 1]
     if content.lstrip().startswith("```"):
         return '; "```" belongs to the page that this was copied from: remove these lines'
@@ -159,7 +160,7 @@ def _values(value: object) -> Sequence[object]:
 
 
 def _check_values(data: object) -> Iterator[Problem]:
-    """What TOML or JSON may hold, and no key of an answer file can."""
+    """Yield the values that are valid TOML or JSON but that no answer file key accepts."""
     waiting: list[tuple[KeyPath, object]] = [((), data)]
     while waiting:
         path, value = waiting.pop()

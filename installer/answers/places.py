@@ -1,5 +1,6 @@
-"""Where an answer file may be, in which order: decided from the kernel's command line, and from
-what the ISO was prepared for.
+"""Decide where to search for the answer file, and in which order.
+
+The kernel command line and the settings of a prepared ISO image determine the locations.
 """
 
 from __future__ import annotations
@@ -31,14 +32,15 @@ PARAMETERS = (
 
 
 class SourceError(SlipwayError):
-    """A place that should have an answer file does not deliver it."""
+    """The answer file could not be loaded from a location that should provide it."""
 
 
 @dataclass(frozen=True)
 class Request:
-    """What the kernel's command line says about the answer file, by the parameters' names.
+    """The slipway.answer* parameters of the kernel command line.
 
-    The digests are lower-case hexadecimal, or empty. sha256 holds for any answer file.
+    The digests are lower-case hexadecimal, or empty. `sha256` applies to an answer file from any
+    location.
     """
 
     url: str = ""
@@ -51,7 +53,7 @@ class Request:
 
 
 class Preparation(BaseModel):
-    """Where the ISO was prepared to look. The fingerprint and the token belong to the url."""
+    """The answer location stored in a prepared ISO. `fingerprint` and `token` apply to `url`."""
 
     model_config = ConfigDict(frozen=True, extra="forbid", hide_input_in_errors=True)
     url: str = ""
@@ -62,7 +64,7 @@ class Preparation(BaseModel):
 
 @dataclass(frozen=True)
 class Web(Server):
-    """An answer server. insecure: plain HTTP is fine for what it is told and what it answers."""
+    """An answer server. `insecure` allows plain HTTP for both the request and the response."""
 
     fingerprint_key: str = f"{PREFIX}-fingerprint"
     insecure: bool = False
@@ -70,7 +72,7 @@ class Web(Server):
 
 @dataclass(frozen=True)
 class LocalFile:
-    """A file of the live system. Only a `required` one must be there."""
+    """A file in the live system. A missing file is an error only if it is `required`."""
 
     path: Path
     required: bool = False
@@ -91,7 +93,7 @@ class Volume:
 
 @dataclass(frozen=True)
 class Dhcp:
-    """The options 250 (address) and 251 (fingerprint) of a DHCP lease."""
+    """Discovery through DHCP options 250 (URL) and 251 (fingerprint)."""
 
     def __str__(self) -> str:
         return "DHCP option 250"
@@ -99,7 +101,7 @@ class Dhcp:
 
 @dataclass(frozen=True)
 class Dns:
-    """TXT records in the machine's search domains."""
+    """Discovery through TXT records in the host's search domains."""
 
     def __str__(self) -> str:
         return "DNS TXT records"
@@ -109,9 +111,10 @@ Place = Web | LocalFile | Volume | Dhcp | Dns
 
 
 def parse_command_line(text: str) -> Request:
-    """Read the parameters slipway.answer and slipway.answer-*; the last of each counts.
+    """Parse the slipway.answer* parameters. The last occurrence of each takes effect.
 
-    Raises SourceError for one that is not known and for what is not a digest.
+    Raises:
+        SourceError: A parameter is unknown, or a digest is malformed.
     """
     given: dict[str, str] = {}
     for word in text.replace('"', "").split():
@@ -136,11 +139,13 @@ def parse_command_line(text: str) -> Request:
 
 
 def places(request: Request, prepared: Preparation = Preparation()) -> tuple[Place, ...]:
-    """The places to look at, in this order; the first that has an answer file is used.
+    """Return the locations in search order. The first that has an answer file is used.
 
-    An address on the command line is the only place; after it counts the one that the ISO was
-    prepared with, unless the command line names a volume that is there. Raises SourceError when
-    an address cannot be one.
+    A URL on the kernel command line is the only location. Otherwise the URL of a prepared ISO is
+    used, unless the command line names a volume that exists.
+
+    Raises:
+        SourceError: A URL is invalid.
     """
     if request.url.startswith("file://"):
         path = Path(unquote(request.url.removeprefix("file://")))
@@ -156,10 +161,10 @@ def places(request: Request, prepared: Preparation = Preparation()) -> tuple[Pla
 
 
 def web_place(url: str, request: Request, fingerprint: str, token: SecretStr | None = None) -> Web:
-    """The HTTP server with this address, if the request allows to trust it.
+    """Return the answer server at this URL, if the boot parameters allow trusting it.
 
-    The digest and the opt-in to plain HTTP come from the request, whoever named the address; a
-    token only goes where the person who gave it said. Raises SourceError.
+    The digest and the permission for plain HTTP always come from the boot parameters, wherever the
+    URL came from. A token is only sent to the URL that it was configured for. Raises SourceError.
     """
     if not _is_web_address(url):
         raise SourceError(
@@ -175,7 +180,7 @@ def web_place(url: str, request: Request, fingerprint: str, token: SecretStr | N
         insecure=request.insecure,
     )
     if urlsplit(url).scheme == "http":
-        _check_plain(place, pinned=bool(request.sha256))
+        _check_plain_http(place, pinned=bool(request.sha256))
     return place
 
 
@@ -188,7 +193,7 @@ def _is_web_address(url: str) -> bool:
     return whole and "@" not in parts.netloc and re.fullmatch(r"[!-~]+", url) is not None
 
 
-def _check_plain(place: Web, pinned: bool) -> None:
+def _check_plain_http(place: Web, pinned: bool) -> None:
     if place.fingerprint:
         raise SourceError("a fingerprint needs https", where=str(place))
     if place.token and not place.insecure:

@@ -1,11 +1,11 @@
-"""Text as Windows, editors and chats save it, as plain text."""
+"""Normalize the encodings and line endings that Windows and other editors produce."""
 
 from __future__ import annotations
 
 import codecs
 import re
 
-# The longer marks first: that of UTF-32 begins with that of UTF-16.
+# The UTF-32 marks come first, because one of them begins with a UTF-16 mark.
 MARKS = {
     codecs.BOM_UTF32_LE: "utf-32",
     codecs.BOM_UTF32_BE: "utf-32",
@@ -15,7 +15,7 @@ MARKS = {
 
 
 def plain_text(content: bytes) -> str:
-    """The text of a file in UTF-8 or with a byte-order mark, with the line ends of Unix.
+    """Decode UTF-8, or the encoding of a byte-order mark, and convert line endings to LF.
 
     Raises UnicodeDecodeError.
     """
@@ -24,9 +24,9 @@ def plain_text(content: bytes) -> str:
 
 
 def plain_script(content: bytes) -> bytes:
-    """A script that Linux can start; what is none is given back as it is.
+    """Normalize a script so that Linux can run it. Other content is returned unchanged.
 
-    The kernel wants "#!" as the first bytes, and takes a carriage return for a part of the
+    The kernel requires "#!" as the first bytes, and treats a carriage return as part of the
     interpreter's name.
     """
     first = content.removeprefix(codecs.BOM_UTF8).split(b"\n", 1)[0]
@@ -35,6 +35,6 @@ def plain_script(content: bytes) -> bytes:
     try:
         text = plain_text(content)
     except UnicodeDecodeError:
-        # Some letters of an older code page: its line ends can be mended all the same.
+        # The script uses a legacy code page. Its line endings can still be converted.
         return content.replace(b"\r\n", b"\n") if first.startswith(b"#!") else content
     return text.encode() if text.startswith("#!") else content

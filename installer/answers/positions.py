@@ -1,8 +1,7 @@
-"""Where in an answer file each key and each list item stands.
+"""Find the position of each key and list item in an answer file.
 
-No parser in Debian gives the positions of valid keys (tomllib and json give none, tomlkit keeps
-none), so this one finds them in text that tomllib or json has already accepted. It relies on
-that: it decides nothing about what is valid.
+No parser in Debian reports the positions of valid keys (tomllib, json and tomlkit do not). This
+scanner validates nothing: it relies on tomllib or json having accepted the text.
 """
 
 from __future__ import annotations
@@ -35,14 +34,19 @@ SCALAR = re.compile(r"[^,\]}#\n]+")
 
 @dataclass(frozen=True)
 class Positions:
-    """places: the offset of each key or item; repeated: keys given twice (in JSON only)."""
+    """The positions of all keys and list items in a text.
+
+    Attributes:
+        places: The character offset of each key or item.
+        repeated: Duplicate keys, which only JSON allows.
+    """
 
     text: str
     places: dict[KeyPath, int]
     repeated: tuple[KeyPath, ...]
 
     def offset(self, path: KeyPath) -> int:
-        """Where what is at `path` starts, or else what contains it."""
+        """Return the offset of `path`, or of its closest ancestor that is in the file."""
         while path and path not in self.places:
             path = path[:-1]
         return self.places.get(path, 0)
@@ -72,7 +76,7 @@ class _Scanner:
         self.offset = 0
         self.places: dict[KeyPath, int] = {}
         self.repeated: list[KeyPath] = []
-        # How many [[tables]] of each name there are so far.
+        # The number of [[tables]] seen so far, by name.
         self.counts: dict[KeyPath, int] = {}
 
     def scan(self, format: Format) -> Positions:
@@ -108,7 +112,7 @@ class _Scanner:
         return self.inside(path, start)
 
     def inside(self, path: KeyPath, start: int) -> KeyPath:
-        """Note a table; for a list of tables, its newest."""
+        """Record a table's position and return its path; for an array of tables, the last one's."""
         self.places.setdefault(path, start)
         if path in self.counts:
             path = (*path, self.counts[path] - 1)

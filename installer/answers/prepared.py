@@ -1,7 +1,7 @@
-"""What `image prepare` puts on an ISO, and what the installer reads of it.
+"""The files that `slipway prepare` adds to an ISO image, and how the installer reads them.
 
-The folder /slipway of the ISO holds some of: an answer file, where to get one, and a program for
-the node's first boot.
+The directory /slipway of the ISO may hold an answer file, the location of one, and a first-boot
+program.
 """
 
 from __future__ import annotations
@@ -16,12 +16,12 @@ FOLDER = MEDIUM.parent
 SOURCE = FOLDER / "source.toml"
 FIRST_BOOT = FOLDER / "first-boot"
 MAXIMUM_PROGRAM_BYTES = 1 << 20
-# A script, or an ELF program; systemd starts nothing else.
+# systemd can only run scripts and ELF binaries.
 PROGRAM_STARTS = (b"#!", b"\x7fELF")
 
 
 def load(path: Path = SOURCE) -> Preparation:
-    """Where the ISO was prepared to look; without the file, nowhere. Raises SourceError."""
+    """Read the prepared answer location, which is empty without the file. Raises SourceError."""
     try:
         return parse(path.read_bytes(), str(path)) if path.exists() else Preparation()
     except OSError as error:
@@ -29,7 +29,7 @@ def load(path: Path = SOURCE) -> Preparation:
 
 
 def parse(content: bytes, name: str) -> Preparation:
-    """Read the content of source.toml; name stands for it in messages. Raises SourceError."""
+    """Parse source.toml. `name` identifies the file in messages. Raises SourceError."""
     try:
         return Preparation.model_validate(tomllib.loads(content.decode()))
     except ValueError:
@@ -47,9 +47,9 @@ def program_too_large(where: str) -> SlipwayError:
 
 
 def check_program(content: bytes, where: str) -> None:
-    """Raises SlipwayError when this cannot be a program for the first boot.
+    """Raise SlipwayError if the content cannot be a first-boot program.
 
-    Scripts have to be plain already (installer.answers.plain_text).
+    Scripts must already be normalized with `installer.answers.plain_text.plain_script`.
     """
     if len(content) > MAXIMUM_PROGRAM_BYTES:
         raise program_too_large(where)

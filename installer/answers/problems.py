@@ -1,4 +1,4 @@
-"""What is wrong with an answer file: a place, and words that complete "key: …"."""
+"""Problems in an answer file, each with a key path and a message that follows "key: "."""
 
 from __future__ import annotations
 
@@ -12,24 +12,26 @@ from agent.core.errors import SlipwayError
 from installer.answers.allowed import Node
 from installer.answers.positions import KeyPath
 
-# No message shows more of a value than this many characters.
+# Messages truncate values to this many characters.
 SHOWN_CHARACTERS = 60
-# So many errors are shown; the rest is counted.
+# Errors beyond this number are only counted.
 SHOWN_PROBLEMS = 40
 
 
 @dataclass(frozen=True)
 class Problem:
-    """One thing that is wrong at a place in the data."""
+    """One problem at a key of the document."""
 
     path: KeyPath
     message: str
 
 
 class AnswerError(SlipwayError):
-    """The answer file cannot be used. `lines` tells each error with its place.
+    """The answer file is invalid.
 
-    problems: the same as data, where the file could be parsed.
+    Attributes:
+        lines: One line per error, with its position.
+        problems: The same errors as data, if the file could be parsed.
     """
 
     def __init__(
@@ -47,7 +49,7 @@ class AnswerError(SlipwayError):
 
 
 def key_text(path: KeyPath) -> str:
-    """A path as it is written: disk-setup.data[0].name."""
+    """Format a key path, such as disk-setup.data[0].name."""
     text = ""
     for step in path:
         text += f"[{step}]" if isinstance(step, int) else f".{_quoted(step)}"
@@ -64,7 +66,7 @@ def _shorten(text: str) -> str:
 
 
 def shown(value: object, nodes: Sequence[Node], secret: bool) -> str:
-    """What was given, as far as it may be shown."""
+    """Format a value for an error message, hiding secrets."""
     if isinstance(value, dict):
         return "a table"
     if isinstance(value, (list, tuple)):
@@ -73,12 +75,12 @@ def shown(value: object, nodes: Sequence[Node], secret: bool) -> str:
     if secret:
         return "a hidden value"
     if isinstance(value, str) and kinds <= {"object", "array"}:
-        # Perhaps a secret in the wrong place.
+        # The string may be a secret under the wrong key.
         return "a string"
     return _shorten(re.sub(r"(?<=//)\S*@", "***@", json.dumps(value, ensure_ascii=False)))
 
 
 def suggestion(word: object, choices: Collection[str]) -> str:
-    """A "did you mean" for a word that is nearly one of the choices, or nothing."""
+    """Return a "did you mean" hint if the word is close to a choice, else an empty string."""
     close = get_close_matches(str(word)[:SHOWN_CHARACTERS], sorted(choices), n=1, cutoff=0.6)
     return f'; did you mean "{close[0]}"?' if close else ""

@@ -13,9 +13,10 @@ HEADER = "| key | value | default | meaning |\n|---|---|---|---|"
 
 
 def reference_tables(schema: Node | None = None) -> str:
-    """Markdown: for each table a heading and a row for each key.
+    """Render a Markdown section for each table, with a row for each key.
 
-    schema: of the file; default: the answer file's.
+    Args:
+        schema: The JSON Schema to document. The default is that of the answer file.
     """
     allowed = Allowed(schema or json_schema())
     return "\n\n".join(_sections(allowed, (), set()))
@@ -58,19 +59,19 @@ def _row(allowed: Allowed, path: KeyPath, key: str, tables: Sequence[Node]) -> s
 
 
 def _by_owner(texts: Sequence[tuple[Node, str]], everywhere: bool) -> str:
-    """One text, or each with the members of the union that it belongs to."""
+    """Return the common text, or each text with the union members that it applies to."""
     different = list(dict.fromkeys(text for _, text in texts if text))
     if everywhere and len(different) == 1 and all(text for _, text in texts):
         return different[0]
-    told = []
+    parts = []
     for text in different:
-        labels = ", ".join(f"`{_label(owner)}`" for owner, said in texts if said == text)
-        told.append(f"{text} (with {labels})")
-    return "; ".join(told)
+        labels = ", ".join(f"`{_label(owner)}`" for owner, owner_text in texts if owner_text == text)
+        parts.append(f"{text} (with {labels})")
+    return "; ".join(parts)
 
 
 def _label(table: Node) -> str:
-    """What chooses this member of a union: the value of its one constant key."""
+    """Return the value of the constant key that selects this member of a union."""
     return next(str(x["const"]) for x in table["properties"].values() if "const" in x)
 
 

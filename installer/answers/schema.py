@@ -1,4 +1,4 @@
-"""The answer file as a whole: the one schema that validates, completes and documents it."""
+"""The top-level model of the answer file, used for validation, defaults and documentation."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from installer.answers.templates import Templates
 
 
 class Answer(Table):
-    """An answer file: everything that an installation has to know."""
+    """An answer file: all settings of an unattended installation."""
 
     global_: Global = Field(description="Who the node is, and how root logs in")
     network: Network = Field(description="The node's network")

@@ -1,4 +1,4 @@
-"""The [sign-in] table, Slipway's: a directory whose people may sign in, and a second factor."""
+"""The [sign-in] table: login through an LDAP directory, and two-factor authentication."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pydantic import AfterValidator, Field, SecretStr, model_validator
 from agent.core.values import refuse
 from installer.answers.table import Line, OneOrMany, Table, conflict
 
-# What separates or quotes names in sssd.conf and sudoers, or makes a number of one.
+# In sssd.conf and sudoers, these characters separate or quote names, or mark a numeric ID.
 UNUSABLE = frozenset(',"\\@#%:=!+')
 
 
@@ -73,7 +73,7 @@ class Directory(Table):
 
     @property
     def groups(self) -> tuple[str, ...]:
-        """All groups whose members may sign in."""
+        """All groups whose members may log in."""
         return tuple(dict.fromkeys((*self.viewers, *self.operators, *self.administrators)))
 
     @model_validator(mode="after")
@@ -88,7 +88,7 @@ class Directory(Table):
 
 
 class SignIn(Table):
-    """Who may sign in beside the node's own accounts, and what a password is not enough for."""
+    """Login for directory users, and two-factor authentication."""
 
     second_factor: Literal["none", "totp"] = Field(
         "none",

@@ -1,4 +1,4 @@
-"""Looking for the answer file: each place in turn, every step reported."""
+"""Search each location for the answer file, and report every step."""
 
 from __future__ import annotations
 
@@ -35,51 +35,51 @@ from installer.answers.positions import Format
 from installer.core.web import Patience
 from installer.inventory.probe import ANSWER_DEVICE, probe
 
-# How long the first DHCP lease may take, in seconds: switches with spanning tree let nothing
-# through for 50.
+# The timeout for the first DHCP lease. A switch with spanning tree blocks traffic for 50 seconds.
 NETWORK_SECONDS = 90
-# How long slow cards may take to tell whether they have a link.
+# The time that slow NICs get to report their link state.
 LINK_SECONDS = 20
 LONGEST_TIMEOUT = 86400.0
-# ISO 9660 without extensions has upper case only, and at its level 1 endings of three letters.
+# Plain ISO 9660 has only upper-case names, and level 1 limits extensions to three letters.
 SPELLINGS = (FILE_NAME, FILE_NAME[:-1])
-# By a loop device, as the partition is taken where Ventoy started the medium from a file on it.
+# A loop device is used because the partition is busy if Ventoy booted the ISO image from it.
 MOUNT_OPTIONS = "nodev,nosuid,noexec,loop"
 
 
 def identify() -> Mapping[str, object]:
-    """Who this machine is, and which nodes are on its disks."""
+    """Describe this host and the nodes that are installed on its disks."""
     _settle()
     return identity(probe())
 
 
 def _settle() -> None:
-    """Wait until udev has looked at all disks that there are."""
+    """Wait until udev has processed all disks."""
     run(["udevadm", "settle", "--timeout=30"], check=False)
 
 
 def wait_for_network(seconds: int = NETWORK_SECONDS) -> None:
-    """Wait until NetworkManager knows which NICs have a link, and has asked there for leases."""
+    """Wait until NetworkManager has detected link states and requested DHCP leases."""
     waiting = ["nm-online", "--quiet", "--wait-for-startup", f"--timeout={seconds}"]
     with suppress(ToolMissing):
         run(waiting, check=False)
 
 
 def ask_dhcp() -> Hint | None:
-    """The DHCP options of the leases that NetworkManager holds, once it has started up."""
+    """Wait for NetworkManager, then return the answer server that a DHCP lease names."""
     wait_for_network()
     try:
-        shown = run(["nmcli", "--terse", "--fields", "DHCP4", "device", "show"], check=False)
+        result = run(["nmcli", "--terse", "--fields", "DHCP4", "device", "show"], check=False)
     except ToolMissing:
         return None
-    return parse_dhcp_options(shown.stdout) if shown.status == 0 else None
+    return parse_dhcp_options(result.stdout) if result.status == 0 else None
 
 
 @dataclass(frozen=True)
 class Surroundings:
-    """What is around the search; the defaults are those of the live system.
+    """The paths and probes that the search uses. The defaults are those of the live system.
 
-    device: the link that remembers where the answer file was, so that it is not installed over.
+    Attributes:
+        device: A symlink that records the answer file's device, so that it is not erased.
     """
 
     command_line: Path = Path("/proc/cmdline")
@@ -94,7 +94,7 @@ class Surroundings:
 
 @dataclass(frozen=True)
 class _Content:
-    """An answer file's bytes; name says in messages where they are from."""
+    """The bytes of an answer file. `name` identifies its location in messages."""
 
     name: str
     content: bytes
@@ -104,11 +104,14 @@ class _Content:
 def find_answer(
     report: Callable[[str], None], surroundings: Surroundings = Surroundings()
 ) -> Loaded | None:
-    """Look for an answer file and check it; None when there is none, and all places are reported.
+    """Find and validate an answer file. Return None if no location has one.
 
-    Raises SourceError when a place names an answer file and does not deliver it, AnswerError when
-    the first one found is not valid, StartFromDisk when a server says so. Then no other place is
-    looked at.
+    Any exception ends the search.
+
+    Raises:
+        SourceError: A location names an answer file but does not provide it.
+        AnswerError: The first file found is invalid.
+        StartFromDisk: The answer server tells this host to boot from its disk.
     """
     search = _Search(
         parse_command_line(surroundings.command_line.read_text(errors="replace")),
@@ -131,7 +134,7 @@ class _Search:
     surroundings: Surroundings
 
     def look(self, place: Place) -> _Content | None:
-        """The answer file at this place, if there is one."""
+        """Return the answer file at this location, or None."""
         if isinstance(place, Web):
             return self._fetch(place)
         if isinstance(place, LocalFile):
@@ -140,8 +143,8 @@ class _Search:
             return self._read_volume(place)
         if self.surroundings.dhcp is ask_dhcp and isinstance(place, Dhcp):
             self.report(f"waiting up to {NETWORK_SECONDS} seconds for DHCP")
-        asked = self.surroundings.dhcp if isinstance(place, Dhcp) else self.surroundings.dns
-        hint = asked()
+        discover = self.surroundings.dhcp if isinstance(place, Dhcp) else self.surroundings.dns
+        hint = discover()
         if hint is None:
             self.report(f"no answer file: {place} not found")
             return None
@@ -193,7 +196,9 @@ class _Search:
 
 
 def find_label(labels: Path, label: str) -> Path | None:
-    """The device with this label, or with it in upper or lower case. labels: udev's folder."""
+    """Find the device with this label, also in upper or lower case, in udev's `labels`
+    directory.
+    """
     for spelling in dict.fromkeys((label, label.upper(), label.lower())):
         escaped = "".join(x if re.fullmatch(r"[\w#+.:=@-]", x) else _escape(x) for x in spelling)
         if (labels / escaped).exists():
@@ -206,7 +211,7 @@ def _escape(character: str) -> str:
 
 
 def _read(path: Path, name: str) -> bytes:
-    """At most one byte more than an answer file may have. Raises SourceError."""
+    """Read at most one byte more than the size limit. Raises SourceError."""
     try:
         with path.open("rb") as stream:
             return stream.read(MAXIMUM_BYTES + 1)

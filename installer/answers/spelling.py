@@ -1,7 +1,7 @@
-"""Values that can only mean one thing, in the spelling that the answer file's models take.
+"""Convert unambiguous values to the canonical form that the models accept.
 
-People write "AT" and "Europe/vienna", spreadsheets put numbers in quotes, and some keyboards have
-letters of full width.
+Users write "AT" and "Europe/vienna", spreadsheets quote numbers, and some keyboards produce
+full-width letters.
 """
 
 from __future__ import annotations
@@ -15,12 +15,12 @@ from installer.answers.allowed import Allowed, choices_of
 from installer.answers.positions import KeyPath
 
 NUMBER = re.compile(r"-?[0-9]{1,15}(\.[0-9]{1,15})?")
-# Types of the schema that no text in quotes can be.
+# JSON Schema types that never accept a string.
 NO_TEXT = frozenset({"integer", "number", "boolean"})
 
 
 def respell(value: Any, allowed: Allowed, path: KeyPath = ()) -> Any:
-    """The value, or tables and lists with all in them, as the models take it."""
+    """Return the value in canonical form, recursing into tables and lists."""
     if isinstance(value, dict):
         return {key: respell(item, allowed, (*path, key)) for key, item in value.items()}
     if isinstance(value, list):

@@ -1,6 +1,6 @@
-"""The [[storage]] tables, Slipway's: storage for guests beside the node's own disks.
+"""The [[storage]] tables: guest storage in addition to the node's own disks.
 
-There is one for each kind of storage that the agent knows, with the same keys.
+Each storage type of the agent has a table with the same keys.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from installer.answers.table import Table, conflict
 
 
 class Storage(Table):
-    """What every storage has."""
+    """The keys that all storage types have in common."""
 
     name: Name = Field(description="Name of the storage, the same on all nodes")
     type: str
@@ -37,8 +37,8 @@ class Storage(Table):
         return self
 
 
-def _table(type_: str) -> type[Storage]:
-    """The table of a kind of storage."""
+def _create_table_model(type_: str) -> type[Storage]:
+    """Create the table model for a storage type."""
     kind = KINDS[type_]
     keys: dict[str, Any] = {"type": (Literal[type_], ...)}
     keys |= {name: (field.annotation, copy(field)) for name, field in fields_of(type_).items()}
@@ -47,14 +47,14 @@ def _table(type_: str) -> type[Storage]:
         secret = Field(... if always else None, description=kind.SECRET.description)
         keys[kind.SECRET.key] = (SecretStr if always else SecretStr | None, secret)
     name = f"{type_.title().replace('-', '')}Storage"
-    made: type[Storage] = create_model(
+    table_model: type[Storage] = create_model(
         name, __base__=Storage, __module__=__name__, __doc__=kind.__doc__, **keys
     )
-    return made
+    return table_model
 
 
-TABLES = {type_: _table(type_) for type_ in KINDS}
-# Each can be imported by its name: NfsStorage.
+TABLES = {type_: _create_table_model(type_) for type_ in KINDS}
+# This makes each model importable by its name, such as NfsStorage.
 globals().update({table.__name__: table for table in TABLES.values()})
 
 

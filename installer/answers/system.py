@@ -1,4 +1,4 @@
-"""The [global] table, and Slipway's [system] and [[users]]: who the node is and who may log in."""
+"""The [global], [system] and [[users]] tables: identity, system settings and accounts."""
 
 from __future__ import annotations
 
@@ -57,10 +57,10 @@ EMAIL = re.compile(
     r"[a-zA-Z0-9.!#$%&'*+/=?^_`{|}~-]+@[a-zA-Z0-9](?:[a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?"
     r"(?:\.[a-zA-Z0-9](?:[a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?)*"
 )
-# What the Proxmox format's own example uses; nobody reads it.
+# The placeholder in the Proxmox format's example. Mail to it is never delivered.
 UNUSABLE_EMAIL = "mail@example.invalid"
 SSH_KEY = re.compile(r"(?:ssh|ecdsa|sk)-[a-z0-9@.-]+ +AAAA[A-Za-z0-9+/=]+")
-# Of the last part of a crypt(3) hash, by its method.
+# The length of the last field of a crypt(3) hash, by method.
 HASH_CHARACTERS = {
     "1": 22,
     "5": 43,
@@ -78,7 +78,7 @@ PASSWORDS = f"{MINIMUM_PASSWORD} or more printable characters"
 
 @cache
 def _tzdata_column(name: str, column: int) -> tuple[str, ...]:
-    """One column of a table of the time zone database. Raises SlipwayError without one."""
+    """Read one column of a tzdata table. Raises SlipwayError if the table is missing."""
     for folder in TZPATH:
         path = Path(folder, name)
         if path.is_file():
@@ -118,12 +118,12 @@ def _email(value: str) -> str:
 
 
 def is_password(text: str) -> bool:
-    """Whether somebody may have it as password."""
+    """Return whether the text meets the password requirements."""
     return len(text) >= MINIMUM_PASSWORD and text.isprintable()
 
 
 def check_password(text: str) -> None:
-    """Raises SlipwayError unless somebody may have it as password."""
+    """Raise SlipwayError unless the text meets the password requirements."""
     if not is_password(text):
         raise SlipwayError(f"expected {PASSWORDS}")
 
@@ -151,7 +151,7 @@ def _hash(value: SecretStr) -> SecretStr:
 
 
 def _without_empty(value: Any) -> Any:
-    """Placeholders that nobody has filled in are no keys."""
+    """Drop empty strings, which are placeholders that were not filled in."""
     if not isinstance(value, (list, tuple)):
         return value
     return tuple(item for item in value if not isinstance(item, str) or item.strip())
@@ -160,13 +160,13 @@ def _without_empty(value: Any) -> Any:
 def _ssh_key(value: str) -> str:
     if "\0" in value or not value.strip():
         raise refuse("one or more lines as in authorized_keys")
-    if any(_is_cut_off(found[0]) for found in SSH_KEY.finditer(value)):
+    if any(_is_truncated(found[0]) for found in SSH_KEY.finditer(value)):
         raise refuse("a whole SSH key, of which a part is missing here")
     return value.strip()
 
 
-def _is_cut_off(key: str) -> bool:
-    # It takes as long to import as everything else.
+def _is_truncated(key: str) -> bool:
+    # Importing cryptography takes as long as all other imports together.
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives.serialization import load_ssh_public_key
 
@@ -233,7 +233,7 @@ def _timezone_schema(schema: dict[str, Any]) -> None:
 
 
 class Global(Table):
-    """Who the node is, and how root logs in."""
+    """The node's FQDN, locale and root account."""
 
     country: Annotated[str, AfterValidator(_country)] = Field(
         description="ISO code of the country, in lower case", json_schema_extra=_country_schema
@@ -270,7 +270,7 @@ class Global(Table):
 
 
 class System(Table):
-    """How the node is set up beyond the Proxmox format."""
+    """System settings that the Proxmox format does not have."""
 
     ntp_servers: tuple[Host, ...] = Field(
         (), description="Time servers, and no others; default: those of Debian, or of the lease"
@@ -312,7 +312,7 @@ class System(Table):
 
 
 class User(Table):
-    """One `[[users]]` table: an account beside root."""
+    """A `[[users]]` table: a user account in addition to root."""
 
     name: str = Field(pattern=r"^[a-z_][a-z0-9_-]{0,31}$", description="Login name")
     full_name: Annotated[Line, AfterValidator(_full_name)] | None = Field(

@@ -1,6 +1,6 @@
-"""What all tables of the answer file have in common, and the value types that they share.
+"""The base class and shared value types of the answer file's tables.
 
-Sizes in GiB are floats as in the Proxmox format; every number has a range.
+Sizes in GiB are floats, as in the Proxmox format. Every number has a range.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ MAX_GIB = 2.0**33
 
 
 def kebab_case(name: str) -> str:
-    """The key of a Python attribute: disk_list -> disk-list, global_ -> global."""
+    """Convert an attribute name to its key: disk_list -> disk-list, global_ -> global."""
     return name.rstrip("_").replace("_", "-")
 
 
@@ -52,7 +52,7 @@ class Table(BaseModel):
 
 
 def conflict(message: str) -> PydanticCustomError:
-    """The error of values that are fine each by itself and do not go together."""
+    """Return the error for values that are valid individually but conflict with each other."""
     return PydanticCustomError("conflict", "{message}", {"message": message})
 
 
@@ -72,7 +72,7 @@ class OneOrMany:
 
 
 def _listed(value: Any) -> Any:
-    # A tuple even for a list: strict validation takes nothing else after a Python function.
+    # After a Python validator, strict validation accepts only a tuple, so lists are converted too.
     return tuple(value) if isinstance(value, (list, tuple)) else (value,)
 
 
@@ -108,6 +108,6 @@ Lines = Annotated[tuple[Line, ...], Field(min_length=1), OneOrMany()]
 Gibibytes = Annotated[float, Field(gt=0, le=MAX_GIB)]
 GibibytesOrNone = Annotated[float, Field(ge=0, le=MAX_GIB)]
 Fingerprint = Annotated[str, AfterValidator(_fingerprint)]
-# Like SecretStr, credentials in an address are masked wherever an answer is shown as JSON.
+# Like a SecretStr, the credentials in a URL are masked whenever an answer is dumped as JSON.
 MASKED = PlainSerializer(mask_credentials, when_used="json")
 WebAddress = Annotated[str, AfterValidator(_url), MASKED]

@@ -1,4 +1,4 @@
-"""The [templates] table: what containers are made from, and where that is fetched."""
+"""The [templates] table: container templates and their download sources."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from installer.answers.table import MASKED, Line, Table, WebAddress, conflict
 Kind = Literal["simplestreams", "aplinfo", "directory"]
 
 
-def _place(value: str) -> str:
+def _check_location(value: str) -> str:
     if PurePosixPath(value).is_absolute():
         return value
     address: str = TypeAdapter(WebAddress).validate_python(value)
@@ -22,14 +22,14 @@ def _place(value: str) -> str:
 
 
 class TemplateSource(Table):
-    """A place to fetch templates of containers from."""
+    """A download source for container templates."""
 
     name: Name = Field(description="Name of the source")
     kind: Kind = Field(
         description="What it is: an image server, an index of appliances, or a folder with "
         "SHA256SUMS"
     )
-    url: Annotated[Line, AfterValidator(_place), MASKED] = Field(
+    url: Annotated[Line, AfterValidator(_check_location), MASKED] = Field(
         description="Address of the server (`simplestreams`), of the index (`aplinfo`), or of "
         "the folder (`directory`), which may also be an absolute path on the node. "
         "Credentials (`https://USER:PASSWORD@…`) are stored where only root can read them"
@@ -47,7 +47,7 @@ class TemplateSource(Table):
     )
 
     @model_validator(mode="after")
-    def _check_proof(self) -> TemplateSource:
+    def _check_verifiable(self) -> TemplateSource:
         if self.kind == "simplestreams" and self.keyring:
             raise conflict("simplestreams has no signature that a keyring could check")
         if self.kind == "aplinfo" and not self.keyring:
@@ -65,7 +65,7 @@ def _default_sources() -> tuple[TemplateSource, ...]:
 
 
 class Templates(Table):
-    """Templates that the node fetches at its first boot."""
+    """Container templates that the node downloads at its first boot."""
 
     fetch: tuple[TemplateName, ...] = Field(
         (), description='Templates by name, like "debian/13/amd64"'

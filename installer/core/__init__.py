@@ -1,1 +1,1 @@
-"""The medium, web servers and the kernel's command line: what an installation is fed by."""
+"""The installer's inputs: the installation medium, HTTP servers and the kernel command line."""

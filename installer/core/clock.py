@@ -1,4 +1,4 @@
-"""This host's clock, on a workstation as in the live system."""
+"""Check whether the host's clock is synchronized, on a workstation or in the live system."""
 
 from __future__ import annotations
 

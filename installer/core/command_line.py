@@ -8,6 +8,6 @@ COMMAND_LINE = Path("/proc/cmdline")
 
 
 def parameter(text: str, name: str) -> str:
-    """The value of NAME=VALUE in a command line, empty where it is not there; the last counts."""
+    """Return the value of the last NAME=VALUE in the command line, or an empty string."""
     values = [word.partition("=")[2] for word in text.split() if word.startswith(f"{name}=")]
     return values[-1] if values else ""

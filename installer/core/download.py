@@ -1,4 +1,4 @@
-"""Large files from a web server to a file system."""
+"""Download large files over HTTP."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from agent.core.errors import SlipwayError
 from installer.core.web import Patience, Reply, TryAgain, WebError, check_status, persist
 from installer.core.web_server import Server
 
-# A server that is being restarted, or has a whole rack to serve, is back within these seconds.
+# This is long enough for a server that is restarting or serving a whole rack.
 PATIENCE = Patience(total=600, attempt=600)
-# Seconds for a connection, and for the next bytes.
+# The connect and read timeouts in seconds.
 TIMEOUTS = (10, 60)
 CHUNK_BYTES = 1 << 20
 
@@ -22,9 +22,11 @@ log = logging.getLogger(__name__)
 
 
 def download(url: str, path: Path, patience: Patience = PATIENCE) -> str:
-    """Fetch a file; what may pass is tried again, from the start. Gives the file's SHA-256.
+    """Download a file and return its SHA-256. A transient failure restarts the download.
 
-    Raises SlipwayError when it cannot be fetched, OSError when it cannot be written.
+    Raises:
+        SlipwayError: The download failed.
+        OSError: The file cannot be written.
     """
 
     def retrying(reason: TryAgain, wait: float) -> None:

@@ -1,7 +1,7 @@
-"""The installation medium: what lies on it, and whether it is what the builder wrote.
+"""The files on the installation medium, and their verification.
 
-It may be a netboot tree on a web server. Then the initrd has fetched and proved what the live
-system consists of, and the other files are fetched when they are needed.
+The medium may be a netboot tree on an HTTP server. In that case the initrd has downloaded and
+verified the live system, and the other files are downloaded on demand.
 """
 
 from __future__ import annotations
@@ -33,12 +33,12 @@ FILE_NAMES = {
     TEMPLATE_IMAGE: "layers/debian-template.squashfs",
 }
 CHUNK_BYTES = 1 << 20
-# The kernel parameter with the address of a netboot tree.
+# The kernel parameter that holds the URL of a netboot tree.
 SOURCE = "slipway.medium"
 
 
 class MediumFile(BaseModel):
-    """Size and SHA-256 of one file of the medium. unpacked_bytes: of an image, its files in all."""
+    """Size and SHA-256 of a file on the medium. For an image, also its total unpacked size."""
 
     model_config = ConfigDict(frozen=True)
     size_bytes: int
@@ -47,7 +47,7 @@ class MediumFile(BaseModel):
 
 
 class Medium(BaseModel):
-    """The builder's description of the medium. source: the address of a netboot tree, or empty."""
+    """The builder's manifest of the medium. `source` is the URL of a netboot tree, or empty."""
 
     model_config = ConfigDict(frozen=True)
     version: str
@@ -57,16 +57,20 @@ class Medium(BaseModel):
     source: str = ""
 
     def path(self, name: str) -> Path:
-        """Where a file of the medium lies."""
+        """Return the local path of one of the medium's files."""
         return self.folder / FILE_NAMES[name]
 
     def verify(
         self, progress: Callable[[int, int], None], names: Collection[str] | None = None
     ) -> None:
-        """Read the files and compare their digests; progress(bytes done, bytes in all).
+        """Verify the files' digests. Of a netboot tree, only downloaded files are verified.
 
-        names: all without them. Of a netboot tree, every file that is here. Raises SlipwayError at
-        the first that differs.
+        Args:
+            progress: Called with the bytes done and the total bytes.
+            names: The files to verify. The default is all files.
+
+        Raises:
+            SlipwayError: A digest differs.
         """
         files = {
             name: file
@@ -92,10 +96,7 @@ class Medium(BaseModel):
                 )
 
     def obtain(self, names: Iterable[str]) -> None:
-        """Have these files here: fetch from a netboot tree what is missing, and prove it.
-
-        Raises SlipwayError.
-        """
+        """Download and verify the files that are missing after a netboot. Raises SlipwayError."""
         for name in names:
             if self.source and not self.path(name).exists():
                 self._fetch(name)
@@ -124,7 +125,7 @@ class Medium(BaseModel):
 
 
 def load(path: Path = DESCRIPTION, command_line: Path = COMMAND_LINE) -> Medium:
-    """Read the description. Raises SlipwayError outside of the live system."""
+    """Read the medium's manifest. Raises SlipwayError outside the live system."""
     source = parameter(command_line.read_text(errors="replace"), SOURCE).rstrip("/")
     try:
         return Medium.model_validate_json(path.read_text()).model_copy(update={"source": source})

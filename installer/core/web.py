@@ -1,4 +1,4 @@
-"""Talking to web servers: whom to trust, how much to read, how often to ask, when to give up."""
+"""An HTTP client with certificate pinning, response size limits and retries."""
 
 from __future__ import annotations
 
@@ -20,35 +20,40 @@ from agent.core.pinned import PinnedAdapter
 from agent.core.wait import Tries
 from installer.core.web_server import Server
 
-# urllib3 logs whole addresses, and these may hold secrets.
+# urllib3 logs complete URLs, which may contain secrets.
 logging.getLogger("urllib3").setLevel(logging.WARNING)
 
 CHUNK_BYTES = 1 << 16
 SHOWN_CHARACTERS = 200
 SUCCESS = range(200, 300)
 REDIRECTS = (301, 302, 303, 307, 308)
-# Request timeout, too early, too many requests; and all errors of the server.
+# Request Timeout, Too Early and Too Many Requests. All 5xx statuses are retried as well.
 PASSING = (408, 425, 429)
-# OpenSSL's numbers for a certificate that is not valid yet, or not any more.
+# OpenSSL's error codes for a certificate that is not yet valid or has expired.
 OUT_OF_TIME = (9, 10)
 
 T = TypeVar("T")
 
 
 class WebError(SlipwayError):
-    """A server does not do what it is asked for, and asking again would not help."""
+    """A request failed, and retrying it would not help."""
 
 
 class TryAgain(Exception):
-    """What went wrong may pass by itself."""
+    """A request failed for a reason that may be transient."""
 
 
 @dataclass(frozen=True)
 class Patience:
-    """How long to go on, in seconds.
+    """A retry policy. Times are in seconds.
 
-    total: after which the server has failed; attempt: for one request; first and longest: the
-    pauses between requests, which double from one to the other; monotonic, sleep: the time.
+    Attributes:
+        total: The timeout for all attempts together.
+        attempt: The timeout for one request.
+        first: The first delay between attempts, which doubles after each failure.
+        longest: The maximum delay.
+        monotonic: The clock.
+        sleep: The function that waits.
     """
 
     total: float = 300
@@ -61,7 +66,7 @@ class Patience:
 
 @dataclass(frozen=True)
 class Reply:
-    """What a server said. kind: its Content-Type."""
+    """An HTTP response. `kind` is its Content-Type."""
 
     status: int
     content: bytes
@@ -71,17 +76,20 @@ class Reply:
 def persist(
     ask: Callable[[], T], retrying: Callable[[TryAgain, float], None], patience: Patience
 ) -> T:
-    """Ask until there is a result.
+    """Call `ask` until it returns a result.
 
-    ask: raises TryAgain where another try may help; what else it raises is raised;
-    retrying: is told why, and in how many seconds the next try comes.
-    Raises WebError when the patience is over.
+    Args:
+        ask: Raises TryAgain to request a retry. Other exceptions propagate.
+        retrying: Called with the reason and the delay in seconds before each retry.
+
+    Raises:
+        WebError: The total timeout has expired.
     """
     end = patience.monotonic() + patience.total
 
     def attempt() -> T:
         left = max(end - patience.monotonic(), patience.first)
-        return _within(min(patience.attempt, left), ask)
+        return _call_with_timeout(min(patience.attempt, left), ask)
 
     tries = Tries(
         patience.first, patience.longest, patience.total, patience.monotonic, patience.sleep
@@ -92,8 +100,8 @@ def persist(
         raise WebError(f"no success within {patience.total:g} seconds, at last: {reason}") from None
 
 
-def _within(seconds: float, ask: Callable[[], T]) -> T:
-    """Bound a whole request; the timeouts of sockets only bound the pauses between bytes."""
+def _call_with_timeout(seconds: float, ask: Callable[[], T]) -> T:
+    """Limit the duration of a whole request. Socket timeouts only limit the gaps between bytes."""
     results: queue.SimpleQueue[T | Exception] = queue.SimpleQueue()
 
     def work() -> None:
@@ -163,7 +171,7 @@ def _read(response: requests.Response, limit_bytes: int) -> bytes:
 
 
 def check_status(reply: Reply, server: Server, success: Container[int] = SUCCESS) -> None:
-    """Raises TryAgain for a status that may pass, WebError for any other that is no success."""
+    """Raise TryAgain for a transient error status, and WebError for any other failure."""
     status = reply.status
     if status in success:
         return
@@ -175,19 +183,19 @@ def check_status(reply: Reply, server: Server, success: Container[int] = SUCCESS
             where=str(server),
             hint="Give the address that it redirects to.",
         )
-    said = reply.content[:SHOWN_CHARACTERS].decode("utf-8", errors="replace")
-    said = "".join(character if character.isprintable() else " " for character in said).strip()
+    body = reply.content[:SHOWN_CHARACTERS].decode("utf-8", errors="replace")
+    body = "".join(character if character.isprintable() else " " for character in body).strip()
     if server.token:
-        said = said.replace(server.token.get_secret_value(), "***")
-    raise WebError(f"HTTP status {status}", where=str(server), hint=said or None)
+        body = body.replace(server.token.get_secret_value(), "***")
+    raise WebError(f"HTTP status {status}", where=str(server), hint=body or None)
 
 
 def _explain_tls(error: requests.exceptions.SSLError, server: Server) -> Exception:
-    root = _root(error)
+    root = _root_cause(error)
     if isinstance(root, ssl.SSLError) and not isinstance(root, ssl.SSLCertVerificationError):
         return TryAgain(_reason(error))
     if isinstance(root, ssl.SSLCertVerificationError) and root.verify_code in OUT_OF_TIME:
-        # The live system asks time servers, which may take a while to answer.
+        # The live system may still be waiting for NTP to correct its clock.
         clock = f"{datetime.now(UTC):%Y-%m-%d %H:%M} UTC"
         return TryAgain(f"{_reason(error)}, by this computer's clock: {clock}")
     hint = f"Give the server's fingerprint with {server.fingerprint_key}."
@@ -198,15 +206,15 @@ def _explain_tls(error: requests.exceptions.SSLError, server: Server) -> Excepti
     )
 
 
-def _root(error: BaseException) -> BaseException:
-    """The innermost cause. The outer ones carry the whole address, which may hold secrets."""
+def _root_cause(error: BaseException) -> BaseException:
+    """Return the innermost cause. Outer exceptions contain the URL, which may hold secrets."""
     while inner := error.__cause__ or error.__context__:
         error = inner
     return error
 
 
 def _reason(error: BaseException) -> str:
-    root = _root(error)
+    root = _root_cause(error)
     if isinstance(root, ssl.SSLCertVerificationError):
         return root.verify_message
     return (root.strerror if isinstance(root, OSError) else None) or str(root)

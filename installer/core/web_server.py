@@ -1,4 +1,4 @@
-"""Web servers that an installation deals with: where they are, and why to trust them."""
+"""A URL with its trust settings."""
 
 from __future__ import annotations
 
@@ -10,10 +10,12 @@ from pydantic import SecretStr
 
 @dataclass(frozen=True)
 class Server:
-    """An address on the web, and what is needed to trust it.
+    """A URL, and the settings that authenticate the server and the client.
 
-    fingerprint: the SHA-256 of the server's certificate, hexadecimal, or empty; token: sent as
-    bearer token; fingerprint_key: where a person says the fingerprint.
+    Attributes:
+        fingerprint: The hexadecimal SHA-256 of the server's certificate, or empty.
+        token: The bearer token.
+        fingerprint_key: The setting that holds the fingerprint, for error hints.
     """
 
     url: str = field(repr=False)
@@ -22,7 +24,7 @@ class Server:
     fingerprint_key: str = "cert-fingerprint"
 
     def __str__(self) -> str:
-        """The address without what may be secret in it."""
+        """Return the URL without its credentials and query string, which may be secret."""
         parts = urlsplit(self.url)
         host = parts.netloc.rpartition("@")[2]
         return f"{parts.scheme}://{host}{parts.path}" + ("?…" if parts.query else "")

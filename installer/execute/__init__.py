@@ -1,1 +1,1 @@
-"""A plan's actions, each by one or two tools."""
+"""Execute the actions of a plan. Each action runs one or two tools."""

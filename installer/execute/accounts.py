@@ -1,4 +1,4 @@
-"""Accounts of the node: creating them, and what can be said before anything is written."""
+"""Check and create the node's user accounts."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from installer.plan.model import AddUser
 
 
 def check_accounts(users: Iterable[AddUser]) -> None:
-    """Raises SlipwayError when one of the accounts could not be created.
+    """Raise SlipwayError if one of the accounts could not be created.
 
-    The live system is the node with the installer on top, so it has the same accounts and groups.
+    The live system is the node image plus the installer, so it has the same accounts and groups.
     """
     groups = {group.gr_name for group in grp.getgrall()}
     names = {account.pw_name for account in pwd.getpwall()}
     for user in users:
-        # An account gets a group of its name.
+        # useradd also creates a group with the account's name.
         if user.name in names | groups:
             raise SlipwayError(
                 f"the node has an account or a group {user.name} of its own",
@@ -37,19 +37,21 @@ def check_accounts(users: Iterable[AddUser]) -> None:
 
 
 def add_user(action: AddUser, target: Path) -> None:
-    """Create an account with a home folder. Raises CommandFailed."""
+    """Create an account with a home directory. Raises CommandFailed."""
     about = ["--comment", action.full_name, "--groups", ",".join(action.groups)]
     run(["useradd", "--root", target, "--create-home", "--shell", "/bin/bash", *about, action.name])
 
 
 def set_password(target: Path, user: str, secret: str, *, hashed: bool) -> None:
-    """Set the password of one of the target's accounts, given as text or as a crypt(3) hash.
+    """Set the password of an account in the target, from plain text or a crypt(3) hash.
 
-    Raises SlipwayError when it cannot be one line of chpasswd's input, CommandFailed.
+    Raises:
+        SlipwayError: The password does not fit on one line of chpasswd's input.
+        CommandFailed: chpasswd failed.
     """
     if any(character in secret for character in "\n\r\0"):
         raise SlipwayError(f"the password of {user} must be one line")
-    # --prefix: the target's files and the live system's program, so nothing runs in the target.
-    # Without a method it takes that of the target's login.defs, and DES where there is none.
+    # With --prefix, the live system's chpasswd edits the target's files, so nothing runs in the
+    # target. Without a method, it uses that of the target's login.defs, or DES if none is set.
     method = ["--encrypted"] if hashed else ["--crypt-method", "YESCRYPT"]
     run(["chpasswd", "--prefix", target, *method], input=f"{user}:{secret}\n")

@@ -1,4 +1,4 @@
-"""Does a plan's actions one after the other; what each does is in the modules beside this one."""
+"""Run the actions of a plan in order, using the other modules of this package."""
 
 from __future__ import annotations
 
@@ -37,9 +37,13 @@ TARGET = Path("/target")
 
 @dataclass(frozen=True)
 class Installation:
-    """All that executing a plan needs. secrets: by the names that the plan's actions use;
-    first_boot: the program of the first boot, if the plan has one; reached: is told the number of
-    each action, from 0, before it is done."""
+    """A plan and everything that is needed to execute it.
+
+    Attributes:
+        secrets: The secrets, by the names that the plan's actions use.
+        first_boot: The first-boot program, if the plan has one.
+        reached: Called with the index of each action before it runs.
+    """
 
     plan: Plan
     medium: Medium
@@ -51,9 +55,9 @@ class Installation:
     reached: Callable[[int], None] = lambda _number: None
 
     def execute(self, begin: int = 0) -> NodeIdentity:
-        """Do every action from this number on; gives who the node is.
+        """Run the actions from index `begin` on, and return the node's identity.
 
-        Raises SlipwayError at the first that fails.
+        Raises SlipwayError at the first action that fails.
         """
         self.root.mkdir(exist_ok=True)
         node = NodeIdentity("", {})

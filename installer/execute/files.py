@@ -1,4 +1,4 @@
-"""Executors that write into the target's file system: files, and the node's identity."""
+"""Write files, the machine ID and SSH host keys to the target."""
 
 from __future__ import annotations
 
@@ -18,15 +18,16 @@ OTHERS = 0o077
 
 
 def write_files(files: Iterable[PlannedFile], target: Path) -> None:
-    """Write the files below the target, each replaced as a whole.
+    """Write the files to the target, replacing each atomically.
 
-    Folders that are missing belong to the file's owner, and nobody else may enter them where
-    nobody else may read the file. Raises SlipwayError when a path leads out of the target, cannot
-    be written, or has an owner that the target does not know.
+    Missing directories are created with the file's owner. They are private if the file is private.
+
+    Raises:
+        SlipwayError: A path leaves the target, cannot be written, or has an unknown owner.
     """
     for file in files:
         try:
-            _write(file, _inside(file.path, target), _owner(file.owner, target))
+            _write(file, _resolve_in_target(file.path, target), _owner(file.owner, target))
         except OSError as error:
             raise SlipwayError(
                 "the file cannot be written", where=file.path, hint=error.strerror
@@ -34,25 +35,19 @@ def write_files(files: Iterable[PlannedFile], target: Path) -> None:
 
 
 def write_program(content: bytes, path: str, target: Path) -> None:
-    """Write a program that only root may see and run, in a folder that only root may enter.
-
-    Raises SlipwayError when it cannot be written.
-    """
+    """Write an executable that only root can access. Raises SlipwayError."""
     _write_private(content, path, target, 0o700)
 
 
 def write_secret(content: str, path: str, target: Path) -> None:
-    """Write a file that only root may read, in a folder that only root may enter.
-
-    Raises SlipwayError when it cannot be written.
-    """
+    """Write a file that only root can read. Raises SlipwayError."""
     _write_private(content.encode(), path, target, 0o600)
 
 
 def _write_private(content: bytes, path: str, target: Path, mode: int) -> None:
     try:
-        file = _inside(path, target)
-        _make_folder(file.parent, PRIVATE_DIRECTORY_MODE, (0, 0))
+        file = _resolve_in_target(path, target)
+        _make_directory(file.parent, PRIVATE_DIRECTORY_MODE, (0, 0))
         file.touch(mode=mode)
         file.write_bytes(content)
     except OSError as error:
@@ -60,8 +55,8 @@ def _write_private(content: bytes, path: str, target: Path, mode: int) -> None:
 
 
 def write_identity(target: Path) -> None:
-    """Give the node a machine id and SSH host keys of its own. Raises CommandFailed."""
-    # A D-Bus machine id would be taken over; D-Bus links it to the new one at boot.
+    """Generate a new machine ID and new SSH host keys. Raises CommandFailed."""
+    # systemd would reuse an existing D-Bus machine ID. D-Bus links to the new ID at boot.
     for machine_id in ("etc/machine-id", "var/lib/dbus/machine-id"):
         (target / machine_id).unlink(missing_ok=True)
     run(["systemd-machine-id-setup", f"--root={target}"])
@@ -71,7 +66,7 @@ def write_identity(target: Path) -> None:
 
 
 def read_identity(target: Path) -> NodeIdentity:
-    """The node's identity as it is now; what cannot be read is empty."""
+    """Read the machine ID and the SSH host keys. Unreadable values are empty."""
     keys = sorted((target / "etc/ssh").glob("ssh_host_*_key.pub"))
     return NodeIdentity(
         _read_line(target / "etc/machine-id"),
@@ -86,8 +81,8 @@ def _read_line(path: Path) -> str:
         return ""
 
 
-def _inside(path: str, target: Path) -> Path:
-    """Where the file goes. Its folder is resolved, the last part is not: it is replaced."""
+def _resolve_in_target(path: str, target: Path) -> Path:
+    """Return the path in the target. Its last part is not resolved, because it is replaced."""
     root = target.resolve()
     relative = Path(path.lstrip("/"))
     folder = (root / relative.parent).resolve()
@@ -97,7 +92,7 @@ def _inside(path: str, target: Path) -> Path:
 
 
 def _owner(name: str, target: Path) -> tuple[int, int]:
-    """User and group number of one of the target's accounts."""
+    """Return the UID and GID of an account in the target."""
     if name == "root":
         return 0, 0
     for line in (target / "etc/passwd").read_text().splitlines():
@@ -110,7 +105,7 @@ def _owner(name: str, target: Path) -> tuple[int, int]:
 def _write(file: PlannedFile, path: Path, owner: tuple[int, int]) -> None:
     mode = int(file.mode, 8)
     folder_mode = DIRECTORY_MODE if mode & OTHERS else PRIVATE_DIRECTORY_MODE
-    _make_folder(path.parent, folder_mode, owner)
+    _make_directory(path.parent, folder_mode, owner)
     new = path.with_name(f".{path.name}.new")
     new.unlink(missing_ok=True)
     if file.link_target:
@@ -124,11 +119,11 @@ def _write(file: PlannedFile, path: Path, owner: tuple[int, int]) -> None:
     new.replace(path)
 
 
-def _make_folder(folder: Path, mode: int, owner: tuple[int, int]) -> None:
+def _make_directory(folder: Path, mode: int, owner: tuple[int, int]) -> None:
     if folder.is_dir():
         return
-    _make_folder(folder.parent, mode, owner)
+    _make_directory(folder.parent, mode, owner)
     folder.mkdir()
     os.chown(folder, *owner)
-    # mkdir's mode is cut by the umask.
+    # The umask would restrict a mode that is passed to mkdir.
     folder.chmod(mode)

@@ -1,4 +1,4 @@
-"""Executors that fill the mounted target: image, boot loader, commands, the installer's log."""
+"""Populate the mounted target: images, boot loader, custom commands and the installer's log."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from installer.core.medium import INITRD, KERNEL, Medium
 from installer.plan.model import InstallBootLoader
 
 Progress = Callable[[int, int], None]
-# What commands in the target expect to find; the last one has the name servers.
+# Commands in the chroot need these directories. The last one holds resolv.conf.
 SYSTEM_FOLDERS = ("dev", "proc", "sys", "run/NetworkManager")
-# unsquashfs buffers, in MiB: its defaults of 256 each are a quarter of a small machine's memory.
+# The default buffers of unsquashfs, 256 MiB each, would take a quarter of a small server's RAM.
 BUFFER_MIB = "64"
 
 log = logging.getLogger("installer")
@@ -31,13 +31,13 @@ def unpack_image(medium: Medium, image: str, target: Path, progress: Progress) -
         raise SlipwayError("nothing is mounted for the node", where=str(target))
     size = medium.files[image].unpacked_bytes
 
-    def hear(line: str) -> None:
+    def report_percentage(line: str) -> None:
         if line.strip().isdigit():
             progress(int(line) * size // 100, size)
 
     buffers = ["-da", BUFFER_MIB, "-fr", BUFFER_MIB]
     where = ["-force", "-dest", str(target), str(medium.path(image))]
-    run(["unsquashfs", "-percentage", *buffers, *where], on_line=hear)
+    run(["unsquashfs", "-percentage", *buffers, *where], on_line=report_percentage)
 
 
 def copy_kernel(medium: Medium, target: Path) -> None:
@@ -47,11 +47,12 @@ def copy_kernel(medium: Medium, target: Path) -> None:
 
 
 def install_boot_loader(action: InstallBootLoader, medium: Medium, target: Path) -> str:
-    """Fill the disk's ESP and make it start the node. Gives a warning, or nothing.
+    """Install the boot loader and kernels on the disk's ESP. Return a warning or an empty string.
 
-    Kernels and parameters are the target's: commands of the answer may have changed them.
+    Kernels and parameters are read from the target, because the answer file's commands may have
+    changed them.
     """
-    # A disk that starts has all that it starts, also when the power goes in the next moment.
+    # Flush all data before the disk becomes bootable, in case the power fails right afterwards.
     run(["sync"])
     esp = Esp(action.esp_uuid, action.esp, action.disk, action.esp_number, action.bios)
     parameters = config.load(target / config.PATH.relative_to("/")).boot.kernel_parameters
@@ -62,16 +63,17 @@ def install_boot_loader(action: InstallBootLoader, medium: Medium, target: Path)
 
 
 def run_in_target(argv: tuple[Argument, ...], target: Path) -> None:
-    """Run a command in the target, with the kernel's file systems in place.
+    """Run a command in a chroot of the target, and log its output.
 
-    What it says goes to the log. Raises CommandFailed with the end of it.
+    Raises:
+        CommandFailed: The command failed. The error holds the end of its output.
     """
-    with _system_folders(target):
+    with _bind_mounts(target):
         run(["chroot", target, *argv], on_line=lambda line: log.info("%s: %s", argv[0], line))
 
 
 @contextmanager
-def _system_folders(target: Path) -> Iterator[None]:
+def _bind_mounts(target: Path) -> Iterator[None]:
     with ExitStack() as stack:
         for folder in SYSTEM_FOLDERS:
             if not Path("/", folder).is_dir():
@@ -83,14 +85,14 @@ def _system_folders(target: Path) -> Iterator[None]:
 
 
 def keep_log(log: Path, path: str, target: Path) -> None:
-    """Copy the installer's log as it is now to the node."""
-    kept = target / path.lstrip("/")
-    kept.parent.mkdir(parents=True, exist_ok=True)
-    shutil.copyfile(log, kept)
-    kept.chmod(0o640)
+    """Copy the installer's current log to the node."""
+    destination = target / path.lstrip("/")
+    destination.parent.mkdir(parents=True, exist_ok=True)
+    shutil.copyfile(log, destination)
+    destination.chmod(0o640)
 
 
 def unmount(target: Path) -> None:
-    """Write everything out and unmount what is mounted on the target; nothing mounted is fine."""
+    """Unmount the target recursively, if it is mounted."""
     if target.is_mount():
         run(["umount", "--recursive", target])

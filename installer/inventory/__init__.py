@@ -1,1 +1,1 @@
-"""What this machine is made of: disks, network interfaces, firmware."""
+"""Detect the server's hardware: disks, NICs and firmware."""

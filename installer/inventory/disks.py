@@ -1,4 +1,4 @@
-"""The machine's disks: what lsblk and udev say about them, as one record each."""
+"""Build a record of each disk from the output of lsblk and udev."""
 
 from __future__ import annotations
 
@@ -15,25 +15,25 @@ LSBLK_COLUMNS = (
     "NAME,PATH,TYPE,SIZE,LOG-SEC,PHY-SEC,ROTA,RM,RO,MODEL,SERIAL,WWN,TRAN,MOUNTPOINTS,PARTLABEL,"
     "PARTUUID"
 )
-# A node's disk has a partition of this name before that of its system.
+# On a node's disk, a partition with this name precedes the system partition.
 ESP = "esp"
-# lsblk calls these disks too: memory, floppies, the boot areas of eMMC chips, and what lies on
-# other disks or machines.
+# lsblk also reports these as disks: RAM disks, floppies, eMMC boot areas, and devices that are
+# backed by other disks or hosts.
 NOT_DISKS = re.compile(
     r"(ram|zram|fd|nbd|mtdblock|zd|drbd|rbd|ublkb|bcache)\d+|mmcblk\d+(boot\d+|rpmb|gp\d+)"
 )
-# Names that tell what is on the disk, not which disk it is.
+# These by-id links identify the disk's contents, not the disk.
 CONTENT_LINKS = ("lvm-pv-uuid-", "md-", "dm-")
 LIVE_MEDIUM = "/run/live/medium"
-# Labels of sets that a disk controller's firmware made, as libblkid calls them; breaking a set from
-# here would not tell the controller.
+# libblkid's types for firmware RAID members. If the installer broke up such an array, the
+# controller would not know.
 FIRMWARE_RAID = re.compile(
     r"(adaptec|ddf|hpt37x|hpt45x|isw|jmicron|lsi_mega|nvidia|promise_fasttrack|silicon_medley|via)"
     r"_raid_member"
 )
 
 HOLDS_MEDIUM = "holds the installation medium"
-# Why the disk that the answer was read from is left alone.
+# The reason for not using the disk that the answer file was read from.
 HOLDS_ANSWER = "holds the answer file"
 
 # One device of `lsblk --json --bytes --tree`, keyed by the columns in lower case.
@@ -61,10 +61,13 @@ def make_disk(
     unreadable: str = "",
     answer: str = "",
 ) -> Disk:
-    """One disk's record.
+    """Build the record of one disk.
 
-    devices: udev's, by DEVNAME; contents: the disk's and its partitions'; unreadable: the error
-    that reading the disk gave, if it did; answer: the device that the answer file is on.
+    Args:
+        devices: udev's devices by DEVNAME.
+        contents: The signatures on the disk and its partitions.
+        unreadable: The error from reading the disk, if any.
+        answer: The device that holds the answer file.
     """
     udev = devices.get(node["path"], Device(""))
     above = list(_above(node))
@@ -112,7 +115,7 @@ def _children(node: Node) -> Iterable[Node]:
 
 
 def _above(node: Node) -> Iterable[Node]:
-    """Everything on top of the device, at any depth: partitions, arrays, volumes."""
+    """Yield all partitions, arrays and volumes that are stacked on the device, at any depth."""
     for child in _children(node):
         yield child
         yield from _above(child)
@@ -129,12 +132,12 @@ def _hardware_links(udev: Device) -> tuple[str, ...]:
 
 
 def _mounts(nodes: Iterable[Node]) -> str:
-    places = sorted({place for node in nodes for place in node["mountpoints"] if place})
-    if LIVE_MEDIUM in places:
+    mount_points = sorted({mount_point for node in nodes for mount_point in node["mountpoints"] if mount_point})
+    if LIVE_MEDIUM in mount_points:
         return HOLDS_MEDIUM
-    if "[SWAP]" in places:
+    if "[SWAP]" in mount_points:
         return "carries swap that is in use"
-    return f"mounted on {', '.join(places)}" if places else ""
+    return f"mounted on {', '.join(mount_points)}" if mount_points else ""
 
 
 def _set_membership(above: Iterable[Node], udev: Device, contents: Iterable[Content]) -> str:
@@ -148,11 +151,11 @@ def _set_membership(above: Iterable[Node], udev: Device, contents: Iterable[Cont
 
 
 def firmware_raid(contents: Iterable[Content]) -> str:
-    """The kind of the label of a firmware RAID set among these, or nothing."""
+    """Return the type of the first firmware RAID signature, or an empty string."""
     kinds = (content.kind for content in contents)
     return next(filter(FIRMWARE_RAID.fullmatch, kinds), "")
 
 
 def membership(kind: str) -> str:
-    """What keeps a disk with this label of a firmware RAID set from being used."""
+    """Return the reason why a member of a firmware RAID array cannot be used."""
     return f"member of a firmware RAID set ({kind})"

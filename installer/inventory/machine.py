@@ -1,4 +1,4 @@
-"""Firmware, processor, memory and the machine's own identity, from /proc and /sys."""
+"""Read firmware, CPU, memory, DMI and console information from /proc and /sys."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ LSCPU = ("lscpu", "--json", "--hierarchic=never")
 
 
 def read_firmware(sys: Path, takes_modules: Callable[[], bool] = takes_modules) -> Firmware:
-    """How the machine was started. sys: where sysfs is mounted."""
+    """Read the boot mode and the Secure Boot state. `sys` is the mount point of sysfs."""
     if not (sys / "firmware/efi").is_dir():
         return Firmware(mode="bios")
     if not is_on(sys):
@@ -24,7 +24,7 @@ def read_firmware(sys: Path, takes_modules: Callable[[], bool] = takes_modules) 
 
 
 def read_dmi(sys: Path) -> dict[str, str]:
-    """The values below /sys/class/dmi/id by file name; those that may be read."""
+    """Return the readable values in /sys/class/dmi/id by file name."""
     values = {}
     for path in sorted((sys / "class/dmi/id").glob("*_*")):
         try:
@@ -44,12 +44,12 @@ def parse_memory_mib(meminfo: str) -> int:
 
 
 def cpu_fields(cpuinfo: str) -> dict[str, str]:
-    """What LSCPU has printed, by the names that it has for people: "Model name"."""
+    """Parse the output of `LSCPU` into values by label, such as "Model name"."""
     return {row["field"].rstrip(":"): row["data"] for row in json.loads(cpuinfo)["lscpu"]}
 
 
 def parse_cpu(cpuinfo: str) -> tuple[str, int, bool]:
-    """Model, number of threads and whether it can virtualize, from what LSCPU has printed."""
+    """Parse the output of `LSCPU` into model, thread count and virtualization support."""
     fields = cpu_fields(cpuinfo)
     return fields.get("Model name", ""), int(fields["CPU(s)"]), "Virtualization" in fields
 
@@ -60,7 +60,7 @@ def parse_consoles(command_line: str) -> tuple[str, ...]:
 
 
 def console_exists(parameter: str, sys: Path) -> bool:
-    """Whether a console= parameter names anything but a serial port that the machine lacks."""
+    """Return False if a console= parameter names a serial port that the server does not have."""
     if not parameter.startswith(SERIAL_CONSOLE):
         return True
     port = sys / "class/tty" / parameter.removeprefix("console=").partition(",")[0]

@@ -1,8 +1,7 @@
-"""What a machine is made of, as data: the planner's only view of the hardware.
+"""The hardware inventory, which is the planner's only view of the server.
 
-The JSON form of `Inventory` is what `python3 -m installer inventory` prints and what
-`plan --inventory FILE` reads; docs/interfaces.md describes it. SCHEMA_VERSION changes when a
-field changes its meaning.
+`slipway inventory` prints `Inventory` as JSON, and `plan --inventory FILE` reads it; see
+docs/interfaces.md. SCHEMA_VERSION changes when a field changes its meaning.
 """
 
 from __future__ import annotations
@@ -19,10 +18,12 @@ NOMODESET = "nomodeset"
 
 
 class Content(Model):
-    """One signature that libblkid (or an LVM, md, ZFS or LUKS label) shows on a disk.
+    """A signature on a disk: a partition table, a file system, or an LVM, md, ZFS or LUKS label.
 
-    device: where it is, "/dev/sda1"; kind: libblkid's TYPE or PTTYPE, "LVM2_member", "ext4",
-    "gpt"; label and uuid as libblkid gives them; offset of the signature in bytes, if known.
+    Attributes:
+        device: The disk or partition, such as "/dev/sda1".
+        kind: libblkid's TYPE or PTTYPE, such as "LVM2_member", "ext4" or "gpt".
+        offset_bytes: The offset of the signature, if known.
     """
 
     device: str
@@ -33,15 +34,18 @@ class Content(Model):
 
 
 class Disk(Model):
-    """One whole block device that could be installed on.
+    """A whole block device that is a candidate for installation.
 
-    name: the kernel's name, "sda"; path: "/dev/sda"; bus: udev's ID_BUS or the transport
-    ("ata", "nvme", "usb", "virtio", "scsi", "mmc"); partitions: their devices, "/dev/sda1";
-    links: its names below /dev/disk/by-id and by-path; holders: names of devices on top of it
-    (md, dm, bcache); in_use: why it must not be touched now ("holds the installation medium",
-    "mounted on /data"), empty when it may be; unfinished: which installation was begun on it and
-    not ended, if one was; node: the id of the Slipway node on it, finished or not, which is another
-    one after each installation.
+    Attributes:
+        name: The kernel name, such as "sda".
+        bus: udev's ID_BUS or the transport: "ata", "nvme", "usb", "virtio", "scsi" or "mmc".
+        partitions: The partitions' device paths.
+        links: The symlinks in /dev/disk/by-id and /dev/disk/by-path.
+        holders: The names of the md, dm and bcache devices that use the disk.
+        in_use: Why the disk must not be touched, such as "mounted on /data"; otherwise empty.
+        unfinished: The marker of an interrupted installation, if the disk has one.
+        node: The ID of the Slipway installation on the disk, finished or not. Each installation
+            gets a new ID.
     """
 
     name: str
@@ -67,7 +71,7 @@ class Disk(Model):
 
 
 class VolumeGroup(Model):
-    """An LVM volume group that is on the machine's disks; devices: its physical volumes."""
+    """An existing LVM volume group. `devices` are its physical volumes."""
 
     name: str
     uuid: str
@@ -75,7 +79,7 @@ class VolumeGroup(Model):
 
 
 class NetworkInterface(Model):
-    """One physical network link. link_up is None when the driver does not tell."""
+    """A physical NIC. `link_up` is None if the driver does not report the link state."""
 
     name: str
     mac: str
@@ -87,10 +91,12 @@ class NetworkInterface(Model):
 
 
 class Lease(Model):
-    """What DHCP offered on one link, as far as a plan needs it. Addresses carry their prefix.
+    """The parts of a DHCP lease that the planner needs. `address` is in CIDR notation.
 
-    interface: always a NIC. For a bond or VLAN of the live system it is the NIC whose MAC address
-    that link has; bond_mode, bond_ports and vlan then describe the link.
+    Attributes:
+        interface: Always a NIC. For a bond or VLAN of the live system, it is the NIC whose MAC
+            address that interface has; `bond_mode`, `bond_ports` and `vlan` then describe the
+            interface.
     """
 
     interface: str
@@ -106,8 +112,12 @@ class Lease(Model):
 
 
 class Firmware(Model):
-    """How the machine was started. secure_boot is None in BIOS mode; site_modules: with it on, the
-    kernel takes modules that the site has signed.
+    """The server's boot mode.
+
+    Attributes:
+        secure_boot: None in BIOS mode.
+        site_modules: With Secure Boot enabled, whether the kernel accepts modules that are signed
+            with the site's key.
     """
 
     mode: Literal["bios", "uefi"]
@@ -116,10 +126,13 @@ class Firmware(Model):
 
 
 class Inventory(Model):
-    """The whole machine. dmi holds /sys/class/dmi/id values by file name, serials included.
+    """The hardware of one server.
 
-    consoles: the running kernel's console= parameters, in order, without serial ports that
-    do not exist. nomodeset: the kernel was started with this parameter. The node inherits both.
+    Attributes:
+        dmi: The values in /sys/class/dmi/id by file name, including serial numbers.
+        consoles: The running kernel's console= parameters in order, without serial ports that do
+            not exist. The node inherits them.
+        nomodeset: Whether the kernel was booted with this parameter. The node inherits it.
     """
 
     schema_version: Literal[1] = SCHEMA_VERSION

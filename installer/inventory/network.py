@@ -1,4 +1,4 @@
-"""The machine's network links and what DHCP offered on them."""
+"""Read the server's NICs and their DHCP leases."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ Links = Mapping[str, Mapping[str, Any]]
 
 
 def read_interfaces(devices: Iterable[Device], sys: Path) -> tuple[NetworkInterface, ...]:
-    """The physical links among udev's devices. sys: where sysfs is mounted."""
+    """Return the physical NICs among udev's devices. `sys` is the mount point of sysfs."""
     links = [
         _read_interface(device, sys)
         for device in devices
@@ -54,10 +54,13 @@ def _read(path: Path) -> str:
 
 
 def parse_leases(nmcli: str, ip_link: str = "[]") -> tuple[Lease, ...]:
-    """What `nmcli --terse --fields all device show` says that the network offered.
+    """Parse the leases from the output of `nmcli --terse --fields all device show`.
 
-    A link's IPv4 address, from DHCP or the boot parameter ip=; where it has none, the address that
-    IPv6 gave it. ip_link: the output of `ip -json -details link show`, for bonds and VLANs.
+    A lease has the interface's IPv4 address, from DHCP or the boot parameter ip=, or else its IPv6
+    address.
+
+    Args:
+        ip_link: The output of `ip -json -details link show`, which describes bonds and VLANs.
     """
     links = {link["ifname"]: link for link in json.loads(ip_link)}
     leases = (_parse_lease(record, links) for record in nmcli.strip().split("\n\n"))
@@ -73,7 +76,7 @@ def _parse_lease(record: str, links: Links) -> Lease | None:
         if key.startswith("DHCP4.OPTION"):
             name, _, content = value.partition(" = ")
             dhcp[name] = content
-    # An address that the link has given itself is no offer: that of a management controller, say.
+    # A link-local address, such as that of a BMC's USB NIC, is not a lease.
     version = "IP4" if any(map(_is_global, fields.get("IP4.ADDRESS", ()))) else "IP6"
     address = next(filter(_is_global, fields.get(f"{version}.ADDRESS", ())), "")
     if not address:
@@ -101,7 +104,7 @@ def _with_announced_prefix(address: str, routes: Iterable[str]) -> str:
 
 
 def _trace_to_nic(lease: Lease, links: Links) -> Lease | None:
-    """The lease of a VLAN or bond under the name of its NIC; None for other virtual links."""
+    """Attribute the lease of a VLAN or bond to its NIC. Return None for other virtual devices."""
     link = links.get(lease.interface, {})
     info = link.get("linkinfo", {})
     match info.get("info_kind"):
@@ -122,7 +125,7 @@ def _trace_to_nic(lease: Lease, links: Links) -> Lease | None:
 
 
 def is_link_local(address: str) -> bool:
-    """Whether a link has given itself this address: nothing beyond the link can reach it."""
+    """Return whether the address is link-local, and therefore not routable."""
     return address.lower().startswith(("169.254.", "fe80:"))
 
 

@@ -1,4 +1,7 @@
-"""Look at this machine. Only reads; what needs root is left out or read from udev without it."""
+"""Detect this server's hardware without changing anything.
+
+Without root privileges, some information is taken from udev or omitted.
+"""
 
 from __future__ import annotations
 
@@ -31,14 +34,14 @@ from installer.inventory.udev import Device, parse_database
 
 SYS = Path("/sys")
 PROC = Path("/proc")
-# A link to the device that the answer file was read from. It is not mounted any more.
+# A symlink to the device that the answer file was read from, which is no longer mounted.
 ANSWER_DEVICE = Path("/run/slipway-answer-device")
 
 
 def probe() -> Inventory:
-    """The inventory of this machine.
+    """Return the inventory of this server.
 
-    Raises CommandFailed or ToolMissing when udev or lsblk cannot be asked.
+    Raises CommandFailed or ToolMissing if udev or lsblk cannot be queried.
     """
     devices = parse_database(run(["udevadm", "info", "--export-db"]).stdout)
     cpu_model, cpu_threads, cpu_virtualization = parse_cpu(run(LSCPU).stdout)
@@ -91,10 +94,10 @@ def _probe_volume_groups() -> tuple[VolumeGroup, ...]:
 
 def _probe_leases() -> tuple[Lease, ...]:
     try:
-        # Its status is not 0 when NetworkManager does not run.
-        shown = run(["nmcli", "--terse", "--fields", "all", "device", "show"], check=False)
+        # nmcli fails if NetworkManager is not running.
+        result = run(["nmcli", "--terse", "--fields", "all", "device", "show"], check=False)
     except ToolMissing:
         return ()
-    if shown.status != 0:
+    if result.status != 0:
         return ()
-    return parse_leases(shown.stdout, run(["ip", "-json", "-details", "link", "show"]).stdout)
+    return parse_leases(result.stdout, run(["ip", "-json", "-details", "link", "show"]).stdout)

@@ -1,4 +1,4 @@
-"""What is on disks now: signatures that libblkid knows, and LVM's volume groups."""
+"""Parse the existing contents of disks: libblkid signatures and LVM volume groups."""
 
 from __future__ import annotations
 
@@ -13,12 +13,15 @@ WIPEFS_COLUMNS = "DEVICE,OFFSET,TYPE,UUID,LABEL"
 
 
 def parse_wipefs(devices: Sequence[str], text: str) -> tuple[Content, ...]:
-    """The signatures on a disk and its partitions.
+    """Parse the signatures on a disk and its partitions.
 
-    devices: their paths; text: `wipefs --json --no-act --output WIPEFS_COLUMNS DEVICE …`.
-    One that is there more than once (a GPT and its backup) is given once, with its first offset.
+    A repeated signature, such as a GPT and its backup, is returned once with its first offset.
+
+    Args:
+        devices: The paths of the disk and its partitions.
+        text: The output of `wipefs --json --no-act --output WIPEFS_COLUMNS DEVICE …`.
     """
-    # wipefs names devices without their folder.
+    # wipefs prints device names without their directory.
     paths = {PurePath(device).name: device for device in devices}
     found: dict[tuple[str, str, str, str], Content] = {}
     for signature in json.loads(text or "{}").get("signatures", ()):
@@ -40,7 +43,7 @@ def parse_wipefs(devices: Sequence[str], text: str) -> tuple[Content, ...]:
 
 
 def contents_from_udev(device: str, properties: Mapping[str, str]) -> tuple[Content, ...]:
-    """What udev found on the device when it came: less than wipefs shows, but anyone may ask."""
+    """Return the signatures that udev recorded. It knows fewer than wipefs, but needs no root."""
     contents = []
     # Partitions carry the type of the table that they are in.
     if "ID_PART_TABLE_TYPE" in properties and properties.get("DEVTYPE") == "disk":

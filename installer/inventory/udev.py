@@ -1,4 +1,4 @@
-"""udev's database: what `udevadm info --export-db` prints."""
+"""Parse the output of `udevadm info --export-db`."""
 
 from __future__ import annotations
 
@@ -7,7 +7,13 @@ from dataclasses import dataclass, field
 
 @dataclass(frozen=True)
 class Device:
-    """One device. path: below /sys; links: names below /dev; properties: "E:" lines."""
+    """A device in udev's database.
+
+    Attributes:
+        path: The path in /sys.
+        links: The symlinks in /dev.
+        properties: The "E:" lines.
+    """
 
     path: str
     links: tuple[str, ...] = ()

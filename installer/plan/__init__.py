@@ -1,1 +1,1 @@
-"""Plans: an answer and an inventory make a list of actions. Pure."""
+"""Turn an answer file and an inventory into a list of actions, without side effects."""

@@ -1,4 +1,4 @@
-"""Whom the node tells when something is wrong."""
+"""Plan the node's notification settings from [alerts]."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ NAME = "alerts"
 
 
 def alerts_secret(alerts: Alerts | None) -> Mapping[str, SecretStr]:
-    """The text of the settings, by the name that its WriteSecret action uses."""
+    """Return the settings as JSON, under the name that the WriteSecret action uses."""
     if alerts is None:
         return {}
     given = alerts.model_dump(exclude_none=True).items()
@@ -24,6 +24,6 @@ def alerts_secret(alerts: Alerts | None) -> Mapping[str, SecretStr]:
 
 
 def alerts_file(alerts: Alerts | None) -> Iterator[WriteSecret]:
-    """The action that puts them where the node looks. Without them it writes to root."""
+    """Yield the action that writes the settings. Without settings, the node mails root."""
     if alerts is not None:
         yield WriteSecret(path=str(config.ALERTS), secret=NAME)

@@ -1,4 +1,4 @@
-"""Planning membership: [cluster] and the planned network, to the node's configuration."""
+"""Plan the node's cluster configuration from [cluster] and the network plan."""
 
 from __future__ import annotations
 
@@ -24,17 +24,18 @@ TOKEN, KIT = "cluster token", "cluster kit"
 
 
 class ClusterError(SlipwayError):
-    """What [cluster] asks for does not fit this node."""
+    """The [cluster] table cannot be applied to this node."""
 
     def __init__(self, message: str, *, hint: str | None = None) -> None:
         super().__init__(message, where="[cluster]", hint=hint)
 
 
 def plan_cluster(cluster: Cluster, network: NetworkPlan) -> config.ClusterConfig:
-    """The node's [cluster] table, without its secrets.
+    """Return the [cluster] table of node.toml, which holds no secrets.
 
-    Raises SlipwayError for a name that no member can have, a token that this node cannot use, and
-    a link that its network does not have.
+    Raises:
+        SlipwayError: The node name is invalid for a member, the join token is unusable, or a
+            cluster link does not exist in the network plan.
     """
     if cluster.mode == "none":
         return config.ClusterConfig()
@@ -79,11 +80,11 @@ def _has_name_server(network: NetworkPlan) -> bool:
 
 
 def cluster_warnings(cluster: Cluster, network: NetworkPlan) -> Iterator[str]:
-    """What a person should know about the node's place in its cluster."""
+    """Yield warnings about the node's cluster links."""
     if cluster.mode == "none":
         return
     used = {network.management_interface} if not cluster.links else set(cluster.links)
-    for name in sorted(used & _dynamic(network)):
+    for name in sorted(used & _dynamic_interfaces(network)):
         yield (
             f"{name} has its address from DHCP, and a member's address must not change: "
             "reserve it in the DHCP server"
@@ -102,7 +103,7 @@ def cluster_warnings(cluster: Cluster, network: NetworkPlan) -> Iterator[str]:
 
 
 def cluster_secrets(cluster: Cluster) -> Mapping[str, SecretStr]:
-    """The texts of the secret files, by the names that WriteSecret actions use."""
+    """Return the contents of the secret files, by the names that WriteSecret actions use."""
     secrets = {}
     if cluster.token:
         secrets[TOKEN] = cluster.token
@@ -113,7 +114,7 @@ def cluster_secrets(cluster: Cluster) -> Mapping[str, SecretStr]:
 
 
 def secret_files(cluster: Cluster) -> Iterator[WriteSecret]:
-    """The actions that put the secrets where the agent finds them."""
+    """Yield the actions that write the join token and the kit for the agent."""
     paths = {TOKEN: config.JOIN_TOKEN, KIT: config.CLUSTER_KIT}
     for name in cluster_secrets(cluster):
         yield WriteSecret(path=str(paths[name]), secret=name)
@@ -131,8 +132,8 @@ def _static_addresses(network: NetworkPlan) -> Addresses:
     }
 
 
-def _dynamic(network: NetworkPlan) -> set[str]:
-    """The links that get an address from DHCP or advertisements, and have none of their own."""
+def _dynamic_interfaces(network: NetworkPlan) -> set[str]:
+    """Return the interfaces that have only addresses from DHCP or router advertisements."""
     static = _static_addresses(network)
     return {
         profile.id
@@ -143,7 +144,7 @@ def _dynamic(network: NetworkPlan) -> set[str]:
 
 
 def _check_links(places: tuple[str, ...], network: NetworkPlan) -> None:
-    """Raises ClusterError unless each place is one of the node's, or may be one by DHCP."""
+    """Raise ClusterError unless each cluster link has a static address or may get one by DHCP."""
     static = _static_addresses(network)
     known = [str(interface) for link in static.values() for interface in link]
     for place in places:
@@ -156,7 +157,7 @@ def _check_links(places: tuple[str, ...], network: NetworkPlan) -> None:
             raise ClusterError(
                 f"the node has several addresses in {place}", hint=f"say which: {', '.join(found)}"
             )
-        leased = _dynamic(network) & ({place} if place in static else set(static))
+        leased = _dynamic_interfaces(network) & ({place} if place in static else set(static))
         if not found and not leased:
             raise ClusterError(
                 f"the node has no address that fits the link {place}",

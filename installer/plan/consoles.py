@@ -8,10 +8,10 @@ from installer.inventory.model import NOMODESET, SERIAL_CONSOLE, Inventory
 
 
 def inherit_console_parameters(inventory: Inventory, requested: Sequence[str]) -> tuple[str, ...]:
-    """The live system's parameters, to be followed by those that the answer file requests.
+    """Return the live system's parameters, which precede those that the answer file requests.
 
-    Linux uses only the first serial console that it is given, so a requested one replaces the
-    inherited one. It comes last then, which makes it the main console.
+    Linux uses only the first serial console on its command line, so a requested one replaces the
+    inherited one. The requested console then comes last, which makes it the main console.
     """
     serial = any(word.startswith(SERIAL_CONSOLE) for word in requested)
     consoles = (x for x in inventory.consoles if not (serial and x.startswith(SERIAL_CONSOLE)))

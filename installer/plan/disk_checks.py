@@ -1,4 +1,4 @@
-"""What keeps a chosen disk from being used: checks that come before anything is written."""
+"""Check that the selected disks can be used, before anything is written."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ from installer.inventory.model import Disk, Inventory
 from installer.plan.disk_match import is_named, stable_names
 
 GIB = 2**30
-# Below this a node cannot hold the system, its updates and its logs.
+# A smaller disk cannot hold the system, its updates and its logs.
 MINIMUM_SYSTEM_DISK_GIB = 8
 MINIMUM_DATA_DISK_GIB = 1
-# What answer files are put on.
+# The file systems on which an answer file is expected.
 ANSWER_FILE_SYSTEMS = ("vfat", "exfat", "ntfs", "iso9660", "udf", "ext2", "ext3", "ext4")
 # The volumes of the ISO image, a USB drive that its files were copied to (FAT cuts the label to 11
 # characters), and Ventoy's boot partition. After `toram` none is mounted, so only the label tells.
@@ -31,9 +31,11 @@ MULTIPATH = "Slipway cannot start a node from a multipath disk: choose one that 
 
 
 def why_unusable(disk: Disk, *, system: bool = True, machine: Collection[Disk] = ()) -> str:
-    """Why the disk can carry nothing of ours; empty when it can.
+    """Return why the disk cannot be used, or an empty string if it can.
 
-    system: it is to carry the node itself; machine: all disks, some of which may belong to it.
+    Args:
+        system: Whether the disk is to be a system disk.
+        machine: All disks of the server. Some of them may back this disk.
     """
     minimum_gib = MINIMUM_SYSTEM_DISK_GIB if system else MINIMUM_DATA_DISK_GIB
     below = [x.path for x in machine if disk.name in x.holders and x.path != disk.path]
@@ -53,7 +55,7 @@ def why_unusable(disk: Disk, *, system: bool = True, machine: Collection[Disk] =
 
 
 def way_on(disk: Disk) -> str | None:
-    """What a person can do about a disk that cannot be used, where it is not plain."""
+    """Return a hint on how to resolve an unusable disk, or None if it is obvious."""
     if firmware_raid(disk.contents):
         return (
             "Delete the set in the setup of the disk controller. If the disk only comes from such "
@@ -73,8 +75,8 @@ def way_on(disk: Disk) -> str | None:
 
 
 def is_portable(disk: Disk) -> bool:
-    """Whether the disk is one that people carry around, and leave in machines."""
-    # Linux calls every disk in a hot-swap bay of a SATA controller removable.
+    """Return whether the disk is a USB or removable drive, which may be attached by accident."""
+    # Linux reports every disk in a hot-swap bay of a SATA controller as removable.
     return disk.bus == "usb" or (disk.removable and disk.bus != "ata")
 
 
@@ -91,7 +93,7 @@ def _holds_answer(disk: Disk) -> bool:
 
 
 def _has_stale_label(disk: Disk, machine: Collection[Disk]) -> bool:
-    """Whether all that uses the disk is a firmware RAID set that has no other disk here."""
+    """Return whether the disk's only use is a firmware RAID array with no other member here."""
     kind = firmware_raid(disk.contents)
     others = (firmware_raid(other.contents) for other in machine if other.path != disk.path)
     return bool(kind) and disk.in_use == membership(kind) and kind not in others
@@ -106,17 +108,21 @@ def check_disks(
     inventory: Inventory,
     tables: Mapping[str, Sequence[Disk]] | None = None,
 ) -> None:
-    """Refuse disks that must not be used as they are.
+    """Reject disks that must not be used in their current state.
 
-    consented: paths of disks that may be cleared, because the answer names their identity; tables:
-    the disks by the table of the answer file that chooses them.
-    Raises SlipwayError: two paths to one disk, 4Kn system disks in BIOS mode, data.
+    Args:
+        consented: The paths of disks that may be erased because the answer file identifies them.
+        tables: The disks by the answer file table that selects them.
+
+    Raises:
+        SlipwayError: Two paths lead to one disk, a system disk is 4Kn in BIOS mode, or a disk holds
+            data that may not be erased.
     """
     _check_serials(disks, inventory.disks)
     if inventory.firmware.mode == "bios":
         _check_sectors(system)
     if wipe != "selected":
-        carrying = [disk for disk in disks if disk.path not in consented and _carries_data(disk)]
+        carrying = [disk for disk in disks if disk.path not in consented and _has_data(disk)]
         _check_consent(carrying, tables or {"disk-setup": disks}, inventory.disks)
 
 
@@ -145,7 +151,7 @@ def _check_sectors(disks: Collection[Disk]) -> None:
             )
 
 
-def _carries_data(disk: Disk) -> bool:
+def _has_data(disk: Disk) -> bool:
     return bool(disk.contents or disk.holders)
 
 
@@ -158,7 +164,7 @@ def _check_consent(
     raise SlipwayError(
         "the chosen disks carry data, and the answer does not say that it may be erased",
         where=", ".join(disk.path for disk in carrying),
-        hint="\n  ".join([*found, *_ways_to_consent(carrying, tables, machine)]),
+        hint="\n  ".join([*found, *_consent_hints(carrying, tables, machine)]),
     )
 
 
@@ -170,14 +176,14 @@ def _describe_contents(disk: Disk) -> str:
     return ", ".join(contents + [f"{holder} on top of it" for holder in disk.holders])
 
 
-def _ways_to_consent(
+def _consent_hints(
     carrying: Sequence[Disk], tables: Mapping[str, Sequence[Disk]], machine: Sequence[Disk]
 ) -> Iterator[str]:
     yield 'To erase all of it, add this line at the top of the answer: wipe = "selected"'
     lines = []
     for table, disks in tables.items():
         if any(disk in carrying for disk in disks):
-            names = [_own_name(disk, machine) for disk in disks]
+            names = [_unique_name(disk, machine) for disk in disks]
             if not all(names):
                 return
             listed = ", ".join(f'"{name}"' for name in names)
@@ -186,8 +192,8 @@ def _ways_to_consent(
     yield from lines
 
 
-def _own_name(disk: Disk, machine: Sequence[Disk]) -> str:
-    """A name by which the answer can mean this disk and no other, the most readable one."""
+def _unique_name(disk: Disk, machine: Sequence[Disk]) -> str:
+    """Return the most readable stable name that matches only this disk."""
     for name in stable_names(disk):
         if sum(is_named(other, name) for other in machine) == 1:
             return name

@@ -1,4 +1,4 @@
-"""Whether one disk is the one that an answer means: names, udev filters, conditions."""
+"""Match a disk against names, udev filters and `select` conditions."""
 
 from __future__ import annotations
 
@@ -20,27 +20,27 @@ COMPARISONS: Mapping[str, Callable[[int, int], bool]] = {
 
 
 BY_ID = "/dev/disk/by-id/"
-# Udev's properties that tell which disk it is. SAS disks have two serial numbers.
+# The udev properties that identify a disk. SAS disks have two serial numbers.
 UDEV_IDENTITY = ("ID_SERIAL", "ID_SERIAL_SHORT", "SCSI_IDENT_SERIAL", "ID_WWN")
 
 
 def is_named(disk: Disk, entry: str) -> bool:
-    """Whether an entry of disk-list means this disk, by a kernel name or a stable one."""
+    """Return whether a disk-list entry is a kernel name or a stable name of this disk."""
     by_name = entry in (disk.name, disk.path, *disk.links) or disk.path == f"/dev/{entry}"
     return by_name or is_stable_name(disk, entry)
 
 
 def is_stable_name(disk: Disk, entry: str) -> bool:
-    """Whether the entry names the disk by what it is: a by-id link, serial number or WWN.
+    """Return whether the entry is a by-id link, serial number or WWN of the disk.
 
-    Kernel names and by-path links name a place, where another disk may be tomorrow.
+    Kernel names and by-path links identify a slot, which may later hold another disk.
     """
     by_id = [link.rpartition("/")[2] for link in disk.links if link.startswith(BY_ID)]
     return entry in {*stable_names(disk), *by_id}
 
 
 def stable_names(disk: Disk) -> tuple[str, ...]:
-    """The disk's serial number, WWN and by-id links, those first that people can read."""
+    """Return the disk's serial number, WWN and by-id links, the most readable first."""
     udev = (disk.udev.get(key, "") for key in UDEV_IDENTITY)
     links = (link for link in disk.links if link.startswith(BY_ID))
     return tuple(filter(None, (disk.serial, disk.wwn, *udev, *links)))
@@ -59,7 +59,7 @@ def matches_filter(
 
 
 def compared(device: Disk | NetworkInterface, names: Iterable[str]) -> str:
-    """What the device has for these udev properties, in words."""
+    """Format the device's values of these udev properties for a message."""
     udev = device.udev
     return ", ".join(
         f'{name} is "{udev[name]}"' if name in udev else f"there is no {name}" for name in names

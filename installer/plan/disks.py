@@ -1,8 +1,7 @@
-"""Which disks the answer chooses, and why. Pure; every refusal comes before anything is written.
+"""Select the disks that the answer file asks for, and record the reason for each disk.
 
-What an answer names must be there and be usable. What it describes (filter, select) is looked
-for among the usable disks; the others are left out with a reason. Sticks and other disks that
-people carry around are only taken when the answer means them.
+Disks in `disk-list` must exist and be usable. `filter` and `select` search only the usable disks.
+USB and removable drives are selected only if the answer file refers to them explicitly.
 """
 
 from __future__ import annotations
@@ -28,10 +27,11 @@ PORTABLE = 'a removable or USB disk: taken only by its name, serial number or wi
 
 @dataclass(frozen=True)
 class Choice:
-    """The chosen disks in the order in which layouts use them.
+    """The selected disks, in the order in which the layouts use them.
 
-    data: the disks of each extra pool, by its name; reasons: for every disk of the machine,
-    by its path.
+    Attributes:
+        data: The disks of each data pool, by pool name.
+        reasons: Why each disk of the server was or was not selected, by path.
     """
 
     system: tuple[Disk, ...]
@@ -41,15 +41,15 @@ class Choice:
 
 @dataclass
 class _Selection:
-    """Disks chosen for one layout, and what was found out about disks on the way."""
+    """The disks selected for one layout, and the reasons recorded during the selection."""
 
     disks: list[Disk] = field(default_factory=list)
     reasons: dict[str, str] = field(default_factory=dict)
-    # Paths of disks that were named by their identity, which is consent to clear them.
+    # The paths of disks that were named by a stable name, which permits erasing them.
     consented: set[str] = field(default_factory=set)
 
     def take(self, disk: Disk, reason: str, names: Iterable[str]) -> None:
-        """Choose a disk. names: what the answer calls it; an identity among them is consent."""
+        """Select a disk. A stable name among the answer file's `names` permits erasing it."""
         self.disks.append(disk)
         self.reasons[disk.path] = reason
         if any(is_stable_name(disk, name) for name in names):
@@ -59,11 +59,16 @@ class _Selection:
 def choose_disks(
     setup: DiskSetup, wipe: str, inventory: Inventory, installation: str = ""
 ) -> Choice:
-    """Choose the disks of the node and of its extra pools.
+    """Select the system disks and the disks of each data pool.
 
-    wipe: "selected" is consent to clear whatever the chosen disks carry; with "unfinished" their
-    names are none; installation: what was begun under this id and not ended is no data.
-    Raises SlipwayError: missing, ambiguous, unusable or shared disks, or data without consent.
+    Args:
+        wipe: "selected" permits erasing all selected disks. With "unfinished", even a stable name
+            does not permit it.
+        installation: The installation ID. An interrupted run with this ID does not count as data.
+
+    Raises:
+        SlipwayError: A disk is missing, ambiguous, unusable, selected twice, or holds data that may
+            not be erased.
     """
     machine = sorted(inventory.disks, key=name_order)
     system = _select(setup, machine, where="disk-setup")
@@ -95,7 +100,7 @@ def choose_disks(
 
 
 def name_order(disk: Disk) -> tuple[str, int, str]:
-    """The order in which the kernel counts disks, driver by driver: sda … sdz, sdaa, …."""
+    """Return a sort key for the kernel's naming order within each driver: sda … sdz, sdaa, …."""
     return disk.name[:2], len(disk.name), disk.name
 
 
@@ -112,10 +117,10 @@ def _select(
         )
     selection = _Selection()
     usable = []
-    meant = set(_meant(layout))
+    meant = set(_mentioned_names(layout))
     for disk in machine:
         reason = why_unusable(disk, system=isinstance(layout, DiskSetup), machine=machine)
-        if not reason and is_portable(disk) and not any(_means(name, disk) for name in meant):
+        if not reason and is_portable(disk) and not any(_refers_to(name, disk) for name in meant):
             reason = PORTABLE
         if reason:
             selection.reasons[disk.path] = reason
@@ -131,22 +136,22 @@ def _select(
     return selection
 
 
-def _meant(layout: DiskLayout) -> Iterator[str]:
-    """All that a description says a disk is called or connected to."""
+def _mentioned_names(layout: DiskLayout) -> Iterator[str]:
+    """Yield every name, bus and udev value that a filter or `select` mentions."""
     yield from (layout.filter or {}).values()
     if layout.select:
-        yield from _meant_by(layout.select)
+        yield from _names_in_match(layout.select)
 
 
-def _meant_by(match: DiskMatch) -> Iterator[str]:
+def _names_in_match(match: DiskMatch) -> Iterator[str]:
     for globs in (match.name, match.serial, match.wwn, match.bus):
         yield from globs or ()
     yield from (match.udev or {}).values()
     for inner in (*(match.any or ()), *(match.all or ())):
-        yield from _meant_by(inner)
+        yield from _names_in_match(inner)
 
 
-def _means(name: str, disk: Disk) -> bool:
+def _refers_to(name: str, disk: Disk) -> bool:
     return name == disk.bus or is_named(disk, name)
 
 
@@ -156,7 +161,7 @@ def _by_name(
     selection = _Selection()
     where = f"{where}.disk-list"
     for entry in entries:
-        disk = _the_one(entry, machine, where)
+        disk = _find_named_disk(entry, machine, where)
         if disk.path in taken or disk in selection.disks:
             raise SlipwayError(f"{entry} means {disk.path}, which is chosen already", where=where)
         reason = why_unusable(disk, system=system, machine=machine)
@@ -169,12 +174,12 @@ def _by_name(
     return selection
 
 
-def _the_one(entry: str, machine: list[Disk], where: str) -> Disk:
+def _find_named_disk(entry: str, machine: list[Disk], where: str) -> Disk:
     found = [disk for disk in machine if is_named(disk, entry)]
     if not found:
         reasons = {disk.path: why_unusable(disk, machine=machine) for disk in machine}
         raise SlipwayError(
-            f"this machine has no disk {entry}", where=where, hint=_tell_all(machine, reasons)
+            f"this machine has no disk {entry}", where=where, hint=_format_reasons(machine, reasons)
         )
     if len(found) > 1:
         raise SlipwayError(
@@ -220,7 +225,7 @@ def _by_conditions(
         raise SlipwayError(
             f"{len(fitting)} disks fit and {wanted} are wanted",
             where=f"{where}.select",
-            hint=_tell_all(machine, selection.reasons),
+            hint=_format_reasons(machine, selection.reasons),
         )
     for disk in fitting[wanted:]:
         selection.reasons[disk.path] = f"fits select, but comes after the first {wanted}"
@@ -235,7 +240,7 @@ def _check_found(
 ) -> None:
     if not selection.disks:
         raise SlipwayError(
-            "no disk matches", where=where, hint=_tell_all(machine, selection.reasons)
+            "no disk matches", where=where, hint=_format_reasons(machine, selection.reasons)
         )
     if layout.raid is None and len(selection.disks) > 1:
         raise SlipwayError(
@@ -245,8 +250,8 @@ def _check_found(
         )
 
 
-def _tell_all(machine: list[Disk], reasons: Mapping[str, str]) -> str:
-    """Every disk with the reason why it is not taken, one a line."""
+def _format_reasons(machine: list[Disk], reasons: Mapping[str, str]) -> str:
+    """Format one line per disk, with the reason why it was not selected."""
     if not machine:
         return "There are no disks."
     return "\n  ".join(
@@ -267,7 +272,7 @@ def _describe(disk: Disk) -> str:
 
 
 def _merge_reasons(machine: list[Disk], selections: list[_Selection]) -> dict[str, str]:
-    """Why each disk is used, by whichever layout; for the rest what the system's choice said."""
+    """Return why each disk was selected, or else why it is not a system disk."""
     reasons = {disk.path: selections[0].reasons.get(disk.path, "") for disk in machine}
     for selection in selections:
         for disk in selection.disks:

@@ -24,7 +24,7 @@ from installer.plan.sign_in import sign_in_files
 from installer.plan.storages import storage_files
 from installer.plan.templates import plan_templates
 
-# What mail systems take for a program or a file instead of an address, see aliases(5).
+# Mail systems treat an alias with one of these prefixes as a program or a file; see aliases(5).
 ALIAS_COMMANDS = ("|", "/")
 
 
@@ -35,10 +35,13 @@ def plan_files(
     cluster: ClusterConfig,
     kernel_parameters: tuple[str, ...],
 ) -> tuple[PlannedFile, ...]:
-    """Every file of the node, sorted by path. None of them holds a secret.
+    """Return all files of the node, sorted by path. None of them holds a secret.
 
-    kernel_parameters: all those that the node starts with.
-    Raises SlipwayError when a value cannot be written.
+    Args:
+        kernel_parameters: The node's complete kernel command line.
+
+    Raises:
+        SlipwayError: A value cannot be written.
     """
     config = NodeConfig(
         fqdn=network.fqdn,
@@ -85,7 +88,7 @@ def _authorized_keys(home: str, owner: str, keys: tuple[str, ...]) -> PlannedFil
 
 
 def _first_boot_files(ordering: FirstBootOrdering) -> Iterator[PlannedFile]:
-    """The unit, enabled where systemd and not the agent starts it."""
+    """Yield the first-boot unit, and enable it unless the agent is to start it."""
     folder = "/etc/systemd/system"
     unit = f"{folder}/{FIRST_BOOT_UNIT}"
     yield _file(unit, ordering=ordering, program=FIRST_BOOT)
@@ -110,24 +113,24 @@ def _disk_files(storage: StoragePlan) -> Iterator[PlannedFile]:
 
 
 def _system_files(answer: Answer) -> Iterator[PlannedFile]:
-    who = answer.global_
-    yield PlannedFile(path="/etc/localtime", link_target=f"/usr/share/zoneinfo/{who.timezone}")
-    yield _file("/etc/default/keyboard", keyboard=xkb_keyboard(who.keyboard))
+    settings = answer.global_
+    yield PlannedFile(path="/etc/localtime", link_target=f"/usr/share/zoneinfo/{settings.timezone}")
+    yield _file("/etc/default/keyboard", keyboard=xkb_keyboard(settings.keyboard))
     # /etc/default/locale is a link to this file.
     yield _file("/etc/locale.conf")
-    if who.mailto.startswith(ALIAS_COMMANDS):
+    if settings.mailto.startswith(ALIAS_COMMANDS):
         raise SlipwayError(
             "mailto cannot be root's mail alias: mail to it would run a program",
             where="[global]",
             hint="choose an address that starts with a letter or a digit",
         )
-    yield _file("/etc/aliases", mailto=who.mailto)
+    yield _file("/etc/aliases", mailto=settings.mailto)
     password_login = answer.system.root_password_login
     yield _file("/etc/ssh/sshd_config.d/slipway.conf", root_password_login=password_login)
     if not password_login:
         yield _file("/etc/cockpit/disallowed-users")
-    if who.root_ssh_keys:
-        yield _authorized_keys("/root", "root", who.root_ssh_keys)
+    if settings.root_ssh_keys:
+        yield _authorized_keys("/root", "root", settings.root_ssh_keys)
     for user in answer.users:
         if user.ssh_keys:
             yield _authorized_keys(f"/home/{user.name}", user.name, user.ssh_keys)

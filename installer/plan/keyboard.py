@@ -1,4 +1,4 @@
-"""The answer file's keyboard codes as XKB has them (keyboard(5), xkeyboard-config)."""
+"""Map the answer file's keyboard codes to XKB settings (keyboard(5), xkeyboard-config)."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Keyboard:
-    """XKB's words; layout and variant may be lists."""
+    """XKB settings. `layout` and `variant` may be comma-separated lists."""
 
     layout: str
     variant: str = ""
@@ -22,12 +22,11 @@ SPECIAL = {
     "fr-be": Keyboard("be"),
     "fr-ca": Keyboard("ca"),
     "fr-ch": Keyboard("ch", "fr"),
-    # Cyrillic letters alone cannot spell "root": both, switched with Alt and Shift.
+    # "root" cannot be typed in Cyrillic, so both layouts are loaded. Alt+Shift switches them.
     "mk": Keyboard("us,mk", ",", "grp:alt_shift_toggle"),
     "pt-br": Keyboard("br"),
 }
 
 
 def xkb_keyboard(code: str) -> Keyboard:
-    """XKB's names for one of the answer file's codes."""
     return SPECIAL.get(code, Keyboard(code))

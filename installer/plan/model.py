@@ -1,8 +1,7 @@
-"""The plan: everything that an installation will do, as data, before any of it is done.
+"""The plan: a description of everything that an installation will do.
 
-The JSON form of `Plan` is what `python3 -m installer plan --json` prints; docs/interfaces.md
-describes it. A plan holds no secrets: actions that need one name it, and the executor
-is handed the secrets beside the plan.
+`slipway plan --json` prints `Plan` as JSON; see docs/interfaces.md. A plan holds no secrets.
+Actions refer to secrets by name, and the executor receives them separately.
 """
 
 from __future__ import annotations
@@ -20,10 +19,11 @@ SCHEMA_VERSION: Final = 1
 
 
 class PlannedDisk(Model):
-    """What happens to one disk of the machine, and what is on it now.
+    """The current contents and the planned use of one disk.
 
-    use: "system" carries the node, "data" an extra pool, "untouched" is left alone;
-    reason: why it was chosen or left out, in words for a person.
+    Attributes:
+        use: "system" for a system disk, "data" for a data pool, "untouched" if it is not modified.
+        reason: A human-readable explanation of why the disk was or was not selected.
     """
 
     path: str
@@ -58,10 +58,7 @@ class WriteFiles(Model):
 
 
 class WriteFirstBoot(Model):
-    """Put the program of the first boot, which the executor holds, at this path.
-
-    source: where it comes from, for people.
-    """
+    """Write the first-boot program to this path. `source` describes its origin, for display."""
 
     kind: Literal["write-first-boot"] = "write-first-boot"
     path: str
@@ -69,7 +66,7 @@ class WriteFirstBoot(Model):
 
 
 class WriteSecret(Model):
-    """Put a secret that the executor holds under this name at this path, for the agent."""
+    """Write the secret with the name `secret` to this path."""
 
     kind: Literal["write-secret"] = "write-secret"
     path: str
@@ -77,7 +74,7 @@ class WriteSecret(Model):
 
 
 class SetPassword(Model):
-    """Set the account's password to a secret that the executor holds under this name."""
+    """Set the account's password to the secret with the name `secret`."""
 
     kind: Literal["set-password"] = "set-password"
     user: str
@@ -86,7 +83,7 @@ class SetPassword(Model):
 
 
 class AddUser(Model):
-    """Create an account; its password and keys come by actions and files of their own."""
+    """Create an account. Its password and SSH keys are set by other actions."""
 
     kind: Literal["add-user"] = "add-user"
     name: str
@@ -95,7 +92,7 @@ class AddUser(Model):
 
 
 class RunInTarget(Model):
-    """Run a command in the target: one of the answer's own, or one that sets the node up."""
+    """Run a setup command, or a command of the answer file, in a chroot of the target."""
 
     kind: Literal["run-in-target"] = "run-in-target"
     argv: tuple[str, ...]
@@ -109,16 +106,18 @@ class KeepLog(Model):
 
 
 class WriteIdentity(Model):
-    """New machine id and new SSH host keys."""
+    """Generate a new machine ID and new SSH host keys."""
 
     kind: Literal["write-identity"] = "write-identity"
 
 
 class InstallBootLoader(Model):
-    """Kernel, initrd and GRUB on one disk: its ESP, its boot sector, the firmware's entry.
+    """Install kernel, initrd and GRUB on one disk: its ESP, boot sector and UEFI boot entry.
 
-    esp_uuid: of the ESP's FAT; bios: the disk has a BIOS boot partition; kernel_parameters: those
-    of the node, in order.
+    Attributes:
+        esp_uuid: The FAT volume ID of the ESP.
+        bios: Whether the disk has a BIOS boot partition.
+        kernel_parameters: The node's kernel command line, in order.
     """
 
     kind: Literal["install-boot-loader"] = "install-boot-loader"
@@ -132,7 +131,7 @@ class InstallBootLoader(Model):
 
 
 class Unmount(Model):
-    """Write everything out and take the target apart, innermost first."""
+    """Flush all data and unmount the target recursively."""
 
     kind: Literal["unmount"] = "unmount"
 
@@ -156,10 +155,12 @@ Action = Annotated[
 
 
 class PlannedFile(Model):
-    """One file of the node. content is its whole text.
+    """A file of the node, with its complete content.
 
-    mode: octal text as chmod takes it, "0644"; owner: one of the node's accounts, whose group the
-    file gets too. A link_target makes it a symlink.
+    Attributes:
+        mode: An octal string, such as "0644".
+        owner: An account of the node. The file also gets that account's primary group.
+        link_target: If set, the file is a symlink to this path.
     """
 
     path: str
@@ -173,14 +174,17 @@ GuestStorage = Annotated[LvmThin | Zfs | Directory, Field(discriminator="kind")]
 
 
 class StoragePlan(Model):
-    """The storage part: disks, and the actions that prepare and release the target.
+    """The storage part of a plan.
 
-    prepare: from wiping to mounting; finish: what comes after everything is written (export).
-    kernel_root: the kernel parameters that find the root file system;
-    fstab: its lines, (device, path, type, options, dump, pass);
-    esps: (disk, partition device, FAT volume id "XXXX-XXXX") of every root disk;
-    guests: where guests live; data_pools: the same for extra pools, by their names;
-    zfs_arc_max_bytes: for zfs.ko's zfs_arc_max, 0 leaves the limit to ZFS.
+    Attributes:
+        prepare: The actions from wiping the disks to mounting the target.
+        finish: The actions after everything has been written, such as exporting pools.
+        kernel_root: The kernel parameters that locate the root file system.
+        fstab: The entries as (device, path, type, options, dump, pass).
+        esps: (disk, partition device, FAT volume ID "XXXX-XXXX") for each system disk.
+        guests: The default storage for guests.
+        data_pools: The additional storage for guests, by pool name.
+        zfs_arc_max_bytes: The value of zfs_arc_max; 0 uses the ZFS default.
     """
 
     disks: tuple[PlannedDisk, ...]
@@ -197,10 +201,7 @@ class StoragePlan(Model):
 
 
 class Plan(Model):
-    """Everything that will happen, in order.
-
-    warnings: what a person should know and nothing prevents.
-    """
+    """All actions and files of an installation, in order. Warnings do not prevent it."""
 
     schema_version: Literal[1] = SCHEMA_VERSION
     fqdn: str

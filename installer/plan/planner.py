@@ -1,4 +1,4 @@
-"""The planner: answers and inventory in, one plan out. Nothing is looked at or done here."""
+"""Build a plan from an answer file and an inventory, without any I/O on the server."""
 
 from __future__ import annotations
 
@@ -56,9 +56,10 @@ LOG = "/var/log/slipway/installer.log"
 
 
 def make_plan(answer: Answer, inventory: Inventory) -> Plan:
-    """Plan the installation of this machine.
+    """Plan the installation of one server.
 
-    Raises SlipwayError when the answer does not fit the machine; then nothing has happened.
+    Raises:
+        SlipwayError: The answer file cannot be applied to this server. Nothing was changed.
     """
     check_answer(answer)
     storage = plan_storage(
@@ -101,7 +102,8 @@ def make_plan(answer: Answer, inventory: Inventory) -> Plan:
             *sign_in_commands(answer.sign_in),
             WriteIdentity(),
             *(RunInTarget(argv=argv) for argv in answer.system.commands),
-            # Until then a power cut leaves disks that do not start: the installation begins again.
+            # Before this point, a power failure leaves the disks unbootable, so the installation
+            # restarts.
             *_boot_loaders(storage, inventory, parameters),
             KeepLog(path=LOG),
             Unmount(),
@@ -114,13 +116,13 @@ def make_plan(answer: Answer, inventory: Inventory) -> Plan:
 
 
 def _module_options(storage: StoragePlan) -> Iterator[str]:
-    """What the node's modprobe.d says, for modules that the initrd loads without it."""
+    """Repeat the modprobe.d options as kernel parameters, because the initrd lacks that file."""
     if has_zfs(storage) and storage.zfs_arc_max_bytes:
         yield f"zfs.zfs_arc_max={storage.zfs_arc_max_bytes}"
 
 
 def has_zfs(storage: StoragePlan) -> bool:
-    """Whether the node will have a ZFS pool, and so needs ZFS."""
+    """Return whether the plan creates a ZFS pool."""
     return any(isinstance(action, CreateZpool) for action in storage.prepare)
 
 
@@ -182,7 +184,7 @@ def _machine_warnings(inventory: Inventory) -> Iterator[str]:
 
 
 def check_answer(answer: Answer) -> None:
-    """Refuse what cannot be planned on any machine. Raises SlipwayError."""
+    """Raise SlipwayError if the answer file cannot be planned on any server."""
     _check_supported(answer)
     check_network(answer.network)
     for pool in answer.disk_setup.data:
@@ -198,7 +200,7 @@ def check_answer(answer: Answer) -> None:
 
 
 def _check_supported(answer: Answer) -> None:
-    """What the schema knows and this version cannot do yet is refused, not ignored."""
+    """Reject keys that the schema defines but this version does not implement."""
     if device := answer.cluster.qdevice:
         command = f"slipway cluster qdevice add {device.host} --algorithm {device.algorithm}"
         raise SlipwayError(

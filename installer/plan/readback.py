@@ -19,7 +19,7 @@ from agent.first_boot.webhook import Target
 from agent.node import config, template_logins
 from agent.storages import registry
 
-# By the pattern of a file's path: the part of the answer that it is made from, and its reader.
+# Maps a path pattern to the answer file key that the file is generated from, and to its parser.
 READERS: Mapping[str, tuple[str, Callable[[str], object]]] = {
     str(config.PATH): ("node settings", config.parse),
     str(config.JOIN_TOKEN): ("cluster.token", Token.decode),

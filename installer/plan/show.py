@@ -1,4 +1,4 @@
-"""The plan in words: what a person reads before anything is done."""
+"""Format a plan as text for review before the installation."""
 
 from __future__ import annotations
 
@@ -6,7 +6,8 @@ from collections.abc import Iterator
 
 from installer.plan.model import Action, Plan, PlannedDisk
 
-# What each kind of action does, filled in from its fields.
+# The title of each action type, formatted with the action's fields. The titles are also step names
+# in event paths, which other programs read, so they must not be reworded.
 TITLES = {
     "try-storage": "load the modules {modules}, and try the new storage on small files",
     "wipe-disk": "clear every signature on {device}",
@@ -42,7 +43,7 @@ TITLES = {
 
 
 def action_text(action: Action) -> str:
-    """What the action does, in one line."""
+    """Return the one-line title of an action."""
     fields = {
         name: " ".join(value) if isinstance(value, list | tuple) else value
         for name, value in action.model_dump().items()
@@ -53,7 +54,7 @@ def action_text(action: Action) -> str:
 
 
 def plan_text(plan: Plan) -> str:
-    """The whole plan for a person: disks first, because they are what can be lost."""
+    """Format the whole plan. The disks come first, because their data is at risk."""
     return "\n".join(_lines(plan)) + "\n"
 
 
@@ -88,8 +89,8 @@ def _disk_lines(disk: PlannedDisk) -> Iterator[str]:
         )
         if part
     )
-    fate = "left alone" if disk.use == "untouched" else f"ERASED, {disk.use} disk"
-    yield f"  {disk.path}  {size_text(disk.size_bytes)}  {identity or 'no identity'}: {fate}"
+    usage = "left alone" if disk.use == "untouched" else f"ERASED, {disk.use} disk"
+    yield f"  {disk.path}  {size_text(disk.size_bytes)}  {identity or 'no identity'}: {usage}"
     yield f"    {disk.reason}"
     for content in disk.contents:
         label = f' "{content.label}"' if content.label else ""
@@ -101,11 +102,11 @@ def _disk_lines(disk: PlannedDisk) -> Iterator[str]:
 
 
 def size_text(size_bytes: int) -> str:
-    """Binary units, three digits: "1.82 TiB"."""
+    """Format a size in binary units with three significant digits, such as "1.82 TiB"."""
     size = float(size_bytes)
     for unit in ("B", "KiB", "MiB", "GiB"):
         if size < 1024:
-            # Three digits, but never the exponent that four would get.
+            # The format "g" would use an exponent for four digits.
             return f"{size:.3g} {unit}" if size < 999.5 else f"{size:.0f} {unit}"
         size /= 1024
     return f"{size:.3g} TiB"

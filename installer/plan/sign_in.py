@@ -1,4 +1,4 @@
-"""Planning [sign-in]: sssd's files, what the directory's groups may do, and PAM."""
+"""Plan [sign-in]: the sssd configuration, sudo rules for directory groups, and PAM."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from installer.answers.sign_in import Directory, SignIn
 from installer.plan.model import PlannedFile, RunInTarget, WriteSecret
 
 SSSD = "/etc/sssd/sssd.conf"
-# AppArmor lets sssd read what is in this folder; of it sssd takes in what ends in .conf.
+# AppArmor lets sssd read this directory. sssd includes only the files that end in .conf.
 BIND = "/etc/sssd/conf.d/bind.conf"
 CA = "/etc/sssd/conf.d/directory-ca.pem"
 SUDOERS = "/etc/sudoers.d/slipway-directory"
@@ -22,7 +22,7 @@ BIND_SECRET = "directory bind"
 
 
 def sign_in_files(sign_in: SignIn) -> Iterator[PlannedFile]:
-    """The files, without the password that the node binds with."""
+    """Yield the configuration files, except the one with the bind password."""
     if sign_in.directory:
         yield from _directory_files(sign_in.directory)
     if sign_in.second_factor == "totp":
@@ -40,7 +40,7 @@ def _directory_files(directory: Directory) -> Iterator[PlannedFile]:
 
 
 def sign_in_secrets(sign_in: SignIn) -> Mapping[str, SecretStr]:
-    """The text of the file with the password, by the name that its WriteSecret action uses."""
+    """Return the bind password file, under the name that its WriteSecret action uses."""
     if sign_in.directory is None or sign_in.directory.bind_password is None:
         return {}
     password = sign_in.directory.bind_password.get_secret_value()
@@ -48,13 +48,13 @@ def sign_in_secrets(sign_in: SignIn) -> Mapping[str, SecretStr]:
 
 
 def sign_in_secret_files(sign_in: SignIn) -> Iterator[WriteSecret]:
-    """The action that puts it where sssd finds it."""
+    """Yield the action that writes the bind password file."""
     for name in sign_in_secrets(sign_in):
         yield WriteSecret(path=BIND, secret=name)
 
 
 def sign_in_commands(sign_in: SignIn) -> Iterator[RunInTarget]:
-    """What makes PAM ask the directory, and for a code; nothing where nothing is asked for."""
+    """Yield the command that enables the PAM profiles for the directory and TOTP, if any."""
     profiles = ["sss", "mkhomedir"] if sign_in.directory else []
     profiles += ["slipway-second-factor"] if sign_in.second_factor == "totp" else []
     if profiles:

@@ -1,4 +1,4 @@
-"""The planned actions that make a node's storage, from wiping disks to the mounted target."""
+"""The plan's storage actions, from wiping the disks to mounting the target."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ class Partition(Model):
 
 
 class WipeDisk(Model):
-    """Clear every signature on the disk and its partitions, at both ends.
+    """Erase all signatures at both ends of the disk and of its partitions.
 
-    serial and size_bytes are checked once more before the first byte is written: the device
-    behind a kernel name may have changed since the plan was made.
+    `serial` and `size_bytes` are verified again before the first write, because a kernel name may
+    refer to another device than at planning time.
     """
 
     kind: Literal["wipe-disk"] = "wipe-disk"
@@ -36,10 +36,7 @@ class WipeDisk(Model):
 
 
 class PartitionDisk(Model):
-    """Write a new GPT with these partitions.
-
-    mark: the name that the last one has until the installation is finished.
-    """
+    """Write a new GPT. The last partition is named `mark` until the installation has finished."""
 
     kind: Literal["partition-disk"] = "partition-disk"
     device: str
@@ -48,7 +45,7 @@ class PartitionDisk(Model):
 
 
 class NamePartition(Model):
-    """Give a partition its name: from the last of them on, the installation is finished."""
+    """Give a partition its final name. The last such action completes the installation."""
 
     kind: Literal["name-partition"] = "name-partition"
     device: str
@@ -57,7 +54,7 @@ class NamePartition(Model):
 
 
 class RetireVolumeGroup(Model):
-    """Rename an old volume group of ours that lives on a disk which is not ours to clear."""
+    """Rename a volume group on unselected disks whose name the new storage needs."""
 
     kind: Literal["retire-volume-group"] = "retire-volume-group"
     uuid: str
@@ -65,7 +62,7 @@ class RetireVolumeGroup(Model):
 
 
 class RetireZpool(Model):
-    """Rename an old pool of ours that lives on disks which are not ours to clear."""
+    """Rename a ZFS pool on unselected disks whose name the new storage needs."""
 
     kind: Literal["retire-zpool"] = "retire-zpool"
     guid: str
@@ -98,7 +95,9 @@ class CreateLogicalVolume(Model):
 
 
 class CreateThinPool(Model):
-    """size_kib is the pool's data, metadata_kib its metadata and, once more, LVM's spare."""
+    """Create a thin pool. `size_kib` is its data; LVM allocates `metadata_kib` twice (one
+    spare).
+    """
 
     kind: Literal["create-thin-pool"] = "create-thin-pool"
     group: str
@@ -108,7 +107,7 @@ class CreateThinPool(Model):
 
 
 class CreateZpool(Model):
-    """vdevs: zpool-create's words, ("mirror", "/dev/…-part3", …)."""
+    """Create a ZFS pool. `vdevs` are arguments of zpool create: ("mirror", "/dev/…-part3", …)."""
 
     kind: Literal["create-zpool"] = "create-zpool"
     name: str
@@ -136,7 +135,7 @@ class ExportZpool(Model):
 
 
 class MakeFilesystem(Model):
-    """options: the arguments for mkfs besides the device, in order."""
+    """Create a file system. `options` are additional arguments for mkfs."""
 
     kind: Literal["make-filesystem"] = "make-filesystem"
     filesystem: Literal["ext4", "xfs", "vfat", "btrfs"]
@@ -151,7 +150,7 @@ class MakeSwap(Model):
 
 
 class CreateSubvolume(Model):
-    """A btrfs subvolume; path is below the target."""
+    """Create a btrfs subvolume. `path` is relative to the target."""
 
     kind: Literal["create-subvolume"] = "create-subvolume"
     path: str
@@ -168,7 +167,7 @@ class Mount(Model):
 
 
 class TryStorage(Model):
-    """Load these modules, and make each of these once on small files, before a disk is touched."""
+    """Preflight: load the modules and run the `tried` actions on files, before any disk is used."""
 
     kind: Literal["try-storage"] = "try-storage"
     modules: tuple[str, ...]

@@ -1,4 +1,4 @@
-"""Planning [[storage]]: a file for each storage, from which the agent takes it into use."""
+"""Plan [[storage]]: one definition file per storage, which the agent connects at boot."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from installer.plan.model import PlannedFile, WriteSecret
 
 
 def check_storages(storages: Sequence[AnyStorage], pools: Collection[str]) -> None:
-    """Reject what `slipway storage add` or libvirt would. pools: the names of the node's own."""
+    """Reject what `slipway storage add` or libvirt would. `pools` are the local pools' names."""
     for storage in storages:
         where = f"answer file, storage {storage.name}"
         if storage.name in pools:
@@ -42,7 +42,7 @@ def _is_base64(text: str) -> bool:
 
 
 def storage_files(storages: Sequence[AnyStorage]) -> Iterator[PlannedFile]:
-    """The files of the storages, without their secrets."""
+    """Yield the storage definition files, which hold no secrets."""
     for storage in storages:
         text = registry.text_of(plan_storage_of(storage))
         yield PlannedFile(path=str(registry.path_of(storage.name)), content=text, mode="0600")
@@ -66,6 +66,6 @@ def _secret_name(storage: AnyStorage) -> str:
 
 
 def plan_storage_of(storage: AnyStorage) -> model.Storage:
-    """The storage as the agent knows it."""
+    """Convert a [[storage]] table to the agent's model."""
     values = {name: getattr(storage, name) for name in model.fields_of(storage.type)}
     return model.parse({"kind": storage.type, **values})

@@ -1,8 +1,8 @@
-"""Marks of an installation that has not ended: it is no data, and the same answer begins it again.
+"""Mark unfinished installations, so that the same answer file may erase and restart them.
 
-The last partition of each disk has the mark for a name until the very last action, so a disk is
-marked for as long as nobody can start from it. The mark is that of one machine and one answer, and
-counts how often it was begun.
+The marker is the name of each disk's last partition until the very last action, so a disk stays
+marked for as long as it is unbootable. The marker identifies the server and the answer file, and
+counts the attempts.
 """
 
 from __future__ import annotations
@@ -17,9 +17,9 @@ from installer.inventory.model import Disk, Inventory
 from installer.plan.model import PlannedDisk
 from installer.plan.storage_actions import NamePartition
 
-# What breaks an installation so often will break the next one too.
+# After this many failures, another attempt is unlikely to succeed.
 MOST_TRIES = 5
-# Where reports go, what may be erased and how to end may change from one try to the next.
+# The webhooks, the wipe policy and the error handling may change between attempts.
 OTHER_KEYS: dict[str, bool | set[str]] = {
     "schema_version": True,
     "wipe": True,
@@ -32,26 +32,26 @@ DIGITS = 10
 
 
 def installation_id(answer: Answer, inventory: Inventory) -> str:
-    """What tells this machine with this answer from others. Secrets are not in it."""
+    """Return an ID for this server and answer file. Secrets do not affect it."""
     machine = [inventory.dmi.get(key, "") for key in ("product_uuid", "product_serial")]
     text = "\n".join([*machine, answer.model_dump_json(exclude=OTHER_KEYS)])
     return hashlib.sha256(text.encode()).hexdigest()[:DIGITS]
 
 
 def begun(disk: Disk, installation: str) -> int:
-    """How often this installation was begun on the disk and not ended."""
+    """Return the number of unfinished attempts of this installation on the disk."""
     name, _, tries = disk.unfinished.rpartition("-")
     return int(tries) if installation and name == installation and tries.isdecimal() else 0
 
 
 def next_mark(disks: Sequence[Disk], installation: str) -> str:
-    """The mark of the next try; nothing for a plan that is not to be marked."""
+    """Return the marker for the next attempt, or an empty string without an installation ID."""
     tries = max((begun(disk, installation) for disk in disks), default=0) + 1
     return f"{UNFINISHED}{installation}-{tries}" if installation else ""
 
 
 def check_tries(disks: Iterable[Disk], installation: str) -> None:
-    """Raises SlipwayError when this installation has been begun too often."""
+    """Raise SlipwayError if this installation has reached the limit of attempts."""
     for disk in disks:
         if begun(disk, installation) >= MOST_TRIES:
             raise SlipwayError(
@@ -62,7 +62,7 @@ def check_tries(disks: Iterable[Disk], installation: str) -> None:
 
 
 def name_partitions(disks: Iterable[PlannedDisk]) -> Iterator[NamePartition]:
-    """The actions that take the marks away: with them the installation is finished."""
+    """Yield the actions that remove the markers, which completes the installation."""
     for disk in disks:
         if disk.partitions:
             last = disk.partitions[-1]

@@ -1,4 +1,4 @@
-"""The one validation of an answer, for `validate`, `plan`, `prepare`, `serve` and the engine."""
+"""Validate an answer file for `validate`, `plan`, `prepare`, `serve` and the engine alike."""
 
 from __future__ import annotations
 
@@ -28,10 +28,14 @@ def validate_answer(
 ) -> tuple[str, ...]:
     """Check everything that is known without the server's inventory, and return the warnings.
 
-    now: the time to compare join tokens with; without it, their expiry is not checked.
-    synchronized: whether `now` comes from a synchronized clock. If not, the clock may be what is
-    wrong, so an expired token is only a warning.
-    Raises TokenExpired, or another SlipwayError for any other fault.
+    Args:
+        now: The time to compare join tokens with. Without it, their expiry is not checked.
+        synchronized: Whether `now` comes from a synchronized clock. If not, the clock may be wrong,
+            so an expired token is only a warning.
+
+    Raises:
+        TokenExpired: A join token has expired.
+        SlipwayError: The answer file has any other fault.
     """
     check_answer(answer)
     expiry = _check_expiry(answer.cluster, now, synchronized) if now else ()

@@ -1,4 +1,4 @@
-"""What the node's agent needs to tell the [webhook] how it comes up."""
+"""Pass the [webhook] settings to the agent, which reports the progress of the first boot."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ NAME = "webhook"
 
 
 def webhook_secret(hook: Webhook | None) -> Mapping[str, SecretStr]:
-    """The text of the secret file, by the name that its WriteSecret action uses."""
+    """Return the settings as JSON, under the name that the WriteSecret action uses."""
     if hook is None:
         return {}
     token = hook.token.get_secret_value() if hook.token else ""
@@ -24,6 +24,6 @@ def webhook_secret(hook: Webhook | None) -> Mapping[str, SecretStr]:
 
 
 def webhook_file(hook: Webhook | None) -> Iterator[WriteSecret]:
-    """The action that puts it where the agent finds it."""
+    """Yield the action that writes the settings for the agent."""
     if hook:
         yield WriteSecret(path=str(config.WEBHOOK), secret=NAME)

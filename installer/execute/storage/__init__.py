@@ -1,7 +1,4 @@
-"""Executors of the storage actions: each carries out one planned action with one or two tools.
-
-They touch only the devices that their action names.
-"""
+"""Executors of the storage actions. Each touches only the devices that its action names."""
 
 from __future__ import annotations
 
@@ -13,7 +10,7 @@ from agent.core.model import Model
 from installer.execute.storage import filesystems, lvm, partition, raid, trial, wipe, zfs
 from installer.plan import storage_actions as actions
 
-# What carries out each kind of action; it is called with the action and the target's root.
+# The executor of each action type. It is called with the action and the target's root directory.
 EXECUTORS: Mapping[type[Model], Callable[[Any, Path], None]] = {
     actions.TryStorage: trial.try_storage,
     actions.WipeDisk: wipe.wipe_disk,

@@ -12,7 +12,7 @@ from installer.plan.storage_actions import (
     Mount,
 )
 
-# How each mkfs is told to make no questions, and a file system's id.
+# The non-interactive command of each mkfs, and its option for the file system's UUID.
 MKFS = {
     "ext4": ("mkfs.ext4", "-F", "-q"),
     "xfs": ("mkfs.xfs", "-f", "-q"),
@@ -23,7 +23,6 @@ UUID_OPTION = {"ext4": "-U", "vfat": "-i", "btrfs": "--uuid"}
 
 
 def make_filesystem(action: MakeFilesystem, target: Path) -> None:
-    """Make a file system on its devices."""
     uuid: list[str] = []
     if action.uuid:
         value = action.uuid.replace("-", "") if action.filesystem == "vfat" else action.uuid
@@ -32,20 +31,19 @@ def make_filesystem(action: MakeFilesystem, target: Path) -> None:
 
 
 def make_swap(action: MakeSwap, target: Path) -> None:
-    """Make the device swap space."""
     run(["mkswap", action.device])
 
 
 def mount(action: Mount, target: Path) -> None:
     """Mount the device below the target."""
-    place = target / action.path.lstrip("/")
-    place.mkdir(parents=True, exist_ok=True)
+    mount_point = target / action.path.lstrip("/")
+    mount_point.mkdir(parents=True, exist_ok=True)
     options: list[Argument] = ["--options", ",".join(action.options)] if action.options else []
-    run(["mount", "--types", action.filesystem, *options, action.device, place])
+    run(["mount", "--types", action.filesystem, *options, action.device, mount_point])
 
 
 def create_subvolume(action: CreateSubvolume, target: Path) -> None:
-    """Create a btrfs subvolume below the target, and the folders above it."""
+    """Create a btrfs subvolume in the target, with its parent directories."""
     path = target / action.path.lstrip("/")
     path.parent.mkdir(parents=True, exist_ok=True)
     run(["btrfs", "subvolume", "create", path])

@@ -1,6 +1,7 @@
-"""Proof, before each action that writes to them, that disks are those that the plan is made for.
+"""Verify before each write that the disks are still those that the plan was made for.
 
-A kernel name is none: it goes to another disk when one is pulled, or a controller starts anew.
+A kernel name does not identify a disk: it can be reassigned when a disk is removed or a controller
+is reset.
 """
 
 from __future__ import annotations
@@ -12,22 +13,22 @@ from agent.core.command import run
 from agent.core.errors import SlipwayError
 from installer.plan.model import PlannedDisk
 
-# lsblk's columns, as the inventory read them too.
+# The inventory reads the same lsblk columns.
 IDENTITY = ("serial", "wwn", "size")
 
 
 def prove_disks(disks: Iterable[PlannedDisk]) -> None:
-    """Raises SlipwayError when a disk that the plan writes to is another one now, or gone."""
+    """Raise SlipwayError if a disk that the plan writes to is missing or was replaced."""
     planned = {
         disk.path: (disk.serial, disk.wwn, disk.size_bytes)
         for disk in disks
         if disk.use != "untouched"
     }
     columns = ",".join(("path", *IDENTITY))
-    asked = ["lsblk", "--json", "--bytes", "--nodeps", "--output", columns, *planned]
-    # It says less, and fails, when one of them is gone.
-    said = run(asked, check=False).stdout
-    nodes = json.loads(said)["blockdevices"] if said else []
+    argv = ["lsblk", "--json", "--bytes", "--nodeps", "--output", columns, *planned]
+    # If a disk is missing, lsblk omits it and exits with an error.
+    stdout = run(argv, check=False).stdout
+    nodes = json.loads(stdout)["blockdevices"] if stdout else []
     found = {node["path"]: tuple(node[key] or "" for key in IDENTITY) for node in nodes}
     for path, identity in planned.items():
         if found.get(path) != identity:

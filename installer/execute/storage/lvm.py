@@ -12,7 +12,7 @@ from installer.plan.storage_actions import (
     RetireVolumeGroup,
 )
 
-# Room for LVM's metadata on each device; with it data starts at the first mebibyte.
+# The space for LVM's metadata on each device. With this size, data starts at 1 MiB.
 METADATA_SIZE = "250k"
 # The plan counts on this. By default LVM aligns to the disk's optimal I/O size, which is 16 or
 # 32 MiB behind some controllers and costs extents that the thin pool needs.
@@ -20,19 +20,19 @@ DATA_ALIGNMENT = "1m"
 
 
 def retire_volume_group(action: RetireVolumeGroup, target: Path) -> None:
-    """Give an old volume group another name, so that it is not taken for the node's."""
+    """Rename an old volume group, so that it is not mistaken for the node's."""
     run(["vgrename", action.uuid, action.new_name])
 
 
 def create_volume_group(action: CreateVolumeGroup, target: Path) -> None:
-    """Make the devices physical volumes, then one group of them."""
+    """Initialize the devices as physical volumes and create a volume group on them."""
     layout = ["--metadatasize", METADATA_SIZE, "--dataalignment", DATA_ALIGNMENT]
     run(["pvcreate", "--yes", "-ff", *layout, *action.devices])
     run(["vgcreate", action.name, *action.devices])
 
 
 def create_logical_volume(action: CreateLogicalVolume, target: Path) -> None:
-    """Create a volume; old signatures in its space are cleared."""
+    """Create a logical volume, erasing old signatures in its space."""
     where = ["--name", action.name, "--size", f"{action.size_kib}k", action.group]
     run(["lvcreate", "--yes", "--wipesignatures", "y", *where])
 

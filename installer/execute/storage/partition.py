@@ -28,10 +28,10 @@ TYPES = {
 
 
 def partition_disk(action: PartitionDisk, target: Path) -> None:
-    """Write the table, and wait until the kernel and udev have the partitions.
+    """Write the partition table, and wait until the kernel and udev know the partitions.
 
-    What earlier partitions left where the new ones begin and end is zeroed first, so that
-    nothing wakes up when they appear. Raises SlipwayError.
+    Both ends of each new partition are zeroed first, so that udev does not activate old arrays or
+    volumes when the partitions appear. Raises SlipwayError.
     """
     sector_bytes = parted.getDevice(action.device).sectorSize
     for partition in action.partitions:
@@ -45,7 +45,7 @@ def partition_disk(action: PartitionDisk, target: Path) -> None:
 
 
 def name_partition(action: NamePartition, target: Path) -> None:
-    """Give a partition another name. It may be in use: only the disk is told, not the kernel."""
+    """Rename a partition. It may be in use, so only the disk is updated and not the kernel."""
     try:
         disk = parted.newDisk(parted.getDevice(action.device))
         next(x for x in disk.partitions if x.number == action.number).set_name(action.name)
@@ -75,7 +75,7 @@ def _add(disk: parted.Disk, planned: Partition) -> None:
         device=disk.device, start=planned.first_sector, end=planned.last_sector
     )
     partition = parted.Partition(disk=disk, type=parted.PARTITION_NORMAL, geometry=geometry)
-    # Exactly there: libparted's own alignment would move the BIOS boot partition.
+    # The exact constraint keeps libparted's alignment from moving the BIOS boot partition.
     disk.addPartition(partition, parted.Constraint(exactGeom=geometry))
     partition.set_name(planned.name)
     partition.type_uuid = TYPES[planned.type].bytes

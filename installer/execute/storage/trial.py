@@ -1,4 +1,4 @@
-"""The trial before the first disk is cleared: modules are loaded, small files become storage."""
+"""Preflight before any disk is erased: load the modules and create the storage on small files."""
 
 from __future__ import annotations
 
@@ -11,15 +11,16 @@ from installer.execute.storage.filesystems import make_filesystem
 from installer.execute.storage.zfs import create_zpool
 from installer.plan.storage_actions import CreateZpool, TryStorage
 
-# XFS takes nothing below 300 MiB. The files are sparse.
+# XFS needs at least 300 MiB. The files are sparse.
 FILE_BYTES = 512 * 2**20
 TRIED_POOL = "slipway-tried"
 
 
 def try_storage(action: TryStorage, target: Path) -> None:
-    """Load the modules, and make each kind of file system and pool with the planned options.
+    """Load the modules, and create each type of file system and pool with the planned options.
 
-    Raises SlipwayError; no disk was changed then.
+    Raises:
+        SlipwayError: The preflight failed. No disk was changed.
     """
     try:
         for module in action.modules:
@@ -30,8 +31,8 @@ def try_storage(action: TryStorage, target: Path) -> None:
                     _try_pool(planned, Path(folder))
                 else:
                     files = _files(Path(folder), len(planned.devices))
-                    # The disks may still have a file system with the planned id, which btrfs
-                    # takes for another of the same name.
+                    # The disks may still hold a file system with the planned UUID, which btrfs
+                    # would reject as a duplicate.
                     tried = planned.model_copy(update={"devices": files, "uuid": ""})
                     make_filesystem(tried, target)
     except CommandFailed as error:

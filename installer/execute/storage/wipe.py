@@ -1,4 +1,4 @@
-"""Clearing a disk: what is on top of it is taken apart, its two ends and its partitions' zeroed."""
+"""Wipe a disk: deactivate the devices on it, then zero both ends of it and of its partitions."""
 
 from __future__ import annotations
 
@@ -16,23 +16,24 @@ Node = Mapping[str, Any]
 
 
 def wipe_disk(action: WipeDisk, target: Path) -> None:
-    """Clear the disk, after making sure that it is the one that was planned for.
+    """Verify that the disk is the planned one, then wipe it.
 
-    Raises SlipwayError when its identity or partitions changed, or when something uses it.
+    Raises:
+        SlipwayError: The disk's identity or partitions have changed, or it is in use.
     """
-    disk = _look(action.device)
+    disk = _read_lsblk(action.device)
     check_identity(action, disk)
     above = list(_innermost_first(disk))
     _check_unused([*above, disk])
     for node in above:
-        _take_apart(node)
+        _deactivate(node)
     for node in (*_partitions(disk), disk):
         zero_ends(node["path"], 0, node["size"])
     run(["udevadm", "settle"])
 
 
 def check_identity(action: WipeDisk, disk: Node) -> None:
-    """Compare the plan with the system. disk: lsblk's record. Raises SlipwayError."""
+    """Raise SlipwayError if lsblk's record of the disk differs from the plan."""
     now = (disk["serial"] or "", disk["size"], sorted(node["path"] for node in _partitions(disk)))
     planned = (action.serial, action.size_bytes, sorted(action.partitions))
     if now != planned:
@@ -45,7 +46,7 @@ def check_identity(action: WipeDisk, disk: Node) -> None:
         )
 
 
-def _look(device: str) -> Node:
+def _read_lsblk(device: str) -> Node:
     columns = "NAME,PATH,TYPE,SIZE,SERIAL,MOUNTPOINTS"
     listed = run(["lsblk", "--json", "--bytes", "--tree", "--output", columns, device]).stdout
     node: Node = json.loads(listed)["blockdevices"][0]
@@ -57,9 +58,10 @@ def _partitions(disk: Node) -> tuple[Node, ...]:
 
 
 def _innermost_first(node: Node) -> Iterator[Node]:
-    """Everything on top of the device; what lies on another one comes before it, and once.
+    """Yield each device that is stacked on this one once, before the devices that it uses.
 
-    The containers of firmware RAID sets come last: lsblk does not show that their arrays need them.
+    Firmware RAID containers come last, because lsblk does not show that their arrays depend on
+    them.
     """
     seen = set()
 
@@ -75,16 +77,16 @@ def _innermost_first(node: Node) -> Iterator[Node]:
 
 def _check_unused(nodes: Iterable[Node]) -> None:
     for node in nodes:
-        places = [place for place in node["mountpoints"] if place]
-        if places:
-            raise SlipwayError(f"is in use: {', '.join(places)}", where=node["path"])
+        mount_points = [mount_point for mount_point in node["mountpoints"] if mount_point]
+        if mount_points:
+            raise SlipwayError(f"is in use: {', '.join(mount_points)}", where=node["path"])
 
 
-def _take_apart(node: Node) -> None:
+def _deactivate(node: Node) -> None:
     if node["type"] == "part":
         return
-    # lsblk's type of an array is its level, or "md" for one that could not start. Names below
-    # /dev/mapper are free, and may begin with "md" too.
+    # lsblk reports an array's level as its type, or "md" if it could not be started. The path is
+    # checked instead of the name, because a name in /dev/mapper may also begin with "md".
     if node["path"].startswith("/dev/md"):
         run(["mdadm", "--stop", node["path"]])
     else:

@@ -16,13 +16,13 @@ from installer.plan.storage_actions import (
 
 
 def retire_zpool(action: RetireZpool, target: Path) -> None:
-    """Give an old pool another name: importing is how ZFS does it. Nothing of it is mounted."""
+    """Rename an old pool by importing it under the new name, without mounting its datasets."""
     run(["zpool", "import", "-f", "-N", "-o", "cachefile=none", action.guid, action.new_name])
     run(["zpool", "export", action.new_name])
 
 
 def create_zpool(action: CreateZpool, target: Path) -> None:
-    """Create a pool, also of disks that differ in size."""
+    """Create a pool, even if its disks differ in size."""
     options = [*_options("-o", action.properties), *_options("-O", action.dataset_properties)]
     run(["zpool", "create", "-f", *options, action.name, *action.vdevs])
 
@@ -33,12 +33,11 @@ def create_dataset(action: CreateDataset, target: Path) -> None:
 
 
 def set_zpool_property(action: SetZpoolProperty, target: Path) -> None:
-    """Set a property of a pool."""
     run(["zpool", "set", f"{action.name}={action.value}", action.pool])
 
 
 def export_zpool(action: ExportZpool, target: Path) -> None:
-    """Release a pool, so that the node may import it without force."""
+    """Export a pool, so that the node can import it without force."""
     run(["zpool", "export", action.pool])
 
 

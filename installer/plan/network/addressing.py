@@ -1,4 +1,4 @@
-"""Addresses, gateways, name servers and routes of a link, for both IP versions."""
+"""Plan an interface's addresses, gateways, DNS servers and routes for IPv4 and IPv6."""
 
 from __future__ import annotations
 
@@ -22,9 +22,13 @@ VERSIONS = (4, 6)
 
 @dataclass(frozen=True)
 class Addresses:
-    """What a link gets. automatic: IP versions without addresses use DHCP and advertisements.
+    """The IP settings of one interface.
 
-    default_route: take one from DHCP and advertisements; link_local: keep IPv6's own address.
+    Attributes:
+        interfaces: The static addresses with their prefix lengths.
+        automatic: IP versions without a static address use DHCP and router advertisements.
+        default_route: Accept a default route from DHCP and router advertisements.
+        link_local: Keep the IPv6 link-local address.
     """
 
     interfaces: tuple[Interface, ...]
@@ -38,10 +42,10 @@ class Addresses:
 
 
 class NoLease(NetworkError):
-    """The network is to be set up from DHCP, and no DHCP server answered."""
+    """The network is to be configured from DHCP, but no DHCP server responded."""
 
     def __init__(self, interfaces: str, lacp: str | None = None) -> None:
-        """lacp: the advice for NICs of an LACP bond."""
+        """`lacp` is an additional hint for the NICs of an LACP bond."""
         super().__init__(
             f"no DHCP server answered on {interfaces}",
             hint=(
@@ -56,7 +60,7 @@ class NoVlanLease(NetworkError):
     """The network is to be set up from DHCP in a VLAN in which the installer has no lease."""
 
     def __init__(self, name: str, parameter: str = "vlan=", lacp: str | None = None) -> None:
-        """parameter: the boot parameter that creates the VLAN; lacp: as for NoLease."""
+        """`parameter` is the boot parameter that creates the VLAN. `lacp` is as for NoLease."""
         advice = 'use source = "dhcp", and the node asks for its address itself, or "from-answer"'
         super().__init__(
             f'source = "from-dhcp" cannot be used with the VLAN below {name}: the installer has '
@@ -68,10 +72,10 @@ class NoVlanLease(NetworkError):
 def management_addresses(
     network: NetworkTable, leases: Sequence[Lease], search: tuple[str, ...]
 ) -> Addresses:
-    """The addresses that [network] gives the management link.
+    """Return the IP settings of the management interface. `leases` are those of its NICs.
 
-    leases: those of the NICs below it. Raises NetworkError for a lease that cannot be read, and for
-    addresses that no node can have.
+    Raises:
+        NetworkError: A lease is invalid, or an address cannot be used for a node.
     """
     if isinstance(network, (NetworkFromAnswer, NetworkDhcp)):
         found = Addresses(
@@ -83,7 +87,7 @@ def management_addresses(
             search=search,
         )
     else:
-        found = _leased(network, leases, search)
+        found = _addresses_from_leases(network, leases, search)
     for interface in found.interfaces:
         if is_link_local(str(interface)):
             raise NetworkError(f"{interface} is no address for a node: no router passes it on")
@@ -92,7 +96,7 @@ def management_addresses(
     return found
 
 
-def _leased(network: NetworkTable, leases: Sequence[Lease], search: tuple[str, ...]) -> Addresses:
+def _addresses_from_leases(network: NetworkTable, leases: Sequence[Lease], search: tuple[str, ...]) -> Addresses:
     with _readable_lease():
         # Several leases of one NIC may name the same server.
         return Addresses(
@@ -106,22 +110,22 @@ def _leased(network: NetworkTable, leases: Sequence[Lease], search: tuple[str, .
 
 
 def lease_ntp_servers(leases: Sequence[Lease]) -> tuple[str, ...]:
-    """The time servers of the leases, each once. Raises NetworkError for one that is no address."""
+    """Return the leases' distinct NTP servers. Raises NetworkError for an invalid address."""
     with _readable_lease():
         found = (str(parse_address(text)) for lease in leases for text in lease.ntp_servers)
         return tuple(dict.fromkeys(found))
 
 
 def unusual(addresses: Addresses) -> Iterator[str]:
-    """Warnings about routers and name servers that are right in some networks, and else a mistake.
+    """Yield warnings about gateways and DNS servers that are unusual but may be intended.
 
-    Hosters and clouds prescribe routers outside the node's network; Linux reaches them over the
-    link itself.
+    Some hosting providers require a gateway outside the node's subnet. Linux reaches it through an
+    on-link route.
     """
     for gateway in addresses.gateways:
         networks = [x.network for x in addresses.interfaces if x.version == gateway.version]
         if not networks:
-            yield f"the gateway {gateway} is not used: {_lacks(gateway)}"
+            yield f"the gateway {gateway} is not used: {_missing_version_reason(gateway)}"
         elif not gateway.is_link_local and not any(gateway in network for network in networks):
             yield (
                 f"the gateway {gateway} is outside the node's network "
@@ -130,15 +134,15 @@ def unusual(addresses: Addresses) -> Iterator[str]:
     versions = {interface.version for interface in addresses.interfaces}
     for server in addresses.dns:
         if server.version not in versions and not addresses.automatic:
-            yield f"the name server {server} is not used: {_lacks(server)}"
+            yield f"the name server {server} is not used: {_missing_version_reason(server)}"
 
 
-def _lacks(address: Address) -> str:
+def _missing_version_reason(address: Address) -> str:
     return f"the node has no IPv{address.version} address of its own"
 
 
 def link_addresses(link: Link) -> Addresses:
-    """The addresses of a link that is not the management link. It is never the default route."""
+    """Return the IP settings of a non-management interface, which has no default route."""
     return Addresses(
         interfaces=link.cidr,
         automatic=link.dhcp,
@@ -149,8 +153,8 @@ def link_addresses(link: Link) -> Addresses:
 
 
 def addressing(addresses: Addresses) -> Addressing:
-    """IPv4 and IPv6 configuration. Raises NetworkError for a route that cannot be used."""
-    ipv4, ipv6 = (_version(addresses, version) for version in VERSIONS)
+    """Return the IPv4 and IPv6 configuration. Raises NetworkError for an unusable route."""
+    ipv4, ipv6 = (_ip_config(addresses, version) for version in VERSIONS)
     return ipv4, ipv6
 
 
@@ -168,7 +172,7 @@ def _readable_lease() -> Iterator[None]:
         raise NetworkError(f"the DHCP lease cannot be used: it needs {error}") from error
 
 
-def _version(addresses: Addresses, version: int) -> IpConfig:
+def _ip_config(addresses: Addresses, version: int) -> IpConfig:
     interfaces = [x for x in addresses.interfaces if x.version == version]
     routes = [route for route in addresses.routes if route.to.version == version]
     method = _method(addresses, version)
@@ -179,7 +183,7 @@ def _version(addresses: Addresses, version: int) -> IpConfig:
     return IpConfig(
         method=method,
         addresses=tuple(map(str, interfaces)),
-        # NetworkManager refuses one without a static address beside it.
+        # NetworkManager rejects a gateway without a static address.
         gateway=next(
             (str(x) for x in addresses.gateways if interfaces and x.version == version), ""
         ),
@@ -199,7 +203,7 @@ def _method(addresses: Addresses, version: int) -> Method:
 
 
 def route_text(route: Route) -> str:
-    """A route as a keyfile has it: destination, gateway, metric; trailing parts left out."""
+    """Format a route for a keyfile as destination, gateway and metric, omitting empty ends."""
     parts = [str(route.to)]
     if route.via or route.metric is not None:
         parts.append(str(route.via or ("0.0.0.0" if route.to.version == 4 else "::")))

@@ -1,4 +1,4 @@
-"""The node's network files: profiles, names, hosts."""
+"""Plan the node's network files: NetworkManager profiles, NIC names and /etc/hosts."""
 
 from __future__ import annotations
 
@@ -12,7 +12,6 @@ NETWORK_MANAGER = "/etc/NetworkManager"
 
 
 def network_files(network: NetworkPlan) -> Iterator[PlannedFile]:
-    """Everything that the network plan puts on the node."""
     name = network.fqdn.partition(".")[0]
     addresses = _first_of_each_version(network.addresses)
     identity = {"fqdn": network.fqdn, "name": name}
@@ -20,7 +19,7 @@ def network_files(network: NetworkPlan) -> Iterator[PlannedFile]:
     yield PlannedFile(
         path="/etc/hosts", content=render("node/etc/hosts", addresses=addresses, **identity)
     )
-    # NetworkManager writes the file behind this link, and leaves the link alone.
+    # NetworkManager writes the target of this symlink and does not replace the symlink.
     yield PlannedFile(path="/etc/resolv.conf", link_target="/run/NetworkManager/resolv.conf")
     if network.dynamic:
         dispatcher = f"{NETWORK_MANAGER}/dispatcher.d/50-slipway-hosts"
@@ -45,7 +44,7 @@ def network_files(network: NetworkPlan) -> Iterator[PlannedFile]:
 
 
 def _first_of_each_version(addresses: tuple[str, ...]) -> tuple[str, ...]:
-    """The first IPv4 and the first IPv6 address, without prefix: those that the name has."""
+    """Return the first IPv4 and IPv6 address, without prefix length, for /etc/hosts."""
     first: dict[bool, str] = {}
     for address in addresses:
         first.setdefault(":" in address, address.partition("/")[0])

@@ -1,4 +1,4 @@
-"""Choosing among the machine's NICs, and the names that they get on the node."""
+"""Select NICs, and assign the names that they get on the node."""
 
 from __future__ import annotations
 
@@ -15,10 +15,9 @@ from installer.inventory.model import NetworkInterface
 from installer.plan.disk_match import compared
 from installer.plan.network.model import NetworkError
 
-# Drivers of the network device that a server's management controller offers over USB: it leads to
-# the controller, and nowhere else.
+# The drivers of a BMC's USB NIC, which connects only to the BMC.
 CONTROLLER_DRIVERS = ("cdc_ether", "cdc_eem", "rndis_host")
-# Names and udev types of links whose frames are no Ethernet, or that carry a single address.
+# udev types and name prefixes of interfaces that are not Ethernet or allow only one MAC address.
 WIRELESS = ("wlan", "wwan")
 OTHER_NAMES = ("ib", "wl", "ww")
 ETHERNET_MAC = re.compile(r"[0-9A-Fa-f]{2}(:[0-9A-Fa-f]{2}){5}")
@@ -26,9 +25,12 @@ ETHERNET_MAC = re.compile(r"[0-9A-Fa-f]{2}(:[0-9A-Fa-f]{2}){5}")
 
 @dataclass(frozen=True)
 class Nic:
-    """A NIC of the machine. name: on the node; pinned: a .link file gives that name.
+    """A NIC of the server.
 
-    unique_mac: no other NIC of the machine has the same hardware address.
+    Attributes:
+        name: The name on the installed node.
+        pinned: Whether a .link file assigns that name.
+        unique_mac: Whether no other NIC of the server has the same MAC address.
     """
 
     name: str
@@ -38,7 +40,7 @@ class Nic:
 
     @property
     def bridgeable(self) -> bool:
-        """Whether Linux takes it as a port of a bridge: neither InfiniBand nor Wi-Fi."""
+        """Whether the NIC can be a bridge port, which excludes InfiniBand and Wi-Fi."""
         hardware = self.hardware
         return (
             bool(ETHERNET_MAC.fullmatch(hardware.mac))
@@ -47,7 +49,7 @@ class Nic:
         )
 
     def is_named_by(self, globs: Iterable[str]) -> bool:
-        """Whether one of these is its name, hardware address or driver, but for `*` around it."""
+        """Return whether a glob, ignoring outer `*`, is its name, MAC address, driver or path."""
         hardware = self.hardware
         mac = hardware.mac.lower()
         names = {*_names(self), mac, mac.replace(":", ""), hardware.driver, hardware.pci_path}
@@ -63,12 +65,14 @@ class Nic:
 def name_nics(
     interfaces: Sequence[NetworkInterface], pinning: InterfaceNamePinning | None
 ) -> tuple[Nic, ...]:
-    """All NICs in the order of the inventory, with their names on the node.
+    """Return all NICs in inventory order, with their names on the node.
 
-    Pinned NICs that the mapping does not name become nic0, nic1 …, by their place in the
-    inventory, or where the mapping gives that name to another NIC, a number after all places; a
-    NIC that shares its hardware address with another one cannot be pinned.
-    Raises NetworkError when two NICs would get one name.
+    Pinned NICs that are not in the mapping become nic0, nic1 … by their index. If the mapping
+    already uses that name, they get a number after the last index. A NIC that shares its MAC
+    address with another cannot be pinned.
+
+    Raises:
+        NetworkError: Two NICs would get the same name.
     """
     mapping = pinning.mapping if pinning and pinning.enabled else {}
     macs = Counter(interface.mac.lower() for interface in interfaces)
@@ -93,14 +97,16 @@ def name_nics(
 
 
 def unknown_macs(nics: Sequence[Nic], pinning: InterfaceNamePinning | None) -> tuple[str, ...]:
-    """Hardware addresses in the mapping that no NIC of this machine has."""
+    """Return the MAC addresses in the mapping that no NIC of this server has."""
     known = {nic.hardware.mac.lower() for nic in nics}
     return tuple(mac for mac in (pinning.mapping if pinning else {}) if mac not in known)
 
 
 def candidates(nics: Iterable[Nic], globs: Iterable[str] = ()) -> list[Nic]:
-    """The NICs that may be below the management bridge without being named. globs: what the answer
-    says of them, which names a controller's device if it means that one and no other."""
+    """Return the NICs that may be selected automatically for the management bridge.
+
+    A BMC's USB NIC is included only if one of the answer file's `globs` names it specifically.
+    """
     return [nic for nic in _without_bmc(nics, tuple(globs)) if nic.bridgeable]
 
 
@@ -123,7 +129,7 @@ def _without_bmc(nics: Iterable[Nic], globs: Sequence[str]) -> list[Nic]:
 
 
 def best_linked(nics: Sequence[Nic]) -> Nic:
-    """The first with a link; without one, the first whose driver does not tell, or the first."""
+    """Return the first NIC whose link is up, else the first with unknown state, else the first."""
     order = {True: 0, None: 1, False: 2}
     return min(nics, key=lambda nic: order[nic.hardware.link_up])
 
@@ -142,18 +148,18 @@ def matching(nics: Iterable[Nic], match: InterfaceMatch) -> list[Nic]:
 
 
 def named(nics: Iterable[Nic], name: str) -> Nic | None:
-    """The NIC with this name: first by names on the node, then by names of today."""
+    """Find a NIC by its name on the node, or else by its name in the live system."""
     by_name = {nic.hardware.name: nic for nic in nics} | {nic.name: nic for nic in nics}
     return by_name.get(name)
 
 
 def listed(nics: Iterable[Nic]) -> str:
-    """All NICs in words, for an error's hint."""
+    """Format all NICs for an error hint."""
     return "this machine has " + (", ".join(map(str, nics)) or "no NIC")
 
 
 def properties_of(nics: Iterable[Nic], names: Collection[str]) -> str:
-    """What each NIC has for these udev properties, one a line."""
+    """Format one line per NIC with its values of these udev properties."""
     return "\n  ".join(f"{nic.hardware.name}: {compared(nic.hardware, names)}" for nic in nics)
 
 

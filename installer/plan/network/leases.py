@@ -1,4 +1,4 @@
-"""Which of the live system's DHCP leases belong to a link of the node."""
+"""Match the live system's DHCP leases to the node's interfaces."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from installer.plan.network.topology import Topology
 
 
 def leases_below(topology: Topology, name: str, offered: Sequence[Lease]) -> list[Lease]:
-    """The leases from the link's own VLAN, first those of the NIC whose MAC address it takes."""
+    """Return the leases in the interface's VLAN, first those of the NIC whose MAC it takes."""
     return [
         lease
         for nic in topology.nics_below(name)
@@ -23,12 +23,12 @@ def leases_below(topology: Topology, name: str, offered: Sequence[Lease]) -> lis
 
 
 def leases_to_keep(leases: Sequence[Lease]) -> list[Lease]:
-    """The leases of the first NIC. The DHCP server gives the other addresses away later."""
+    """Return the first NIC's leases. The DHCP server later reassigns the other addresses."""
     return [lease for lease in leases if lease.interface == leases[0].interface]
 
 
 def lacp_hint(topology: Topology, name: str) -> str | None:
-    """Why NICs with carrier may get no lease, if the link is on an LACP bond."""
+    """Explain why connected NICs may get no lease, if the interface is on an LACP bond."""
     for bond in topology.links_below(name):
         if isinstance(bond, Bond) and bond.mode == "802.3ad":
             nics = ",".join(nic.hardware.name for nic in topology.nics_below(bond.name))

@@ -1,4 +1,4 @@
-"""The network part of the plan: what NetworkManager will be told, as data."""
+"""The network part of the plan: NetworkManager profiles as data."""
 
 from __future__ import annotations
 
@@ -7,20 +7,20 @@ from typing import Literal
 from agent.core.errors import SlipwayError
 from agent.core.model import Model
 
-# "link-local" is for IPv6: the address that every link has, and no more.
+# "link-local" applies to IPv6: the interface has only its link-local address.
 Method = Literal["auto", "manual", "disabled", "link-local"]
 ProfileType = Literal["ethernet", "bond", "vlan", "bridge"]
 
 
 class NetworkError(SlipwayError):
-    """What [network] asks for does not fit this machine, or does not fit together."""
+    """The [network] table is inconsistent or cannot be applied to this server."""
 
     def __init__(self, message: str, *, hint: str | None = None) -> None:
         super().__init__(message, where="[network]", hint=hint)
 
 
 class IpConfig(Model):
-    """One IP version of a profile. addresses carry their prefix; routes are keyfile text."""
+    """The IPv4 or IPv6 settings of a profile. Addresses are CIDR; routes use keyfile syntax."""
 
     method: Method
     addresses: tuple[str, ...] = ()
@@ -32,14 +32,18 @@ class IpConfig(Model):
 
 
 class Profile(Model):
-    """One NetworkManager connection profile, a file in system-connections.
+    """A NetworkManager connection profile, stored as a file in system-connections.
 
-    id: its name, and its file's; interface: the link's name, empty where mac chooses the link;
-    controller: the uuid of the profile that this one is a port of, port_type its type;
-    vlan_parent: a link's name, or the uuid of its profile where mac chooses the link;
-    cloned_mac: the hardware address that the link gets; vlans: "2-4094", what passes a port of a
-    VLAN-aware bridge, or what the bridge itself receives besides untagged frames.
-    ipv4 and ipv6 are None for ports.
+    Attributes:
+        id: The name of the profile and of its file.
+        interface: The interface name; empty if `mac` selects the NIC.
+        cloned_mac: The MAC address to assign to the interface.
+        controller: The UUID of the profile that this one is a port of.
+        port_type: The type of the controller.
+        vlan_parent: The parent's name, or its profile's UUID if that selects a NIC by MAC address.
+        vlans: The tagged VLANs of a VLAN-aware bridge or of its port, such as "2-4094".
+        ipv4: None for a port.
+        ipv6: None for a port.
     """
 
     id: str
@@ -61,19 +65,22 @@ class Profile(Model):
 
 
 class NamePin(Model):
-    """One NIC's name on the node, by its hardware address."""
+    """A fixed name for the NIC with this MAC address."""
 
     mac: str
     name: str
 
 
 class NetworkPlan(Model):
-    """The node's name and network.
+    """The node's FQDN and network configuration.
 
-    management_nics: the names of the NICs below the management interface; addresses: of the
-    interface, with prefix; in dynamic plans those of the lease that the installer saw, or none.
-    dynamic: they may change while the node lives. dhcp4_links: the links that use DHCP and on which
-    the installer got an IPv4 lease. ntp_servers: of a lease that becomes static.
+    Attributes:
+        management_nics: The names of the NICs that carry the management interface.
+        addresses: The management addresses in CIDR notation. In a dynamic plan, they include those
+            of the installer's lease, if any.
+        dynamic: Whether the addresses may change after the installation.
+        dhcp4_links: The interfaces that use DHCP and on which the installer got an IPv4 lease.
+        ntp_servers: The NTP servers of a lease that becomes static.
     """
 
     fqdn: str

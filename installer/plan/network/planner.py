@@ -1,4 +1,4 @@
-"""Planning the network: [network] and the machine's NICs and leases, to names and profiles."""
+"""Plan NIC names and profiles from [network] and the server's NICs and leases."""
 
 from __future__ import annotations
 
@@ -48,19 +48,21 @@ from installer.plan.network.warnings import lease_warnings, link_warnings
 def plan_network(
     network: Network, fqdn_setting: str | FqdnFromDhcp, inventory: Inventory
 ) -> NetworkPlan:
-    """Decide the management NIC, the node's name, its addresses and every link.
+    """Plan the management NIC, the node's FQDN, its addresses and all interfaces.
 
-    Raises NetworkError, and NoLease where DHCP is to be the source and did not answer.
+    Raises:
+        NoLease: The source is DHCP, but no DHCP server responded.
+        NetworkError: Any other part of [network] cannot be applied.
     """
     nics = name_nics(inventory.interfaces, network.interface_name_pinning)
     offered = [lease for lease in inventory.leases if not is_link_local(lease.address)]
     topology = stack(_all_links(network, nics, offered), nics)
     name = network.management_interface
-    seen = leases_below(topology, name, offered)
-    leases = leases_to_keep(seen)
+    link_leases = leases_below(topology, name, offered)
+    leases = leases_to_keep(link_leases)
     if network.source == "from-dhcp" and not leases:
         raise missing_lease(topology, name)
-    fqdn = _fqdn(fqdn_setting, seen, None if seen else lacp_hint(topology, name))
+    fqdn = _fqdn(fqdn_setting, link_leases, None if link_leases else lacp_hint(topology, name))
 
     search = network.search or (fqdn.partition(".")[2],)
     management = management_addresses(network, leases, search)
@@ -100,7 +102,7 @@ def plan_network(
 
 
 def check_network(network: Network) -> None:
-    """Refuse what fits no machine: addresses and links by themselves. Raises NetworkError."""
+    """Raise NetworkError for addresses and interfaces that are invalid on every server."""
     by_link = {link.name: link_addresses(link) for link in network.links}
     if not isinstance(network, NetworkFromDhcp):
         by_link[network.management_interface] = management_addresses(network, (), ())
@@ -112,7 +114,7 @@ def check_network(network: Network) -> None:
 
 
 def _all_links(network: Network, nics: Sequence[Nic], leases: Sequence[Lease]) -> tuple[Link, ...]:
-    """The links of the answer file, and the management bridge if it is not one of them."""
+    """Return the answer file's interfaces, plus the management bridge unless it is defined."""
     name = network.management_interface
     if any(link.name == name for link in network.links):
         changed = {"mtu": network.mtu} if network.mtu else {}
@@ -137,7 +139,7 @@ def _management_port(network: Network, nics: Sequence[Nic], leases: Sequence[Lea
         found = candidates(with_properties(nics, properties), properties.values())
     if not found:
         raise _no_match(network, nics)
-    # Where DHCP is the source, a NIC with a lease comes before one without.
+    # If the source is DHCP, prefer a NIC that has a lease.
     usable = [nic for nic in found if _leases([nic], leases)]
     return best_linked(usable if usable and network.source == "from-dhcp" else found).name
 
@@ -151,13 +153,13 @@ def _no_match(network: Network, nics: Sequence[Nic]) -> NetworkError:
 
 
 def _default_nic(network: Network, nics: Sequence[Nic], leases: Sequence[Lease]) -> Nic:
-    """The NIC to take when the answer file names none: only where there is no doubt."""
-    fitting = candidates(nics)
+    """Return the management NIC if the answer file names none and the choice is unambiguous."""
+    eligible = candidates(nics)
     if not isinstance(network, NetworkFromAnswer):
-        leased = [nic for nic in fitting if _leases([nic], leases)]
-        leading_out = [n for n in leased if any(x.gateway for x in _leases([n], leases))]
+        leased = [nic for nic in eligible if _leases([nic], leases)]
+        with_gateway = [n for n in leased if any(x.gateway for x in _leases([n], leases))]
         if leased:
-            return (leading_out or leased)[0]
+            return (with_gateway or leased)[0]
     if network.source == "from-dhcp":
         if tagged := next((lease for lease in leases if lease.vlan), None):
             raise NetworkError(
@@ -165,10 +167,10 @@ def _default_nic(network: Network, nics: Sequence[Nic], leases: Sequence[Lease])
                 hint="add the VLAN to network.vlans, and name it in network.interface",
             )
         raise NoLease("any NIC")
-    up = [nic for nic in fitting if nic.hardware.link_up]
-    for sure in (fitting, up):
-        if len(sure) == 1:
-            return sure[0]
+    up = [nic for nic in eligible if nic.hardware.link_up]
+    for group in (eligible, up):
+        if len(group) == 1:
+            return group[0]
     raise NetworkError(
         "it is not clear which NIC is the management NIC",
         hint=f"say it with interface or filter; {listed(nics)}",
@@ -182,7 +184,7 @@ def _leases(nics: Sequence[Nic], leases: Sequence[Lease]) -> list[Lease]:
 
 
 def _fqdn(setting: str | FqdnFromDhcp, leases: Sequence[Lease], lacp: str | None) -> str:
-    """lacp: the advice for an LACP bond that has no lease."""
+    """Return the node's FQDN. `lacp` is the hint for an LACP bond that has no lease."""
     if isinstance(setting, str):
         return setting
     if lacp:

@@ -1,4 +1,4 @@
-"""From links to NetworkManager connection profiles."""
+"""Build NetworkManager connection profiles from the interface topology."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from installer.plan.network.topology import Topology
 
 BOND_TIMES = ("miimon", "updelay", "downdelay")
 TYPES: dict[type[Link], ProfileType] = {Bond: "bond", Vlan: "vlan", Bridge: "bridge"}
-# No address at all, not even IPv6's own.
+# This disables even the IPv6 link-local address.
 NO_ADDRESS = IpConfig(method="disabled")
 
 Addressing = tuple[IpConfig, IpConfig]
@@ -22,10 +22,12 @@ Addressing = tuple[IpConfig, IpConfig]
 def make_profiles(
     topology: Topology, fqdn: str, addressing: Mapping[str, Addressing]
 ) -> tuple[Profile, ...]:
-    """One profile for each link and each NIC in use.
+    """Return a profile for each bond, VLAN, bridge and NIC in use.
 
-    addressing: IPv4 and IPv6 by name of the link; links that are missing have no addresses.
-    The uuids depend on names alone, so the same answer gives the same files.
+    The UUIDs depend only on names, so the same answer file produces the same files.
+
+    Args:
+        addressing: The IPv4 and IPv6 settings by interface name. Other interfaces get no addresses.
     """
     links = (_link(topology, link, fqdn, addressing) for link in topology.links.values())
     nics = (_nic(topology, nic, fqdn) for nic in topology.nics.values())
@@ -58,7 +60,7 @@ def _link(
 
 def _nic(topology: Topology, nic: Nic, fqdn: str) -> Profile:
     controller = topology.controller(nic.name)
-    by_name = _has_sure_name(nic)
+    by_name = _is_matched_by_name(nic)
     return Profile(
         id=nic.name,
         uuid=_uuid(nic.name, fqdn),
@@ -74,15 +76,15 @@ def _nic(topology: Topology, nic: Nic, fqdn: str) -> Profile:
     )
 
 
-def _has_sure_name(nic: Nic) -> bool:
-    """Its hardware address tells a NIC better than a name that may change with the hardware."""
+def _is_matched_by_name(nic: Nic) -> bool:
+    """A unique MAC address is preferred to an unpinned name, which may change with the hardware."""
     return nic.pinned or not nic.unique_mac
 
 
 def _parent(topology: Topology, vlan: Vlan, fqdn: str) -> str:
     (name,) = topology.lower[vlan.name]
     nic = topology.nics.get(name)
-    return name if nic is None or _has_sure_name(nic) else _uuid(name, fqdn)
+    return name if nic is None or _is_matched_by_name(nic) else _uuid(name, fqdn)
 
 
 def _uuid(name: str, fqdn: str) -> str:
@@ -90,7 +92,7 @@ def _uuid(name: str, fqdn: str) -> str:
 
 
 def _mac(topology: Topology, link: Link) -> str:
-    """The first NIC's: udev would invent one, and DHCP servers would not know the machine."""
+    """Return the first NIC's MAC address. DHCP servers would not know one that udev generates."""
     nics = topology.nics_below(link.name)
     return nics[0].hardware.mac.lower() if nics and not isinstance(link, Vlan) else ""
 
@@ -103,7 +105,7 @@ def _port_vlans(topology: Topology, controller: Link | None) -> str:
 
 
 def _received_vlans(topology: Topology, link: Link) -> str:
-    """A VLAN-aware bridge hands up only the VLANs that it is told to."""
+    """Return the VLANs to register on a VLAN-aware bridge, which passes only those to the host."""
     if not isinstance(link, Bridge) or not link.vlan_aware:
         return ""
     ids = {upper.id for upper in topology.upper(link.name) if isinstance(upper, Vlan)}

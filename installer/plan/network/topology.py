@@ -1,4 +1,4 @@
-"""How the links of [network] stack on each other and on the machine's NICs."""
+"""Resolve how the bonds, VLANs and bridges of [network] are stacked on the server's NICs."""
 
 from __future__ import annotations
 
@@ -18,16 +18,19 @@ from installer.answers.links import (
 from installer.plan.network.interfaces import Nic, listed, matching_ports, named
 from installer.plan.network.model import NetworkError
 
-# The kernel stacks no more links than this (MAX_NEST_DEV in include/linux/netdevice.h).
+# The kernel's limit for stacked interfaces (MAX_NEST_DEV in include/linux/netdevice.h).
 DEEPEST = 8
 ETHERNET_MTU = 1500
 
 
 @dataclass(frozen=True)
 class Topology:
-    """The links by name, what each of them stands on, and the NICs in use by name.
+    """The stacking of the node's interfaces. All mappings are keyed by interface name.
 
-    lower: the ports of a bond or bridge, the one link below a VLAN.
+    Attributes:
+        links: The bonds, VLANs and bridges.
+        lower: The ports of a bond or bridge, or the parent of a VLAN.
+        nics: The NICs in use.
     """
 
     links: Mapping[str, Link]
@@ -35,7 +38,7 @@ class Topology:
     nics: Mapping[str, Nic]
 
     def upper(self, name: str) -> tuple[Link, ...]:
-        """The links that stand on this one."""
+        """Return the interfaces that have this one as a port or parent."""
         return tuple(link for link in self.links.values() if name in self.lower[link.name])
 
     def controller(self, name: str) -> Bond | Bridge | None:
@@ -43,13 +46,13 @@ class Topology:
         return next((link for link in self.upper(name) if isinstance(link, (Bond, Bridge))), None)
 
     def nics_below(self, name: str) -> list[Nic]:
-        """The NICs that carry the link, the one whose hardware address it has first."""
+        """Return the NICs that carry the interface. The first provides its MAC address."""
         if name in self.nics:
             return [self.nics[name]]
         return [nic for lower in self.lower[name] for nic in self.nics_below(lower)]
 
     def is_tagged(self, name: str) -> bool:
-        """Whether the link is a VLAN or stands on one."""
+        """Return whether the interface is a VLAN or is stacked on one."""
         return any(isinstance(link, Vlan) for link in self.links_below(name))
 
     def links_below(self, name: str) -> list[Link]:
@@ -89,7 +92,7 @@ class Topology:
         return min(*inherited, ETHERNET_MTU) if inherited - {ETHERNET_MTU} else None
 
     def mtu_above(self, name: str) -> int:
-        """The largest MTU that was asked for on this link, 0 for none."""
+        """Return the largest MTU that an interface on top of this one requires, or 0."""
         return max((self._required_mtu(upper.name) for upper in self.upper(name)), default=0)
 
     def _required_mtu(self, name: str) -> int:
@@ -100,9 +103,10 @@ class Topology:
 
 
 def stack(links: Iterable[Link], nics: Sequence[Nic]) -> Topology:
-    """Resolve every choice of links and NICs.
+    """Resolve the ports and parents of all interfaces.
 
-    Raises NetworkError when a choice finds nothing, or links do not fit together.
+    Raises:
+        NetworkError: A name or match selects nothing, or the interfaces cannot be stacked.
     """
     by_name = {link.name: link for link in links}
     for nic in nics:
@@ -110,14 +114,14 @@ def stack(links: Iterable[Link], nics: Sequence[Nic]) -> Topology:
             raise NetworkError(f"{nic.name} is the name of a NIC and of a link")
     lower = {
         link.name: tuple(
-            name for choice in _choices(link) for name in _chosen(choice, link, by_name, nics)
+            name for choice in _choices(link) for name in _resolve_choice(choice, link, by_name, nics)
         )
         for link in by_name.values()
     }
     in_use = {name for names in lower.values() for name in names}
     topology = Topology(by_name, lower, {nic.name: nic for nic in nics if nic.name in in_use})
     for name in by_name:
-        _check_circle(topology, name, ())
+        _check_cycle(topology, name, ())
     for name in (*by_name, *topology.nics):
         _check_port(topology, name)
     for link in by_name.values():
@@ -136,7 +140,7 @@ def _choices(link: Link) -> tuple[LinkChoice, ...]:
     return ()
 
 
-def _chosen(
+def _resolve_choice(
     choice: LinkChoice, link: Link, links: Mapping[str, Link], nics: Sequence[Nic]
 ) -> list[str]:
     if isinstance(choice, InterfaceMatch):
@@ -152,13 +156,13 @@ def _chosen(
     return [nic.name]
 
 
-def _check_circle(topology: Topology, name: str, path: tuple[str, ...]) -> None:
+def _check_cycle(topology: Topology, name: str, path: tuple[str, ...]) -> None:
     if len(path) > DEEPEST:
         raise NetworkError(f"{path[0]} stands on more than {DEEPEST} links")
     if name in path:
         raise NetworkError(f"links stand on each other in a circle: {' on '.join((*path, name))}")
     for lower in topology.lower.get(name, ()):
-        _check_circle(topology, lower, (*path, name))
+        _check_cycle(topology, lower, (*path, name))
 
 
 def _check_port(topology: Topology, name: str) -> None:
@@ -183,7 +187,7 @@ def _check_port(topology: Topology, name: str) -> None:
 
 
 def check_bridge(bridge: Bridge) -> None:
-    """Raises NetworkError for a kind that NetworkManager cannot make."""
+    """Raise NetworkError for a bridge type that NetworkManager cannot create."""
     if bridge.kind == "openvswitch":
         raise NetworkError(
             f"{bridge.name} cannot be made: NetworkManager has no plugin for Open vSwitch",

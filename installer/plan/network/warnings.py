@@ -13,7 +13,7 @@ VLAN_TABLES = {"mlx4_en": 128, "mlx4_core": 128, "mlx5_core": 512}
 
 
 def link_warnings(topology: Topology, management: str) -> Iterator[str]:
-    """Warnings about carrier, jumbo frames and VLAN tables. management: the link's name."""
+    """Yield warnings about carrier, jumbo frames and VLAN tables. `management` is a name."""
     nics = topology.nics_below(management)
     if nics and all(nic.hardware.link_up is False for nic in nics):
         names = ", ".join(nic.hardware.name for nic in nics)

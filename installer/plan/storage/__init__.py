@@ -1,4 +1,4 @@
-"""Planning of storage: which disks, which layout on them, which actions make it."""
+"""Plan the storage: the disks, their layouts, and the actions that create them."""
 
 from installer.plan.storage.planner import plan_storage
 from installer.plan.storage.pool_names import check_pool_name

@@ -24,7 +24,7 @@ NVME_NAMESPACE = re.compile(r"(nvme\d+)n\d+")
 def layout_warnings(
     table: DiskLayout, disks: Sequence[Disk], layout: Layout, where: str
 ) -> Iterator[str]:
-    """Yield the warnings about one pool. where: its table in the answer file."""
+    """Yield the warnings about one pool. `where` is the name of its table in the answer file."""
     groups: list[Sequence[Disk]] = [disks]
     if table.zfs:
         groups = [x for _, x in group_disks(table.zfs.raid, disks, where, table.zfs.vdev_width)]

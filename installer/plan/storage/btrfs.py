@@ -1,4 +1,4 @@
-"""The btrfs layouts: the node in a subvolume over all its disks, or an extra pool."""
+"""Plan the btrfs layouts: the root file system, or a data pool."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ GUESTS = "/var/lib/slipway/guests"
 
 
 def plan_btrfs(disks: Sequence[Disk], options: BtrfsOptions) -> Layout:
-    """The node in the subvolume "@". Raises SlipwayError when there are too few disks."""
+    """Plan the root file system in the subvolume "@". Raises SlipwayError for too few disks."""
     check_count(options.raid, disks, "disk-setup.btrfs")
     limit = limit_kib(options.hdsize, disks)
     partitions = {disk.path: system_partitions(disk, "linux", limit) for disk in disks}
@@ -35,7 +35,7 @@ def plan_btrfs(disks: Sequence[Disk], options: BtrfsOptions) -> Layout:
     return Layout(
         partitions=partitions,
         create=(
-            _make(disks, partitions, options, uuid),
+            _mkfs_action(disks, partitions, options, uuid),
             Mount(device=device, path="/", filesystem="btrfs"),
             CreateSubvolume(path=f"/{ROOT_SUBVOLUME}"),
             Unmount(),
@@ -50,30 +50,30 @@ def plan_btrfs(disks: Sequence[Disk], options: BtrfsOptions) -> Layout:
 
 
 def plan_btrfs_data(name: str, disks: Sequence[Disk], options: BtrfsOptions, where: str) -> Layout:
-    """An extra pool, a directory of its own. Raises SlipwayError when there are too few disks."""
+    """Plan a data pool with its own mount point. Raises SlipwayError for too few disks."""
     check_count(options.raid, disks, where)
     limit = limit_kib(options.hdsize, disks)
     partitions = {disk.path: data_partitions(disk, "linux", limit) for disk in disks}
     uuid = derived_uuid(disks, name)
     path = f"{DATA_POOLS}/{name}"
-    # The node starts without an extra pool whose disks are gone.
+    # With nofail, the node still boots if the pool's disks are missing.
     mount_options = ("nofail", *_mount_options(options))
     return Layout(
         partitions=partitions,
-        create=(_make(disks, partitions, options, uuid),),
+        create=(_mkfs_action(disks, partitions, options, uuid),),
         guests=Directory(path=Path(path)),
         summary=f"pool {name}: btrfs {_describe(disks, options)}",
         fstab=((f"UUID={uuid}", path, "btrfs", ",".join(mount_options), 0, 0),),
     )
 
 
-def _make(
+def _mkfs_action(
     disks: Sequence[Disk],
     partitions: Mapping[str, tuple[Partition, ...]],
     options: BtrfsOptions,
     uuid: str,
 ) -> MakeFilesystem:
-    # On one disk mkfs.btrfs keeps two copies of the metadata by itself.
+    # On a single disk, mkfs.btrfs keeps two copies of the metadata by default.
     level = ("--data", options.raid, "--metadata", options.raid) if len(disks) > 1 else ()
     devices = tuple(partitions[disk.path][-1].device for disk in disks)
     return MakeFilesystem(filesystem="btrfs", devices=devices, uuid=uuid, options=level)
@@ -83,7 +83,7 @@ def _mount_options(options: BtrfsOptions) -> tuple[str, ...]:
     chosen = []
     if options.compress != "off":
         chosen.append("compress" if options.compress == "on" else f"compress={options.compress}")
-    # Without it a file system that lost a disk is not mounted at all.
+    # Without this option, a file system that has lost a disk cannot be mounted.
     if options.raid != "raid0":
         chosen.append("degraded")
     return tuple(chosen)

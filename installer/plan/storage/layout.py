@@ -1,4 +1,4 @@
-"""What every layout planner returns, and the ids that plans give to what they make."""
+"""The result type of the layout planners, and stable names and IDs for what they create."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from installer.inventory.model import Disk
 from installer.plan.model import Action, GuestStorage
 from installer.plan.storage_actions import Partition
 
-# Makes UUIDs that Slipway derives differ from everybody else's; made once at random.
+# A fixed random namespace, which keeps derived UUIDs distinct from those of other software.
 NAMESPACE = uuid.UUID("5f2a3c1e-7a0d-4f5b-9a52-0c4f9a8f6b1d")
 
 
@@ -21,10 +21,12 @@ FstabLine = tuple[str, str, str, str, int, int]
 
 @dataclass(frozen=True)
 class Layout:
-    """One layout on its disks.
+    """The plan of one layout. Fields that are not listed here are as in StoragePlan.
 
-    partitions: by the disk's path; create: from partitions to mounted file systems;
-    finish: what releases the target; the rest is as in StoragePlan.
+    Attributes:
+        partitions: The partitions by disk path.
+        create: The actions that follow partitioning, up to the mounted file systems.
+        finish: The actions that release the target.
     """
 
     partitions: Mapping[str, tuple[Partition, ...]]
@@ -37,13 +39,13 @@ class Layout:
 
 
 def stable_link(disk: Disk) -> str:
-    """The name of the disk that best survives a new cable: by-id, then by-path, then /dev/sda."""
+    """Return the disk's most stable path: a by-id link, else a by-path link, else /dev/sdX."""
 
     def rank(link: str) -> tuple[bool, bool, bool, str]:
         name = link.rpartition("/")[2]
         # A link without udev's whole serial may be shared by all namespaces of an NVMe controller.
         partial = not name.endswith(disk.udev.get("ID_SERIAL", ""))
-        # Links that carry model and serial can be read by a person who holds the disk.
+        # Prefer links with model and serial number, which can be compared with the disk's label.
         opaque = name.startswith(("wwn-", "nvme-eui.", "nvme-nvme.", "nvme-uuid."))
         return not link.startswith("/dev/disk/by-id/"), partial, opaque, link
 
@@ -51,7 +53,7 @@ def stable_link(disk: Disk) -> str:
 
 
 def stable_partition(disk: Disk, partition: Partition) -> str:
-    """The partition's name that goes with the disk's stable_link."""
+    """Return the partition's path that corresponds to the disk's `stable_link`."""
     link = stable_link(disk)
     return partition.device if link == disk.path else f"{link}-part{partition.number}"
 

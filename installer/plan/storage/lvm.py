@@ -1,4 +1,4 @@
-"""The LVM layouts: root and swap as volumes and the rest a thin pool, or a pool alone."""
+"""Plan the LVM layouts: root, swap and a thin pool, or a data pool with only a thin pool."""
 
 from __future__ import annotations
 
@@ -38,9 +38,9 @@ SWAP = "swap"
 THIN_POOL = "data"
 ROOT_DEVICE = f"/dev/mapper/{VOLUME_GROUP}-{ROOT}"
 SWAP_DEVICE = f"/dev/mapper/{VOLUME_GROUP}-{SWAP}"
-# The system with room for one upgrade and its logs.
+# This holds the system, one upgrade and the logs.
 MINIMUM_ROOT_GIB = 4
-# What md keeps on each member for itself (see execute/storage/raid.py), with room for rounding.
+# The md metadata on each member (see execute/storage/raid.py), plus a margin for rounding.
 RAID_OVERHEAD_KIB = 4 * 1024
 
 RootFilesystem = Literal["ext4", "xfs"]
@@ -51,9 +51,10 @@ FSTAB_ROOT = {"ext4": ("errors=remount-ro", 1), "xfs": ("defaults", 0)}
 def plan_lvm(
     disks: Sequence[Disk], filesystem: RootFilesystem, options: LvmOptions, memory_mib: int
 ) -> Layout:
-    """The node on one disk, or on an md mirror of several.
+    """Plan the system volumes on one disk, or on an md mirror.
 
-    Raises SlipwayError when the disks or the root are too small, or the disks no mirror.
+    Raises:
+        SlipwayError: The disks or the root volume are too small, or the disks cannot be mirrored.
     """
     partition_type = _partition_type(options, disks, "disk-setup.lvm")
     limit = limit_kib(options.hdsize, disks)
@@ -78,9 +79,10 @@ def plan_lvm(
 
 
 def plan_lvm_data(name: str, disks: Sequence[Disk], options: LvmOptions, where: str) -> Layout:
-    """An extra thin pool in a volume group of its own, called name.
+    """Plan a thin pool in a separate volume group called `name`.
 
-    Raises SlipwayError when the disks are no mirror or too small for a pool.
+    Raises:
+        SlipwayError: The disks cannot be mirrored, or are too small for a thin pool.
     """
     partition_type = _partition_type(options, disks, where)
     limit = limit_kib(options.hdsize, disks)
@@ -88,7 +90,7 @@ def plan_lvm_data(name: str, disks: Sequence[Disk], options: LvmOptions, where: 
     space_kib = min(partition_kib(disk, partitions[disk.path][0]) for disk in disks)
     if options.raid:
         space_kib -= RAID_OVERHEAD_KIB
-    # One extent for the physical volume's header and what does not fill an extent.
+    # One extent is reserved for the physical volume's header and for rounding.
     pool = thin_pool_size((space_kib // EXTENT_KIB - 1) * EXTENT_KIB)
     if pool is None:
         raise SlipwayError(

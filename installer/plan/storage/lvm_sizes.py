@@ -1,8 +1,7 @@
-"""How the LVM layout shares its space: the Proxmox installer's arithmetic, in KiB.
+"""Calculate the LVM volume sizes in KiB, as the Proxmox installer does.
 
-The same disk, memory and options give the same sizes as there. One difference: a swap size that
-is not a multiple of LVM's extent is rounded up here, as LVM itself does at creation, so that
-the plan says what the node will have.
+The same disk, RAM and options give the same sizes as in Proxmox, with one difference: the swap size
+is rounded up to a whole extent, as LVM does, so that the plan shows the real size.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ MAXIMUM_METADATA = 16 * GIB
 
 @dataclass(frozen=True)
 class ThinPoolSize:
-    """KiB of a thin pool's data, and of its metadata, which LVM keeps a spare of."""
+    """The data and metadata sizes of a thin pool. LVM also keeps a spare of the metadata."""
 
     data_kib: int
     metadata_kib: int
@@ -31,7 +30,9 @@ class ThinPoolSize:
 
 @dataclass(frozen=True)
 class LvmSizes:
-    """KiB of each volume. swap_kib is 0 for none; pool is None where too little is left."""
+    """The volume sizes. `swap_kib` is 0 without swap; `pool` is None if too little space is
+    left.
+    """
 
     swap_kib: int
     root_kib: int
@@ -39,9 +40,9 @@ class LvmSizes:
 
 
 def lvm_sizes(space_kib: int, memory_mib: int, options: LvmOptions) -> LvmSizes:
-    """Share space_kib (system_size_kib of the disk) among swap, root and the thin pool.
+    """Divide the system partition's space among swap, root and the thin pool.
 
-    root_kib is zero or less when the options leave nothing for it.
+    `root_kib` is zero or negative if the options leave no space for the root volume.
     """
     if options.swapsize is None:
         swap = default_swap_kib(space_kib, memory_mib)
@@ -56,7 +57,7 @@ def lvm_sizes(space_kib: int, memory_mib: int, options: LvmOptions) -> LvmSizes:
 
 
 def default_swap_kib(space_kib: int, memory_mib: int) -> int:
-    """Swap for this much memory: as large as it, within limits that the disk sets."""
+    """Return the default swap size: the RAM size, within limits that depend on the disk size."""
     disk_gib = space_kib // GIB
     swap_mib = memory_mib
     if swap_mib < 4096 and disk_gib >= 64:
@@ -70,7 +71,7 @@ def default_swap_kib(space_kib: int, memory_mib: int) -> int:
 
 
 def thin_pool_size(space_kib: int) -> ThinPoolSize | None:
-    """Divide space_kib into a pool's data and its metadata; None when it is not worth it."""
+    """Divide the space into thin pool data and metadata. Return None if it is too small."""
     if space_kib <= MINIMUM_POOL:
         return None
     metadata = min(max(space_kib // 100, MINIMUM_METADATA), MAXIMUM_METADATA)
@@ -79,7 +80,7 @@ def thin_pool_size(space_kib: int) -> ThinPoolSize | None:
 
 
 def _root_share_kib(space_kib: int) -> int:
-    """The root's share of what swap leaves: all of little, half of more, a quarter of much."""
+    """Return root's share: all below 12 GiB, half below 48 GiB, else a quarter plus 12 GiB."""
     space_mib = space_kib // 1024
     if space_mib < 12 * 1024:
         return (space_mib - 4) // 4 * 4 * 1024
@@ -93,7 +94,7 @@ def _maximum_root(options: LvmOptions) -> int:
 
 
 def _free_kib(space_kib: int, rest_kib: int, options: LvmOptions) -> int:
-    """What stays free in the volume group; a minfree that does not fit counts as not given."""
+    """Return the space to leave unallocated. A minfree that does not fit is ignored."""
     if options.minfree is not None and _kib(options.minfree) < rest_kib:
         return _kib(options.minfree)
     disk_gib = space_kib // GIB

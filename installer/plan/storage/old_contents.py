@@ -1,7 +1,7 @@
-"""What earlier installations left: sets that reach beyond the chosen disks, names like ours.
+"""Handle existing arrays, pools and volume groups on the server's disks.
 
-An array, pool or volume group is only cleared as a whole. One on other disks that has a name
-which the new node uses is renamed, or the node could start the wrong one.
+Each is erased only as a whole. If one on unselected disks has a name that the new node uses, it
+must be renamed, or the node could boot from the wrong one.
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ from installer.plan.storage_actions import (
     RetireZpool,
 )
 
-# libblkid's names for members of a set whose UUID is that of the whole set.
+# libblkid's types for members that all have the UUID of their array, pool or file system.
 MEMBER_KINDS = {"linux_raid_member": "array", "zfs_member": "ZFS pool", "btrfs": "btrfs"}
-# Labels that do not tell which disk belongs to which: all of them count as one set.
+# These signatures do not show which disks belong together, so all of them count as one group.
 ANONYMOUS_KINDS = {"bcache": "cache"}
 VOLUME_GROUP = "volume group"
 DEVICE = "device"
@@ -30,7 +30,7 @@ DEVICE = "device"
 
 @dataclass(frozen=True)
 class OldSet:
-    """A set of devices that belong together; disks: the paths of those that hold them."""
+    """An existing array, pool, volume group or stacked device, and the paths of its disks."""
 
     kind: str
     name: str
@@ -39,7 +39,7 @@ class OldSet:
 
 
 def find_sets(inventory: Inventory) -> tuple[OldSet, ...]:
-    """All volume groups, arrays, pools, btrfs file systems, and whatever else lies on disks."""
+    """Return all volume groups, arrays, pools, btrfs file systems and other stacked devices."""
     names: dict[tuple[str, str], str] = {}
     members: dict[tuple[str, str], set[str]] = {}
     for disk in inventory.disks:
@@ -67,7 +67,7 @@ def find_sets(inventory: Inventory) -> tuple[OldSet, ...]:
 
 
 def check_whole(sets: Collection[OldSet], chosen: Collection[str]) -> None:
-    """Refuse to clear a part of a set. chosen: paths of disks. Raises SlipwayError."""
+    """Raise SlipwayError if the `chosen` disk paths cover only part of an existing storage."""
     for old in sets:
         left_out = old.disks.difference(chosen)
         if left_out and left_out != old.disks:
@@ -81,7 +81,7 @@ def check_whole(sets: Collection[OldSet], chosen: Collection[str]) -> None:
 
 
 def check_caches(sets: Collection[OldSet], chosen: Collection[str]) -> None:
-    """Refuse disks of a cache that runs: only the kernel can end it. Raises SlipwayError."""
+    """Raise SlipwayError if a selected disk is part of an active bcache, which must be stopped."""
     for old in sets:
         if old.kind == DEVICE and old.name.startswith("bcache") and old.disks & set(chosen):
             raise SlipwayError(
@@ -95,10 +95,11 @@ def check_caches(sets: Collection[OldSet], chosen: Collection[str]) -> None:
 def retire(
     sets: Collection[OldSet], chosen: Collection[str], create: Collection[Action]
 ) -> Iterator[Action]:
-    """Rename sets on disks that are not chosen, where `create` makes one with their name.
+    """Yield a rename for each storage on unselected disks whose name `create` needs.
 
-    Raises SlipwayError for an old array, which cannot be renamed while it is not running; nor can
-    a volume group on it, which has the array's name when Slipway made it.
+    Raises:
+        SlipwayError: The conflict is with an md array, which cannot be renamed while it is stopped.
+            Neither can a volume group on it, which has the array's name if Slipway created it.
     """
     new = _new_names(create)
     for old in sets:
@@ -117,7 +118,7 @@ def retire(
 
 
 def check_names(sets: Collection[OldSet], renamed: Collection[Action]) -> None:
-    """Refuse to write to disks that nobody chose. Raises SlipwayError."""
+    """Raise SlipwayError if a rename would write to unselected disks."""
     for action in renamed:
         uuid = action.guid if isinstance(action, RetireZpool) else getattr(action, "uuid", "")
         old = next(each for each in sets if each.uuid == uuid)
@@ -139,7 +140,7 @@ def _new_names(create: Collection[Action]) -> Mapping[str, set[str]]:
 
 
 def _plain_name(old: OldSet) -> str:
-    # md puts the name of the host that made the array before its name: "node1:slipway".
+    # md prefixes an array's name with the host that created it: "node1:slipway".
     return old.name.rpartition(":")[2] if old.kind == "array" else old.name
 
 

@@ -1,8 +1,8 @@
-"""Where the partitions of one disk lie: pure arithmetic on sectors.
+"""Calculate the partition boundaries of a disk.
 
-The layout is the same on every disk of the node, so that each can take the place of another: a
-BIOS boot partition in the gap before the first mebibyte, an EFI system partition (ESP), and
-the rest for the system. Sizes follow the Proxmox installer.
+All system disks have the same layout, so that any of them can replace another: a BIOS boot
+partition within the first MiB, an EFI system partition (ESP), and the system partition. The sizes
+follow the Proxmox installer.
 """
 
 from __future__ import annotations
@@ -29,32 +29,33 @@ BIOS_BOOT_SECTORS = (34, 2047)
 
 
 def limit_kib(hdsize_gib: float | None, disks: Sequence[Disk]) -> int:
-    """KiB of each disk that a set of disks uses: hdsize, or the size of the first disk."""
+    """Return the space to use on each disk: hdsize, or the size of the first disk."""
     return disks[0].size_bytes // 1024 if hdsize_gib is None else int(hdsize_gib * KIB_PER_GIB)
 
 
 def usable_kib(disk: Disk, limit: int) -> int:
-    """KiB of the disk that are used: all of a disk that is smaller than the limit (KiB)."""
+    """Return the disk's size, capped at `limit` KiB."""
     return min(disk.size_bytes // 1024, limit)
 
 
 def esp_mib(disk: Disk) -> int:
-    """Size of the disk's ESP. The disk's own size decides, whatever part of it is used."""
+    """Return the ESP size, which depends on the whole disk's size and not on hdsize."""
     return LARGE_ESP_MIB if disk.size_bytes // 1024 > LARGE_DISK_KIB else SMALL_ESP_MIB
 
 
 def system_size_kib(disk: Disk, limit: int) -> int:
-    """KiB that the Proxmox arithmetic counts for the system: what follows the ESP.
+    """Return the space after the ESP, which the Proxmox size calculation starts from.
 
-    The partition itself is up to a mebibyte smaller, as it ends where the backup GPT begins.
+    The real partition is up to 1 MiB smaller, because it ends before the backup GPT.
     """
     return usable_kib(disk, limit) - (esp_mib(disk) + 1) * 1024
 
 
 def system_partitions(disk: Disk, system_type: PartitionType, limit: int) -> tuple[Partition, ...]:
-    """The partitions of a disk that carries the node: BIOS boot (not on 4Kn), ESP, system.
+    """Return the partitions of a system disk: BIOS boot (except on 4Kn disks), ESP and system.
 
-    Raises SlipwayError when less than MINIMUM_SYSTEM_DISK_GIB would be used.
+    Raises:
+        SlipwayError: Less than MINIMUM_SYSTEM_DISK_GIB would be used.
     """
     _check_size(disk, limit)
     esp_end_mib = 1 + esp_mib(disk)
@@ -70,7 +71,7 @@ def system_partitions(disk: Disk, system_type: PartitionType, limit: int) -> tup
 
 
 def data_partitions(disk: Disk, data_type: PartitionType, limit: int) -> tuple[Partition, ...]:
-    """The one partition of a disk of an extra data pool."""
+    """Return the single partition of a data pool's disk."""
     per_mib = MIB // disk.logical_sector_bytes
     end = _end_mib(disk, limit) * per_mib
     return (_partition(disk, 1, data_type, "data", per_mib, end - 1),)

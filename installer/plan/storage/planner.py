@@ -1,4 +1,4 @@
-"""The whole storage plan, put together from the chosen disks and one layout for each purpose."""
+"""Combine the disk selection and the layouts of all pools into the storage plan."""
 
 from __future__ import annotations
 
@@ -39,9 +39,13 @@ def plan_storage(
 ) -> StoragePlan:
     """Plan the node's disks.
 
-    wipe, rename_old: the answer's top-level keys; installation: the id that disks are marked with
-    until it is finished.
-    Raises SlipwayError when the disks cannot be chosen or the layout does not fit them.
+    Args:
+        wipe: The answer file's `wipe`.
+        rename_old: The answer file's `rename-old-storage`.
+        installation: The ID that marks the disks until the installation has finished.
+
+    Raises:
+        SlipwayError: The disks cannot be selected, or the layout does not fit on them.
     """
     choice = choose_disks(setup, wipe, inventory, installation)
     system = _plan_system(setup, choice.system, inventory.memory_mib)
@@ -58,7 +62,7 @@ def plan_storage(
         esps=esps,
         guests=system.guests,
         data_pools={name: layout.guests for name, layout in pools.items()},
-        zfs_arc_max_bytes=arc_max_bytes(inventory.memory_mib, _asked_arc_max(setup)),
+        zfs_arc_max_bytes=arc_max_bytes(inventory.memory_mib, _requested_arc_max(setup)),
         summary="\n".join(layout.summary for layout in layouts),
         warnings=tuple(_collect_warnings(setup, choice, system, pools)),
     )
@@ -110,7 +114,7 @@ def _host_id(choice: Choice, layouts: tuple[Layout, ...]) -> Iterator[str]:
         yield zfs.host_id_parameter(choice.system)
 
 
-def _asked_arc_max(setup: DiskSetup) -> int | None:
+def _requested_arc_max(setup: DiskSetup) -> int | None:
     tables = [table.zfs for table in (setup, *setup.data) if table.zfs]
     return next((table.arc_max for table in tables if table.arc_max is not None), None)
 
@@ -122,7 +126,7 @@ def _prepare(
     rename_old: bool,
     installation: str,
 ) -> Iterator[Action]:
-    """All actions up to the mounted target. What may fail on other disks comes first."""
+    """Yield the actions up to mounting the target. Renames come first, because they may fail."""
     disks = [*choice.system, *(disk for pool in choice.data.values() for disk in pool)]
     paths = {disk.path for disk in disks}
     create = [action for layout in layouts for action in layout.create]

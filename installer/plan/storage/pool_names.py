@@ -1,4 +1,4 @@
-"""Names that an extra pool cannot have, because its tools would refuse them after the wipe."""
+"""Reject data pool names that LVM or ZFS would only reject after the disks are erased."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from installer.plan.storage import lvm, zfs
 
 # libvirt's pool for images and ISOs, on every node.
 LIBVIRT_POOL = "local"
-# A volume group gets the folder /dev/NAME, and LVM takes none that is there: devices and folders of
-# Debian's kernel and udev, with whatever number.
+# A volume group gets the directory /dev/NAME, and LVM rejects a name that already exists there.
+# These are the names that Debian's kernel and udev create, with any number.
 DEVICES = re.compile(
     r"(autofs|block|bsg|btrfs-control|bus|char|console|core|cpu|cpu_dma_latency|cuse|disk|dma_heap"
     r"|dri|drm_dp_aux|drbd|fb|fd|full|fuse|gpiochip|hidraw|hpet|hugepages|hwrng|i2c-|iio:device"
@@ -23,9 +23,9 @@ DEVICES = re.compile(
     r"|xen|zd|zero|zfs|zram|zvol)\d*"
     r"|(hd|sd|vd|xvd)[a-z]{1,3}\d*|dm-\d+|nvme\d+n\d+(p\d+)?|mmcblk\d+(p\d+)?"
 )
-# A ZFS pool belongs at /NAME. These folders of the system have something in them.
+# A ZFS pool is mounted at /NAME. These system directories are not empty.
 FOLDERS = re.compile(r"bin|boot|dev|etc|lib(32|64|x32)?|proc|root|run|sbin|sys|target|tmp|usr|var")
-# Words of zpool-create, which a pool's name must not begin with.
+# A pool name must not begin with one of these keywords of zpool create.
 ZFS_WORDS = ("mirror", "raidz", "draid", "spare", "log")
 
 

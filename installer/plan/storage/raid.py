@@ -1,4 +1,4 @@
-"""Which sets of disks make which level of redundancy."""
+"""Check and group the disks for a RAID level."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from agent.core.errors import SlipwayError
 from installer.answers.disks import MINIMUM_DISKS
 from installer.inventory.model import Disk
 
-# How much two disks of one mirror may differ, as a part of the first one's size.
+# The disks of a mirror may differ in size by the first disk's size divided by this number.
 SIZE_TOLERANCE = 10
 
 

@@ -1,4 +1,4 @@
-"""What could fail only after the disks are cleared, to be tried before: modules, options, names."""
+"""Plan the preflight for modules and options that would otherwise fail after the wipe."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from installer.plan.storage_actions import (
 
 
 def plan_trial(prepare: Iterable[Action]) -> TryStorage:
-    """The trial of storage that these actions make."""
+    """Return the preflight action for the storage that these actions create."""
     planned = tuple(prepare)
-    made = (action for action in planned if isinstance(action, MakeFilesystem | CreateZpool))
+    testable = (action for action in planned if isinstance(action, MakeFilesystem | CreateZpool))
     return TryStorage(
         modules=tuple(dict.fromkeys(_modules(planned))),
-        # The ESPs of a mirror differ in nothing that can fail.
-        tried=tuple({_kind(action): action for action in made}.values()),
+        # Equivalent actions, such as the ESPs of a mirror, are tested only once.
+        tried=tuple({_kind(action): action for action in testable}.values()),
     )
 
 

@@ -1,4 +1,4 @@
-"""The ZFS layouts: the node in a pool over all its disks, or an extra pool."""
+"""Plan the ZFS layouts: the root pool, or a data pool."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ GUESTS_DATASET = f"{POOL}/data"
 
 
 def plan_zfs(disks: Sequence[Disk], options: ZfsOptions) -> Layout:
-    """The node in the pool rpool. Raises SlipwayError when the disks do not make the level."""
+    """Plan the root pool, rpool. Raises SlipwayError if the disks do not suit the RAID level."""
     limit = limit_kib(options.hdsize, disks)
     partitions = {disk.path: system_partitions(disk, "zfs", limit) for disk in disks}
     return Layout(
@@ -33,7 +33,8 @@ def plan_zfs(disks: Sequence[Disk], options: ZfsOptions) -> Layout:
         create=(
             _zpool(POOL, disks, partitions, options, "disk-setup.zfs"),
             CreateDataset(name=f"{POOL}/ROOT", properties={"mountpoint": "none"}),
-            # The initrd mounts the root by its name; no other root beside it mounts itself.
+            # The initrd mounts the root dataset by name. With noauto, no other root dataset is
+            # mounted.
             CreateDataset(name=ROOT_DATASET, properties={"mountpoint": "/", "canmount": "noauto"}),
             CreateDataset(name=GUESTS_DATASET),
             SetZpoolProperty(pool=POOL, name="bootfs", value=ROOT_DATASET),
@@ -47,7 +48,7 @@ def plan_zfs(disks: Sequence[Disk], options: ZfsOptions) -> Layout:
 
 
 def plan_zfs_data(name: str, disks: Sequence[Disk], options: ZfsOptions, where: str) -> Layout:
-    """An extra pool. Raises SlipwayError when the disks do not make the level."""
+    """Plan a data pool. Raises SlipwayError if the disks do not suit the RAID level."""
     limit = limit_kib(options.hdsize, disks)
     partitions = {disk.path: data_partitions(disk, "zfs", limit) for disk in disks}
     return Layout(
@@ -60,23 +61,26 @@ def plan_zfs_data(name: str, disks: Sequence[Disk], options: ZfsOptions, where: 
 
 
 def host_id_parameter(disks: Sequence[Disk]) -> str:
-    """The kernel parameter that gives the node the host id which ZFS writes into its pools.
+    """Return the kernel parameter that sets the host ID, which ZFS writes to its pools.
 
-    A pool that was not exported is only imported by the same host, so the id must not change with
-    the initrd, nor be shared by nodes; on the command line it wins over any /etc/hostid.
+    Only the same host can import a pool that was not exported. The ID must therefore be unique and
+    must not change with the initrd. The kernel parameter overrides any /etc/hostid.
     """
     host_id = int(derived_uuid(disks, "host id")[:8], 16)
-    # ZFS takes 0 for none.
+    # ZFS treats 0 as no host ID.
     return f"spl.spl_hostid={host_id or 1:#010x}"
 
 
 def group_disks(
     level: ZfsRaid, disks: Sequence[Disk], where: str, width: int | None = None
 ) -> list[tuple[str, list[Disk]]]:
-    """The groups of a pool: zpool-create's word for each ("" for plain disks) and its disks.
+    """Return the pool's vdevs, each as its zpool keyword ("" for plain disks) and its disks.
 
-    width: the number of disks in each group, if the answer sets it.
-    Raises SlipwayError when the number of disks does not fit, or those of a group differ in size.
+    Args:
+        width: The number of disks in each vdev, if the answer file sets it.
+
+    Raises:
+        SlipwayError: The number of disks is wrong, or the disks of a vdev differ in size.
     """
     check_count(level, disks, where)
     if level == "raid0":
@@ -108,10 +112,11 @@ def _zpool(
         "atime": "on",
         "relatime": "on",
         "compression": options.compress,
-        # systemd's journal sets access control lists; they are fast in the inode's own space.
+        # systemd's journal uses ACLs, which are faster when they are stored in the inode.
         "acltype": "posix",
         "xattr": "sa",
-        # The pool's top is never mounted: what is below it is, and finds its place by it.
+        # The root dataset of the pool is never mounted. Its children inherit their mount points
+        # from it.
         "mountpoint": f"/{name}",
         "canmount": "off",
     }

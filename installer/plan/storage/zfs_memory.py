@@ -1,18 +1,19 @@
-"""How much memory ZFS may use as a cache."""
+"""Calculate the size limit of the ZFS cache (ARC)."""
 
 from __future__ import annotations
 
 MIB = 2**20
 MINIMUM_ARC_MIB = 64
 MAXIMUM_DEFAULT_ARC_MIB = 16 * 1024
-# Left to the rest of the system when the answer asks for too much.
+# This much RAM is kept for the rest of the system if the answer file requests too much.
 RESERVED_MIB = 1024
 
 
 def arc_max_bytes(memory_mib: int, asked_mib: int | None) -> int:
-    """The value of zfs_arc_max; 0 leaves it to ZFS.
+    """Return the value of zfs_arc_max. 0 uses the ZFS default.
 
-    Without a wish a tenth of the memory, 64 MiB to 16 GiB, as the Proxmox installer has it.
+    Without `asked_mib`, the limit is 10 % of RAM, between 64 MiB and 16 GiB, as in the Proxmox
+    installer.
     """
     if asked_mib == 0:
         return 0
