@@ -52,7 +52,7 @@ def parse_interface(value: object) -> Interface:
     network = interface.network
     if network.version == 4 and network.prefixlen < 31:
         if interface.ip in (network.network_address, network.broadcast_address):
-            raise refuse(f"an address of a host in {network}, not its first or last one")
+            raise refuse(f"an address of a host in {network}, not its network or broadcast address")
     return interface
 
 
@@ -67,7 +67,7 @@ def parse_subnet(value: object) -> Subnet:
 def check_link_name(name: str) -> str:
     """Return the interface name, or raise PydanticCustomError if it is reserved."""
     if name in RESERVED_LINK_NAMES:
-        raise refuse(f"a name that is free; {name} is reserved")
+        raise refuse(f"another name; {name} is reserved")
     return name
 
 
@@ -75,7 +75,7 @@ def check_fqdn(name: str) -> str:
     """Return the FQDN, or raise PydanticCustomError if it has no domain or a numeric host name."""
     labels = check_domain(name).split(".")
     if len(labels) < 2:
-        raise refuse('a full name with a domain, like "node1.example.com"')
+        raise refuse('an FQDN (host name and domain), like "node1.example.com"')
     if labels[0].isdigit():
         raise refuse("a host name that is not all digits")
     return name

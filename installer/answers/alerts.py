@@ -24,35 +24,38 @@ class Alerts(Table):
     """Notification settings. A cluster uses the settings of its first node."""
 
     mail: tuple[Recipient, ...] | None = Field(
-        None, description="E-mail addresses; default: `mailto`. An empty list for no mail"
+        None,
+        description="E-mail recipients; default: `global.mailto`. An empty list disables e-mail",
     )
     sender: Annotated[str, AfterValidator(fields.check_sender)] | None = Field(
-        None, description="Address that the node's mail comes from; default: root at its FQDN"
+        None, description="Sender address; default: root at the node's FQDN"
     )
     smarthost: Annotated[str, AfterValidator(fields.check_smarthost)] | None = Field(
-        None, description="Server that sends the node's mail on, with `:PORT` when it is not 25"
+        None, description="SMTP relay, as `HOST` or `HOST:PORT`; the default port is 25"
     )
     smarthost_user: Annotated[str, AfterValidator(fields.check_user)] | None = Field(
-        None, description="The node's user there"
+        None, description="User name for SMTP authentication"
     )
     smarthost_password: Annotated[SecretStr, _secret(fields.check_password)] | None = Field(
-        None, description="Its password"
+        None, description="Password for SMTP authentication"
     )
     smarthost_fingerprint: Fingerprint | None = Field(
-        None, description="SHA-256 of the server's certificate, which is not checked without it"
+        None,
+        description="SHA-256 fingerprint of the relay's TLS certificate. Without it, the "
+        "certificate is not verified",
     )
     webhook: SecretAddress | None = Field(
-        None, description="Address that each message is POSTed to"
+        None, description="URL that receives each notification as an HTTP POST"
     )
     webhook_format: fields.WebhookFormat | None = Field(
-        None, description="Kind of the webhook's receiver; default: recognized by its address"
+        None, description="Payload format of the webhook; default: detected from the URL"
     )
     heartbeat: SecretAddress | None = Field(
-        None, description="Address that is called once a minute while nothing is in danger"
+        None, description="URL that is requested once a minute while there is no critical alert"
     )
 
     @model_validator(mode="after")
     def _check_user(self) -> Alerts:
         if (self.smarthost_user is None) != (self.smarthost_password is None):
-            raise conflict("smarthost-user and smarthost-password need each other")
+            raise conflict("smarthost-user and smarthost-password must be set together")
         return self

@@ -27,7 +27,9 @@ def _normalize_link(value: str) -> str:
             return str(parse(value))
         except ValueError:
             continue
-    raise refuse('an address, a network or a link, like "192.0.2.1", "192.0.2.0/24" or "eno2"')
+    raise refuse(
+        'an IP address, a network or an interface, like "192.0.2.1", "192.0.2.0/24" or "eno2"'
+    )
 
 
 Place = Annotated[str, AfterValidator(_normalize_link)]
@@ -36,46 +38,58 @@ Place = Annotated[str, AfterValidator(_normalize_link)]
 class QuorumDevice(Table):
     """Always rejected. Run `slipway cluster qdevice add` once the cluster has two members."""
 
-    host: Host = Field(description="Address or name of the server")
-    algorithm: Literal["ffsplit", "lms"] = Field("ffsplit", description="How it votes")
+    host: Host = Field(
+        description="Always rejected. Pass the corosync-qnetd server to `slipway cluster qdevice "
+        "add` instead"
+    )
+    algorithm: Literal["ffsplit", "lms"] = Field(
+        "ffsplit",
+        description="Always rejected. Set the algorithm when you add the device instead",
+    )
 
 
 class Cluster(Table):
     """The node's cluster membership."""
 
     mode: Literal["none", "create", "join"] = Field(
-        "none", description="Stay alone, create a new cluster, or join one"
+        "none",
+        description="`none` installs a standalone node, `create` creates a cluster, and `join` "
+        "joins one",
     )
     name: ClusterName | None = Field(
-        None, description="Name of the new cluster, up to 15 characters; for `create`"
+        None, description="Name of the new cluster, up to 15 characters; required with `create`"
     )
     token: SecretStr | None = Field(
-        None, description="Join token that a member issued for this node; for `join`"
+        None,
+        description="Join token for this node, from `slipway token create` or `slipway kit`; "
+        "required with `join`",
     )
     links: tuple[Place, ...] = Field(
         (),
         max_length=MAXIMUM_LINKS,
-        description="Where this node reaches the others: for each link of the cluster its own "
-        "address, the network, or the name of the interface; default: the management interface",
+        description="Corosync links. Each entry is this node's IP address, a network, or an "
+        "interface name; default: the management interface",
     )
     qdevice: QuorumDevice | None = Field(
         None,
-        description="Quorum device; for `create`. Refused: a cluster gets it from `slipway cluster "
-        "qdevice add` once it has two members",
+        description="**Always rejected.** Add a quorum device with `slipway cluster qdevice add` "
+        "once the cluster has two members",
     )
     authority: SecretStr | None = Field(
-        None, description="Certificate and key of the cluster's CA, from a kit; for `create`"
+        None,
+        description="Certificate and private key of the cluster's CA, written by `slipway kit`; "
+        "only with `create`",
     )
     tokens: tuple[Line, ...] = Field(
         (),
         max_length=MAXIMUM_NODES,
-        description="What the first node knows of the others' join tokens, from a kit; for "
+        description="Records of the other nodes' join tokens, written by `slipway kit`; only with "
         "`create`",
     )
     ha: bool = Field(
         False,
-        description="Switch fencing on, so that guests of a failed node can start on another; for "
-        "`create`. Later: `slipway ha enable`",
+        description="Enable fencing, so that HA-managed guests can fail over; only with `create`. "
+        "To enable it later, run `slipway ha enable`",
     )
 
     @model_validator(mode="after")
@@ -92,7 +106,7 @@ class Cluster(Table):
             if getattr(self, key) and key not in fitting.get(self.mode, ()):
                 raise conflict(f'{key} has no meaning with mode "{self.mode}"')
         if len(set(self.links)) != len(self.links):
-            raise conflict("links has a value twice")
+            raise conflict("links has a duplicate value")
         if self.tokens and not self.authority:
             raise conflict("tokens needs authority: both come from one kit")
         return self
@@ -101,17 +115,25 @@ class Cluster(Table):
 class AptSource(Table):
     """An APT source. Always rejected: add sources on the installed node."""
 
-    name: Name = Field(description="Name of the file below /etc/apt/sources.list.d")
+    name: Name = Field(description="Always rejected. File name in /etc/apt/sources.list.d")
     types: tuple[Literal["deb", "deb-src"], ...] = Field(
-        ("deb",), min_length=1, description="Packages, sources or both"
+        ("deb",),
+        min_length=1,
+        description="Always rejected. Binary packages, source packages or both",
     )
-    uris: tuple[WebAddress, ...] = Field(min_length=1, description="Addresses of the archive")
-    suites: tuple[Line, ...] = Field(min_length=1, description="Suites")
-    components: tuple[Line, ...] = Field((), description="Components; none for a flat archive")
+    uris: tuple[WebAddress, ...] = Field(
+        min_length=1, description="Always rejected. URLs of the repository"
+    )
+    suites: tuple[Line, ...] = Field(
+        min_length=1, description="Always rejected. Suites of the repository"
+    )
+    components: tuple[Line, ...] = Field(
+        (), description="Always rejected. Components of the repository"
+    )
     signed_by: str | None = Field(
         None,
         pattern=r"^\s*-----BEGIN PGP PUBLIC KEY BLOCK-----\n",
-        description="The archive's key in ASCII armor; default: the keys of Debian",
+        description="Always rejected. ASCII-armored signing key",
     )
 
 
@@ -119,13 +141,15 @@ class Stack(Table):
     """The node's software stack. Any value other than the default is rejected."""
 
     profile: Name = Field(
-        "kvm-ha", description="The stack on the installation medium, which has one"
+        "kvm-ha",
+        description="Any value other than the default is rejected: the ISO image contains only "
+        "this stack",
     )
     packages: tuple[Annotated[str, Field(pattern=r"^[a-z0-9][a-z0-9+.-]+$")], ...] = Field(
-        (), description="More packages. Refused: the medium has no others"
+        (), description="**Always rejected.** Install additional packages on the node with apt"
     )
     apt_sources: tuple[AptSource, ...] = Field(
         (),
-        description="More sources of packages. Refused: add them on the node. For a "
-        "mirror of Debian, see `system.debian-mirror`",
+        description="**Always rejected.** Add APT sources on the node. For a Debian mirror, set "
+        "`system.debian-mirror`",
     )

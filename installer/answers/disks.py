@@ -72,27 +72,27 @@ Sizes = Annotated[
 class DiskMatch(Table):
     """Conditions that a disk must all meet. A list of globs matches if any glob matches."""
 
-    name: Lines | None = Field(None, description="Globs on the kernel name or a /dev path of it")
-    serial: Lines | None = Field(None, description="Globs on the serial number")
-    wwn: Lines | None = Field(None, description="Globs on the world wide name")
-    model: Lines | None = Field(None, description="Globs on the model")
-    bus: Lines | None = Field(None, description="Globs on the bus: ata, nvme, usb, virtio, scsi")
+    name: Lines | None = Field(None, description="Globs for the kernel name or a path in /dev")
+    serial: Lines | None = Field(None, description="Globs for the serial number")
+    wwn: Lines | None = Field(None, description="Globs for the World Wide Name (WWN)")
+    model: Lines | None = Field(None, description="Globs for the model")
+    bus: Lines | None = Field(None, description="Globs for the bus: ata, nvme, usb, virtio, scsi")
     size: Sizes | None = Field(
         None,
-        description='Comparisons with the size, all must hold: ">= 400G" (powers of 1000) or '
-        '">= 400GiB" (powers of 1024)',
+        description='Size comparisons, which must all be true: ">= 400G" (powers of 1000) or ">= '
+        '400GiB" (powers of 1024)',
     )
-    rotational: bool | None = Field(None, description="Spinning disks, or flash only")
+    rotational: bool | None = Field(None, description="`true` matches HDDs, `false` matches SSDs")
     udev: dict[Line, Line] | None = Field(
-        None, min_length=1, description="udev properties and globs, all must hold"
+        None, min_length=1, description="udev properties and globs, which must all match"
     )
     any: tuple[DiskMatch, ...] | None = Field(
-        None, min_length=1, description="At least one of these must hold"
+        None, min_length=1, description="Nested conditions, of which at least one must match"
     )
     all: tuple[DiskMatch, ...] | None = Field(
-        None, min_length=1, description="All of these must hold"
+        None, min_length=1, description="Nested conditions, which must all match"
     )
-    not_: DiskMatch | None = Field(None, description="This must not hold")
+    not_: DiskMatch | None = Field(None, description="Nested condition that must not match")
 
     @property
     def size_conditions(self) -> tuple[SizeCondition, ...]:
@@ -113,11 +113,11 @@ class DiskSelect(DiskMatch):
         None,
         ge=1,
         le=1024,
-        description="How many disks to take. Without it, every disk that fits. With more disks "
-        "that fit than `count`, `sort` must say which come first",
+        description="Number of disks to select; default: all matching disks, or one for a layout "
+        "without RAID. If more disks match, `sort` is required",
     )
     sort: Literal["name", "smallest", "largest"] | None = Field(
-        None, description="The order in which `count` disks are taken"
+        None, description="Order of the matching disks; the first `count` are selected"
     )
 
     @model_validator(mode="after")
@@ -130,29 +130,30 @@ class DiskSelect(DiskMatch):
 class ZfsOptions(Table):
     """The [disk-setup.zfs] table."""
 
-    raid: Annotated[ZfsRaid, BeforeValidator(_lower)] = Field(description="Level of redundancy")
+    raid: Annotated[ZfsRaid, BeforeValidator(_lower)] = Field(description="RAID level")
     vdev_width: int | None = Field(
         None,
         ge=2,
         le=255,
-        description="Disks in each vdev, for raidz and `raid10`; the pool's disks are grouped in "
-        "their order. Default: one raidz of all disks, or mirrors of two",
+        description="Number of disks in each raidz vdev, or in each mirror of a `raid10`. Disks "
+        "are grouped in the order of selection; default: one raidz of all disks, or "
+        "two-way mirrors",
     )
     ashift: int = Field(12, ge=9, le=16, description="Sector size of the pool as a power of two")
     arc_max: int | None = Field(
         None,
         ge=0,
         le=2**40,
-        description="Upper limit of the ARC in MiB; 0 leaves it to ZFS; without it a tenth of "
-        "the memory, 64 MiB to 16 GiB",
+        description="Maximum ARC size in MiB; 0 uses the ZFS default. Default: 10 % of RAM, "
+        "between 64 MiB and 16 GiB",
     )
     checksum: Literal["on", "fletcher4", "sha256"] = Field("on", description="Checksum algorithm")
     compress: Literal["on", "off", "lzjb", "lz4", "zle", "gzip", "zstd"] = Field(
         "on", description="Compression algorithm"
     )
-    copies: int = Field(1, ge=1, le=3, description="Copies kept of each block")
+    copies: int = Field(1, ge=1, le=3, description="Number of copies of each block")
     hdsize: Gibibytes | None = Field(
-        None, description="Use only this much of each disk, GiB; default: the first disk's size"
+        None, description="Space to use on each disk, in GiB; default: the size of the first disk"
     )
 
     @model_validator(mode="after")
@@ -171,19 +172,21 @@ class ZfsOptions(Table):
 class LvmOptions(Table):
     """The [disk-setup.lvm] table, for ext4 and xfs. Sizes in GiB."""
 
-    hdsize: Gibibytes | None = Field(None, description="Use only this much of the disk, GiB")
-    swapsize: GibibytesOrNone | None = Field(None, description="Size of swap, GiB; 0 for none")
+    hdsize: Gibibytes | None = Field(
+        None, description="Space to use on each disk, in GiB; default: the size of the first disk"
+    )
+    swapsize: GibibytesOrNone | None = Field(None, description="Swap size in GiB; 0 disables swap")
     maxroot: GibibytesOrNone | None = Field(
-        None, description="Largest size of the root file system, GiB; 0 stands for 96"
+        None, description="Maximum size of the root file system in GiB; 0 means 96"
     )
     minfree: GibibytesOrNone | None = Field(
-        None, description="Space left free in the volume group, GiB"
+        None, description="Space to leave unallocated in the volume group, in GiB"
     )
     maxvz: GibibytesOrNone | None = Field(
-        None, description="Largest size of the guests' thin pool, GiB; 0 for none"
+        None, description="Maximum size of the thin pool for guests in GiB; 0 creates no pool"
     )
     raid: Literal["raid1"] | None = Field(
-        None, description="Put the volume group on an md mirror of two or more disks"
+        None, description="Create the volume group on an md RAID 1 of two or more disks"
     )
 
     @model_validator(mode="after")
@@ -196,12 +199,12 @@ class LvmOptions(Table):
 class BtrfsOptions(Table):
     """The [disk-setup.btrfs] table."""
 
-    raid: Annotated[BtrfsRaid, BeforeValidator(_lower)] = Field(description="Level of redundancy")
+    raid: Annotated[BtrfsRaid, BeforeValidator(_lower)] = Field(description="RAID level")
     compress: Literal["on", "off", "zlib", "lzo", "zstd"] = Field(
         "off", description="Compression algorithm"
     )
     hdsize: Gibibytes | None = Field(
-        None, description="Use only this much of each disk, GiB; default: the first disk's size"
+        None, description="Space to use on each disk, in GiB; default: the size of the first disk"
     )
 
 
@@ -211,16 +214,19 @@ class DiskLayout(Table):
     disk_list: tuple[Line, ...] | None = Field(
         None,
         min_length=1,
-        description='Disks by name ("sda"), path, link ("/dev/disk/by-id/…"), serial number or '
-        "WWN. Each must exist",
+        description='Disks by kernel name ("sda"), path, symlink ("/dev/disk/by-id/…"), serial '
+        "number or WWN. Each must exist. Set exactly one of `disk-list`, `filter` and "
+        "`select`",
     )
     filter: dict[Line, Line] | None = Field(
-        None, min_length=1, description="udev properties and globs that choose the disks"
+        None, min_length=1, description="Select disks by udev properties and globs"
     )
     filter_match: Literal["any", "all"] = Field(
         "any", description="Whether any or all entries of `filter` must match a disk"
     )
-    select: DiskSelect | None = Field(None, description="Choose disks by what they are")
+    select: DiskSelect | None = Field(
+        None, description="Select disks by attributes such as size, model or bus"
+    )
     zfs: ZfsOptions | None = Field(None, description="Options for ZFS")
     lvm: LvmOptions | None = Field(None, description="Options for LVM")
     btrfs: BtrfsOptions | None = Field(None, description="Options for btrfs")
@@ -243,7 +249,7 @@ class DiskLayout(Table):
             raise conflict("exactly one of disk-list, filter and select is needed")
         for name in {"zfs", "lvm", "btrfs"} - {self.option_table}:
             if getattr(self, name) is not None:
-                raise conflict(f"only [{self.option_table}] options fit here, not [{name}]")
+                raise conflict(f"only [{self.option_table}] options apply here, not [{name}]")
         if self.option_table != "lvm" and self.raid is None:
             raise conflict(f"{self.option_table}.raid is needed")
         if self.disk_list is not None:
@@ -267,8 +273,8 @@ def _check_disk_list(names: tuple[str, ...], raid: str | None) -> None:
 class DataPool(DiskLayout):
     """A `[[disk-setup.data]]` table: a storage pool for guests on additional disks."""
 
-    name: Name = Field(description="Name of the pool, the volume group or the zpool")
-    layout: Literal["lvm-thin", "zfs", "btrfs"] = Field(description="What the pool is made of")
+    name: Name = Field(description="Name of the storage pool, and of its volume group or ZFS pool")
+    layout: Literal["lvm-thin", "zfs", "btrfs"] = Field(description="Storage type of the pool")
 
     @property
     def option_table(self) -> Literal["lvm", "zfs", "btrfs"]:
@@ -286,9 +292,9 @@ class DiskSetup(DiskLayout):
     """The [disk-setup] table."""
 
     filesystem: Literal["ext4", "xfs", "zfs", "btrfs"] = Field(
-        description="The root file system; ext4 and xfs are put on LVM"
+        description="Root file system; ext4 and xfs are created on LVM"
     )
-    data: tuple[DataPool, ...] = Field((), description="Further pools for guests")
+    data: tuple[DataPool, ...] = Field((), description="Additional storage pools for guests")
 
     @property
     def option_table(self) -> Literal["lvm", "zfs", "btrfs"]:

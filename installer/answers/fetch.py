@@ -57,7 +57,9 @@ def _request_answer(place: Web, identity: Mapping[str, object]) -> Reply:
     if place.url.startswith("https:") or place.insecure:
         reply = request(place, "POST", MAXIMUM_BYTES, document=identity, headers=HEADERS)
         if reply.status == HAS_NODE and _has_json_fields(reply.content, START_FROM_DISK):
-            raise StartFromDisk("this machine has a node, which is to start", where=str(place))
+            raise StartFromDisk(
+                "this host is already installed and must boot from its disk", where=str(place)
+            )
         if reply.status not in NO_POST:
             check_status(reply, place, SUCCESS)
             return reply

@@ -25,14 +25,14 @@ class FirstBoot(Table):
     """A program that the node runs once, at its first boot."""
 
     source: Literal["from-iso", "from-url"] = Field(
-        description="From the installation medium, or fetched"
+        description="`from-iso` reads the program from the ISO image, `from-url` downloads it"
     )
-    url: WebAddress | None = Field(None, description="Where from; needed with `from-url`")
+    url: WebAddress | None = Field(None, description="URL of the program; required with `from-url`")
     cert_fingerprint: Fingerprint | None = Field(
-        None, description="SHA-256 of the server's certificate"
+        None, description="SHA-256 fingerprint of the server's TLS certificate"
     )
     ordering: Literal["before-network", "network-online", "fully-up"] = Field(
-        "fully-up", description="When in the boot it runs"
+        "fully-up", description="Boot stage at which the program runs"
     )
 
     @model_validator(mode="after")
@@ -45,26 +45,28 @@ class FirstBoot(Table):
 class PostInstallationWebhook(Table):
     """A Proxmox-compatible webhook that reports a successful installation."""
 
-    url: WebAddress = Field(description="Where to")
+    url: WebAddress = Field(description="URL that receives the HTTP POST")
     cert_fingerprint: Fingerprint | None = Field(
-        None, description="SHA-256 of the server's certificate"
+        None, description="SHA-256 fingerprint of the server's TLS certificate"
     )
-    auth_token: SecretStr | None = Field(None, description="Sent along as the field `token`")
+    auth_token: SecretStr | None = Field(
+        None, description="Sent in the request body as the field `token`"
+    )
 
 
 class Webhook(Table):
     """A webhook that reports the start, success or failure of an installation."""
 
-    url: WebAddress = Field(description="Where to")
+    url: WebAddress = Field(description="URL that receives the HTTP POSTs")
     cert_fingerprint: Fingerprint | None = Field(
-        None, description="SHA-256 of the server's certificate"
+        None, description="SHA-256 fingerprint of the server's TLS certificate"
     )
     token: Annotated[SecretStr, AfterValidator(_token)] | None = Field(
-        None, description="Sent as `Authorization: Bearer TOKEN`; needs https"
+        None, description="Sent as `Authorization: Bearer TOKEN`; requires HTTPS"
     )
 
     @model_validator(mode="after")
     def _check_token(self) -> Webhook:
         if self.token is not None and not self.url.startswith("https://"):
-            raise conflict("a token needs an address that starts with https://")
+            raise conflict("a token needs a URL that starts with https://")
         return self

@@ -59,13 +59,17 @@ BOND_OPTION_MODES: dict[str, tuple[BondMode, ...]] = {
 class InterfaceMatch(Table):
     """Selects NICs by their attributes. Values are globs, and a NIC must match all of them."""
 
-    name: Pattern | None = Field(None, description="Name, pinned or as the kernel has it")
-    mac: Pattern | None = Field(None, description="Hardware address, upper or lower case")
-    driver: Pattern | None = Field(None, description="Name of the kernel's driver")
-    pci_path: Pattern | None = Field(
-        None, description="Place on the bus, as udev's ID_PATH: `pci-0000:3b:00.0`"
+    name: Pattern | None = Field(None, description="Glob for the pinned name or the kernel name")
+    mac: Pattern | None = Field(
+        None, description="Glob for the MAC address, in upper or lower case"
     )
-    udev: dict[str, Pattern] = Field({}, description="Udev properties of the NIC")
+    driver: Pattern | None = Field(None, description="Glob for the kernel driver")
+    pci_path: Pattern | None = Field(
+        None, description="Glob for the bus address, as in udev's ID_PATH: `pci-0000:3b:00.0`"
+    )
+    udev: dict[str, Pattern] = Field(
+        {}, description="udev properties and globs, which must all match"
+    )
 
     @model_validator(mode="after")
     def _not_empty(self) -> Self:
@@ -94,18 +98,18 @@ LinkChoice = Annotated[
 class Route(Table):
     """A static route."""
 
-    to: Destination = Field(description="Network that the route leads to")
+    to: Destination = Field(description="Destination network")
     via: HostAddress | None = Field(
-        None, description="Address of the router; without one the network is on the link itself"
+        None, description="Gateway address; without it, the destination is on-link"
     )
     metric: Annotated[int, Field(ge=0, le=2**32 - 1, strict=True)] | None = Field(
-        None, description="Cost of the route; the lowest is taken"
+        None, description="Route metric; the lowest is preferred"
     )
 
     @model_validator(mode="after")
     def _one_family(self) -> Self:
         if self.via and self.via.version != self.to.version:
-            raise conflict(f"{self.via} cannot be the way to {self.to}")
+            raise conflict(f"{self.via} cannot be the gateway to {self.to}")
         return self
 
 
@@ -115,46 +119,52 @@ Routes = Annotated[tuple[Route, ...], Field(max_length=MOST)]
 class Link(Table):
     """The keys that bonds, VLANs and bridges have in common."""
 
-    name: LinkName = Field(description="Name of the link on the node")
-    cidr: HostInterfaces = Field((), description="Addresses with prefix length")
+    name: LinkName = Field(description="Interface name on the node")
+    cidr: HostInterfaces = Field((), description="Static IP addresses in CIDR notation")
     dhcp: StrictBool = Field(
         False, description="Use DHCP and router advertisements, but not for the default route"
     )
     routes: Routes = Field((), description="Static routes")
     mtu: Mtu | None = Field(
         None,
-        description="Largest packet in bytes; default: 1500, or what a link on this one needs",
+        description="MTU in bytes; default: 1500, or the MTU that an interface on top of this one "
+        "requires",
     )
 
 
 class Bond(Link):
     """A bond of several NICs. Times are in milliseconds."""
 
-    mode: BondMode = Field(description="How the NICs share the work")
+    mode: BondMode = Field(description="Bonding mode; `802.3ad` is LACP")
     interfaces: tuple[LinkChoice, ...] = Field(
-        description="NICs, by name or by what they are; the first gives the hardware address"
+        description="Member NICs, each a name or a match table. The bond takes the MAC address of "
+        "the first"
     )
     miimon: Milliseconds = Field(
-        100, description="Milliseconds between looks for carrier; 0 does not look"
+        100, description="Link monitoring interval in milliseconds; 0 disables monitoring"
     )
     updelay: Milliseconds = Field(
-        0, description="Milliseconds before a NIC that has carrier again is used"
+        0, description="Delay in milliseconds before a NIC is enabled after its link comes up"
     )
     downdelay: Milliseconds = Field(
-        0, description="Milliseconds before a NIC that lost its carrier is left"
+        0, description="Delay in milliseconds before a NIC is disabled after its link goes down"
     )
-    primary: LinkName | None = Field(None, description="NIC that is used whenever it has carrier")
+    primary: LinkName | None = Field(
+        None, description="Preferred NIC, which is active whenever its link is up"
+    )
     lacp_rate: Literal["slow", "fast"] | None = Field(
-        None, description="Ask the switch for LACP packets every 30 seconds or every second"
+        None,
+        description="Rate of LACP packets requested from the switch: every 30 seconds (`slow`) or "
+        "every second (`fast`)",
     )
     ad_select: Literal["stable", "bandwidth", "count"] | None = Field(
-        None, description="How LACP chooses among several groups of NICs"
+        None, description="Policy for selecting the active LACP aggregator"
     )
     min_links: Annotated[int, Field(ge=0, le=64, strict=True)] | None = Field(
-        None, description="NICs that must have carrier before the bond has"
+        None, description="Minimum number of NICs whose link must be up for the bond to be up"
     )
     xmit_hash_policy: HashPolicy | None = Field(
-        None, description="What decides which NIC a packet leaves through"
+        None, description="Hash policy that distributes outgoing packets among the NICs"
     )
 
     @field_validator("interfaces")
@@ -178,8 +188,8 @@ class Bond(Link):
 class Vlan(Link):
     """A tagged VLAN interface."""
 
-    id: VlanId = Field(description="VLAN tag")
-    interface: LinkName = Field(description="NIC, bond or bridge that carries it")
+    id: VlanId = Field(description="VLAN ID")
+    interface: LinkName = Field(description="Parent NIC, bond or bridge")
 
 
 def vlan_ids(text: str) -> frozenset[int]:
@@ -220,13 +230,16 @@ class Bridge(Link):
 
     kind: Literal["linux", "openvswitch"] = Field(
         "linux",
-        description="The kernel's. `openvswitch` is refused: such a bridge is made on the node",
+        description="Bridge type. `openvswitch` is always rejected: create such a bridge on the "
+        "installed node",
     )
     ports: tuple[LinkChoice, ...] = Field(
-        (), description="NICs, bonds and VLANs, by name or NICs by what they are"
+        (),
+        description="Bridge ports, each the name of a NIC, bond or VLAN, or a match table for "
+        "NICs",
     )
     vlan_aware: StrictBool = Field(
-        False, description="Keep guests' VLAN tags: each guest can be in VLANs of its own"
+        False, description="Enable VLAN filtering, so that each guest can have its own VLAN tags"
     )
     vlans: VlanList | None = Field(
         None,

@@ -113,6 +113,10 @@ def _collect_warnings(answer: Answer) -> Iterator[Problem]:
             yield Problem(("global", "root-ssh-keys", number), "does not look like an SSH key")
     program, hook = answer.first_boot, answer.post_installation_webhook
     if program and program.url and program.url.startswith("http:"):
-        yield Problem(("first-boot", "url"), "is plain HTTP: others can change the program")
+        yield Problem(
+            ("first-boot", "url"), "is plain HTTP: the program can be modified in transit"
+        )
     if hook and hook.auth_token and hook.url.startswith("http:"):
-        yield Problem(("post-installation-webhook", "url"), "is plain HTTP: others see the token")
+        yield Problem(
+            ("post-installation-webhook", "url"), "is plain HTTP: the token is sent unencrypted"
+        )

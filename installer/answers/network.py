@@ -48,9 +48,11 @@ Gateways = Annotated[HostAddresses, AfterValidator(_one_for_each_version)]
 class FqdnFromDhcp(Table):
     """Use the host name of the DHCP lease (option 12). `domain` overrides the lease's domain."""
 
-    source: Literal["from-dhcp"] = Field(description="Where the host name comes from")
+    source: Literal["from-dhcp"] = Field(
+        description="Take the host name from the DHCP lease (option 12)"
+    )
     domain: Domain | Literal[""] = Field(
-        "", description="Domain of the node; default: the one in the lease"
+        "", description="Domain of the node; default: the domain of the DHCP lease"
     )
 
 
@@ -59,7 +61,7 @@ class InterfaceNamePinning(Table):
 
     enabled: StrictBool = Field(description="Pin the names of all NICs")
     mapping: dict[MacAddress, Annotated[LinkName, AfterValidator(_at_least_two)]] = Field(
-        {}, description="Hardware address to name"
+        {}, description="Maps MAC addresses to names. Other NICs are named nic0, nic1 and so on"
     )
 
     @field_validator("mapping")
@@ -77,29 +79,29 @@ class NetworkTable(Table):
     filter: dict[str, Pattern] | None = Field(
         None,
         min_length=1,
-        description="Udev property to glob: the management NIC is the first NIC with a link, in "
-        "the order of names, that matches any one entry",
+        description="udev properties and globs that select the management NIC: the first NIC by "
+        "name whose link is up and that matches any entry",
     )
     interface: LinkChoice | None = Field(
         None,
-        description="The one link below the management bridge: a NIC, bond or VLAN by name, or a "
-        "NIC by what it is",
+        description="Port of the management bridge: the name of a NIC, bond or VLAN, or a match "
+        "table for one NIC",
     )
     interface_name_pinning: InterfaceNamePinning | None = Field(
-        None, description="Names of NICs that do not change when hardware is added"
+        None, description="Fixed NIC names that do not change when hardware is added"
     )
     management_interface: LinkName = Field(
         MANAGEMENT_BRIDGE,
-        description="The link that has the node's address. A bridge of this name is made, unless "
-        "`bonds`, `vlans` or `bridges` has the link",
+        description="Interface that has the node's IP address. It is created as a bridge, unless "
+        "`bonds`, `vlans` or `bridges` defines it",
     )
     search: Domains = Field((), description="DNS search domains; default: the node's domain")
-    mtu: Mtu | None = Field(None, description="Largest packet in bytes on the management link")
-    routes: Routes = Field((), description="Static routes of the management link")
-    bonds: tuple[Bond, ...] = Field((), max_length=MOST, description="Several NICs as one link")
-    vlans: tuple[Vlan, ...] = Field((), max_length=MOST, description="Tagged networks")
+    mtu: Mtu | None = Field(None, description="MTU of the management interface in bytes")
+    routes: Routes = Field((), description="Static routes of the management interface")
+    bonds: tuple[Bond, ...] = Field((), max_length=MOST, description="Bonds of several NICs")
+    vlans: tuple[Vlan, ...] = Field((), max_length=MOST, description="Tagged VLAN interfaces")
     bridges: tuple[Bridge, ...] = Field(
-        (), max_length=MOST, description="Bridges that guests are connected to"
+        (), max_length=MOST, description="Bridges that guests connect to"
     )
 
     @property
@@ -111,13 +113,13 @@ class NetworkTable(Table):
     def _links_fit_together(self) -> Self:
         for name, count in Counter(link.name for link in self.links).items():
             if count > 1:
-                raise conflict(f"{count} links are named {name}")
+                raise conflict(f"{count} interfaces are named {name}")
         management = next((x for x in self.links if x.name == self.management_interface), None)
         if self.filter and self.interface:
             raise conflict("give filter or interface, not both")
         if management and (self.filter or self.interface):
             raise conflict(
-                f"{management.name} has its own table, which says what it is made of: "
+                f"{management.name} has its own table, which defines its ports: "
                 "remove filter and interface"
             )
         if management and (management.cidr or management.dhcp or management.routes):
@@ -130,16 +132,20 @@ class NetworkTable(Table):
 class NetworkFromDhcp(NetworkTable):
     """Write the installer's DHCP lease to the node as a static configuration."""
 
-    source: Literal["from-dhcp"] = Field(description="Where the addresses come from")
+    source: Literal["from-dhcp"] = Field(
+        description="Write the installer's DHCP lease to the node as a static configuration"
+    )
 
 
 class NetworkFromAnswer(NetworkTable):
     """Static addresses."""
 
-    source: Literal["from-answer"] = Field(description="Where the addresses come from")
-    cidr: HostInterfaces = Field(description="Addresses of the node with prefix length")
-    dns: HostAddresses = Field(description="Name servers; `[]` for none")
-    gateway: Gateways = Field(description="Default router, one for each IP version; `[]` for none")
+    source: Literal["from-answer"] = Field(description="Use the static addresses of this table")
+    cidr: HostInterfaces = Field(description="IP addresses of the node in CIDR notation")
+    dns: HostAddresses = Field(description="DNS servers; `[]` for none")
+    gateway: Gateways = Field(
+        description="Default gateway, at most one per IP version; `[]` for none"
+    )
 
     @field_validator("cidr")
     @classmethod
@@ -152,12 +158,18 @@ class NetworkFromAnswer(NetworkTable):
 class NetworkDhcp(NetworkTable):
     """Use DHCP for IPv4 and router advertisements for IPv6 on the installed node."""
 
-    source: Literal["dhcp"] = Field(description="Where the addresses come from")
-    cidr: HostInterfaces = Field(
-        (), description="Static addresses; their IP version is then static altogether"
+    source: Literal["dhcp"] = Field(
+        description="Use DHCP and IPv6 router advertisements at every boot"
     )
-    gateway: Gateways = Field((), description="Default routers of static IP versions")
-    dns: HostAddresses = Field((), description="Name servers beside those of the lease")
+    cidr: HostInterfaces = Field(
+        (),
+        description="Static IP addresses, which disable automatic configuration for their IP "
+        "version",
+    )
+    gateway: Gateways = Field(
+        (), description="Default gateways for the IP versions that have static addresses"
+    )
+    dns: HostAddresses = Field((), description="DNS servers in addition to those of the lease")
 
 
 Network = Annotated[

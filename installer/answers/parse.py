@@ -129,7 +129,7 @@ def _syntax_hint(text: str, line: int) -> str:
     """Point out a Markdown fence or a lookalike character on a line with a syntax error."""
     content = text.split("\n")[line - 1]
     if content.lstrip().startswith("```"):
-        return '; "```" belongs to the page that this was copied from: remove these lines'
+        return '; "```" is a Markdown code fence: remove these lines'
     odd = next((x for x in content if unicodedata.category(x) in LOOKALIKES and x not in PLAIN), "")
     return f"; there is a {unicodedata.name(odd, 'strange character')} on this line" if odd else ""
 
@@ -184,4 +184,4 @@ def _check_value(value: object) -> str:
         return f"must be a number of at most {MAXIMUM_INTEGER}"
     if value is None or isinstance(value, (bool, int, float, list, dict)):
         return ""
-    return "is a date or a time, and nothing here takes one; put text in quotes"
+    return "is a date or a time, which no key accepts; put text in quotes"

@@ -125,7 +125,7 @@ def parse_command_line(text: str) -> Request:
             raise SourceError(
                 f"{name} is not a known parameter",
                 where="kernel command line",
-                hint=f"Known are {', '.join(PARAMETERS)}.",
+                hint=f"Valid parameters: {', '.join(PARAMETERS)}.",
             )
     return Request(
         url=given.get("", ""),
@@ -168,11 +168,11 @@ def web_place(url: str, request: Request, fingerprint: str, token: SecretStr | N
     """
     if not _is_web_address(url):
         raise SourceError(
-            "the address of the answer file must be https://HOST/…, http://HOST/… or file:///…",
-            hint="Give a secret with slipway.answer-token, not in the address.",
+            "the URL of the answer file must be https://HOST/…, http://HOST/… or file:///…",
+            hint="Give a secret with slipway.answer-token, not in the URL.",
         )
     if token and not re.fullmatch(r"[!-~]+", token.get_secret_value()):
-        raise SourceError("the token has characters that no token has")
+        raise SourceError("the token may only contain printable ASCII characters without spaces")
     place = Web(
         url,
         fingerprint=_digest(fingerprint, "fingerprint"),
@@ -204,7 +204,7 @@ def _check_plain_http(place: Web, pinned: bool) -> None:
         )
     if not pinned and not place.insecure:
         raise SourceError(
-            "an answer file over plain HTTP can be changed on its way",
+            "an answer file over plain HTTP can be modified in transit",
             where=str(place),
             hint="Use https, give slipway.answer-sha256=DIGEST, or add slipway.answer-insecure.",
         )

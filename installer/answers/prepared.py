@@ -34,7 +34,7 @@ def parse(content: bytes, name: str) -> Preparation:
         return Preparation.model_validate(tomllib.loads(content.decode()))
     except ValueError:
         raise SourceError(
-            "these are not settings that this version writes",
+            "the file is damaged or was written by another version of Slipway",
             where=name,
             hint="Prepare the ISO again, with the version of Slipway that is on it.",
         ) from None
@@ -43,7 +43,7 @@ def parse(content: bytes, name: str) -> Preparation:
 def program_too_large(where: str) -> SlipwayError:
     """Return the error for a program of more than MAXIMUM_PROGRAM_BYTES."""
     limit = f"{MAXIMUM_PROGRAM_BYTES >> 20} MiB"
-    return SlipwayError(f"a program for the first boot has at most {limit}", where=where)
+    return SlipwayError(f"the first-boot program is larger than {limit}", where=where)
 
 
 def check_program(content: bytes, where: str) -> None:

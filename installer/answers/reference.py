@@ -65,7 +65,9 @@ def _by_owner(texts: Sequence[tuple[Node, str]], everywhere: bool) -> str:
         return different[0]
     parts = []
     for text in different:
-        labels = ", ".join(f"`{_label(owner)}`" for owner, owner_text in texts if owner_text == text)
+        labels = ", ".join(
+            f"`{_label(owner)}`" for owner, owner_text in texts if owner_text == text
+        )
         parts.append(f"{text} (with {labels})")
     return "; ".join(parts)
 

@@ -22,38 +22,54 @@ from installer.answers.templates import Templates
 class Answer(Table):
     """An answer file: all settings of an unattended installation."""
 
-    global_: Global = Field(description="Who the node is, and how root logs in")
-    network: Network = Field(description="The node's network")
-    disk_setup: DiskSetup = Field(description="Which disks carry the node, and how")
+    global_: Global = Field(description="FQDN, locale and root account")
+    network: Network = Field(description="Network configuration")
+    disk_setup: DiskSetup = Field(description="Disks to install on, and their layout")
     first_boot: FirstBoot | None = Field(
         None, description="A program that the node runs once, at its first boot"
     )
     post_installation_webhook: PostInstallationWebhook | None = Field(
-        None, description="A POST that reports a finished installation"
+        None, description="Proxmox-compatible webhook that reports a successful installation"
     )
     webhook: Webhook | None = Field(
-        None, description="POSTs when the installation starts, has succeeded, or has failed"
+        None, description="Webhook that reports the start, success or failure of the installation"
     )
     wipe: Literal["none", "selected", "unfinished"] = Field(
         "none",
-        description="Whether data on the selected disks may be destroyed. `none` refuses a disk "
-        "that carries any, unless it is named by its identity; `unfinished` refuses that too, and "
-        "takes only empty disks and those on which this installation was begun and not ended",
+        description="Whether existing data on the selected disks may be erased. `none` rejects a "
+        "disk with data unless it is named by serial number, WWN or by-id link. "
+        "`unfinished` accepts only empty disks and those with an interrupted run of "
+        "this installation. **Warning:** `selected` erases all selected disks without "
+        "confirmation",
     )
     rename_old_storage: bool = Field(
         False,
-        description="Whether a volume group or ZFS pool on disks that are left alone gets another "
-        "name when it has one that the new storage needs. Nothing else on them changes",
+        description="Rename a volume group or ZFS pool on unselected disks if the new storage "
+        "needs its name. Its data is not changed",
     )
-    alerts: Alerts | None = Field(None, description="Who is told when something is wrong, and how")
-    system: System = Field(System(), description="How the node is set up")
-    users: tuple[User, ...] = Field((), description="Accounts beside root")
-    sign_in: SignIn = Field(SignIn(), description="A directory of people, and a second factor")
-    cluster: Cluster = Field(Cluster(), description="What the node does about a cluster")
-    stack: Stack = Field(Stack(), description="The software of the node")
-    templates: Templates = Field(Templates(), description="Templates fetched at the first boot")
-    storage: tuple[AnyStorage, ...] = Field((), description="Storage beside the node's own disks")
-    schema_version: Literal[1] = Field(1, description="The version of the file's format")
+    alerts: Alerts | None = Field(None, description="Notifications by e-mail or webhook")
+    system: System = Field(
+        System(),
+        description="Time servers, proxy, mirrors, kernel parameters and other system settings",
+    )
+    users: tuple[User, ...] = Field((), description="User accounts in addition to root")
+    sign_in: SignIn = Field(
+        SignIn(),
+        description="Login through LDAP or Active Directory, and two-factor authentication",
+    )
+    cluster: Cluster = Field(Cluster(), description="Cluster membership")
+    stack: Stack = Field(
+        Stack(),
+        description="**Not supported:** any value other than the default is rejected. Omit this "
+        "table",
+    )
+    templates: Templates = Field(
+        Templates(), description="Container templates to download at the first boot"
+    )
+    storage: tuple[AnyStorage, ...] = Field(
+        (), description="Additional storage, such as NFS, iSCSI or Ceph RBD"
+    )
+    schema_version: Literal[1] = Field(1, description="Version of the answer file format")
 
     @model_validator(mode="after")
     def _check_names(self) -> Answer:

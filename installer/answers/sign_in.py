@@ -16,7 +16,7 @@ UNUSABLE = frozenset(',"\\@#%:=!+')
 
 def _directory_server(value: str) -> str:
     if not re.fullmatch(r"ldaps?://([A-Za-z0-9.-]+|\[[0-9A-Fa-f:.]+\])(:\d{1,5})?/?", value):
-        raise refuse('a server of the directory, like "ldaps://ldap.example.com"')
+        raise refuse('an LDAP server URI, like "ldaps://ldap.example.com"')
     return value
 
 
@@ -31,7 +31,7 @@ def _group(value: str) -> str:
 def _bind_password(value: SecretStr) -> SecretStr:
     text = value.get_secret_value()
     if not text or not text.isprintable() or text != text.strip():
-        raise refuse("one line of printable text, without blanks around it")
+        raise refuse("one line of printable text, without leading or trailing spaces")
     return value
 
 
@@ -47,29 +47,29 @@ class Directory(Table):
     """An LDAP directory or an Active Directory."""
 
     kind: Literal["ldap", "ldap-rfc2307bis", "ad"] = Field(
-        description="How it describes groups. `ldap`: by the names of their members "
-        "(`memberUid`, RFC 2307), `ldap-rfc2307bis`: by their entries (`member`), `ad`: an Active "
-        "Directory"
+        description="Directory schema. `ldap` lists group members by name (`memberUid`, RFC "
+        "2307), `ldap-rfc2307bis` by DN (`member`), and `ad` is Active Directory"
     )
     uri: Servers = Field(
-        description="Its servers, each asked when those before it do not answer: `ldaps://…`, or "
-        "`ldap://…`, which is encrypted by StartTLS"
+        description="Server URIs in failover order: `ldaps://…`, or `ldap://…`, which uses "
+        "StartTLS"
     )
-    base: Line = Field(description='Where it is searched, like "dc=example,dc=com"')
+    base: Line = Field(description='Search base DN, such as "dc=example,dc=com"')
     bind_dn: Line | None = Field(
-        None, description="Account that the node searches with; without one it asks anonymously"
+        None, description="DN that the node binds as; default: anonymous bind"
     )
     bind_password: Annotated[SecretStr, AfterValidator(_bind_password)] | None = Field(
-        None, description="Password of that account"
+        None, description="Password for `bind-dn`"
     )
     ca: str | None = Field(
         None,
         pattern=r"^\s*-----BEGIN CERTIFICATE-----\n",
-        description="Authorities in PEM to trust for its servers, instead of the system's",
+        description="CA certificates in PEM format that are trusted for the servers instead of "
+        "the system's CAs",
     )
-    viewers: Groups = Field((), description="Groups whose members may look")
-    operators: Groups = Field((), description="Groups whose members may look and run guests")
-    administrators: Groups = Field((), description="Groups whose members may do everything")
+    viewers: Groups = Field((), description="Groups with read-only access")
+    operators: Groups = Field((), description="Groups that can view the status and operate guests")
+    administrators: Groups = Field((), description="Groups with full administrative access")
 
     @property
     def groups(self) -> tuple[str, ...]:
@@ -79,10 +79,11 @@ class Directory(Table):
     @model_validator(mode="after")
     def _check_together(self) -> Directory:
         if (self.bind_dn is None) != (self.bind_password is None):
-            raise conflict("bind-dn and bind-password go together")
+            raise conflict("bind-dn and bind-password must be set together")
         if not self.groups:
             raise conflict(
-                "nobody may sign in without a group in viewers, operators or administrators"
+                "no directory user could log in: add a group to viewers, operators or "
+                "administrators"
             )
         return self
 
@@ -92,7 +93,9 @@ class SignIn(Table):
 
     second_factor: Literal["none", "totp"] = Field(
         "none",
-        description="`totp`: who signs in with a password, over SSH or in Cockpit, also needs the "
-        "code of an authenticator app",
+        description="Two-factor authentication. With `totp`, password logins over SSH and in the "
+        "web UI also require a code from an authenticator app",
     )
-    directory: Directory | None = Field(None, description="A directory whose people may sign in")
+    directory: Directory | None = Field(
+        None, description="LDAP directory or Active Directory whose users may log in"
+    )

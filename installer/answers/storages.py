@@ -33,7 +33,7 @@ class Storage(Table):
         if KINDS[self.type].SECRET and (getattr(self, "username", None) is None) != (
             self.secret is None
         ):
-            raise conflict("username and password go together")
+            raise conflict("username and password must be set together")
         return self
 
 

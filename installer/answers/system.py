@@ -113,7 +113,7 @@ def _timezone(value: str) -> str:
 
 def _email(value: str) -> str:
     if not EMAIL.fullmatch(value) or value == UNUSABLE_EMAIL:
-        raise refuse('an e-mail address that is read, like "admin@example.com"')
+        raise refuse('a real e-mail address, like "admin@example.com"')
     return value
 
 
@@ -145,7 +145,7 @@ def _hash(value: SecretStr) -> SecretStr:
     whole = HASH_CHARACTERS.get(method, len(last))
     if len(last) != whole:
         raise refuse(
-            f'a whole hash, with {whole} characters after its last "$" and not {len(last)}'
+            f'a complete hash, with {whole} characters after its last "$" and not {len(last)}'
         )
     return value
 
@@ -161,7 +161,7 @@ def _ssh_key(value: str) -> str:
     if "\0" in value or not value.strip():
         raise refuse("one or more lines as in authorized_keys")
     if any(_is_truncated(found[0]) for found in SSH_KEY.finditer(value)):
-        raise refuse("a whole SSH key, of which a part is missing here")
+        raise refuse("a complete SSH key; this one is truncated")
     return value.strip()
 
 
@@ -188,14 +188,14 @@ def _parameter(value: str) -> str:
 def _proxy(value: str) -> str:
     # It is written to files that every user of the node can read.
     if "@" in value:
-        raise refuse("the address of a proxy without a user name or password")
+        raise refuse("a proxy URL without a user name or password")
     return value
 
 
 def _mirror(value: str) -> str:
     # It is written to a file that every user of the node can read.
     if split_credentials(value)[1]:
-        raise refuse("the address of a mirror without a user name or password")
+        raise refuse("a mirror URL without a user name or password")
     return value
 
 
@@ -236,30 +236,30 @@ class Global(Table):
     """The node's FQDN, locale and root account."""
 
     country: Annotated[str, AfterValidator(_country)] = Field(
-        description="ISO code of the country, in lower case", json_schema_extra=_country_schema
+        description="ISO 3166 country code, in lower case", json_schema_extra=_country_schema
     )
-    fqdn: Fqdn = Field(description="Full name of the node, or a table that takes it from DHCP")
-    keyboard: Keyboard = Field(description="Layout of the keyboard")
+    fqdn: Fqdn = Field(description="FQDN of the node, or a table that takes it from DHCP")
+    keyboard: Keyboard = Field(description="Keyboard layout")
     mailto: Email = Field(
-        description="E-mail address of the administrator: root's alias in `/etc/aliases`. He is "
-        "told when something is wrong"
+        description="Administrator's e-mail address. It receives alerts and is root's alias in "
+        "`/etc/aliases`"
     )
     timezone: Annotated[str, AfterValidator(_timezone)] = Field(
         description="Time zone", json_schema_extra=_timezone_schema
     )
     root_password: Password | None = Field(
-        None, description="Password of root; either this or `root-password-hashed`"
+        None, description="Root password. Set either this or `root-password-hashed`"
     )
     root_password_hashed: PasswordHash | None = Field(
-        None, description="Password of root as a crypt(3) hash"
+        None, description="Root password as a crypt(3) hash"
     )
-    root_ssh_keys: SshKeys = Field((), description="Public SSH keys of root")
+    root_ssh_keys: SshKeys = Field((), description="Authorized SSH public keys for root")
     reboot_on_error: bool = Field(False, description="Reboot when the installation fails")
     reboot_mode: Literal["reboot", "power-off"] = Field(
-        "reboot", description="What to do when the installation has finished"
+        "reboot", description="Action after a successful installation"
     )
     subscription_key: SecretStr | None = Field(
-        None, description="Accepted and not used: there are no subscriptions"
+        None, description="Ignored, with a warning: Slipway has no subscriptions"
     )
 
     @model_validator(mode="after")
@@ -273,25 +273,28 @@ class System(Table):
     """System settings that the Proxmox format does not have."""
 
     ntp_servers: tuple[Host, ...] = Field(
-        (), description="Time servers, and no others; default: those of Debian, or of the lease"
+        (),
+        description="NTP servers, which replace the default: Debian's pool and the servers of the "
+        "DHCP lease",
     )
     proxy: Annotated[WebAddress, AfterValidator(_proxy)] | None = Field(
-        None, description="HTTP proxy of the node for packages, templates and alerts"
+        None, description="HTTP proxy for packages, templates and alerts"
     )
     debian_mirror: Mirror | None = Field(
         None,
-        description='Mirror of the Debian archive, like "http://mirror.example.org/debian"; '
-        "default: Debian's public archive",
+        description='URL of a Debian mirror, such as "http://mirror.example.org/debian"; requires '
+        "`debian-security-mirror`. Default: Debian's public archive",
     )
     debian_security_mirror: Mirror | None = Field(
         None,
-        description="Mirror of Debian's security archive, from which the node takes its automatic "
-        "updates; required with `debian-mirror`",
+        description="URL of a mirror of Debian's security archive, which provides the automatic "
+        "updates; requires `debian-mirror`",
     )
     root_password_login: bool = Field(
         True,
-        description="Whether root can log in with the password over SSH and in the web UI. With "
-        "`false` the password works only on the console, and root needs an SSH key",
+        description="Allow root to log in with a password over SSH and in the web UI. With "
+        "`false`, the password works only on the console, and `root-ssh-keys` or "
+        "another administrator is required",
     )
     kernel_parameters: tuple[KernelParameter, ...] = Field(
         (),
@@ -300,8 +303,9 @@ class System(Table):
     )
     commands: tuple[Command, ...] = Field(
         (),
-        description="Commands run in the target before the reboot, each a list of words: "
-        '["systemctl", "enable", "my.service"]. One that fails is an error',
+        description="Commands to run in the installed system (chroot) before the reboot, each a "
+        'list of arguments: ["systemctl", "enable", "my.service"]. A failing command '
+        "fails the installation",
     )
 
     @model_validator(mode="after")
@@ -316,15 +320,17 @@ class User(Table):
 
     name: str = Field(pattern=r"^[a-z_][a-z0-9_-]{0,31}$", description="Login name")
     full_name: Annotated[Line, AfterValidator(_full_name)] | None = Field(
-        None, description="Name of the person"
+        None, description="Full name of the user"
     )
-    password: Password | None = Field(None, description="Password; without one only keys work")
+    password: Password | None = Field(
+        None, description="Password. Without one, the user can only log in with an SSH key"
+    )
     password_hashed: PasswordHash | None = Field(None, description="Password as a crypt(3) hash")
-    ssh_keys: SshKeys = Field((), description="Public SSH keys")
+    ssh_keys: SshKeys = Field((), description="Authorized SSH public keys")
     groups: tuple[Annotated[str, Field(pattern=r"^[a-z_][a-z0-9_-]{0,31}$")], ...] = Field(
         (),
-        description='Further groups: "sudo" for administrators, "libvirt" for guests. An '
-        "administrator who has no password needs none for sudo",
+        description='Supplementary groups: "sudo" for administrators, "libvirt" for managing VMs. '
+        "An administrator without a password gets passwordless sudo",
     )
 
     @model_validator(mode="after")

@@ -85,7 +85,7 @@ def _fingerprint(value: str) -> str:
 
 def _url(value: str) -> str:
     if not re.fullmatch(r"https?://[^\s/?#]+[^\s]*", value) or not _has_host(value):
-        raise refuse("an address that starts with http:// or https://")
+        raise refuse("a URL that starts with http:// or https://")
     return value
 
 

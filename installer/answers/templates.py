@@ -26,24 +26,25 @@ class TemplateSource(Table):
 
     name: Name = Field(description="Name of the source")
     kind: Kind = Field(
-        description="What it is: an image server, an index of appliances, or a folder with "
-        "SHA256SUMS"
+        description="Source type: an image server (`simplestreams`), an appliance index "
+        "(`aplinfo`), or a directory with SHA256SUMS (`directory`)"
     )
     url: Annotated[Line, AfterValidator(_check_location), MASKED] = Field(
-        description="Address of the server (`simplestreams`), of the index (`aplinfo`), or of "
-        "the folder (`directory`), which may also be an absolute path on the node. "
-        "Credentials (`https://USER:PASSWORD@…`) are stored where only root can read them"
+        description="URL of the server, index or directory. A `directory` may also be an absolute "
+        "path on the node. Credentials (`https://USER:PASSWORD@…`) are stored where "
+        "only root can read them"
     )
     keyring: str | None = Field(
         None,
         pattern=r"^\s*-----BEGIN PGP PUBLIC KEY BLOCK-----\n",
-        description="Keys in ASCII armor that sign the index; required for `aplinfo`, and for a "
-        "folder without TLS",
+        description="ASCII-armored OpenPGP keys that sign the index; required for `aplinfo`, and "
+        "for a directory over plain HTTP",
     )
     ca: str | None = Field(
         None,
         pattern=r"^\s*-----BEGIN CERTIFICATE-----\n",
-        description="Authorities in PEM to trust for the address, instead of the system's",
+        description="CA certificates in PEM format that are trusted for the URL instead of the "
+        "system's CAs",
     )
 
     @model_validator(mode="after")
@@ -55,7 +56,7 @@ class TemplateSource(Table):
         if self.kind != "directory" and not self.url.startswith(("http://", "https://")):
             raise conflict("only a directory may be a path of the node")
         if self.url.startswith("http://") and not self.keyring:
-            raise conflict("without TLS (https) or a keyring nothing vouches for the catalogue")
+            raise conflict("without TLS (https) or a keyring the catalogue cannot be verified")
         return self
 
 
@@ -68,11 +69,11 @@ class Templates(Table):
     """Container templates that the node downloads at its first boot."""
 
     fetch: tuple[TemplateName, ...] = Field(
-        (), description='Templates by name, like "debian/13/amd64"'
+        (), description='Names of the templates to download, such as "debian/13/amd64"'
     )
     sources: tuple[TemplateSource, ...] = Field(
         _default_sources(),
-        description="Where to fetch from, asked in this order; default: linuxcontainers.org",
+        description="Download sources, tried in this order; default: linuxcontainers.org",
     )
 
     @model_validator(mode="after")

@@ -36,7 +36,9 @@ def download(url: str, path: Path, patience: Patience = PATIENCE) -> str:
         return persist(lambda: _attempt(url, path), retrying, patience)
     except WebError as error:
         raise SlipwayError(
-            f"the file cannot be fetched: {error.message}", where=url, hint="No disk was changed."
+            f"the file cannot be downloaded: {error.message}",
+            where=url,
+            hint="No disk was changed.",
         ) from None
 
 

@@ -118,7 +118,7 @@ class Medium(BaseModel):
             raise SlipwayError(
                 f"the file's SHA-256 is {found}, {self.files[name].sha256} was expected",
                 where=url,
-                hint="The server has the files of another build: start this machine again. "
+                hint="The server has the files of another build: reboot this host. "
                 "No disk was changed.",
             )
         part.rename(path)

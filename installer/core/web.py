@@ -97,7 +97,9 @@ def persist(
     try:
         return wait.persist(attempt, TryAgain, retrying, tries)
     except TryAgain as reason:
-        raise WebError(f"no success within {patience.total:g} seconds, at last: {reason}") from None
+        raise WebError(
+            f"no success within {patience.total:g} seconds; last error: {reason}"
+        ) from None
 
 
 def _call_with_timeout(seconds: float, ask: Callable[[], T]) -> T:
@@ -114,7 +116,7 @@ def _call_with_timeout(seconds: float, ask: Callable[[], T]) -> T:
     try:
         result = results.get(timeout=seconds)
     except queue.Empty:
-        raise TryAgain(f"no whole answer within {seconds:.0f} seconds") from None
+        raise TryAgain(f"no complete response within {seconds:.0f} seconds") from None
     if isinstance(result, Exception):
         raise result
     return result
@@ -154,7 +156,7 @@ def request(
         except (requests.ConnectionError, requests.Timeout) as error:
             raise TryAgain(_reason(error)) from None
         except requests.exceptions.ChunkedEncodingError:
-            raise TryAgain("the answer was cut off") from None
+            raise TryAgain("the response was truncated") from None
         except requests.RequestException as error:
             raise WebError(type(error).__name__, where=str(server)) from None
     return Reply(response.status_code, content, response.headers.get("Content-Type", ""))
@@ -181,7 +183,7 @@ def check_status(reply: Reply, server: Server, success: Container[int] = SUCCESS
         raise WebError(
             f"HTTP status {status}: the server redirects, which is not followed",
             where=str(server),
-            hint="Give the address that it redirects to.",
+            hint="Use the URL that the server redirects to.",
         )
     body = reply.content[:SHOWN_CHARACTERS].decode("utf-8", errors="replace")
     body = "".join(character if character.isprintable() else " " for character in body).strip()
@@ -197,7 +199,7 @@ def _explain_tls(error: requests.exceptions.SSLError, server: Server) -> Excepti
     if isinstance(root, ssl.SSLCertVerificationError) and root.verify_code in OUT_OF_TIME:
         # The live system may still be waiting for NTP to correct its clock.
         clock = f"{datetime.now(UTC):%Y-%m-%d %H:%M} UTC"
-        return TryAgain(f"{_reason(error)}, by this computer's clock: {clock}")
+        return TryAgain(f"{_reason(error)}, by this host's clock: {clock}")
     hint = f"Give the server's fingerprint with {server.fingerprint_key}."
     if server.fingerprint:
         hint = f"Either {server.fingerprint_key} is out of date or this is another server."

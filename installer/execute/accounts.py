@@ -23,7 +23,7 @@ def check_accounts(users: Iterable[AddUser]) -> None:
         # useradd also creates a group with the account's name.
         if user.name in names | groups:
             raise SlipwayError(
-                f"the node has an account or a group {user.name} of its own",
+                f"the node already has a system account or group named {user.name}",
                 where="users",
                 hint="choose another name; no disk was changed",
             )

@@ -132,7 +132,9 @@ def _hardware_links(udev: Device) -> tuple[str, ...]:
 
 
 def _mounts(nodes: Iterable[Node]) -> str:
-    mount_points = sorted({mount_point for node in nodes for mount_point in node["mountpoints"] if mount_point})
+    mount_points = sorted(
+        {mount_point for node in nodes for mount_point in node["mountpoints"] if mount_point}
+    )
     if LIVE_MEDIUM in mount_points:
         return HOLDS_MEDIUM
     if "[SWAP]" in mount_points:

@@ -39,7 +39,7 @@ def parse_memory_mib(meminfo: str) -> int:
     """MiB of memory in /proc/meminfo. Raises SlipwayError when it has no such line."""
     found = re.search(r"^MemTotal:\s+(\d+) kB$", meminfo, re.MULTILINE)
     if not found:
-        raise SlipwayError("the memory's size cannot be read", where="/proc/meminfo")
+        raise SlipwayError("the RAM size cannot be read", where="/proc/meminfo")
     return int(found[1]) // 1024
 
 

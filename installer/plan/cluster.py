@@ -67,7 +67,7 @@ def _check_member(cluster: Cluster, fqdn: str) -> None:
     name = fqdn.partition(".")[0]
     if not re.fullmatch(NODE_NAME, name):
         raise ClusterError(
-            f"{name} cannot be the name of a member",
+            f"{name} is not a valid name for a cluster member",
             hint="use lower-case letters, digits and hyphens in global.fqdn",
         )
     check_owner(cluster, name)
@@ -99,7 +99,10 @@ def cluster_warnings(cluster: Cluster, network: NetworkPlan) -> Iterator[str]:
                 "join token is valid"
             )
     if len(cluster.links) < 2:
-        yield "the cluster has one link: a second one keeps the members together when it fails"
+        yield (
+            "the cluster has one link: add a second one, so that a link failure does not "
+            "split the cluster"
+        )
 
 
 def cluster_secrets(cluster: Cluster) -> Mapping[str, SecretStr]:
@@ -150,16 +153,17 @@ def _check_links(places: tuple[str, ...], network: NetworkPlan) -> None:
     for place in places:
         if network_of(place) is None and place not in static:
             raise ClusterError(
-                f"the node has no link {place}", hint=f"it has {', '.join(sorted(static))}"
+                f"the node has no interface {place}", hint=f"it has {', '.join(sorted(static))}"
             )
         found = addresses_at(place, static)
         if network_of(place) and len(found) > 1:
             raise ClusterError(
-                f"the node has several addresses in {place}", hint=f"say which: {', '.join(found)}"
+                f"the node has several addresses in {place}",
+                hint=f"specify one of: {', '.join(found)}",
             )
         leased = _dynamic_interfaces(network) & ({place} if place in static else set(static))
         if not found and not leased:
             raise ClusterError(
-                f"the node has no address that fits the link {place}",
-                hint=f"it has {', '.join(known) or 'none of its own'}",
+                f"the node has no address that matches the cluster link {place}",
+                hint=f"it has {', '.join(known) or 'no static address'}",
             )

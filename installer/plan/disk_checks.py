@@ -27,7 +27,7 @@ ANSWER_FILE_SYSTEMS = ("vfat", "exfat", "ntfs", "iso9660", "udf", "ext2", "ext3"
 # characters), and Ventoy's boot partition. After `toram` none is mounted, so only the label tells.
 MEDIUM_LABEL = re.compile(r"SLIPWAY_\d.*|SLIPWAY-EFI|VTOYEFI", re.IGNORECASE)
 MEDIUM_FILE_SYSTEMS = ("iso9660", "udf", "vfat", "exfat", "ntfs")
-MULTIPATH = "Slipway cannot start a node from a multipath disk: choose one that has a single path."
+MULTIPATH = "Slipway cannot boot a node from a multipath disk: choose one that has a single path."
 
 
 def why_unusable(disk: Disk, *, system: bool = True, machine: Collection[Disk] = ()) -> str:
@@ -40,7 +40,7 @@ def why_unusable(disk: Disk, *, system: bool = True, machine: Collection[Disk] =
     minimum_gib = MINIMUM_SYSTEM_DISK_GIB if system else MINIMUM_DATA_DISK_GIB
     below = [x.path for x in machine if disk.name in x.holders and x.path != disk.path]
     if below or NOT_DISKS.fullmatch(disk.name):
-        return f"lies on {', '.join(below) or 'other disks or in memory'}"
+        return f"is backed by {', '.join(below) or 'other disks or RAM'}"
     if disk.in_use and not _has_stale_label(disk, machine):
         return f"in use: {disk.in_use}"
     if label := _find_medium_label(disk):
@@ -58,16 +58,19 @@ def way_on(disk: Disk) -> str | None:
     """Return a hint on how to resolve an unusable disk, or None if it is obvious."""
     if firmware_raid(disk.contents):
         return (
-            "Delete the set in the setup of the disk controller. If the disk only comes from such "
-            f"a machine, clear its label in the installer's shell: wipefs --all {disk.path}"
+            "Delete the array in the disk controller's setup. If the label is left over from "
+            f"another server, erase it in the installer's shell: wipefs --all {disk.path}"
         )
     if "paths to" in disk.in_use:
         return MULTIPATH
     if _holds_answer(disk) or disk.in_use == HOLDS_ANSWER:
-        return "Kernel names move when a stick is plugged in: name the disk by its serial number."
+        return (
+            "Kernel names change when a USB drive is plugged in: name the disk by its serial "
+            "number."
+        )
     if _find_medium_label(disk) and not disk.in_use:
         return (
-            "Kernel names move when a USB drive is plugged in: name the intended disk by its "
+            "Kernel names change when a USB drive is plugged in: name the intended disk by its "
             "serial number. If this disk is the intended one, erase its labels in the installer's "
             f"shell: wipefs --all {' '.join((*disk.partitions, disk.path))}"
         )
@@ -144,8 +147,8 @@ def _check_sectors(disks: Collection[Disk]) -> None:
     for disk in disks:
         if disk.logical_sector_bytes != 512:
             raise SlipwayError(
-                f"a disk with sectors of {disk.logical_sector_bytes} bytes cannot be started "
-                "from in BIOS mode",
+                f"a disk with sectors of {disk.logical_sector_bytes} bytes cannot be booted in "
+                "BIOS mode",
                 where=disk.path,
                 hint="Switch the firmware to UEFI or choose another disk.",
             )
@@ -160,9 +163,9 @@ def _check_consent(
 ) -> None:
     if not carrying:
         return
-    found = [f"{disk.path} carries {_describe_contents(disk)}" for disk in carrying]
+    found = [f"{disk.path} contains {_describe_contents(disk)}" for disk in carrying]
     raise SlipwayError(
-        "the chosen disks carry data, and the answer does not say that it may be erased",
+        "the selected disks contain data, and the answer file does not allow erasing it",
         where=", ".join(disk.path for disk in carrying),
         hint="\n  ".join([*found, *_consent_hints(carrying, tables, machine)]),
     )
@@ -179,7 +182,7 @@ def _describe_contents(disk: Disk) -> str:
 def _consent_hints(
     carrying: Sequence[Disk], tables: Mapping[str, Sequence[Disk]], machine: Sequence[Disk]
 ) -> Iterator[str]:
-    yield 'To erase all of it, add this line at the top of the answer: wipe = "selected"'
+    yield 'To erase all of it, add this line at the top of the answer file: wipe = "selected"'
     lines = []
     for table, disks in tables.items():
         if any(disk in carrying for disk in disks):

@@ -22,7 +22,7 @@ from installer.plan.disk_match import (
 )
 from installer.plan.unfinished import begun, check_tries
 
-PORTABLE = 'a removable or USB disk: taken only by its name, serial number or with bus = "usb"'
+PORTABLE = 'a removable or USB disk: selected only by its name, serial number or with bus = "usb"'
 
 
 @dataclass(frozen=True)
@@ -163,7 +163,7 @@ def _by_name(
     for entry in entries:
         disk = _find_named_disk(entry, machine, where)
         if disk.path in taken or disk in selection.disks:
-            raise SlipwayError(f"{entry} means {disk.path}, which is chosen already", where=where)
+            raise SlipwayError(f"{entry} means {disk.path}, which is already selected", where=where)
         reason = why_unusable(disk, system=system, machine=machine)
         if reason:
             raise SlipwayError(f"{entry} cannot be used: {reason}", where=where, hint=way_on(disk))
@@ -179,13 +179,13 @@ def _find_named_disk(entry: str, machine: list[Disk], where: str) -> Disk:
     if not found:
         reasons = {disk.path: why_unusable(disk, machine=machine) for disk in machine}
         raise SlipwayError(
-            f"this machine has no disk {entry}", where=where, hint=_format_reasons(machine, reasons)
+            f"this server has no disk {entry}", where=where, hint=_format_reasons(machine, reasons)
         )
     if len(found) > 1:
         raise SlipwayError(
-            f"{entry} means more than one disk",
+            f"{entry} matches more than one disk",
             where=where,
-            hint=f"Name one of them by its place: {_describe_all(found)}",
+            hint=f"Name one of them by its device path: {_describe_all(found)}",
         )
     return found[0]
 
@@ -211,28 +211,28 @@ def _by_conditions(
 ) -> None:
     fitting = [disk for disk in usable if matches(disk, select)]
     for disk in usable:
-        selection.reasons[disk.path] = "does not fit select"
+        selection.reasons[disk.path] = "does not match select"
     if select.sort in ("smallest", "largest"):
         fitting.sort(key=lambda disk: disk.size_bytes, reverse=select.sort == "largest")
     wanted = select.count or (1 if one else len(fitting))
     if len(fitting) > wanted and select.sort is None:
         raise SlipwayError(
-            f"{len(fitting)} disks fit and {wanted} {'is' if wanted == 1 else 'are'} wanted",
+            f"{len(fitting)} disks match and {wanted} {'is' if wanted == 1 else 'are'} wanted",
             where=f"{where}.select",
             hint=f'Add a condition, or sort = "smallest": {_describe_all(fitting)}',
         )
     if len(fitting) < wanted:
         raise SlipwayError(
-            f"{len(fitting)} disks fit and {wanted} are wanted",
+            f"{len(fitting)} disks match and {wanted} are wanted",
             where=f"{where}.select",
             hint=_format_reasons(machine, selection.reasons),
         )
     for disk in fitting[wanted:]:
-        selection.reasons[disk.path] = f"fits select, but comes after the first {wanted}"
+        selection.reasons[disk.path] = f"matches select, but comes after the first {wanted}"
     names = (*(select.serial or ()), *(select.wwn or ()))
     for disk in fitting[:wanted]:
         order = f", {select.sort} first" if select.sort else ""
-        selection.take(disk, f"fits select{order}", names)
+        selection.take(disk, f"matches select{order}", names)
 
 
 def _check_found(
@@ -255,7 +255,7 @@ def _format_reasons(machine: list[Disk], reasons: Mapping[str, str]) -> str:
     if not machine:
         return "There are no disks."
     return "\n  ".join(
-        ": ".join(filter(None, (_describe(disk), reasons.get(disk.path, "taken already"))))
+        ": ".join(filter(None, (_describe(disk), reasons.get(disk.path, "already selected"))))
         for disk in machine
     )
 

@@ -180,7 +180,7 @@ def _boot_loaders(
 
 def _machine_warnings(inventory: Inventory) -> Iterator[str]:
     if not inventory.cpu_virtualization:
-        yield "the CPU offers no virtualization: virtual machines will be slow"
+        yield "hardware virtualization is unavailable or disabled: VMs will be slow"
 
 
 def check_answer(answer: Answer) -> None:
@@ -204,7 +204,7 @@ def _check_supported(answer: Answer) -> None:
     if device := answer.cluster.qdevice:
         command = f"slipway cluster qdevice add {device.host} --algorithm {device.algorithm}"
         raise SlipwayError(
-            "a cluster gets its quorum device when it has two members, not before",
+            "a quorum device can only be added once the cluster has two members",
             where="answer file, cluster.qdevice",
             hint=f"remove the table, nothing was changed; later, on a member: {command}",
         )
@@ -212,7 +212,7 @@ def _check_supported(answer: Answer) -> None:
     refused = [name for name, present in asked.items() if present]
     if refused:
         raise SlipwayError(
-            f"this version cannot do what these tables ask for: {', '.join(refused)}",
+            f"this version does not support these tables: {', '.join(refused)}",
             where="answer file",
             hint="remove the tables; nothing was changed. For a mirror of Debian, set "
             "system.debian-mirror",

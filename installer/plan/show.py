@@ -76,7 +76,7 @@ def _lines(plan: Plan) -> Iterator[str]:
         target = f" -> {file.link_target}" if file.link_target else ""
         yield f"  {file.mode} {file.path}{target}"
     yield ""
-    yield f"Then the machine will {plan.reboot.replace('-', ' ')}."
+    yield f"Then the server will {plan.reboot.replace('-', ' ')}."
 
 
 def _disk_lines(disk: PlannedDisk) -> Iterator[str]:

@@ -19,7 +19,9 @@ def check_storages(storages: Sequence[AnyStorage], pools: Collection[str]) -> No
         where = f"answer file, storage {storage.name}"
         if storage.name in pools:
             raise SlipwayError(
-                "the node has a pool of this name", where=where, hint="Choose another name."
+                "the node already has a local pool with this name",
+                where=where,
+                hint="Choose another name.",
             )
         about = model.KINDS[storage.type].SECRET
         if about is None or storage.secret is None:

@@ -55,9 +55,9 @@ def check_tries(disks: Iterable[Disk], installation: str) -> None:
     for disk in disks:
         if begun(disk, installation) >= MOST_TRIES:
             raise SlipwayError(
-                f"this installation was begun {MOST_TRIES} times, and never came to its end",
+                f"this installation was started {MOST_TRIES} times and never finished",
                 where=disk.path,
-                hint='Find out what ends it. To begin once more: wipe = "selected"',
+                hint='Find out why it fails. To try again, set wipe = "selected"',
             )
 
 

@@ -153,7 +153,7 @@ def test_a_service_that_fails_three_times(live: Live) -> None:
 def test_a_service_that_is_down(live: Live, certificate: Certificate) -> None:
     said = live.install(*parameters(free_port(), certificate.fingerprint, timeout=8))
     assert re.search("Connection refused" + RETRY, said)
-    assert re.search("within 8 seconds, at last: Connection refused", said.partition(FAILED)[2])
+    assert re.search("within 8 seconds; last error: Connection refused", said.partition(FAILED)[2])
 
 
 def test_a_slow_service(live: Live, certificate: Certificate, good: bytes) -> None:
@@ -171,7 +171,7 @@ def test_a_service_that_never_finishes(live: Live, certificate: Certificate) -> 
     with serving(stall(release), certificate=certificate.path) as server:
         said = live.install(*parameters(server.port, certificate.fingerprint, timeout=8))
         release.set()
-    assert "within 8 seconds, at last: no whole answer" in said.partition(FAILED)[2]
+    assert "within 8 seconds; last error: no complete response" in said.partition(FAILED)[2]
 
 
 def test_another_certificate(live: Live, certificate: Certificate, good: bytes) -> None:
@@ -187,7 +187,7 @@ def test_another_certificate(live: Live, certificate: Certificate, good: bytes) 
 def test_an_answer_that_is_cut_off(live: Live, certificate: Certificate, good: bytes) -> None:
     with serving(cut(good), reply(200, good), certificate=certificate.path) as server:
         said = live.install(*parameters(server.port, certificate.fingerprint))
-    assert re.search("the answer was cut off" + RETRY, said)
+    assert re.search("the response was truncated" + RETRY, said)
     assert REFUSED in said.partition(FAILED)[2]
     assert len(server.asked) == 2
 

@@ -35,7 +35,6 @@ def prove_disks(disks: Iterable[PlannedDisk]) -> None:
             raise SlipwayError(
                 "this is not the disk that the plan was made for; nothing more is written",
                 where=path,
-                hint="Planned (serial, WWN, bytes): {!r}, found: {!r}. Start again.".format(
-                    identity, found.get(path, "no disk")
-                ),
+                hint=f"Planned (serial, WWN, bytes): {identity!r}, "
+                f"found: {found.get(path, 'no disk')!r}. Restart the installation.",
             )

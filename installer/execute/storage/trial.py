@@ -37,10 +37,10 @@ def try_storage(action: TryStorage, target: Path) -> None:
                     make_filesystem(tried, target)
     except CommandFailed as error:
         raise SlipwayError(
-            "the planned storage cannot be made here; no disk was changed",
+            "the planned storage cannot be created on this host; no disk was changed",
             where=error.where,
             hint=f"{error.output}\n  Choose another file system or other options. Secure Boot "
-            "refuses modules that are not signed for it.",
+            "rejects modules without a trusted signature.",
         ) from None
 
 

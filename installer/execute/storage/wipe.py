@@ -40,9 +40,8 @@ def check_identity(action: WipeDisk, disk: Node) -> None:
         raise SlipwayError(
             "this is no longer the disk that the plan was made for; nothing was written to it",
             where=action.device,
-            hint="Planned (serial, bytes, partitions): {!r}, found: {!r}. Start again.".format(
-                planned, now
-            ),
+            hint=f"Planned (serial, bytes, partitions): {planned!r}, "
+            f"found: {now!r}. Restart the installation.",
         )
 
 

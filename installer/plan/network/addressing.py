@@ -61,9 +61,9 @@ class NoVlanLease(NetworkError):
 
     def __init__(self, name: str, parameter: str = "vlan=", lacp: str | None = None) -> None:
         """`parameter` is the boot parameter that creates the VLAN. `lacp` is as for NoLease."""
-        advice = 'use source = "dhcp", and the node asks for its address itself, or "from-answer"'
+        advice = 'use source = "dhcp", so that the node requests its own lease, or "from-answer"'
         super().__init__(
-            f'source = "from-dhcp" cannot be used with the VLAN below {name}: the installer has '
+            f'source = "from-dhcp" cannot be used with the VLAN of {name}: the installer has '
             f"leases in untagged networks only, unless it is booted with {parameter}",
             hint=f"{advice}; {lacp}" if lacp else advice,
         )
@@ -90,13 +90,17 @@ def management_addresses(
         found = _addresses_from_leases(network, leases, search)
     for interface in found.interfaces:
         if is_link_local(str(interface)):
-            raise NetworkError(f"{interface} is no address for a node: no router passes it on")
+            raise NetworkError(
+                f"{interface} cannot be a node's address: it is link-local and not routable"
+            )
         if interface.ip in found.gateways:
             raise NetworkError(f"the gateway {interface.ip} is the node's own address")
     return found
 
 
-def _addresses_from_leases(network: NetworkTable, leases: Sequence[Lease], search: tuple[str, ...]) -> Addresses:
+def _addresses_from_leases(
+    network: NetworkTable, leases: Sequence[Lease], search: tuple[str, ...]
+) -> Addresses:
     with _readable_lease():
         # Several leases of one NIC may name the same server.
         return Addresses(
@@ -129,7 +133,7 @@ def unusual(addresses: Addresses) -> Iterator[str]:
         elif not gateway.is_link_local and not any(gateway in network for network in networks):
             yield (
                 f"the gateway {gateway} is outside the node's network "
-                f"{', '.join(map(str, networks))}: it is reached over the link itself"
+                f"{', '.join(map(str, networks))}: it is treated as on-link"
             )
     versions = {interface.version for interface in addresses.interfaces}
     for server in addresses.dns:
@@ -138,7 +142,7 @@ def unusual(addresses: Addresses) -> Iterator[str]:
 
 
 def _missing_version_reason(address: Address) -> str:
-    return f"the node has no IPv{address.version} address of its own"
+    return f"the node has no IPv{address.version} address"
 
 
 def link_addresses(link: Link) -> Addresses:

@@ -155,7 +155,7 @@ def named(nics: Iterable[Nic], name: str) -> Nic | None:
 
 def listed(nics: Iterable[Nic]) -> str:
     """Format all NICs for an error hint."""
-    return "this machine has " + (", ".join(map(str, nics)) or "no NIC")
+    return "this server has " + (", ".join(map(str, nics)) or "no NIC")
 
 
 def properties_of(nics: Iterable[Nic], names: Collection[str]) -> str:

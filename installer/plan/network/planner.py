@@ -90,7 +90,7 @@ def plan_network(
         pins=tuple(NamePin(mac=n.hardware.mac.lower(), name=n.name) for n in nics if n.pinned),
         warnings=(
             *(
-                f"interface-name-pinning names {mac}, which no NIC of this machine has"
+                f"interface-name-pinning names {mac}, which no NIC of this server has"
                 for mac in unknown_macs(nics, network.interface_name_pinning)
             ),
             *link_warnings(topology, name),
@@ -163,7 +163,8 @@ def _default_nic(network: Network, nics: Sequence[Nic], leases: Sequence[Lease])
     if network.source == "from-dhcp":
         if tagged := next((lease for lease in leases if lease.vlan), None):
             raise NetworkError(
-                f"the installer's lease is in VLAN {tagged.vlan}, but the node's link is untagged",
+                f"the installer's lease is in VLAN {tagged.vlan}, but the management interface "
+                "is untagged",
                 hint="add the VLAN to network.vlans, and name it in network.interface",
             )
         raise NoLease("any NIC")
@@ -172,8 +173,8 @@ def _default_nic(network: Network, nics: Sequence[Nic], leases: Sequence[Lease])
         if len(group) == 1:
             return group[0]
     raise NetworkError(
-        "it is not clear which NIC is the management NIC",
-        hint=f"say it with interface or filter; {listed(nics)}",
+        "the management NIC cannot be selected automatically",
+        hint=f"set network.interface or network.filter; {listed(nics)}",
     )
 
 
@@ -196,7 +197,7 @@ def _fqdn(setting: str | FqdnFromDhcp, leases: Sequence[Lease], lacp: str | None
     if lease is None:
         raise NetworkError(
             "the DHCP server gave no host name (option 12)",
-            hint="set global.fqdn, or a host name for this machine in the DHCP server",
+            hint="set global.fqdn, or a host name for this server in the DHCP server",
         )
     host, _, rest = lease.hostname.rstrip(".").partition(".")
     # The lease may name several domains, as search lists do.

@@ -111,10 +111,12 @@ def stack(links: Iterable[Link], nics: Sequence[Nic]) -> Topology:
     by_name = {link.name: link for link in links}
     for nic in nics:
         if nic.name in by_name:
-            raise NetworkError(f"{nic.name} is the name of a NIC and of a link")
+            raise NetworkError(f"{nic.name} is the name of both a NIC and a bond, VLAN or bridge")
     lower = {
         link.name: tuple(
-            name for choice in _choices(link) for name in _resolve_choice(choice, link, by_name, nics)
+            name
+            for choice in _choices(link)
+            for name in _resolve_choice(choice, link, by_name, nics)
         )
         for link in by_name.values()
     }
@@ -146,7 +148,7 @@ def _resolve_choice(
     if isinstance(choice, InterfaceMatch):
         found = matching_ports(nics, choice)
         if not found:
-            raise NetworkError(f"no NIC matches what {link.name} asks for", hint=listed(nics))
+            raise NetworkError(f"no NIC matches a port of {link.name}", hint=listed(nics))
         return [nic.name for nic in found]
     if choice in links:
         return [choice]
@@ -158,9 +160,9 @@ def _resolve_choice(
 
 def _check_cycle(topology: Topology, name: str, path: tuple[str, ...]) -> None:
     if len(path) > DEEPEST:
-        raise NetworkError(f"{path[0]} stands on more than {DEEPEST} links")
+        raise NetworkError(f"{path[0]} is stacked on more than {DEEPEST} interfaces")
     if name in path:
-        raise NetworkError(f"links stand on each other in a circle: {' on '.join((*path, name))}")
+        raise NetworkError(f"interfaces are stacked in a cycle: {' on '.join((*path, name))}")
     for lower in topology.lower.get(name, ()):
         _check_cycle(topology, lower, (*path, name))
 
@@ -190,8 +192,8 @@ def check_bridge(bridge: Bridge) -> None:
     """Raise NetworkError for a bridge type that NetworkManager cannot create."""
     if bridge.kind == "openvswitch":
         raise NetworkError(
-            f"{bridge.name} cannot be made: NetworkManager has no plugin for Open vSwitch",
-            hint="make it on the node, with ovs-vsctl",
+            f"{bridge.name} cannot be created: NetworkManager has no plugin for Open vSwitch",
+            hint="create it on the installed node with ovs-vsctl",
         )
 
 
@@ -201,11 +203,14 @@ def _check_link(topology: Topology, link: Link) -> None:
         for nic in topology.nics_below(link.name):
             if not nic.bridgeable:
                 raise NetworkError(
-                    f"{nic} cannot be below the bridge {link.name}: Linux bridges Ethernet only",
+                    f"{nic} cannot be a port of the bridge {link.name}: "
+                    "Linux bridges Ethernet only",
                     hint="choose a NIC that is neither InfiniBand nor Wi-Fi",
                 )
     needed = topology.mtu_above(link.name)
     if link.mtu and needed > link.mtu:
-        raise NetworkError(f"{link.name} has MTU {link.mtu}, but a link on it has {needed}")
+        raise NetworkError(
+            f"{link.name} has MTU {link.mtu}, but an interface on top of it has {needed}"
+        )
     if isinstance(link, Bond) and link.primary and link.primary not in topology.lower[link.name]:
         raise NetworkError(f"{link.primary} is not one of the NICs of {link.name}")

@@ -17,12 +17,12 @@ def link_warnings(topology: Topology, management: str) -> Iterator[str]:
     nics = topology.nics_below(management)
     if nics and all(nic.hardware.link_up is False for nic in nics):
         names = ", ".join(nic.hardware.name for nic in nics)
-        yield f"the node will not be reachable as it is: there is no link on {names}"
+        yield f"the node will not be reachable: there is no link on {names}"
     mtu = topology.mtu(management) or ETHERNET_MTU
     if mtu > ETHERNET_MTU and not topology.links[management].mtu:
         yield (
-            f"the management link {management} gets MTU {mtu} because a VLAN on it needs that: "
-            "put the VLAN on the bond or NIC instead, or set network.mtu to confirm"
+            f"the management interface {management} gets MTU {mtu} because a VLAN on it needs "
+            "that: put the VLAN on the bond or NIC instead, or set network.mtu to confirm"
         )
     for bridge in topology.links.values():
         if isinstance(bridge, Bridge):

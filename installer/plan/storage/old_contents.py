@@ -73,10 +73,10 @@ def check_whole(sets: Collection[OldSet], chosen: Collection[str]) -> None:
         if left_out and left_out != old.disks:
             taken = ", ".join(sorted(old.disks.intersection(chosen)))
             raise SlipwayError(
-                f'the {old.kind} "{old.name}" lies on {taken}, and also on disks that are not '
-                f"chosen: {', '.join(sorted(left_out))}",
+                f'the {old.kind} "{old.name}" is stored on {taken}, and also on disks that are '
+                f"not selected: {', '.join(sorted(left_out))}",
                 where=taken,
-                hint="Choose all of its disks, or clear it by hand before the installation.",
+                hint="Select all of its disks, or erase it manually before the installation.",
             )
 
 
@@ -87,7 +87,7 @@ def check_caches(sets: Collection[OldSet], chosen: Collection[str]) -> None:
             raise SlipwayError(
                 f"the cache {old.name} runs on {', '.join(sorted(old.disks))}",
                 where=", ".join(sorted(old.disks)),
-                hint="End it in the installer's shell: "
+                hint="Stop it in the installer's shell: "
                 f"echo 1 > /sys/block/{old.name}/bcache/cache/stop",
             )
 
@@ -111,9 +111,9 @@ def retire(
             yield RetireZpool(guid=old.uuid, new_name=f"{old.name}-old-{old.uuid[:6]}")
         else:
             raise SlipwayError(
-                f'an old array "{old.name}" has the name that the new storage gets',
+                f'an old array "{old.name}" has the same name as the new storage',
                 where=", ".join(sorted(old.disks)),
-                hint="Choose its disks too, clear them (wipefs --all) or disconnect them.",
+                hint="Select its disks too, erase them (wipefs --all) or disconnect them.",
             )
 
 
@@ -123,9 +123,9 @@ def check_names(sets: Collection[OldSet], renamed: Collection[Action]) -> None:
         uuid = action.guid if isinstance(action, RetireZpool) else getattr(action, "uuid", "")
         old = next(each for each in sets if each.uuid == uuid)
         raise SlipwayError(
-            f'an old {old.kind} "{old.name}" has the name that the new storage gets',
+            f'an old {old.kind} "{old.name}" has the same name as the new storage',
             where=", ".join(sorted(old.disks)),
-            hint="Disconnect these disks, choose them too, or have it renamed: "
+            hint="Disconnect these disks, select them too (which erases them), or set "
             "rename-old-storage = true",
         )
 

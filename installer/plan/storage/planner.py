@@ -100,12 +100,12 @@ def _check_modules(layouts: tuple[Layout, ...], inventory: Inventory) -> None:
     has_zfs = any(isinstance(layout.guests, Zfs) for layout in layouts)
     if has_zfs and inventory.firmware.secure_boot and not inventory.firmware.site_modules:
         raise SlipwayError(
-            "ZFS cannot be used: Secure Boot is on, and the computer does not know the key that "
-            "ZFS is signed with",
+            "ZFS cannot be used: Secure Boot is enabled, and the server does not trust the "
+            "key that ZFS is signed with",
             where="disk-setup",
-            hint="Have it asked at the next start whether the key is good: mokutil --import "
-            f"{CERTIFICATE}\n  Or put that into the firmware's db, switch Secure Boot off, or "
-            "choose btrfs, ext4 or xfs.",
+            hint="Enrol the key, then confirm it at the next boot: mokutil --import "
+            f"{CERTIFICATE}\n  Or add the certificate to the firmware's db, disable Secure "
+            "Boot, or choose btrfs, ext4 or xfs.",
         )
 
 

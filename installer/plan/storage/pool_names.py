@@ -37,9 +37,9 @@ def check_pool_name(name: str, layout: Literal["lvm-thin", "zfs", "btrfs"], wher
     if layout == "lvm-thin" and DEVICES.fullmatch(name):
         reason = f"/dev/{name} belongs to the system"
     elif layout == "zfs" and FOLDERS.fullmatch(name):
-        reason = f"/{name} is a folder of the system"
+        reason = f"/{name} is a system directory"
     elif layout == "zfs" and name.startswith(ZFS_WORDS):
-        reason = "it begins with a word of ZFS"
+        reason = "it begins with a reserved ZFS keyword"
     if reason:
         kind = {"lvm-thin": "volume group", "zfs": "ZFS pool"}[layout]
         raise SlipwayError(

@@ -18,7 +18,7 @@ def check_count(level: str, disks: Sequence[Disk], where: str) -> None:
     if len(disks) < needed:
         raise SlipwayError(
             f"{level} needs at least {needed} disks, and {len(disks)} "
-            f"{'is' if len(disks) == 1 else 'are'} chosen",
+            f"{'is' if len(disks) == 1 else 'are'} selected",
             where=where,
             hint=", ".join(disk.path for disk in disks) or None,
         )
@@ -28,7 +28,7 @@ def check_even(disks: Sequence[Disk], where: str) -> None:
     """Raise SlipwayError unless the disks can be grouped in pairs."""
     if len(disks) % 2:
         raise SlipwayError(
-            f"raid10 needs an even number of disks, and {len(disks)} are chosen",
+            f"raid10 needs an even number of disks, and {len(disks)} are selected",
             where=where,
             hint=", ".join(disk.path for disk in disks),
         )

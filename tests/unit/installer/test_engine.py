@@ -146,7 +146,7 @@ def test_an_account_of_the_node_is_refused_before_anything_is_done(run: Run) -> 
     run.tables = {"users": [{"name": "daemon", "password": "correct horse"}]}
     run.error = AssertionError("something was done")
     assert start.run(unattended=True) == 1
-    assert "an account or a group daemon of its own" in run.texts()[1]
+    assert "a system account or group named daemon" in run.texts()[1]
 
 
 def test_a_program_that_is_not_there_is_an_error_before_anything_is_done(run: Run) -> None:

@@ -119,7 +119,7 @@ def test_a_program_that_is_too_large_is_not_cut(size: int, tmp_path: Path, told:
         tables = (FirstBoot(source="from-iso"), from_url(f"http://127.0.0.1:{server.port}/"))
         for table in tables:
             if size > MAXIMUM_PROGRAM_BYTES:
-                with pytest.raises(SlipwayError, match="at most 1 MiB"):
+                with pytest.raises(SlipwayError, match="larger than 1 MiB"):
                     load_program(table, told.append, tmp_path / "first-boot", QUICK)
             else:
                 assert load_program(table, told.append, tmp_path / "first-boot", QUICK) == content

@@ -49,7 +49,7 @@ def found(folder: Path, more: str = "", answer: str = ANSWER) -> list[str]:
         ),
         (
             DB.format(1) + 'answer.network.bridges = [{ name = "b", kind = "openvswitch" }]',
-            "[[machines]] -> machines[0]: b cannot be made",
+            "[[machines]] -> machines[0]: b cannot be created",
         ),
     ],
 )

@@ -145,4 +145,4 @@ def test_a_plan_that_cannot_be_made(
 ) -> None:
     answer.write_text(MINIMAL_TOML.replace('"sda"', '"sdx"'))
     assert main(["plan", "--answer", str(answer), "--inventory", str(inventory)]) == 1
-    assert "this machine has no disk sdx" in capsys.readouterr().err
+    assert "this server has no disk sdx" in capsys.readouterr().err

@@ -127,12 +127,12 @@ def test_a_stalled_answer_is_asked_for_again(told: list[str], release: threading
     with serving(stall(release), reply(200, ANSWER)) as server:
         assert fetch(plain(server.port), IDENTITY, told.append, patience)[0] == ANSWER
         release.set()
-    assert "no whole answer within" in told[0]
+    assert "no complete response within" in told[0]
 
 
 def test_gives_up_after_the_limit(told: list[str], time: FakeTime) -> None:
     with serving(reply(500)) as server:
-        with pytest.raises(SourceError, match="within 300 seconds, at last: HTTP status 500"):
+        with pytest.raises(SourceError, match="within 300 seconds; last error: HTTP status 500"):
             fetch(plain(server.port), IDENTITY, told.append, usual(time))
     assert len(server.asked) == len(told) + 1 == len(time.slept) + 1 > 2
     assert 200 < sum(time.slept) < 300

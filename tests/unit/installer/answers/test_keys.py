@@ -161,11 +161,11 @@ REFUSED: list[tuple[str, object, str]] = [
     ("disk-setup.disk-list", ["sda", "sdb"], "exactly one disk"),
     ("disk-setup.filter", {"ID_BUS": "ata"}, "exactly one of disk-list, filter and select"),
     ("disk-setup.filter-match", "both", 'one of "any", "all"'),
-    ("disk-setup.zfs", {"raid": "raid0"}, "only [lvm] options fit"),
-    ("disk-setup.btrfs", {"raid": "raid0"}, "only [lvm] options fit"),
+    ("disk-setup.zfs", {"raid": "raid0"}, "only [lvm] options apply"),
+    ("disk-setup.btrfs", {"raid": "raid0"}, "only [lvm] options apply"),
     ("disk-setup", ZFS, "zfs.raid is needed"),
     ("disk-setup", {**ZFS, "zfs": {}}, "disk-setup.zfs.raid: is missing"),
-    ("disk-setup", {**zfs(), "lvm": {}}, "only [zfs] options fit"),
+    ("disk-setup", {**zfs(), "lvm": {}}, "only [zfs] options apply"),
     ("disk-setup", {**zfs(), "disk-list": ["sda"]}, "raid1 needs at least 2 disks"),
     ("disk-setup", {**zfs(), "disk-list": ["sda", "sda"]}, "twice"),
     ("disk-setup", zfs(raid="mirror"), "expected one of"),
@@ -273,7 +273,7 @@ def test_fingerprints_lose_their_colons() -> None:
 
 def test_what_was_cut_off_is_refused() -> None:
     (line,) = errors_of(changed("global.root-ssh-keys", [SSH_KEY[:-9]]))
-    assert "of which a part is missing" in line
+    assert "this one is truncated" in line
     data = changed("global.root-password", REMOVED)
     data["global"]["root-password-hashed"] = HASH[:-9]
     (line,) = errors_of(data)

@@ -39,7 +39,7 @@ def test_all_errors_come_at_once_in_the_order_of_the_file() -> None:
 def test_a_missing_key_is_told_at_its_table_with_what_it_means() -> None:
     assert errors_of_text(MINIMAL_TOML.replace('filesystem = "ext4"\n', "")) == [
         "answer.toml:12:1: disk-setup.filesystem: is missing, expected "
-        'one of "ext4", "xfs", "zfs", "btrfs" (The root file system; ext4 and xfs are put on LVM)'
+        'one of "ext4", "xfs", "zfs", "btrfs" (Root file system; ext4 and xfs are created on LVM)'
     ]
 
 
@@ -319,7 +319,7 @@ def test_what_can_only_mean_one_thing(path: str, typed: object, meant: object) -
 @pytest.mark.parametrize(
     ("old", "new", "cause"),
     [
-        ("[global]", "```toml\n[global]", 'toml:1:1: .*"```" belongs to the page'),
+        ("[global]", "```toml\n[global]", 'toml:1:1: .*"```" is a Markdown code fence'),
         (
             '"at"',
             "\u201cat\u201d",

@@ -88,7 +88,7 @@ def test_plain_http_with_a_digest_or_an_opt_in() -> None:
 @pytest.mark.parametrize(
     ("parameters", "message"),
     [
-        ("slipway.answer=http://a.example.com", "can be changed on its way"),
+        ("slipway.answer=http://a.example.com", "can be modified in transit"),
         (f"slipway.answer=http://a slipway.answer-fingerprint={DIGEST}", "needs https"),
         (
             f"slipway.answer=http://a slipway.answer-sha256={DIGEST} slipway.answer-token=geheim",
@@ -101,7 +101,10 @@ def test_plain_http_with_a_digest_or_an_opt_in() -> None:
         ("slipway.answer=https://user:geheim@a.example.com", "must be https://"),
         ("slipway.answer=https://a slipway.answer-sha256=abc", "64 hexadecimal digits"),
         ("slipway.answer=https://a slipway.answer-fingerprint=abc", "64 hexadecimal digits"),
-        ("slipway.answer=https://a slipway.answer-token=gehüim", "characters that no token has"),
+        (
+            "slipway.answer=https://a slipway.answer-token=gehüim",
+            "may only contain printable ASCII",
+        ),
         ("slipway.answer-fingerprnt=abc", "not a known parameter"),
         ("slipway.answers=https://a", "not a known parameter"),
     ],
@@ -118,7 +121,7 @@ def test_a_discovered_server_gets_no_token() -> None:
 
 
 def test_a_discovered_server_is_not_trusted_over_plain_http() -> None:
-    with pytest.raises(SourceError, match="can be changed"):
+    with pytest.raises(SourceError, match="can be modified"):
         web_place("http://a.example.com", Request(), "")
 
 

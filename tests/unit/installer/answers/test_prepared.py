@@ -64,7 +64,7 @@ def test_the_command_line_replaces_fingerprint_and_token() -> None:
 
 def test_plain_http_needs_the_command_line() -> None:
     plain = Preparation(url="http://answers.example.org")
-    with pytest.raises(SourceError, match="can be changed on its way"):
+    with pytest.raises(SourceError, match="can be modified in transit"):
         places_for("", plain)
     assert places_for(f"slipway.answer-sha256={DIGEST}", plain) == (Web(plain.url),)
 
@@ -79,7 +79,7 @@ def test_without_the_file_nothing_was_prepared(tmp_path: Path) -> None:
 )
 def test_settings_of_another_kind_are_refused(content: bytes, tmp_path: Path) -> None:
     (tmp_path / "source.toml").write_bytes(content)
-    with pytest.raises(SourceError, match="not settings") as caught:
+    with pytest.raises(SourceError, match="is damaged or was written by another") as caught:
         prepared.load(tmp_path / "source.toml")
     assert str(tmp_path) in str(caught.value)
     assert "geheim" not in str(caught.value)

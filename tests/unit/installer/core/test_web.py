@@ -28,4 +28,4 @@ def test_a_certificate_out_of_time_is_tried_again_and_names_the_clock(
         with pytest.raises(TryAgain) as caught:
             request(Server(f"https://127.0.0.1:{server.port}/"), "GET", 100)
     today = f"{datetime.now(UTC):%Y-%m-%d}"
-    assert f"certificate {said}, by this computer's clock: {today}" in str(caught.value)
+    assert f"certificate {said}, by this host's clock: {today}" in str(caught.value)

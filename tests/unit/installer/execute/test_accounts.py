@@ -74,7 +74,7 @@ def test_accounts_that_can_be_created() -> None:
 
 @pytest.mark.parametrize("name", ["daemon", "sudo", "ann"])
 def test_names_that_are_taken(name: str) -> None:
-    with pytest.raises(SlipwayError, match=f"an account or a group {name} of its own"):
+    with pytest.raises(SlipwayError, match=f"a system account or group named {name}"):
         check_accounts([user("ann"), user(name)])
 
 

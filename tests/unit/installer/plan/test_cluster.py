@@ -80,10 +80,10 @@ def test_links_are_found_on_the_node(place: str) -> None:
 @pytest.mark.parametrize(
     ("place", "message"),
     [
-        ("192.0.2.11", "no address that fits the link 192.0.2.11"),
-        ("10.0.0.0/8", "no address that fits the link 10.0.0.0/8"),
-        ("eno7", "no link eno7"),
-        ("eno1", "no address that fits the link eno1"),
+        ("192.0.2.11", "no address that matches the cluster link 192.0.2.11"),
+        ("10.0.0.0/8", "no address that matches the cluster link 10.0.0.0/8"),
+        ("eno7", "no interface eno7"),
+        ("eno1", "no address that matches the cluster link eno1"),
     ],
 )
 def test_a_link_that_the_node_does_not_have(place: str, message: str) -> None:
@@ -118,7 +118,7 @@ def test_two_links_need_no_warning() -> None:
 def test_a_name_that_no_member_can_have() -> None:
     cluster = load(MINIMAL | {"cluster": join()}).answer.cluster
     upper = plan(static()).model_copy(update={"fqdn": "Node1.example.com"})
-    with pytest.raises(ClusterError, match="Node1 cannot be the name of a member"):
+    with pytest.raises(ClusterError, match="Node1 is not a valid name for a cluster member"):
         plan_cluster(cluster, upper)
 
 
@@ -139,7 +139,7 @@ def test_the_file_of_a_node_is_toml_with_a_cluster_table() -> None:
 
 def test_the_quorum_device_comes_later_and_the_refusal_says_how() -> None:
     device = {"host": "q.example.org", "algorithm": "lms"}
-    with pytest.raises(SlipwayError, match="when it has two members") as caught:
+    with pytest.raises(SlipwayError, match="once the cluster has two members") as caught:
         planned({"mode": "create", "name": "lab", "qdevice": device})
     command = "slipway cluster qdevice add q.example.org --algorithm lms"
     assert command in (caught.value.hint or "")
@@ -152,6 +152,6 @@ def test_a_link_without_an_address_does_not_get_that_of_another() -> None:
     ]
     made = plan(static(interface="eno1", bridges=bridges), machine(nic(1), nic(2), nic(3)))
     plan_cluster(Cluster(mode="create", name="lab", links=("10.9.0.0/24",)), made)
-    with pytest.raises(ClusterError, match="no address that fits the link x") as refused:
+    with pytest.raises(ClusterError, match="no address that matches the cluster link x") as refused:
         plan_cluster(Cluster(mode="create", name="lab", links=("x",)), made)
     assert refused.value.where == "[cluster]"

@@ -54,7 +54,7 @@ def test_what_a_person_confirms() -> None:
     answer = load(MINIMAL | {"network": STATIC, "wipe": "selected"}).answer
     lines = plan_text(make_plan(answer, inventory)).splitlines()
     assert lines[0] == "Plan for node1.example.com"
-    assert any(line.startswith("  warning: the CPU offers no virt") for line in lines)
+    assert any(line.startswith("  warning: hardware virtualization is") for line in lines)
     disks = lines[lines.index("Disks") + 1 : lines.index("Actions") - 1]
     assert disks == [
         "  /dev/sda  100 GiB  QEMU HARDDISK, serial SER-SDA, WWN 0x5: ERASED, system disk",
@@ -70,4 +70,4 @@ def test_what_a_person_confirms() -> None:
     assert actions[1] == "   2. clear every signature on /dev/sda"
     assert actions[-2] == f"  {len(actions) - 1:2}. write everything out"
     assert "  0644 /etc/localtime -> /usr/share/zoneinfo/Europe/Vienna" in lines
-    assert lines[-1] == "Then the machine will reboot."
+    assert lines[-1] == "Then the server will reboot."

@@ -65,7 +65,7 @@ def test_the_same_answer_begins_again_and_gives_up_after_some_tries() -> None:
         marks.append(mark_of(plan(found)))
         found = computer(cut_off("sda", marks[-1]))
     assert len(set(marks)) == MOST_TRIES
-    with pytest.raises(SlipwayError, match="begun 5 times"):
+    with pytest.raises(SlipwayError, match="started 5 times"):
         plan(found)
     assert plan(found, wipe="selected")
 
@@ -78,14 +78,14 @@ def test_nobody_else_takes_it_for_an_empty_disk() -> None:
         ("1", {"global": MINIMAL["global"] | {"fqdn": "node2.example.com"}}),
     )
     for uuid, keys in others:
-        with pytest.raises(SlipwayError, match="carry data"):
+        with pytest.raises(SlipwayError, match="contain data"):
             plan(computer(cut, uuid=uuid), **keys)
     # What else the node was to have may have data of somebody.
     used = disk("sdb", contents=(content("/dev/sdb"),))
     begun = cut_off(
         "sda", mark_of(plan(computer(disk("sda"), disk("sdb")), **{"disk-setup": MIRROR}))
     )
-    with pytest.raises(SlipwayError, match="/dev/sdb: the chosen disks carry data"):
+    with pytest.raises(SlipwayError, match="/dev/sdb: the selected disks contain data"):
         plan(computer(begun, used), **{"disk-setup": MIRROR})
 
 
@@ -95,7 +95,7 @@ def test_a_try_that_may_erase_nothing_else() -> None:
     assert plan(computer(cut), wipe="unfinished", **named)
     finished = cut.model_copy(update={"unfinished": ""})
     assert plan(computer(finished), **named)
-    with pytest.raises(SlipwayError, match="carry data"):
+    with pytest.raises(SlipwayError, match="contain data"):
         plan(computer(finished), wipe="unfinished", **named)
 
 

@@ -65,10 +65,12 @@ REJECTED = {
     "token is damaged": data_of(cluster=FIRST | {"tokens": [FIRST["tokens"][0][:50]]}),
     "listed twice": data_of(cluster=FIRST | {"tokens": FIRST["tokens"][:1] * 2}),
     "no DNS name": data_of("node2", cluster=NAMED_KIT["node2"], network=STATIC | {"dns": []}),
-    "cannot be the name of a member": data_of("Node1", cluster={"mode": "create", "name": "lab"}),
-    "cannot do what these tables": data_of(stack={"packages": ["vim"]}),
+    "is not a valid name for a cluster member": data_of(
+        "Node1", cluster={"mode": "create", "name": "lab"}
+    ),
+    "does not support these tables": data_of(stack={"packages": ["vim"]}),
     "root's mail alias": data_of() | {"global": MINIMAL["global"] | {"mailto": "|a@example.com"}},
-    "a pool of this name": data_of(storage=[{"type": "directory", "name": "local", "path": "/a"}]),
+    "pool with this name": data_of(storage=[{"type": "directory", "name": "local", "path": "/a"}]),
     "not valid Base64": data_of(storage=[RBD | {"key": "AQBcut-off"}]),
     "must be one line": data_of(storage=[SMB | {"password": "two\nlines"}]),
 }
@@ -216,7 +218,7 @@ def test_a_truncated_ca_is_a_warning():
 
 @pytest.mark.parametrize("option", ["answer", "first_boot"])
 def test_prepare_does_not_read_an_endless_file(option):
-    with pytest.raises(SlipwayError, match="larger than 1024 KiB|at most 1 MiB"):
+    with pytest.raises(SlipwayError, match="larger than 1024 KiB|larger than 1 MiB"):
         prepare.prepare_files(prepare.Wanted(**{option: Path("/dev/zero")}))
 
 

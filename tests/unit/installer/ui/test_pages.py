@@ -220,7 +220,7 @@ def test_a_cluster_that_cannot_be_planned_is_refused_in_the_planners_words(hall:
     # A capital letter is fine in a host's name, and not in a member's.
     hall.ask(Set(path=("global", "fqdn"), value="NODE1.example.com"))
     assert hall.state()["plan"] is None
-    assert "cannot be the name of a member" in person.page().warning
+    assert "is not a valid name for a cluster member" in person.page().warning
 
 
 def ready(hall: Hall) -> None:

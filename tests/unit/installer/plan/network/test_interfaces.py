@@ -52,7 +52,7 @@ def test_a_filter_that_fits_several_takes_one_with_a_link() -> None:
     assert chosen(machine(*nics), filter={"ID_VENDOR": "*"}) == ["eno3"]
     assert chosen(machine(*nics[:2]), filter={"ID_VENDOR": "*"}) == ["eno2"]
     dark = plan(static(filter={"ID_VENDOR": "*"}), machine(nic(1, link_up=False)))
-    assert dark.warnings == ("the node will not be reachable as it is: there is no link on eno1",)
+    assert dark.warnings == ("the node will not be reachable: there is no link on eno1",)
     assert plan(static(), machine(nic(1, link_up=None))).warnings == ()
 
 
@@ -142,15 +142,15 @@ def test_no_such_nic_lists_those_there_are(keys: dict[str, Any]) -> None:
 def test_without_a_choice_there_must_be_no_doubt() -> None:
     assert chosen(machine(nic(1, link_up=False))) == ["eno1"]
     assert chosen(machine(nic(1, link_up=False), nic(2), nic(3, link_up=None))) == ["eno2"]
-    with pytest.raises(NetworkError, match="not clear which NIC.*\n.*interface or filter.*eno1"):
+    with pytest.raises(NetworkError, match="NIC cannot be selected.*\n.*or network.filter.*eno1"):
         plan(static(), machine(*FOUR))
-    with pytest.raises(NetworkError, match="not clear"):
+    with pytest.raises(NetworkError, match="cannot be selected automatically"):
         plan(static(), machine(nic(1, link_up=False), nic(2, link_up=False)))
 
 
 def test_no_nic_at_all() -> None:
     empty = machine().model_copy(update={"interfaces": ()})
-    with pytest.raises(NetworkError, match="this machine has no NIC"):
+    with pytest.raises(NetworkError, match="this server has no NIC"):
         plan(static(), empty)
     with pytest.raises(NoLease):
         plan(network(source="from-dhcp"), empty)

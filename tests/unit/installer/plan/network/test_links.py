@@ -106,11 +106,11 @@ def test_a_small_mtu_on_one_link_leaves_the_others_alone() -> None:
     "keys, words",
     [
         ({"bridges": [{"name": "x", "ports": ["eno9"]}]}, "there is no eno9 for x"),
-        ({"bridges": [{"name": "x", "ports": [{"driver": "q"}]}]}, "what x asks for"),
+        ({"bridges": [{"name": "x", "ports": [{"driver": "q"}]}]}, "a port of x"),
         ({"bridges": [{"name": "x", "ports": ["eno1"]}]}, "eno1 cannot be a port twice"),
         ({"bridges": [{"name": "x", "ports": ["eno2", "eno2"]}]}, "cannot be a port twice"),
         ({"bridges": [{"name": "x", "ports": ["y"]}, {"name": "y"}]}, "y cannot be a port of x"),
-        ({"bridges": [{"name": "eno2"}]}, "name of a NIC and of a link"),
+        ({"bridges": [{"name": "eno2"}]}, "name of both a NIC and a bond"),
         ({"bridges": [{"name": "x", "kind": "openvswitch"}]}, "no plugin for Open vSwitch"),
         (
             {
@@ -124,7 +124,7 @@ def test_a_small_mtu_on_one_link_leaves_the_others_alone() -> None:
                 "vlans": [{"name": "v", "id": 1, "interface": "x"}],
                 "bridges": [{"name": "x", "ports": ["v"]}],
             },
-            "in a circle: v on x on v",
+            "in a cycle: v on x on v",
         ),
         (
             {
@@ -133,7 +133,7 @@ def test_a_small_mtu_on_one_link_leaves_the_others_alone() -> None:
                     for n in range(10)
                 ]
             },
-            "v0 stands on more than 8 links",
+            "v0 is stacked on more than 8 interfaces",
         ),
         (
             {
@@ -160,7 +160,7 @@ def test_a_small_mtu_on_one_link_leaves_the_others_alone() -> None:
                 "bonds": [{"name": "b", "mode": "broadcast", "interfaces": ["eno2"], "mtu": 1500}],
                 "vlans": [{"name": "v", "id": 1, "interface": "b", "mtu": 9000}],
             },
-            "b has MTU 1500, but a link on it has 9000",
+            "b has MTU 1500, but an interface on top of it has 9000",
         ),
     ],
 )

@@ -125,7 +125,7 @@ def test_a_lease_that_makes_no_sense_is_refused() -> None:
     "keys, words",
     [
         ({"gateway": "192.0.2.10"}, "is the node's own address"),
-        ({"cidr": "169.254.3.1/16"}, "169.254.3.1/16 is no address for a node"),
+        ({"cidr": "169.254.3.1/16"}, "169.254.3.1/16 cannot be a node's address"),
         ({"cidr": ["192.0.2.10/24", "192.0.2.10/25"]}, "192.0.2.10 is given twice"),
         ({"routes": [{"to": "2001:db8::/32"}]}, "needs an IPv6 address"),
         ({"bridges": [{"name": "b", "cidr": "192.0.2.10/24"}]}, "to b and to vmbr0"),
@@ -173,7 +173,7 @@ def test_a_lease_that_the_link_gave_itself_is_none() -> None:
 def test_a_lease_is_of_the_untagged_network() -> None:
     vlan = {"vlans": [{"name": "mgmt", "id": 7, "interface": "eno1"}], "interface": "mgmt"}
     for leases in ((), (lease(),)):
-        with pytest.raises(NetworkError, match='use source = "dhcp", and the node asks'):
+        with pytest.raises(NetworkError, match='use source = "dhcp", so that the node requests'):
             plan(network(source="from-dhcp", **vlan), machine(leases=leases))
         assert plan(network(source="dhcp", **vlan), machine(leases=leases)).addresses == ()
 

@@ -72,25 +72,25 @@ def test_the_order_of_the_list_is_kept() -> None:
 @pytest.mark.parametrize(
     ("table", "message"),
     [
-        ({"disk_list": ["sdz"]}, "this machine has no disk sdz"),
+        ({"disk_list": ["sdz"]}, "this server has no disk sdz"),
         (
             {"filesystem": "btrfs", "btrfs": {"raid": "raid0"}, "disk_list": ["sda", "SER-SDA"]},
-            "SER-SDA means /dev/sda, which is chosen already",
+            "SER-SDA means /dev/sda, which is already selected",
         ),
         ({"filter": {"ID_BUS": "scsi"}}, "no disk matches"),
         (
             {"filter": {"ID_BUS": "*"}},
             "3 disks match and one is wanted\n  Narrow it down to one of /dev/nvme0n1.*sda.*sdb",
         ),
-        ({"select": {"rotational": True}}, "2 disks fit and 1 is wanted"),
-        ({"select": {"size": "> 1P"}}, "0 disks fit and 1 are wanted"),
+        ({"select": {"rotational": True}}, "2 disks match and 1 is wanted"),
+        ({"select": {"size": "> 1P"}}, "0 disks match and 1 are wanted"),
         (
             {"filesystem": "zfs", "zfs": {"raid": "raid1"}, "select": {"count": 4}},
-            "3 disks fit and 4 are wanted",
+            "3 disks match and 4 are wanted",
         ),
         (
             {"filesystem": "zfs", "zfs": {"raid": "raid1"}, "select": {"count": 2}},
-            "3 disks fit and 2 are wanted",
+            "3 disks match and 2 are wanted",
         ),
     ],
 )
@@ -128,7 +128,7 @@ def test_several_disks_in_the_order_asked_for() -> None:
     table: dict[str, Any] = {"filesystem": "btrfs", "btrfs": {"raid": "raid0"}}
     largest = _choose(select={"count": 2, "sort": "largest"}, **table)
     assert _names(largest) == ["sdb", "nvme0n1"]
-    assert largest.reasons["/dev/sda"] == "fits select, but comes after the first 2"
+    assert largest.reasons["/dev/sda"] == "matches select, but comes after the first 2"
     assert _names(_choose(select={"rotational": True}, **table)) == ["sda", "sdb"]
 
 
@@ -147,8 +147,8 @@ def test_every_disk_has_its_reason() -> None:
     locked = disk("sdz", read_only=True)
     choice = _choose(SMALL, LARGE, stick, tiny, locked, select={"size": "> 1T"})
     assert choice.reasons == {
-        "/dev/sda": "does not fit select",
-        "/dev/sdb": "fits select",
+        "/dev/sda": "does not match select",
+        "/dev/sdb": "matches select",
         "/dev/sdx": "in use: holds the installation medium",
         "/dev/sdy": "smaller than 8 GiB",
         "/dev/sdz": "read-only",
@@ -170,7 +170,7 @@ def test_a_named_disk_that_cannot_be_used_is_an_error(values: Any, reason: str) 
 
 def test_two_disks_with_one_serial_number_are_refused() -> None:
     legs = [disk(name, serial="SAME", wwn="0x50") for name in ("sda", "sdb")]
-    with pytest.raises(SlipwayError, match="SAME means more than one disk"):
+    with pytest.raises(SlipwayError, match="SAME matches more than one disk"):
         _choose(*legs, disk_list=["SAME"])
     with pytest.raises(SlipwayError, match="have the same serial number SAME"):
         _choose(*legs, disk_list=["sda"])
@@ -185,7 +185,7 @@ def test_4kn_disks_start_with_uefi_only() -> None:
     native = disk("sda", logical_sector_bytes=4096)
     table = setup(disk_list=["sda"])
     assert choose_disks(table, "none", machine(native, firmware="uefi")).system == (native,)
-    with pytest.raises(SlipwayError, match="4096 bytes cannot be started from in BIOS mode"):
+    with pytest.raises(SlipwayError, match="4096 bytes cannot be booted in BIOS mode"):
         choose_disks(table, "none", machine(native, firmware="bios"))
 
 
@@ -194,9 +194,9 @@ USED = disk("sda", contents=(content("/dev/sda", "gpt"), content("/dev/sda1", la
 
 @pytest.mark.parametrize("used", [USED, disk("sda", holders=("md127",))])
 def test_data_is_refused_without_consent(used: Disk) -> None:
-    with pytest.raises(SlipwayError, match="carry data"):
+    with pytest.raises(SlipwayError, match="contain data"):
         _choose(used, disk_list=["sda"])
-    with pytest.raises(SlipwayError, match="carry data"):
+    with pytest.raises(SlipwayError, match="contain data"):
         _choose(used, select={"sort": "smallest"})
 
 
@@ -317,12 +317,12 @@ def test_a_leftover_label_of_firmware_raid_is_cleared_with_consent() -> None:
     # The kernel makes a container of it, even of one disk.
     old = _raid("sda", holders=("md127",))
     assert _names(_choose(old, disk("sdb"), disk_list=["sda"], wipe="selected")) == ["sda"]
-    with pytest.raises(SlipwayError, match="carry data"):
+    with pytest.raises(SlipwayError, match="contain data"):
         _choose(old, disk("sdb"), disk_list=["sda"])
 
 
 def test_a_firmware_raid_set_is_refused_with_the_way_on() -> None:
-    with pytest.raises(SlipwayError, match="setup of the disk controller.*wipefs --all /dev/sda"):
+    with pytest.raises(SlipwayError, match="disk controller's setup.*wipefs --all /dev/sda"):
         _choose(_raid("sda"), _raid("sdb"), disk_list=["sda"], wipe="selected")
 
 
@@ -344,8 +344,8 @@ def test_every_disk_is_told_with_its_reason() -> None:
         assert set(told) == {x.path for x in found}
         assert "one of the paths to mpatha" in told["/dev/sda"]
         assert "smaller than 8 GiB" in told["/dev/sdb"]
-        assert "lies on other disks" in told["/dev/zd0"]
-        assert "lies on /dev/sdc, /dev/sde" in told["/dev/sdd"]
+        assert "is backed by other disks" in told["/dev/zd0"]
+        assert "is backed by /dev/sdc, /dev/sde" in told["/dev/sdd"]
 
 
 def test_a_filter_that_fits_nothing_shows_what_there_is() -> None:
@@ -371,13 +371,13 @@ def test_an_exact_identity_in_a_description_is_consent(
     if consents:
         assert _names(_choose(USED, **table)) == ["sda"]
     else:
-        with pytest.raises(SlipwayError, match="carry data"):
+        with pytest.raises(SlipwayError, match="contain data"):
             _choose(USED, **table)
 
 
 def test_a_place_is_no_identity() -> None:
     placed = USED.model_copy(update={"links": ("/dev/disk/by-path/pci-1",)})
-    with pytest.raises(SlipwayError, match="carry data"):
+    with pytest.raises(SlipwayError, match="contain data"):
         _choose(placed, disk_list=["/dev/disk/by-path/pci-1"])
 
 
@@ -385,7 +385,7 @@ def test_data_pools_take_what_the_node_leaves() -> None:
     pool = {"name": "bulk", "layout": "zfs", "zfs": {"raid": "raid0"}, "select": {"sort": "name"}}
     choice = _choose(disk_list=["sda"], data=[pool])
     assert [item.name for item in choice.data["bulk"]] == ["nvme0n1", "sdb"]
-    with pytest.raises(SlipwayError, match="sda means /dev/sda, which is chosen already"):
+    with pytest.raises(SlipwayError, match="sda means /dev/sda, which is already selected"):
         _choose(disk_list=["sda"], data=[{"name": "x", "layout": "lvm-thin", "disk_list": ["sda"]}])
 
 
@@ -422,10 +422,10 @@ def test_one_of_several_paths_is_refused_with_the_way_on() -> None:
     ("table", "reasons"),
     [
         ({"disk_list": ["sdb"]}, ("not named in disk-list", "named sdb in disk-list")),
-        ({"select": {"name": "sdb"}}, ("does not fit select", "fits select")),
+        ({"select": {"name": "sdb"}}, ("does not match select", "matches select")),
         (
             {"select": {"sort": "largest"}},
-            ("fits select, but comes after the first 1", "fits select, largest first"),
+            ("matches select, but comes after the first 1", "matches select, largest first"),
         ),
     ],
 )
@@ -453,4 +453,4 @@ def test_a_link_to_a_place_is_no_consent() -> None:
 
 def test_a_disk_that_is_not_named_is_told_with_what_it_lies_on() -> None:
     choice = _choose(disk("sda"), disk("sdb", holders=("md0",)), disk("md0"))
-    assert choice.reasons["/dev/md0"] == "lies on /dev/sdb"
+    assert choice.reasons["/dev/md0"] == "is backed by /dev/sdb"

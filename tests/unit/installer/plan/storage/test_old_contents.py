@@ -48,7 +48,7 @@ def test_nothing_is_written_to_a_disk_that_nobody_chose(
     old: Disk, groups: tuple[VolumeGroup, ...], table: dict[str, Any]
 ) -> None:
     found = machine(disk("sda"), old).model_copy(update={"volume_groups": groups})
-    with pytest.raises(SlipwayError, match="has the name that the new storage") as caught:
+    with pytest.raises(SlipwayError, match="has the same name as the new storage") as caught:
         plan_storage(setup(**table), "selected", found)
     assert caught.value.where == "/dev/sdb" and "rename-old-storage = true" in str(caught.value)
 
@@ -77,10 +77,10 @@ def test_an_old_pool_with_our_name_is_renamed() -> None:
 def test_an_old_array_with_our_name_is_refused() -> None:
     old = _member("sdx", "linux_raid_member", label="any:slipway", uuid="u")
     mirror: dict[str, Any] = {"disk_list": ["sda", "sdb"], "lvm": {"raid": "raid1"}}
-    with pytest.raises(SlipwayError, match="has the name that the new storage gets"):
+    with pytest.raises(SlipwayError, match="has the same name as the new storage"):
         _prepare(disk("sda"), disk("sdb"), old, **mirror)
     # The array is not running, so nobody sees the volume group on it.
-    with pytest.raises(SlipwayError, match="has the name that the new storage gets"):
+    with pytest.raises(SlipwayError, match="has the same name as the new storage"):
         _prepare(disk("sda"), old)
     zfs: dict[str, Any] = {"filesystem": "zfs", "zfs": {"raid": "raid0"}}
     assert _prepare(disk("sda"), old, **zfs)
@@ -89,7 +89,7 @@ def test_an_old_array_with_our_name_is_refused() -> None:
 @pytest.mark.parametrize("kind", ["linux_raid_member", "zfs_member", "btrfs"])
 def test_a_part_of_a_set_is_not_cleared(kind: str) -> None:
     members = [_member(name, kind, label="old", uuid="u") for name in ("sda", "sdb")]
-    with pytest.raises(SlipwayError, match='"old" lies on /dev/sda, and also on .* /dev/sdb'):
+    with pytest.raises(SlipwayError, match='"old" is stored on /dev/sda, and also on .* /dev/sdb'):
         _prepare(*members)
     both: dict[str, Any] = {
         "filesystem": "btrfs",
@@ -101,7 +101,7 @@ def test_a_part_of_a_set_is_not_cleared(kind: str) -> None:
 
 def test_a_part_of_a_volume_group_is_not_cleared() -> None:
     group = GROUP.model_copy(update={"devices": ("/dev/sda", "/dev/sdb3")})
-    with pytest.raises(SlipwayError, match='volume group "slipway" lies on /dev/sda'):
+    with pytest.raises(SlipwayError, match='volume group "slipway" is stored on /dev/sda'):
         _prepare(disk("sda"), disk("sdb", partitions=("/dev/sdb3",)), groups=(group,))
 
 
@@ -122,7 +122,7 @@ def test_file_systems_are_no_sets() -> None:
 def test_what_lies_on_a_chosen_and_another_disk_is_not_cleared(
     cache: dict[str, Any], slow: dict[str, Any]
 ) -> None:
-    with pytest.raises(SlipwayError, match="lies on /dev/sda, and also on .* /dev/sdb"):
+    with pytest.raises(SlipwayError, match="is stored on /dev/sda, and also on .* /dev/sdb"):
         _prepare(disk("sda", **cache), disk("sdb", **slow))
 
 

@@ -216,7 +216,7 @@ def test_zfs_is_refused_where_its_key_is_unknown() -> None:
     secure = secure.model_copy(update={"firmware": Firmware(mode="uefi", secure_boot=True)})
     pool = {"name": "tank", "layout": "zfs", "zfs": {"raid": "raid0"}, "disk_list": ["sdb"]}
     for table in (setup(filesystem="zfs", zfs={"raid": "raid0"}), setup(data=[pool])):
-        with pytest.raises(SlipwayError, match="Secure Boot is on.*\n.*mokutil --import"):
+        with pytest.raises(SlipwayError, match="Secure Boot is enabled.*\n.*mokutil --import"):
             _plan(table, secure)
     assert _plan(setup(), secure)
     known = Firmware(mode="uefi", secure_boot=True, site_modules=True)
@@ -235,7 +235,7 @@ def test_zfs_is_refused_where_its_key_is_unknown() -> None:
         ({"name": "shm", "layout": "lvm-thin"}, "cannot be called shm"),
         ({"name": "sda", "layout": "lvm-thin"}, "cannot be called sda"),
         ({"name": "loop0", "layout": "lvm-thin"}, "cannot be called loop0"),
-        ({"name": "usr", "layout": "zfs", "zfs": {"raid": "raid0"}}, "/usr is a folder of the sys"),
+        ({"name": "usr", "layout": "zfs", "zfs": {"raid": "raid0"}}, "/usr is a system directory"),
         ({"name": "tiny", "layout": "lvm-thin", "lvm": {"hdsize": 3}}, "too small for a thin pool"),
     ],
 )
@@ -306,7 +306,7 @@ def test_a_mirror_of_one_disk_is_refused_at_its_table(kind: str, layout: str, ex
     one = {"select": {"name": "sdb"}, kind: {"raid": "raid1"}}
     root = {"filesystem": "ext4" if kind == "lvm" else kind}
     table = setup(data=[{"name": "x", "layout": layout, **one}]) if extra else setup(**root, **one)
-    with pytest.raises(SlipwayError, match="needs at least 2 disks, and 1 is chosen") as refused:
+    with pytest.raises(SlipwayError, match="needs at least 2 disks, and 1 is selected") as refused:
         _plan(table, machine(disk("sda"), disk("sdb")))
     assert refused.value.where == ("disk-setup.data.x" if extra else f"disk-setup.{kind}")
 
@@ -316,7 +316,7 @@ def test_a_mirror_of_one_disk_is_refused_at_its_table(kind: str, layout: str, ex
     [
         ("lvm-thin", "null", "a volume group cannot be called null"),
         ("zfs", "usr", "a ZFS pool cannot be called usr"),
-        *(("zfs", f"{x}1", "a word of ZFS") for x in ("mirror", "raidz", "draid", "spare", "log")),
+        *(("zfs", f"{x}1", "ZFS keyword") for x in ("mirror", "raidz", "draid", "spare", "log")),
         *(("btrfs", x, "the node's own pool") for x in ("local", "rpool", "slipway")),
     ],
 )
