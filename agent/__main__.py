@@ -9,10 +9,11 @@ import sys
 from collections.abc import Sequence
 
 from agent import __version__
+from agent.commands.terminal import run_handler
 from agent.core.errors import SlipwayError
 
 # Each command's module, which provides add_parser(subparsers). Commands that only units and hooks
-# run have no `help`, which hides them from the lists of commands.
+# run have the summary INTERNAL, which hides them from the lists of commands.
 COMMANDS = {
     "status": "agent.commands.status",
     "overview": "agent.commands.overview",
@@ -44,12 +45,17 @@ COMMANDS = {
 
 
 def make_parser(command: str = "") -> argparse.ArgumentParser:
-    """The command line of one command; the whole of it when there is no such command.
+    """Return the parser for one command, or for all commands if `command` is unknown.
 
-    Completion and the manual pages come from the whole. Reading all modules takes four times as
-    long as reading those of `status`.
+    Shell completion and the manual pages need all commands. Importing all their modules takes four
+    times as long as importing those of `status`.
     """
-    parser = argparse.ArgumentParser(prog="slipway", description="The Slipway node.")
+    parser = argparse.ArgumentParser(
+        prog="slipway",
+        description="Manage this Slipway node, its cluster and its guests.",
+        epilog="examples:\n  slipway status\n  slipway container create --help",
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+    )
     parser.add_argument("--version", action="version", version=f"slipway {__version__}")
     subparsers = parser.add_subparsers(required=True, metavar="COMMAND")
     for module in [COMMANDS[command]] if command in COMMANDS else COMMANDS.values():
@@ -106,12 +112,11 @@ def dispatch(arguments: Sequence[str] | None = None) -> int:
     parser = make_parser(words[0] if words else "")
     if "_ARGCOMPLETE" in os.environ:
         _complete(parser)
-    options = parser.parse_args(arguments)
-    return int(options.function(options))
+    return run_handler(parser.parse_args(arguments))
 
 
 def _complete(parser: argparse.ArgumentParser) -> None:
-    """Print what can follow on the shell's command line, and end."""
+    """Print the completions for the shell's command line, and exit."""
     import argcomplete
 
     argcomplete.autocomplete(parser)

@@ -1,4 +1,4 @@
-"""`slipway agent run`: bring the node to what its configuration says. The unit runs it."""
+"""`slipway agent run`: apply the node's configuration. slipway-agent.service runs it."""
 
 from __future__ import annotations
 
@@ -8,6 +8,9 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
+from agent.commands.parsers import INTERNAL, Subcommands, add_command_group
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.core.errors import SlipwayError
 from agent.core.lock import locked
 from agent.core.obstacle import obstacle_of
@@ -21,33 +24,41 @@ from agent.node import config, stack
 from agent.node.disk import unfinished
 
 LOCK = Path("/run/slipway/agent.lock")
-# The unit is started again by systemd after TRY_AGAIN, and left alone after OPERATOR_NEEDED.
+# systemd restarts the unit after TRY_AGAIN, but not after OPERATOR_NEEDED.
 READY, TRY_AGAIN, OPERATOR_NEEDED = 0, 3, 4
 
 log = logging.getLogger(__name__)
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `agent` to the command line."""
-    parser = commands.add_parser("agent", description="The first-boot agent.")
-    actions = parser.add_subparsers(required=True, metavar="ACTION")
-    actions.add_parser(
+    actions = add_command_group(
+        commands,
+        "agent",
+        INTERNAL,
+        "The first-boot agent, which slipway-agent.service runs.",
+        "slipway agent run",
+    )
+    parser = add_command(
+        actions,
         "run",
-        help="bring the node to what its configuration says",
-        description="Run every step that is needed. Exit status: 0 ready, 3 not ready yet, "
-        "4 a person is needed.",
-    ).set_defaults(function=run)
+        "apply the node's configuration",
+        "Run every setup step that is needed. Exit status: 0 if the node is ready, 3 if it is not "
+        "ready yet, 4 if an administrator must intervene.",
+        "slipway agent run",
+    )
+    set_handler(parser, run)
 
 
 def run(_options: argparse.Namespace) -> int:
-    """Run the agent once and return its exit status. Raises SlipwayError if one runs already."""
+    """Run the agent once and return its exit status. Raises SlipwayError if it is running."""
     console.set_up()
     with only_one(LOCK):
         log.info("started")
         try:
             unfinished.finish()
         except SlipwayError as error:
-            log.warning("the mark of the installation stays on the disks: %s", error)
+            log.warning("the unfinished-installation marker could not be removed: %s", error)
         try:
             settings = config.load(config.PATH)
             steps = all_steps(settings, stack.load(stack.PATH))
@@ -61,21 +72,23 @@ def run(_options: argparse.Namespace) -> int:
             return OPERATOR_NEEDED
         memory = journal.Journal(journal.PATH)
         with webhook() as hook:
-            tell = [hook.tell] if hook else []
-            reporter = Reporter(settings, memory, status.PATH, banner.PATH, *tell)
+            listeners = [hook.tell] if hook else []
+            reporter = Reporter(settings, memory, status.PATH, banner.PATH, *listeners)
             progress = Run(steps, memory, reporter.changed).converge()
             code = outcome(progress, reporter.status)
         return code
 
 
 def outcome(progress: Mapping[str, Progress], reached: status.Status) -> int:
-    """Say what was reached. Returns the exit status."""
+    """Log the result of the run and return the exit status."""
     if reached.ready:
         log.info("ready %s", reached.node.web_url if reached.node else "")
         return READY
     log.error("not ready: %s", "; ".join(reached.unmet))
-    again = any(step.state == "failed" and step.retry_at is not None for step in progress.values())
-    return TRY_AGAIN if again else OPERATOR_NEEDED
+    retrying = any(
+        step.state == "failed" and step.retry_at is not None for step in progress.values()
+    )
+    return TRY_AGAIN if retrying else OPERATOR_NEEDED
 
 
 @contextmanager
@@ -83,7 +96,9 @@ def only_one(lock: Path) -> Iterator[None]:
     """Hold the agent's lock. Raises SlipwayError when another agent holds it."""
 
     def refuse() -> None:
-        raise SlipwayError("the agent is running already", hint="see what it does: slipway status")
+        raise SlipwayError(
+            "the agent is running already", hint="Check its progress with: slipway status"
+        )
 
     with locked(lock, refuse):
         yield

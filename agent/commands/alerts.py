@@ -1,4 +1,4 @@
-"""`slipway alerts`: who is told what is wrong, and what nobody wants to hear."""
+"""`slipway alerts`: notification settings, test notifications and silences."""
 
 from __future__ import annotations
 
@@ -21,6 +21,9 @@ from agent.alerts.outbox import Outbox
 from agent.alerts.settings import SECRETS, Settings
 from agent.alerts.tell import ways
 from agent.cluster.names import own_name
+from agent.commands.parsers import Subcommands, add_command_group, add_json_option
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.core.duration import duration
 from agent.core.errors import SlipwayError
 from agent.core.lock import locked
@@ -30,94 +33,120 @@ KEYS = tuple(name.replace("_", "-") for name in Settings.model_fields)
 LOCK = Path("/run/slipway/alerts.lock")
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `alerts` to the command line."""
-    parser = commands.add_parser("alerts", help="who is told what is wrong")
-    actions = parser.add_subparsers(required=True, metavar="ACTION")
-    showing = actions.add_parser(
+    actions = add_command_group(
+        commands,
+        "alerts",
+        "configure, test and silence notifications",
+        "Configure the notifications that the cluster sends about problems, by email or webhook.",
+        "slipway alerts set mail admin@example.org",
+    )
+    parser = add_command(
+        actions,
         "show",
-        help="show who is told, and what is silenced",
-        description="Show who is told, and what is silenced. Secrets are not shown.",
+        "show the notification settings and silences",
+        "Show the notification settings and the active silences. Secrets are not shown.",
+        "slipway alerts show",
     )
-    showing.add_argument("--json", action="store_true", help="print an object")
-    showing.set_defaults(function=show)
-    setting = actions.add_parser(
+    add_json_option(parser)
+    set_handler(parser, show)
+
+    parser = add_command(
+        actions,
         "set",
-        help="change whom the cluster tells, or how",
-        description="Change one setting for the whole cluster; without a value it is removed. "
-        "Passwords and web addresses are not arguments: they are asked for, or read from standard "
-        "input.",
+        "change a notification setting",
+        "Change one setting for the whole cluster, or reset it if no value is given. Passwords "
+        "and URLs are secrets: the command prompts for them, or reads them from standard input.",
+        "slipway alerts set mail admin@example.org oncall@example.org",
+        "slipway alerts set webhook",
     )
-    setting.add_argument("key", choices=KEYS, metavar="KEY", help=", ".join(KEYS))
-    setting.add_argument("value", nargs="*", metavar="VALUE", help="several are for mail")
-    setting.set_defaults(function=change)
-    actions.add_parser(
+    parser.add_argument("key", choices=KEYS, metavar="KEY", help=", ".join(KEYS))
+    parser.add_argument(
+        "value", nargs="*", metavar="VALUE", help="new value; mail accepts several addresses"
+    )
+    set_handler(parser, change, report="Saved the notification setting {key}.")
+
+    parser = add_command(
+        actions,
         "test",
-        help="send a message now",
-        description="Send a test message on each channel, wait for it, and show the reply.",
-    ).set_defaults(function=test)
-    silencing = actions.add_parser(
-        "silence",
-        help="do not tell of a problem for a while",
-        description="Tell nobody of a problem for a while. `slipway problems --json` has the "
-        "names. That of a node is good for all that it has.",
+        "send a test notification",
+        "Send a test notification on each channel, wait for its delivery, and show the reply.",
+        "slipway alerts test",
     )
-    silencing.add_argument("name", metavar="PROBLEM", help="like node1/disk, or node1")
-    until = silencing.add_mutually_exclusive_group(required=True)
-    until.add_argument("time", nargs="?", type=duration, help="such as 30m, 4h or 2d")
-    until.add_argument("--end", action="store_true", help="tell of it again")
-    silencing.set_defaults(function=silence)
+    set_handler(parser, test)
+
+    parser = add_command(
+        actions,
+        "silence",
+        "suppress notifications about a problem",
+        "Suppress notifications about a problem for a limited time. `slipway problems --json` "
+        "shows the names of problems. A node's name silences all alerts for that node.",
+        "slipway alerts silence node1/disk 4h",
+        "slipway alerts silence node1/disk --end",
+    )
+    parser.add_argument("name", metavar="PROBLEM", help="such as node1/disk, or node1")
+    until = parser.add_mutually_exclusive_group(required=True)
+    until.add_argument("time", nargs="?", type=duration, help="duration, such as 30m, 4h or 2d")
+    until.add_argument("--end", action="store_true", help="end the silence now")
+    set_handler(
+        parser,
+        silence,
+        report=lambda options: (
+            "Ended the silence of {name}." if options.end else "Silenced {name} for {time}."
+        ),
+    )
 
 
 def show(options: argparse.Namespace) -> int:
-    """Print settings, silences, and what was told."""
-    chosen, seen = settings.load().shown(), memory.recall(memory.store().texts())
-    active = {name: end for name, end in seen.silences.items() if end > time.time()}
-    seen = seen.model_copy(update={"silences": active})
+    """Print the settings and active silences; with --json also the alerts that were sent."""
+    current, state = settings.load().shown(), memory.recall(memory.store().texts())
+    active = {name: end for name, end in state.silences.items() if end > time.time()}
+    state = state.model_copy(update={"silences": active})
     if options.json:
-        print(json.dumps({"settings": chosen, **seen.model_dump(mode="json")}, indent=2))
+        print(json.dumps({"settings": current, **state.model_dump(mode="json")}, indent=2))
         return 0
-    for name, value in chosen.items():
+    for name, value in current.items():
         words = " ".join(value) if isinstance(value, list) else value
         print(f"{name.replace('_', '-'):22} {words or '-'}")
-    for name, end in seen.silences.items():
+    for name, end in state.silences.items():
         print(f"silenced until {datetime.fromtimestamp(end):%Y-%m-%d %H:%M}: {name}")
     return 0
 
 
 def change(options: argparse.Namespace) -> int:
     """Change a setting. Raises SlipwayError."""
-    name, place = options.key.replace("-", "_"), memory.writable_store()
+    name, store = options.key.replace("-", "_"), memory.writable_store()
     value = _value(options, name)
 
     def edit(before: Settings) -> Settings:
         return changed_settings(before, name, value)
 
     with locked(LOCK):
-        if isinstance(place, Files):
+        if isinstance(store, Files):
             changed = edit(settings.load())
         else:
-            changed = settings.update_cluster(place, edit, settings.cluster_key())
+            changed = settings.update_cluster(store, edit, settings.cluster_key())
         settings.save(changed)
         _configure_mailer(changed)
     return 0
 
 
-def _configure_mailer(chosen: Settings) -> None:
-    """The setting is stored, and slipway-watch tries this again: a failure is only a warning."""
+def _configure_mailer(current: Settings) -> None:
+    """Configure dma. A failure is only a warning, because slipway-watch retries."""
     try:
-        configure_mailer(chosen)
+        configure_mailer(current)
     except (SlipwayError, OSError) as error:
         print(f"slipway: dma is not configured yet: {obstacle_of(error).what}", file=sys.stderr)
 
 
 def changed_settings(before: Settings, name: str, value: object) -> Settings:
-    """The settings with another value. Raises SlipwayError."""
+    """Return validated settings with one value replaced. Raises SlipwayError."""
     try:
         return Settings.model_validate(before.model_dump() | {name: value})
     except ValidationError as error:
-        wrong = "; ".join(each["msg"] for each in error.errors(include_input=False))
-        raise SlipwayError(f"this cannot be {name.replace('_', '-')}: {wrong}") from None
+        reasons = "; ".join(each["msg"] for each in error.errors(include_input=False))
+        raise SlipwayError(f"invalid value for {name.replace('_', '-')}: {reasons}") from None
 
 
 def _value(options: argparse.Namespace, name: str) -> object:
@@ -128,8 +157,8 @@ def _value(options: argparse.Namespace, name: str) -> object:
         return " ".join(words) or Settings.model_fields[name].default
     if words:
         raise SlipwayError(
-            f"{options.key} is a secret, and every user sees arguments",
-            hint=f"slipway alerts set {options.key}, which asks for it",
+            f"{options.key} is a secret, and every local user can see command-line arguments",
+            hint=f"To be prompted for it, run: slipway alerts set {options.key}",
         )
     if sys.stdin.isatty():
         return getpass.getpass(f"{options.key} (empty: none): ").strip()
@@ -138,15 +167,15 @@ def _value(options: argparse.Namespace, name: str) -> object:
 
 def test(_options: argparse.Namespace) -> int:
     """Send a message now and print each server's reply. Returns 1 when a channel fails."""
-    name, chosen = own_name(), settings.load()
-    channels = ways(chosen)
+    name, current = own_name(), settings.load()
+    channels = ways(current)
     if not channels:
         raise SlipwayError(
             "no alert channel is configured", hint="Run: slipway alerts set mail ADDRESS"
         )
-    if chosen.mail and not chosen.smarthost:
-        channels["mail"] = partial(spool.send_and_wait, settings=chosen)
-    text = f"{name} can tell you when something is wrong.\n"
+    if current.mail and not current.smarthost:
+        channels["mail"] = partial(spool.send_and_wait, settings=current)
+    text = f"This is a test notification from {name}.\n"
     letter = Letter(title=f"{name}: a test", text=text, level="info", time=time.time())
     failed = False
     for channel, send in channels.items():

@@ -1,4 +1,4 @@
-"""`slipway backup run|list|restore|schedule`."""
+"""`slipway backup`: backups of guests and settings, their schedules, and restores."""
 
 from __future__ import annotations
 
@@ -8,6 +8,9 @@ from datetime import timedelta
 from pathlib import Path
 
 from agent.cluster import local
+from agent.commands.parsers import Subcommands, add_command_group, add_json_option
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.core.commands import add_explain, execute
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import obstacle_of
@@ -18,76 +21,163 @@ from agent.guests.backup.schedule import Schedule
 from agent.overview import server
 
 KEEP = 7
-PLACE = "a folder, or the name of a storage"
+PLACE = "backup target: a directory, or the name of a storage"
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `backup` to the command line."""
-    backup = commands.add_parser("backup", help="backups of guests")
-    actions = backup.add_subparsers(required=True, metavar="ACTION")
-    run = actions.add_parser("run", help="back guests up now, while they run")
-    run.add_argument("guests", metavar="GUEST", nargs="*")
-    run.add_argument("--all", action="store_true", help="every guest of the node")
-    run.add_argument(
+    actions = add_command_group(
+        commands,
+        "backup",
+        "back up and restore guests",
+        "Back up guests and cluster settings, schedule backups, and restore them.",
+        "slipway backup run --all --to nas",
+    )
+    _add_run(actions)
+    _add_schedule(actions)
+    _add_restore(actions)
+    _add_disaster_recovery(actions)
+    parser = add_command(
+        actions,
+        "list",
+        "list the backups in a backup target",
+        "List the complete backups in a backup target, with their kind, time and guest.",
+        "slipway backup list --from nas",
+    )
+    _add_source(parser)
+    set_handler(parser, run_list)
+
+    parser = add_command(
+        actions,
+        "status",
+        "show the age of each guest's newest backup",
+        "Show the age of the newest backup of each guest of this node, its schedules, and whether "
+        "a backup is late or has failed.",
+        "slipway backup status",
+    )
+    add_json_option(parser)
+    set_handler(parser, run_status)
+
+
+def _add_run(actions: Subcommands) -> None:
+    parser = add_command(
+        actions,
+        "run",
+        "back up guests now",
+        "Back up guests while they run, then delete their oldest backups beyond the retention "
+        "count (--keep). The exit status is 1 if any backup fails.",
+        "slipway backup run web db --to nas --keep 14",
+        "slipway backup run --all --to /mnt/backups",
+    )
+    parser.add_argument("guests", metavar="GUEST", nargs="*", help="guests to back up")
+    parser.add_argument("--all", action="store_true", help="back up every guest of this node")
+    parser.add_argument(
         "--cluster",
         action="store_true",
-        help="settings of node and cluster too; with a key --all means them, too",
+        help="also back up the node's and the cluster's settings; --all implies this after "
+        "`slipway backup key`",
     )
-    run.add_argument(
-        "--here", action="store_true", help="leave out guests that belong to other members"
+    parser.add_argument(
+        "--here", action="store_true", help="skip guests that belong to other nodes"
     )
-    _add_target(run)
-    run.set_defaults(function=run_run)
-    key = actions.add_parser(
+    _add_target(parser)
+    set_handler(parser, run_run, report="Finished the backup to {place}.")
+
+
+def _add_schedule(actions: Subcommands) -> None:
+    parser = add_command(
+        actions,
+        "schedule",
+        "create, change or remove a backup schedule",
+        "Back up guests periodically. An existing schedule of the same name is replaced. Removing "
+        "a schedule keeps its backups.",
+        "slipway backup schedule nightly --on 03:00 --to nas --keep 14",
+        "slipway backup schedule nightly --remove",
+    )
+    parser.add_argument("name", metavar="NAME", help="name of the schedule")
+    parser.add_argument(
+        "guests", metavar="GUEST", nargs="*", help="guests to back up; default: all"
+    )
+    parser.add_argument(
+        "--on", metavar="TIME", help='systemd calendar event, such as daily or "Sat 03:00"'
+    )
+    parser.add_argument("--remove", action="store_true", help="remove the schedule")
+    _add_target(parser, required=False)
+    set_handler(
+        parser,
+        run_schedule,
+        report=lambda options: ("Removed" if options.remove else "Saved")
+        + " backup schedule {name}.",
+    )
+
+
+def _add_restore(actions: Subcommands) -> None:
+    parser = add_command(
+        actions,
+        "restore",
+        "restore a guest from a backup",
+        "Restore a guest from a backup onto this node. The guest is not started.",
+        "slipway backup restore web --from nas",
+        "slipway backup restore web --from nas --as web-copy",
+    )
+    parser.add_argument("guest", metavar="GUEST", help="name of the guest in the backup")
+    _add_source(parser)
+    parser.add_argument(
+        "--time", help="time of the backup, as `list` shows it; default: the newest"
+    )
+    parser.add_argument("--as", dest="name", metavar="NAME", help="name of the restored guest")
+    parser.add_argument(
+        "--storage", metavar="POOL", help="storage for its disks; default: the node's own"
+    )
+    add_explain(parser)
+    set_handler(
+        parser,
+        run_restore,
+        report=lambda options: "Restored guest {guest}" + (" as {name}." if options.name else "."),
+    )
+
+
+def _add_disaster_recovery(actions: Subcommands) -> None:
+    parser = add_command(
+        actions,
         "key",
-        help="say for whom settings are encrypted",
-        description="Settings hold secrets. They are encrypted for the owner of this certificate, "
-        "whose key no node has.",
+        "set the certificate that encrypts backups of settings",
+        "Set the certificate that encrypts backups of the node's and the cluster's settings, "
+        "which contain secrets. Keep its private key outside the cluster.",
+        "slipway backup key backup.crt",
     )
-    key.add_argument("certificate", type=Path, metavar="CERTIFICATE", help="a file with PEM")
-    key.set_defaults(function=run_key)
-    recover = actions.add_parser(
+    parser.add_argument(
+        "certificate", type=Path, metavar="CERTIFICATE", help="certificate file in PEM format"
+    )
+    set_handler(parser, run_key, report="Backups of settings are now encrypted for {certificate}.")
+
+    parser = add_command(
+        actions,
         "recover",
-        help="say what brings a lost cluster back",
-        description="Print the commands that bring guests, storages, groups, replication and "
-        "schedules back on new nodes. Nothing is run.",
+        "print the commands for disaster recovery",
+        "Print the commands that restore the guests, storages, HA groups, replication jobs and "
+        "schedules of a lost cluster on new nodes. Nothing is run.",
+        "slipway backup recover settings --from nas",
     )
-    recover.add_argument("folder", type=Path, metavar="FOLDER", help="with the decrypted settings")
-    recover.add_argument("--from", dest="place", metavar="PLACE", required=True, help=PLACE)
-    recover.set_defaults(function=run_recover)
-    listing = actions.add_parser("list", help="the backups in a place")
-    listing.add_argument("--from", dest="place", metavar="PLACE", required=True, help=PLACE)
-    listing.set_defaults(function=run_list)
-    state = actions.add_parser("status", help="how old the newest backup of each guest is")
-    state.add_argument("--json", action="store_true", help="print an object")
-    state.set_defaults(function=run_status)
-    restore = actions.add_parser("restore", help="bring a guest back")
-    restore.add_argument("guest", metavar="GUEST")
-    restore.add_argument("--from", dest="place", metavar="PLACE", required=True, help=PLACE)
-    restore.add_argument("--time", help="of the backup, as `list` shows it; default: the newest")
-    restore.add_argument("--as", dest="name", metavar="NAME", help="name of the restored guest")
-    restore.add_argument(
-        "--storage", metavar="POOL", help="for its disks; default: where the node has its guests"
+    parser.add_argument(
+        "folder", type=Path, metavar="FOLDER", help="directory with the decrypted settings"
     )
-    add_explain(restore)
-    restore.set_defaults(function=run_restore)
-    timed = actions.add_parser("schedule", help="back guests up again and again")
-    timed.add_argument("name", metavar="NAME", help="name of the schedule")
-    timed.add_argument("guests", metavar="GUEST", nargs="*", help="default: every guest")
-    timed.add_argument("--on", metavar="TIME", help='systemd.time(7): "daily", "Sat 03:00"')
-    timed.add_argument("--remove", action="store_true", help="end the schedule")
-    _add_target(timed, required=False)
-    timed.set_defaults(function=run_schedule)
+    _add_source(parser)
+    set_handler(parser, run_recover)
+
+
+def _add_source(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--from", dest="place", metavar="TARGET", required=True, help=PLACE)
 
 
 def _add_target(parser: argparse.ArgumentParser, *, required: bool = True) -> None:
-    parser.add_argument("--to", dest="place", metavar="PLACE", required=required, help=PLACE)
+    parser.add_argument("--to", dest="place", metavar="TARGET", required=required, help=PLACE)
     parser.add_argument(
         "--keep",
         type=_positive,
         default=KEEP,
         metavar="N",
-        help=f"backups of each guest that stay, {KEEP} by default",
+        help=f"retention: number of backups to keep per guest; default: {KEEP}",
     )
     add_explain(parser)
 
@@ -100,7 +190,7 @@ def _positive(text: str) -> int:
 
 
 def run_run(options: argparse.Namespace) -> int:
-    """Back up; the exit status is 1 when any guest's backup failed."""
+    """Back up guests. Raises SlipwayError if any guest's backup failed."""
     if bool(options.guests) is options.all and (options.guests or not options.cluster):
         raise SlipwayError("name the guests, or give --all")
     settings = options.cluster or (options.all and recovery.CERTIFICATE.exists())
@@ -113,9 +203,9 @@ def run_run(options: argparse.Namespace) -> int:
         place = work.place_of(options.place)
         failed = work.run_backups(names, place, options.keep, show=options.explain)
     except (SlipwayError, OSError) as error:
-        _note(options, names, dict.fromkeys(names, obstacle_of(error).what))
+        _record_result(options, names, dict.fromkeys(names, obstacle_of(error).what))
         raise
-    _note(options, names, dict(line.split(": ", 1) for line in failed))
+    _record_result(options, names, dict(line.split(": ", 1) for line in failed))
     if settings and not options.explain:
         recovery.save(place, options.keep)
     if failed:
@@ -123,21 +213,23 @@ def run_run(options: argparse.Namespace) -> int:
     return 0
 
 
-def _note(options: argparse.Namespace, tried: Sequence[str], failed: Mapping[str, str]) -> None:
-    """Have the list of problems know how it has ended, where a schedule has its backups."""
+def _record_result(
+    options: argparse.Namespace, tried: Sequence[str], failed: Mapping[str, str]
+) -> None:
+    """Record the result for `slipway problems`, if a schedule uses this backup target."""
     if not options.explain and options.place in {x.place for x in schedule.of_node().values()}:
         failures.note(options.place, tried, failed)
         server.forget("backups")
 
 
 def run_key(options: argparse.Namespace) -> int:
-    """Take the certificate over."""
+    """Store the certificate that encrypts backups of settings."""
     recovery.trust(options.certificate.read_text())
     return 0
 
 
 def run_recover(options: argparse.Namespace) -> int:
-    """Print commands."""
+    """Print the commands for disaster recovery."""
     print("\n".join(recovery.commands(options.folder, options.place)))
     return 0
 
@@ -150,12 +242,12 @@ def run_list(options: argparse.Namespace) -> int:
 
 
 def run_status(options: argparse.Namespace) -> int:
-    """Show the guests of this node."""
-    found = status.read()
+    """Print the backup status of each guest of this node."""
+    result = status.read()
     if options.json:
-        print(found.model_dump_json(indent=2))
+        print(result.model_dump_json(indent=2))
         return 0
-    for row in found.guests:
+    for row in result.guests:
         age = "no backup" if row.age is None else str(timedelta(seconds=row.age))
         words = f"{row.kind:10} {row.guest:24} {age:20} {' '.join(row.schedules) or 'no schedule'}"
         notes = ("late" if row.late else "", row.failure or row.error)
@@ -172,7 +264,7 @@ def run_restore(options: argparse.Namespace) -> int:
 
 
 def run_schedule(options: argparse.Namespace) -> int:
-    """Begin, change or end a schedule."""
+    """Create, change or remove a schedule."""
     if options.remove:
         # An invalid record has no units.
         only_record = not schedule.has_units(options.name) and schedule.is_shared(options.name)
@@ -182,10 +274,10 @@ def run_schedule(options: argparse.Namespace) -> int:
             raise SlipwayError("a schedule needs --on and --to")
         schedule.check_calendar(options.on)
         work.place_of(options.place)
-        made = Schedule(options.keep, options.place, tuple(options.guests), options.on)
-        commands = schedule.units(options.name, made, shared=local.configured())
+        new_schedule = Schedule(options.keep, options.place, tuple(options.guests), options.on)
+        commands = schedule.units(options.name, new_schedule, shared=local.configured())
         if local.configured():
-            schedule.tell(options.name, made, show=options.explain)
+            schedule.tell(options.name, new_schedule, show=options.explain)
     execute(commands, explain=options.explain, undo=True)
     if options.remove:
         schedule.forget(options.name, show=options.explain)

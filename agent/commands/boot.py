@@ -1,10 +1,13 @@
-"""`slipway boot status|sync`."""
+"""`slipway boot`: check and update the boot files on the system disks."""
 
 from __future__ import annotations
 
 import argparse
 from pathlib import Path
 
+from agent.commands.parsers import Subcommands, add_command_group
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.core.errors import SlipwayError
 from agent.node import config
 from agent.node.boot.esp import (
@@ -21,32 +24,51 @@ from agent.node.boot.layout import esp_files
 ROOT = Path("/")
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `boot` to the command line."""
-    boot = commands.add_parser("boot", help="kernel and boot loader on the disks")
-    actions = boot.add_subparsers(required=True, metavar="ACTION")
-    status = actions.add_parser("status", help="which disks the node can start from")
-    status.set_defaults(function=show_status)
-    sync = actions.add_parser("sync", help="bring every disk up to date")
-    sync.set_defaults(function=sync_all)
+    actions = add_command_group(
+        commands,
+        "boot",
+        "check and update the boot files on the system disks",
+        "Check and update the kernel and boot loader on each system disk.",
+        "slipway boot status",
+    )
+    parser = add_command(
+        actions,
+        "status",
+        "show which disks the node can boot from",
+        "Show whether the boot files on each system disk are current. The exit status is 1 if a "
+        "disk is missing or outdated.",
+        "slipway boot status",
+    )
+    set_handler(parser, show_status)
+    parser = add_command(
+        actions,
+        "sync",
+        "update the boot files on every disk",
+        "Copy the current kernels and boot loader to the EFI system partition of every system "
+        "disk. Kernel updates run this automatically.",
+        "slipway boot sync",
+    )
+    set_handler(parser, sync_all)
 
 
 def show_status(_: argparse.Namespace) -> int:
-    """Print one line a disk. Exit status 1 when one is missing or behind."""
+    """Print one line per disk. Return 1 if a disk is missing or outdated."""
     node = config.load()
     kernels = _kernels(node)
-    good = True
+    all_current = True
     for uuid in node.boot.esps:
         esp = find_esp(uuid)
-        words = "missing" if esp is None else _state(esp, kernels, node.boot.kernel_parameters)
-        good = good and words == "up to date"
-        print(f"{esp.disk if esp else '-':<14} {uuid:<10} {words}")
+        state = "missing" if esp is None else _state(esp, kernels, node.boot.kernel_parameters)
+        all_current = all_current and state == "up to date"
+        print(f"{esp.disk if esp else '-':<14} {uuid:<10} {state}")
     print("kernels: " + ", ".join(kernels))
-    return 0 if good else 1
+    return 0 if all_current else 1
 
 
 def _kernels(node: config.NodeConfig) -> list[str]:
-    """The kernels for the boot menu; one that is left out is named."""
+    """Return the kernels for the boot menu, and report those that are omitted."""
     kernels = startable_kernels(ROOT, node.boot.kernel_parameters)
     for version in sorted(set(installed_kernels(ROOT)).difference(kernels)):
         print(f"slipway boot: Linux {version} is left out: its initrd has no ZFS")
@@ -63,9 +85,9 @@ def _state(esp: Esp, kernels: list[str], parameters: tuple[str, ...]) -> str:
 
 
 def sync_all(_: argparse.Namespace) -> int:
-    """Bring every ESP up to date; one that is missing is named and does not stop the others.
+    """Update every EFI system partition; a missing one is reported and skipped.
 
-    Raises SlipwayError when no ESP is there at all.
+    Raises SlipwayError if all of them are missing.
     """
     node = config.load()
     kernels = _kernels(node)
@@ -82,6 +104,6 @@ def sync_all(_: argparse.Namespace) -> int:
         raise SlipwayError(
             "none of the node's EFI system partitions was found",
             where=str(config.PATH),
-            hint="lsblk -o NAME,PARTTYPENAME,UUID shows which there are",
+            hint="List the partitions with: lsblk -o NAME,PARTTYPENAME,UUID",
         )
     return 0

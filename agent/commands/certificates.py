@@ -1,4 +1,4 @@
-"""`slipway certificates refresh`: certificate, revocation list and keys; a timer runs it."""
+"""`slipway certificates refresh`: renew the certificate, revocation list and keys."""
 
 from __future__ import annotations
 
@@ -10,23 +10,34 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.refresh import refresh
 from agent.cluster.trust.folder import Folder
+from agent.commands.parsers import INTERNAL, Subcommands, add_command_group
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.node.systemd import Systemd
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `certificates` to the command line."""
-    parser = commands.add_parser("certificates", description="Certificate and keys of a member.")
-    actions = parser.add_subparsers(required=True, metavar="ACTION")
-    actions.add_parser(
+    actions = add_command_group(
+        commands,
+        "certificates",
+        INTERNAL,
+        "Maintain this node's certificate and keys.",
+        "slipway certificates refresh",
+    )
+    parser = add_command(
+        actions,
         "refresh",
-        help="renew and take up what is due; a timer runs it",
-        description="Renew the node's certificate when a third of its life is left, take up the "
-        "list of revoked certificates, and renew keys after a member was removed.",
-    ).set_defaults(function=run_refresh)
+        "renew the certificate and keys that are due",
+        "Renew the node's certificate when a third of its lifetime remains, install the "
+        "certificate revocation list, and rotate keys after a node was removed. A timer runs this.",
+        "slipway certificates refresh",
+    )
+    set_handler(parser, run_refresh)
 
 
 def run_refresh(_options: argparse.Namespace) -> int:
-    """Do what is needed."""
+    """Renew the certificate and keys that are due."""
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
     refresh(Folder(), Cib(), Pcsd(), Systemd())
     return 0

@@ -1,4 +1,4 @@
-"""`slipway cluster`: how the cluster is, who belongs to it."""
+"""`slipway cluster`: the cluster's status, membership, addresses and quorum device."""
 
 from __future__ import annotations
 
@@ -18,6 +18,9 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.trust import renewal
 from agent.cluster.trust.folder import Folder
 from agent.cluster.trust.records import Records
+from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.core.commands import add_explain, execute
 from agent.core.errors import SlipwayError
 from agent.guests import leave as guests
@@ -27,157 +30,248 @@ from agent.guests.migration import processor
 from agent.node import config
 from agent.node.systemd import Systemd
 
-# Exit status of `status`: the cluster may act, or it may not.
+# Exit statuses of `cluster status`.
 QUORATE, NOT_QUORATE = 0, 3
+_RESTART_NOTICE = (
+    "Corosync and Pacemaker are restarted on all nodes, so the command fails while Pacemaker runs "
+    "resources. Other guests keep running."
+)
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `cluster` to the command line."""
-    parser = commands.add_parser("cluster", help="the cluster that this node belongs to")
-    actions = parser.add_subparsers(required=True, metavar="ACTION")
-    shown = actions.add_parser(
+    actions = add_command_group(
+        commands,
+        "cluster",
+        "show and manage the cluster",
+        "Show the cluster's status, and manage its nodes, addresses and quorum device.",
+        "slipway cluster status",
+    )
+    parser = add_command(
+        actions,
         "status",
-        help="show members, quorum, fencing and HA",
-        description="Show members, quorum, how many nodes may fail now, fencing, and why HA is "
-        "off if it is. Exit status: 0 with quorum, 3 without.",
+        "show nodes, quorum, fencing and HA",
+        "Show the nodes, quorum, how many nodes may fail now, fencing, and why HA is off if it "
+        "is. Exit status: 0 with quorum, 3 without.",
+        "slipway cluster status",
     )
-    shown.add_argument("--json", action="store_true", help="print the status object")
-    shown.set_defaults(function=show)
-    removing = actions.add_parser(
-        "remove",
-        help="remove a member",
-        description="Remove a member, online or dead, revoke its certificate and renew the keys "
-        "that it knew. Needs quorum.",
-    )
-    removing.add_argument("node", metavar="NODE", help="name of the member")
-    removing.add_argument(
-        "--off", action="store_true", help="you have seen that it is off, so nobody has to fence it"
-    )
-    removing.set_defaults(function=remove_member)
-    creating = actions.add_parser(
-        "create",
-        help="begin a cluster with this node",
-        description="Make this node, which belongs to no cluster, the first member of one. Its "
-        "guests go on. Others join with a token: slipway token create.",
-    )
-    creating.add_argument("name", metavar="NAME", help="of the cluster")
-    creating.add_argument("--ha", action="store_true", help="with fencing from the start")
-    creating.set_defaults(function=create_cluster)
-    going = actions.add_parser(
-        "leave",
-        help="have this node leave its cluster, and live on alone",
-        description="Have this node leave its cluster. Its guests stay and go on; those under HA "
-        "are handed back to it first. Refused where the others would lose quorum or a replica. "
-        "After an interruption the same command goes on.",
-    )
-    going.add_argument("--dry-run", action="store_true", help="only show what would happen")
-    going.set_defaults(function=leave_cluster)
-    actions.add_parser(
+    add_json_option(parser)
+    set_handler(parser, show)
+
+    _add_membership(actions)
+    parser = add_command(
+        actions,
         "renew-authority",
-        help="have a new authority for certificates",
-        description="Make a new authority, whose key this member has. Every member takes a new "
-        "certificate within minutes, and those of the earlier authority open nothing. For a "
-        "cluster in which no member signs any more, and after one that did was taken over. Tokens "
-        "for joining end.",
-    ).set_defaults(function=renew_authority)
-    actions.add_parser(
+        "replace the cluster's certificate authority (CA)",
+        "Create a new CA whose private key is on this node. Every node gets a new certificate "
+        "within minutes; old certificates and join tokens are then no longer trusted. Use this if "
+        "no node has the CA's key any more, or if a node that had it was compromised.",
+        "slipway cluster renew-authority",
+    )
+    set_handler(parser, renew_authority)
+
+    parser = add_command(
+        actions,
         "processor",
-        help="show the processor that all members have",
-        description="Show the best processor that all members which are online have, as the option "
-        "for virt-install: a machine with it can move to any of them while it runs.",
-    ).set_defaults(function=show_processor)
+        "show the CPU model that all nodes support",
+        "Show the best CPU model that all online nodes support, as an option for virt-install. A "
+        "VM with this model can be live-migrated to any of them.",
+        "slipway cluster processor",
+    )
+    set_handler(parser, show_processor)
+
     _add_address(actions)
     _add_links(actions)
     _add_qdevice(actions)
-    actions.add_parser(
+    parser = add_command(
+        actions,
         "refresh",
-        description="Bring /etc/hosts and the firewall to the members that there are now.",
-    ).set_defaults(function=refresh)
-    actions.add_parser(
+        INTERNAL,
+        "Update /etc/hosts and the firewall for the current nodes.",
+        "slipway cluster refresh",
+    )
+    set_handler(parser, refresh)
+    parser = add_command(
+        actions,
         "share-time",
-        description="Verify this node's clock, then serve it to the other members. "
-        "slipway-clock.service runs this command.",
-    ).set_defaults(function=share_time)
+        INTERNAL,
+        "Verify this node's clock, then serve it to the other nodes. slipway-clock.service runs "
+        "this command.",
+        "slipway cluster share-time",
+    )
+    set_handler(parser, share_time)
 
 
-def _add_address(actions: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    parser = actions.add_parser("address", help="an address that one of the members always has")
-    verbs = parser.add_subparsers(required=True, metavar="VERB")
-    shown = verbs.add_parser("show", help="show it, and which member has it")
-    shown.add_argument("--json", action="store_true", help="print an object")
-    shown.set_defaults(function=show_address)
-    setting = verbs.add_parser(
+def _add_membership(actions: Subcommands) -> None:
+    parser = add_command(
+        actions,
+        "create",
+        "create a cluster with this node",
+        "Make this standalone node the first node of a new cluster. Its guests keep running. "
+        "Other nodes join with a token from `slipway token create`.",
+        "slipway cluster create lab --ha",
+    )
+    parser.add_argument("name", metavar="NAME", help="name of the cluster")
+    parser.add_argument("--ha", action="store_true", help="enable fencing, which failover needs")
+    set_handler(parser, create_cluster, report="Created cluster {name}.")
+
+    parser = add_command(
+        actions,
+        "remove",
+        "remove another node from the cluster",
+        "Remove a node, online or offline, revoke its certificate, and rotate the keys that it "
+        "had. The cluster must have quorum.",
+        "slipway cluster remove node3",
+    )
+    parser.add_argument("node", metavar="NODE", help="name of the node")
+    parser.add_argument(
+        "--off",
+        action="store_true",
+        help="confirm that the node is powered off, so it need not be fenced",
+    )
+    set_handler(
+        parser,
+        remove_member,
+        question="Remove {node} from the cluster and revoke its certificate?",
+        report="Removed {node} from the cluster.",
+    )
+
+    parser = add_command(
+        actions,
+        "leave",
+        "leave the cluster and become a standalone node",
+        "Remove this node from its cluster. It keeps its guests, and they keep running; "
+        "HA-managed guests are removed from HA first. The command fails if the cluster would lose "
+        "quorum or a guest would lose its only replica. After an interruption, run it again.",
+        "slipway cluster leave --dry-run",
+    )
+    parser.add_argument(
+        "--dry-run", "--explain", action="store_true", help="only show what would happen"
+    )
+    set_handler(
+        parser,
+        leave_cluster,
+        question="Leave the cluster and delete this node's cluster configuration?",
+    )
+
+
+def _add_address(actions: Subcommands) -> None:
+    verbs = add_command_group(
+        actions,
+        "address",
+        "manage the cluster's virtual IP address",
+        "Manage the virtual IP address, which fails over between the nodes.",
+        "slipway cluster address show",
+    )
+    parser = add_command(
+        verbs,
+        "show",
+        "show the virtual IP address",
+        "Show the virtual IP address and the node that has it now.",
+        "slipway cluster address show",
+    )
+    add_json_option(parser)
+    set_handler(parser, show_address)
+
+    parser = add_command(
+        verbs,
         "set",
-        help="give the cluster an address, or another one",
-        description="Have Pacemaker give an address to one of the members, and to another when "
-        "that one dies. Needs fencing.",
+        "set or change the virtual IP address",
+        "Set the virtual IP address. Pacemaker assigns it to one node, and moves it to another if "
+        "that node fails. Fencing must be enabled.",
+        "slipway cluster address set 192.0.2.9/24",
     )
-    setting.add_argument("address", metavar="ADDRESS/PREFIX", help="such as 192.0.2.9/24")
-    removing = verbs.add_parser("remove", help="take it away")
-    for verb, function in ((setting, set_address), (removing, remove_address)):
-        add_explain(verb)
-        verb.set_defaults(function=function)
+    parser.add_argument("address", metavar="ADDRESS/PREFIX", help="such as 192.0.2.9/24")
+    add_explain(parser)
+    set_handler(parser, set_address, report="Set the virtual IP address to {address}.")
+
+    parser = add_command(
+        verbs,
+        "remove",
+        "remove the virtual IP address",
+        "Remove the virtual IP address. The nodes keep their own addresses.",
+        "slipway cluster address remove",
+    )
+    add_explain(parser)
+    set_handler(parser, remove_address, report="Removed the virtual IP address.")
 
 
-def _add_links(actions: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    parser = actions.add_parser("links", help="the members' addresses on the cluster's links")
-    verbs = parser.add_subparsers(required=True, metavar="VERB")
-    setting = verbs.add_parser(
+def _add_links(actions: Subcommands) -> None:
+    example = "slipway cluster links set node2 192.0.2.22 198.51.100.22"
+    verbs = add_command_group(
+        actions,
+        "links",
+        "change a node's Corosync addresses",
+        "Manage the nodes' IP addresses on the Corosync links.",
+        example,
+    )
+    parser = add_command(
+        verbs,
         "set",
-        help="give a member other addresses",
-        description="Have the cluster reach a member at other addresses. Give the node the new "
-        "ones first, beside the earlier ones, which can go afterwards. Corosync and Pacemaker are "
-        "restarted on all members; guests outside of Pacemaker keep running. Refused while "
-        "resources run under Pacemaker.",
+        "change a node's Corosync addresses",
+        "Change the IP addresses at which the cluster reaches a node. Add the new addresses to "
+        "the node first, and remove the old ones afterwards. " + _RESTART_NOTICE,
+        example,
     )
-    setting.add_argument("node", metavar="NODE", help="name of the member")
-    setting.add_argument(
-        "addresses", metavar="ADDRESS", nargs="+", help="on each link, in their order"
+    parser.add_argument("node", metavar="NODE", help="name of the node")
+    parser.add_argument(
+        "addresses", metavar="ADDRESS", nargs="+", help="one IP address per link, in link order"
     )
-    add_explain(setting)
-    setting.set_defaults(function=set_links)
+    add_explain(parser)
+    set_handler(parser, set_links, report="Changed the Corosync addresses of {node}.")
 
 
-def _add_qdevice(actions: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    parser = actions.add_parser("qdevice", help="a server that votes where members are split")
-    verbs = parser.add_subparsers(required=True, metavar="VERB")
-    adding = verbs.add_parser(
+def _add_qdevice(actions: Subcommands) -> None:
+    example = "slipway cluster qdevice add 192.0.2.5 < qdevice.pem"
+    verbs = add_command_group(
+        actions,
+        "qdevice",
+        "add or remove a quorum device",
+        "Manage the quorum device, an external server whose vote breaks a tie between the nodes.",
+        example,
+    )
+    parser = add_command(
+        verbs,
         "add",
-        help="give the cluster a quorum device",
-        description="Have corosync-qnetd on a machine that is no member vote. Its certificates for "
-        "this cluster, and their key, are read from standard input; docs/cluster.md says how the "
-        "server makes them. Corosync and Pacemaker are restarted on all members; guests outside of "
-        "Pacemaker keep running. Refused while resources run under Pacemaker.",
+        "add a quorum device",
+        "Use corosync-qnetd on a server outside the cluster as a quorum device. The certificates "
+        "for this cluster and their key are read from standard input; the manual in "
+        "/usr/share/doc/slipway explains how to create them. " + _RESTART_NOTICE,
+        example,
     )
-    adding.add_argument("host", metavar="HOST", help="address or name of the server")
-    adding.add_argument(
+    parser.add_argument("host", metavar="HOST", help="IP address or hostname of the server")
+    parser.add_argument(
         "--algorithm",
         choices=("ffsplit", "lms"),
         default="ffsplit",
-        help="ffsplit: one of two halves gets its vote; lms: a last single node too "
-        "(default: %(default)s)",
+        help="ffsplit votes for one of two equal halves; lms also for the last remaining node; "
+        "default: %(default)s",
     )
-    adding.set_defaults(function=add_qdevice)
-    verbs.add_parser(
+    set_handler(parser, add_qdevice, report="Added the quorum device {host}.")
+
+    parser = add_command(
+        verbs,
         "remove",
-        help="take it away",
-        description="Take the quorum device away. Corosync and Pacemaker are restarted as by add.",
-    ).set_defaults(function=remove_qdevice)
+        "remove the quorum device",
+        "Remove the quorum device. " + _RESTART_NOTICE,
+        "slipway cluster qdevice remove",
+    )
+    set_handler(parser, remove_qdevice, report="Removed the quorum device.")
 
 
 def create_cluster(options: argparse.Namespace) -> int:
-    """Create the cluster; an interrupted call goes on where it was."""
+    """Create the cluster, or resume an interrupted creation."""
     check_node_name(options.name)
     folder = Folder()
     if pending() or (joined() and local.configured()):
         raise SlipwayError("this node belongs to a cluster already", hint="slipway cluster status")
     if joined():
-        # It was removed from that one, whose certificates are of no use.
+        # The node was removed from its previous cluster, whose certificates are useless now.
         folder.set_aside()
         folder.forget_earlier()
     settings = config.load()
-    places = settings.cluster.links or (settings.management_interface,)
-    own = links.resolve(places, links.own_addresses(), settings.cluster.ipv4_links)
+    link_specs = settings.cluster.links or (settings.management_interface,)
+    own = links.resolve(link_specs, links.own_addresses(), settings.cluster.ipv4_links)
     if options.ha:
         fencing.prepare()
     new = NewCluster(options.name, settings.name, own, ha=options.ha)
@@ -186,37 +280,37 @@ def create_cluster(options: argparse.Namespace) -> int:
 
 
 def leave_cluster(options: argparse.Namespace) -> int:
-    """Leave, or go on where an earlier call was interrupted."""
+    """Leave the cluster, or resume an interrupted departure."""
     if local.configured():
         own, shared = own_name(), Cib()
         leave.check(own, status.read_cluster(own)[0], Records(shared.texts()))
-        seen = guests.read()
-        print(guests.text(seen), flush=True)
-        guests.check(seen)
+        departure = guests.read()
+        print(guests.text(departure), flush=True)
+        guests.check(departure)
         if options.dry_run:
             return 0
-        guests.part(seen, shared)
+        guests.part(departure, shared)
         leave.ask(own, shared)
     elif not joined():
         configuration.read_own()
     elif options.dry_run:
-        print("this node is no member any more; what it has of its cluster would be removed")
+        print("this node is no longer a member; its cluster configuration would be deleted")
         return 0
     guests.live_alone()
     leave.live_alone()
-    print("this node belongs to no cluster now")
+    print("this node is standalone now")
     return 0
 
 
 def renew_authority(_options: argparse.Namespace) -> int:
-    """Replace the cluster's authority."""
+    """Replace the cluster's CA."""
     own, shared = own_name(), Cib()
     state, _ = status.read_cluster(own)
     if not state.quorum.quorate:
-        raise SlipwayError("the cluster has no quorum here", hint="slipway cluster status")
+        raise SlipwayError("this node has no quorum", hint="slipway cluster status")
     with add_lock(shared, own):
         renewal.replace_authority(state.name, own, Folder(), shared)
-    print("the members take their new certificates within minutes")
+    print("the CA was replaced; the nodes get new certificates within minutes")
     return 0
 
 
@@ -242,18 +336,24 @@ def remove_qdevice(_options: argparse.Namespace) -> int:
 
 
 def show_address(options: argparse.Namespace) -> int:
-    """Print the address and who has it. Returns the exit status."""
-    found = address.read()
-    node = address.holder() if found else ""
+    """Print the virtual IP address and the node that has it."""
+    virtual_ip = address.read()
+    node = address.holder() if virtual_ip else ""
     if options.json:
-        print(json.dumps({"address": str(found) if found else None, "node": node or None}))
+        print(
+            json.dumps({"address": str(virtual_ip) if virtual_ip else None, "node": node or None})
+        )
     else:
-        print(f"{found}  {node or 'at no member now'}" if found else "no address of its own")
+        print(
+            f"{virtual_ip}  {node or 'not active on any node'}"
+            if virtual_ip
+            else "no virtual IP address is set"
+        )
     return 0
 
 
 def set_address(options: argparse.Namespace) -> int:
-    """Set the address. Raises SlipwayError with the reason when it cannot be."""
+    """Set the virtual IP address. Raises SlipwayError if it cannot be used."""
     wanted = address.parse(options.address)
     state, _ = status.read_cluster(own_name())
     address.check(wanted, state, links.own_addresses())
@@ -262,20 +362,23 @@ def set_address(options: argparse.Namespace) -> int:
 
 
 def remove_address(options: argparse.Namespace) -> int:
-    """Take the address away. Raises SlipwayError when there is none."""
+    """Remove the virtual IP address. Raises SlipwayError if there is none."""
     execute(address.plan_remove(address.read()), explain=options.explain)
     return 0
 
 
 def show_processor(_options: argparse.Namespace) -> int:
-    """Print it, and the machines that have another."""
+    """Print the common CPU model, and warn about VMs that use their host's model."""
     state, _ = status.read_cluster(own_name())
     online = [member.name for member in state.members if member.state == "online"]
     offers = processor.of_members(online)
     print(f"--cpu {processor.option(processor.common(offers))}")
     texts = {key: copy_of(key).read_text() for key in look.copies()}
     if names := processor.bound(texts):
-        print(f"their node's own, and unsafe to move: {', '.join(names)}", file=sys.stderr)
+        print(
+            f"VMs with their host's CPU model, unsafe to migrate: {', '.join(names)}",
+            file=sys.stderr,
+        )
     return 0
 
 
@@ -291,7 +394,7 @@ def show(options: argparse.Namespace) -> int:
 
 
 def remove_member(options: argparse.Namespace) -> int:
-    """Remove a member and show what is left."""
+    """Remove a node, and show the cluster."""
     own = own_name()
     state, _ = status.read_cluster(own)
     remove.remove(options.node, state, off=options.off)
@@ -299,13 +402,13 @@ def remove_member(options: argparse.Namespace) -> int:
 
 
 def _print(own: str) -> int:
-    """Show what a change has made of the cluster."""
+    """Print the cluster's status after a change."""
     print(status.text(status.read_cluster(own)[0], report.lines(report.read(own))))
     return 0
 
 
 def refresh(_options: argparse.Namespace) -> int:
-    """Take over changes of the members."""
+    """Apply changes of the membership to this node."""
     members.refresh()
     return 0
 

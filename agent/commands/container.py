@@ -5,9 +5,12 @@ from __future__ import annotations
 import argparse
 import json
 from collections.abc import Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
-from agent.core.commands import Command, execute, warn
+from agent.commands.parsers import Subcommands, add_command_group, add_json_option
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
+from agent.core.commands import Command, add_explain, execute, warn
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.parts import Kind
 from agent.guest_model.policy import Operation, judge
@@ -18,100 +21,190 @@ from agent.guests.templates.store import Store
 from agent.node import config
 from agent.node.guest_lock import lock_guest, lock_guests
 
-Actions: TypeAlias = "argparse._SubParsersAction[argparse.ArgumentParser]"
 
-
-def add_parser(commands: Actions) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `container` to the command line."""
-    container = commands.add_parser("container", help="containers")
-    actions = container.add_subparsers(required=True, metavar="ACTION")
+    actions = add_command_group(
+        commands,
+        "container",
+        "manage containers",
+        "Create and manage unprivileged LXC containers on this node.",
+        "slipway container create web --template debian/13/amd64",
+    )
     _add_create(actions)
     _add_clone(actions)
-    _add_list(actions)
-    _add_snapshot(actions)
-    for name, function, words in (
-        ("start", start, "start a container"),
-        ("stop", stop, "shut a container down"),
-        ("remove", remove, "remove a container, its disk and its snapshots"),
-        ("rollback", rollback, "make a stopped container's disk what it was"),
-    ):
-        parser = _add(actions, name, words)
-        parser.set_defaults(function=function)
-        if name == "rollback":
-            parser.add_argument("snapshot", metavar="SNAPSHOT")
-        if name == "stop":
-            parser.add_argument("--force", action="store_true", help="kill it at once")
-
-
-def _add(actions: Actions, name: str, words: str, description: str = "") -> argparse.ArgumentParser:
-    parser = actions.add_parser(name, help=words, description=description or None)
-    parser.add_argument("name", metavar="NAME")
-    parser.add_argument(
-        "--explain", action="store_true", help="print the commands instead of running them"
+    parser = add_command(
+        actions,
+        "list",
+        "list the containers of this node",
+        "List the containers of this node with their state, limits and IP addresses.",
+        "slipway container list",
     )
-    return parser
+    add_json_option(parser)
+    set_handler(parser, show)
+
+    parser = add_command(
+        actions,
+        "start",
+        "start a container",
+        "Start a container of this node. For an HA-managed container, use `slipway guest start`.",
+        "slipway container start web",
+    )
+    _add_common(parser)
+    set_handler(parser, start, report="Started container {name}.")
+
+    parser = add_command(
+        actions,
+        "stop",
+        "shut down a container",
+        "Shut down a container of this node. For an HA-managed container, use `slipway guest "
+        "stop`.",
+        "slipway container stop web",
+    )
+    _add_common(parser)
+    parser.add_argument("--force", action="store_true", help="kill its processes immediately")
+    set_handler(parser, stop, report="Stopped container {name}.")
+
+    parser = add_command(
+        actions,
+        "remove",
+        "delete a container, its disk and its snapshots",
+        "Delete a container with its disk and all of its snapshots. This cannot be undone. "
+        "Backups are kept.",
+        "slipway container remove web",
+    )
+    _add_common(parser)
+    set_handler(
+        parser,
+        remove,
+        question="Delete container {name} with its disk and all of its snapshots?",
+        report="Deleted container {name}.",
+    )
+    _add_snapshots(actions)
 
 
-def _add_create(actions: Actions) -> None:
-    parser = _add(
+def _add_common(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("name", metavar="NAME", help="name of the container")
+    add_explain(parser)
+
+
+def _add_create(actions: Subcommands) -> None:
+    parser = add_command(
         actions,
         "create",
-        "make a container from a template",
-        "Make an unprivileged container from a template of the node. When it fails, nothing is "
-        "left behind. Sizes are like 512M or 4G.",
+        "create a container from a template",
+        "Create an unprivileged container from a template on this node. If this fails, nothing is "
+        "left behind. Write sizes as 512M or 4G.",
+        "slipway container create web --template debian/13/amd64 --memory 1G",
     )
-    parser.add_argument("--template", required=True, metavar="TEMPLATE", help="debian/13/amd64")
-    parser.add_argument("--memory", default="512M", metavar="SIZE", help="limit (512M)")
-    parser.add_argument("--cores", default="1", metavar="NUMBER", help="limit, such as 0.5 (1)")
-    parser.add_argument("--disk", default="4G", metavar="SIZE", help="size of the disk (4G)")
-    parser.add_argument("--storage", metavar="POOL", help="an extra pool for the disk")
-    parser.add_argument("--start-at-boot", action="store_true", help="start it with the node")
+    _add_common(parser)
+    parser.add_argument(
+        "--template", required=True, metavar="TEMPLATE", help="such as debian/13/amd64"
+    )
+    parser.add_argument(
+        "--memory", default="512M", metavar="SIZE", help="RAM limit; default: %(default)s"
+    )
+    parser.add_argument(
+        "--cores",
+        default="1",
+        metavar="NUMBER",
+        help="CPU time quota, such as 0.5; default: %(default)s",
+    )
+    parser.add_argument(
+        "--disk", default="4G", metavar="SIZE", help="disk size; default: %(default)s"
+    )
+    parser.add_argument(
+        "--storage", metavar="POOL", help="data pool for the disk; default: the node's own"
+    )
+    parser.add_argument("--start-at-boot", action="store_true", help="start it when the node boots")
     _add_network(parser)
-    parser.set_defaults(function=create)
+    set_handler(parser, create, report="Created container {name}.")
 
 
 def _add_network(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--bridge", default="vmbr0", metavar="BRIDGE", help="(vmbr0)")
+    parser.add_argument(
+        "--bridge",
+        default="vmbr0",
+        metavar="BRIDGE",
+        help="bridge for its NIC; default: %(default)s",
+    )
     parser.add_argument(
         "--ip",
         action="append",
         default=[],
         metavar="ADDRESS",
-        help="fixed address with its prefix, one for each of IPv4 and IPv6 (dhcp)",
+        help="static IP address with prefix length, once each for IPv4 and IPv6; default: DHCP",
     )
-    parser.add_argument("--gateway", action="append", default=[], metavar="ADDRESS")
+    parser.add_argument(
+        "--gateway",
+        action="append",
+        default=[],
+        metavar="ADDRESS",
+        help="default gateway, once each for IPv4 and IPv6",
+    )
 
 
-def _add_clone(actions: Actions) -> None:
-    parser = _add(
+def _add_clone(actions: Subcommands) -> None:
+    parser = add_command(
         actions,
         "clone",
-        "make a container from another one",
-        "Make a container with the disk and limits of another one, and a network card of its own.",
+        "clone a container",
+        "Create a container with the disk contents and limits of another one, and its own NIC.",
+        "slipway container clone web web2",
     )
-    parser.add_argument("new", metavar="NEW")
+    _add_common(parser)
+    parser.add_argument("new", metavar="NEW", help="name of the clone")
     parser.add_argument(
-        "--linked", action="store_true", help="share what both have, instead of a copy"
+        "--linked", action="store_true", help="share unchanged data instead of copying it"
     )
     _add_network(parser)
-    parser.set_defaults(function=clone)
+    set_handler(parser, clone, report="Cloned container {name} to {new}.")
 
 
-def _add_list(actions: Actions) -> None:
-    parser = actions.add_parser("list", help="show the containers of the node")
-    parser.add_argument("--json", action="store_true", help="print them as JSON")
-    parser.set_defaults(function=show)
-
-
-def _add_snapshot(actions: Actions) -> None:
-    parser = _add(actions, "snapshot", "keep the disk of a container as it is, or list snapshots")
+def _add_snapshots(actions: Subcommands) -> None:
+    parser = add_command(
+        actions,
+        "snapshot",
+        "create, delete or list snapshots",
+        "Create or delete a snapshot of a container's disk. Without SNAPSHOT, list its snapshots.",
+        "slipway container snapshot web before-upgrade",
+        "slipway container snapshot web before-upgrade --remove",
+    )
+    _add_common(parser)
     parser.add_argument("snapshot", nargs="?", metavar="SNAPSHOT", help="name of the snapshot")
-    parser.add_argument("--remove", action="store_true", help="give the snapshot up")
-    parser.set_defaults(function=snapshot)
+    parser.add_argument("--remove", action="store_true", help="delete the snapshot")
+    set_handler(parser, snapshot, question=_snapshot_question, report=_snapshot_report)
+
+    parser = add_command(
+        actions,
+        "rollback",
+        "roll a container back to a snapshot",
+        "Roll the disk of a stopped container back to a snapshot. All changes since the snapshot "
+        "are lost.",
+        "slipway container rollback web before-upgrade",
+    )
+    _add_common(parser)
+    parser.add_argument("snapshot", metavar="SNAPSHOT", help="name of the snapshot")
+    set_handler(
+        parser,
+        rollback,
+        question="Delete all changes to container {name} since snapshot {snapshot}?",
+        report="Rolled container {name} back to snapshot {snapshot}.",
+    )
+
+
+def _snapshot_question(options: argparse.Namespace) -> str:
+    deletes = options.snapshot and options.remove
+    return "Delete snapshot {snapshot} of container {name}?" if deletes else ""
+
+
+def _snapshot_report(options: argparse.Namespace) -> str:
+    verb = "Deleted" if options.remove else "Created"
+    return verb + " snapshot {snapshot} of container {name}." if options.snapshot else ""
 
 
 def create(options: argparse.Namespace) -> int:
-    """Make a container. Returns the exit status."""
+    """Create a container from a template."""
     settings = config.load()
     container = Container(
         name=model.check_name(options.name),
@@ -129,11 +222,11 @@ def create(options: argparse.Namespace) -> int:
         look.check_new(container.name)
         template = Store().get(options.template)
         volumes = look.volumes(record.storage)
-        return _do(options, plan.create(container, record, volumes, template.path))
+        return _run_plan(options, plan.create(container, record, volumes, template.path))
 
 
 def clone(options: argparse.Namespace) -> int:
-    """Make a container from another one. Returns the exit status."""
+    """Clone a container, and warn about the parts that are not copied."""
     new = model.check_name(options.new)
     with lock_guests((options.name, new), "container clone", skip=options.explain):
         source = look.see(options.name)
@@ -148,57 +241,57 @@ def clone(options: argparse.Namespace) -> int:
             warn(f"{new}: left out of the clone: btrfs subvolume {path}")
         for part in (part for part in verdict.carried if part.kind is Kind.MOUNT):
             warn(f"{new}: not copied, but shared with {source.name}: {part}")
-        return _do(options, commands)
+        return _run_plan(options, commands)
 
 
 def start(options: argparse.Namespace) -> int:
-    """Start a container. Returns the exit status."""
+    """Start a container."""
     with lock_guest(options.name, "container start", skip=options.explain):
-        seen = look.see(options.name)
-        return _do(options, plan.start(seen, look.volumes(seen.record.storage)))
+        current = look.see(options.name)
+        return _run_plan(options, plan.start(current, look.volumes(current.record.storage)))
 
 
 def stop(options: argparse.Namespace) -> int:
-    """Shut a container down. Returns the exit status."""
+    """Shut down a container."""
     # A forced stop is for emergencies, so it does not wait for a backup.
     with lock_guest(options.name, "container stop", skip=options.explain or options.force):
         look.see(options.name)
-        return _do(options, (lxc.stop(options.name, force=options.force),))
+        return _run_plan(options, (lxc.stop(options.name, force=options.force),))
 
 
 def remove(options: argparse.Namespace) -> int:
-    """Remove a container. Returns the exit status."""
+    """Delete a container with its disk and snapshots."""
     with lock_guest(options.name, "container remove", skip=options.explain):
-        seen = look.see(options.name)
+        current = look.see(options.name)
         check_own("container", options.name)
-        return _do(options, plan.remove(seen, look.volumes(seen.record.storage)))
+        return _run_plan(options, plan.remove(current, look.volumes(current.record.storage)))
 
 
 def snapshot(options: argparse.Namespace) -> int:
-    """Take, remove or list snapshots. Returns the exit status."""
+    """Create, delete or list snapshots."""
     if options.snapshot is None:
         print("\n".join(look.see(options.name).snapshots) or "no snapshots")
         return 0
     with lock_guest(options.name, "container snapshot", skip=options.explain):
-        seen = look.see(options.name)
-        volumes = look.volumes(seen.record.storage)
+        current = look.see(options.name)
+        volumes = look.volumes(current.record.storage)
         if options.remove:
-            return _do(options, plan.remove_snapshot(seen, options.snapshot, volumes))
+            return _run_plan(options, plan.remove_snapshot(current, options.snapshot, volumes))
         label = model.check_snapshot(options.snapshot)
-        return _do(options, plan.snapshot(seen, label, volumes))
+        return _run_plan(options, plan.snapshot(current, label, volumes))
 
 
 def rollback(options: argparse.Namespace) -> int:
-    """Make a disk what it was. Returns the exit status."""
+    """Roll a container's disk back to a snapshot."""
     with lock_guest(options.name, "container rollback", skip=options.explain):
-        seen = look.see(options.name)
+        current = look.see(options.name)
         check_own("container", options.name)
-        volumes = look.volumes(seen.record.storage)
-        return _do(options, plan.rollback(seen, options.snapshot, volumes))
+        volumes = look.volumes(current.record.storage)
+        return _run_plan(options, plan.rollback(current, options.snapshot, volumes))
 
 
 def show(options: argparse.Namespace) -> int:
-    """Print the containers. Returns the exit status."""
+    """Print the containers of this node."""
     rows = [_row(name) for name in look.names()]
     if options.json:
         print(json.dumps(rows, indent=2))
@@ -214,19 +307,19 @@ def show(options: argparse.Namespace) -> int:
 
 
 def _row(name: str) -> dict[str, Any]:
-    seen = look.see(name)
-    settings = lxc.settings(lxc.values(seen.configuration))
-    running = seen.state == plan.RUNNING
+    current = look.see(name)
+    settings = lxc.settings(lxc.values(current.configuration))
+    running = current.state == plan.RUNNING
     return {
         "name": name,
-        "state": seen.state,
+        "state": current.state,
         "addresses": list(look.addresses(name)) if running else [],
         "memory_bytes": settings.memory_bytes,
         "cores": settings.cores,
-        "disk_bytes": seen.record.disk_bytes,
+        "disk_bytes": current.record.disk_bytes,
         "start_at_boot": settings.start_at_boot,
-        "snapshots": list(seen.snapshots),
-        "template": seen.record.template,
+        "snapshots": list(current.snapshots),
+        "template": current.record.template,
     }
 
 
@@ -242,6 +335,6 @@ def _network(options: argparse.Namespace) -> Network:
     )
 
 
-def _do(options: argparse.Namespace, commands: Sequence[Command]) -> int:
+def _run_plan(options: argparse.Namespace, commands: Sequence[Command]) -> int:
     execute(commands, explain=options.explain, undo=True)
     return 0

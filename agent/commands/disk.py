@@ -1,4 +1,4 @@
-"""`slipway disk replace`."""
+"""`slipway disk replace`: rebuild a mirror or RAID array onto a new disk."""
 
 from __future__ import annotations
 
@@ -6,6 +6,9 @@ import argparse
 import secrets
 from dataclasses import replace
 
+from agent.commands.parsers import Subcommands, add_command_group
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.core.errors import SlipwayError
 from agent.guests.definitions.needs import check_unneeded
 from agent.node import config
@@ -17,24 +20,36 @@ from agent.node.disk.plan import check_new, find_place, peer_of, plan_replace
 from agent.node.disk.sets import find_sets
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `disk` to the command line."""
-    disk = commands.add_parser("disk", help="the disks of the node")
-    actions = disk.add_subparsers(required=True, metavar="ACTION")
-    parser = actions.add_parser(
-        "replace",
-        help="let a new disk take the place of an old one",
-        description="Partition the new disk like the others, make it bootable, and copy to it "
-        "what belongs there. The node goes on working.",
+    actions = add_command_group(
+        commands,
+        "disk",
+        "replace a disk of this node",
+        "Manage the redundant disks of this node.",
+        "slipway disk replace missing /dev/sdb",
     )
-    parser.add_argument("old", metavar="OLD", help='the old disk, or "missing" when it is gone')
+    parser = add_command(
+        actions,
+        "replace",
+        "replace a failed or old disk",
+        "Partition the new disk like the others, make it bootable, and rebuild the array onto it. "
+        "The node keeps running.",
+        "slipway disk replace missing /dev/sdb",
+        "slipway disk replace /dev/sda /dev/sdc --wipe",
+    )
+    parser.add_argument("old", metavar="OLD", help='the old disk, or "missing" if it is gone')
     parser.add_argument("new", metavar="NEW", help="the new disk, such as /dev/sdb")
-    parser.add_argument("--wipe", action="store_true", help="give up what the new disk carries")
-    parser.set_defaults(function=run_replace)
+    parser.add_argument("--wipe", action="store_true", help="erase all data on the new disk")
+    set_handler(
+        parser,
+        run_replace,
+        question=lambda options: "Erase all data on {new}?" if options.wipe else "",
+    )
 
 
 def run_replace(options: argparse.Namespace) -> int:
-    """Replace a disk, and say each action before it is done."""
+    """Replace a disk, printing each action before it runs."""
     new = look.disk_path(options.new)
     planned = look.sequence(new)
     for action in make_plan(options.old, options.new, wipe=options.wipe):
@@ -43,24 +58,24 @@ def run_replace(options: argparse.Namespace) -> int:
             check_unneeded(action.disk)
         _check_same(new, planned)
         execute(action)
-    print("slipway disk: done; to renew the status, run: systemctl restart slipway-agent")
+    print("slipway disk: done; to refresh the status, run: systemctl restart slipway-agent")
     return 0
 
 
 def _check_same(disk: str, planned: str) -> None:
-    """Raises SlipwayError when the new disk has gone, whatever has its name now."""
+    """Raise SlipwayError if the new disk was unplugged, even if another has its name now."""
     found = look.sequence(disk)
     if found != planned:
         raise SlipwayError(
             f"{'another disk has this name' if found else 'the disk is gone'} now; "
             "nothing more is written",
             where=disk,
-            hint="lsblk --output NAME,MODEL,SERIAL,SIZE shows which disks there are",
+            hint="List the disks with: lsblk --output NAME,MODEL,SERIAL,SIZE",
         )
 
 
 def make_plan(old: str, new: str, *, wipe: bool) -> tuple[Action, ...]:
-    """Look at the node and plan. Raises SlipwayError before anything is changed."""
+    """Read the node's disks and plan the replacement. Raises SlipwayError; changes nothing."""
     sets = find_sets()
     new_disk = _with_users(look.look_at(look.disk_path(new)), sets)
     place = find_place(look.disk_path(old), new_disk.path, sets)
@@ -80,7 +95,7 @@ def _with_users(disk: Disk, sets: tuple[DiskSet, ...]) -> Disk:
 
 
 def _lost(esps: tuple[str, ...]) -> str:
-    """The EFI system partition that is not there any more."""
+    """Return the UUID of the missing EFI system partition, or an empty string."""
     return next((uuid for uuid in esps if find_esp(uuid) is None), "")
 
 

@@ -1,4 +1,4 @@
-"""`slipway enrolment …`: the programs of a member that let other nodes in; units run them."""
+"""`slipway enrolment`: the services that let other nodes join. systemd runs them."""
 
 from __future__ import annotations
 
@@ -18,41 +18,67 @@ from agent.cluster.qdevice_certificates import LOOPBACK
 from agent.cluster.trust import authority, identity
 from agent.cluster.trust.folder import Folder
 from agent.cluster.view import read_members
+from agent.commands.parsers import INTERNAL, Subcommands, add_command_group
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.core.errors import SlipwayError
 from agent.guests.definitions import clash
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `enrolment` to the command line."""
-    parser = commands.add_parser("enrolment", description="Programs that let nodes join.")
-    actions = parser.add_subparsers(required=True, metavar="ACTION")
-    for name, function, text in (
-        ("serve", run_serve, "answer nodes that want to join"),
-        ("member", run_member, "check and add one node, told on standard input"),
-        ("sign", run_sign, "sign one certificate, told on standard input"),
-    ):
-        actions.add_parser(name, help=text, description=text).set_defaults(function=function)
+    actions = add_command_group(
+        commands,
+        "enrolment",
+        INTERNAL,
+        "The services that let other nodes join the cluster. systemd runs them.",
+        "slipway enrolment serve",
+    )
+    parser = add_command(
+        actions,
+        "serve",
+        INTERNAL,
+        "Serve the HTTPS endpoint for joining nodes.",
+        "slipway enrolment serve",
+    )
+    set_handler(parser, run_serve)
+    parser = add_command(
+        actions,
+        "member",
+        INTERNAL,
+        "Check and add one node. The request is on standard input.",
+        "slipway enrolment member",
+    )
+    set_handler(parser, run_member)
+    parser = add_command(
+        actions,
+        "sign",
+        INTERNAL,
+        "Sign one certificate. The request is on standard input.",
+        "slipway enrolment sign",
+    )
+    set_handler(parser, run_sign)
 
 
 def run_serve(_options: argparse.Namespace) -> int:
-    """Serve the endpoint until told to end."""
+    """Serve the enrolment endpoint until the process is terminated."""
     _log()
     folder = Folder(_credentials())
     text = folder.authority.read_text()
-    shown = authority.load_certificate(folder.serving.read_text())
+    certificate = authority.load_certificate(folder.serving.read_text())
 
     async def ask(message: Message) -> Answer:
         return await call.call_async(call.MEMBER, message)
 
     endpoint = application.Endpoint(text, ask, RateLimit())
     context = server.tls_context(folder.serving, folder.serving, folder.authority, folder.revoked)
-    sockets = server.listen((LOOPBACK, *authority.node_addresses(shown)))
+    sockets = server.listen((LOOPBACK, *authority.node_addresses(certificate)))
     server.serve(endpoint.application(), context, sockets)
     return 0
 
 
 def run_member(_options: argparse.Namespace) -> int:
-    """Answer the one command of the endpoint."""
+    """Handle one request from the endpoint, as root."""
     _log()
     folder, pcsd = Folder(), Pcsd()
     certificate = identity.own_certificate(folder)
@@ -67,7 +93,7 @@ def run_member(_options: argparse.Namespace) -> int:
 
 
 def run_sign(_options: argparse.Namespace) -> int:
-    """Answer the one command of `member`."""
+    """Handle one signing request from `enrolment member`."""
     _log()
     own = authority.Authority.load(Folder(_credentials()).authority_secret.read_text())
     now = datetime.datetime.now(datetime.UTC)
@@ -76,7 +102,7 @@ def run_sign(_options: argparse.Namespace) -> int:
 
 
 def _credentials() -> Path:
-    """Where systemd shows the unit its secrets (LoadCredential=)."""
+    """Return the directory in which systemd passes the unit's secrets (LoadCredential=)."""
     return Path(os.environ["CREDENTIALS_DIRECTORY"])
 
 

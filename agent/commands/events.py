@@ -1,4 +1,4 @@
-"""`slipway events`: what was wrong, and what people did, on all members."""
+"""`slipway events`: the problem history and the audit log of all nodes."""
 
 from __future__ import annotations
 
@@ -11,38 +11,45 @@ from datetime import datetime
 from typing import Any
 
 from agent.cluster.names import own_name
+from agent.commands.parsers import Subcommands, add_json_option
+from agent.commands.terminal import set_handler
 from agent.core import history
+from agent.core.cli_help import add_command
 from agent.overview.ask import Watch, fetch
 from agent.overview.model import Answer
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `events` to the command line."""
-    parser = commands.add_parser(
+    parser = add_command(
+        commands,
         "events",
-        help="show what was wrong, and what people did",
-        description="Show what was wrong in the cluster, and what people did with `slipway`, in "
-        "the last 90 days, the newest last.",
+        "show the problem history and the audit log",
+        "Show the cluster's problems and the `slipway` commands that users ran in the last 90 "
+        "days, oldest first.",
+        "slipway events --last 20",
     )
-    parser.add_argument("--json", action="store_true", help="print a list of objects")
-    parser.add_argument("--last", type=int, default=0, metavar="NUMBER", help="only so many")
-    parser.add_argument("--here", action="store_true", help="only what this node remembers")
-    parser.set_defaults(function=show)
+    add_json_option(parser)
+    parser.add_argument(
+        "--last", type=int, default=0, metavar="NUMBER", help="show only the newest NUMBER events"
+    )
+    parser.add_argument("--here", action="store_true", help="show only this node's events")
+    set_handler(parser, show)
 
 
 def show(options: argparse.Namespace) -> int:
-    """Print them."""
+    """Print the events, oldest first."""
     if options.here:
         rows = [event.model_dump() for event in history.events(time.time())]
     else:
-        rows = merged(_ask())
+        rows = merged(_fetch_events())
     rows = rows[-options.last :] if options.last > 0 else rows
-    print(json.dumps(rows) if options.json else "\n".join(map(line, rows)) or "nothing happened")
+    print(json.dumps(rows) if options.json else "\n".join(map(line, rows)) or "no events")
     return 0
 
 
-def _ask() -> dict[str, Answer]:
-    """What each member remembers."""
+def _fetch_events() -> dict[str, Answer]:
+    """Fetch the event log of each node."""
     watch = Watch(own_name())
     watch.take("", watch.fetch("127.0.0.1", "cluster"))
     hosts = {name: host for name, (host, _) in watch.places().items() if name}
@@ -52,18 +59,19 @@ def _ask() -> dict[str, Answer]:
 
 
 def merged(answers: Mapping[str, Answer]) -> list[dict[str, Any]]:
-    """All events with the node that remembers them, the oldest first. Who says nothing, as members
-    of older versions, has none.
+    """Merge the nodes' events, oldest first, and add the node's name to each.
+
+    A node that reports no event log, such as one with an older release, contributes nothing.
     """
-    said = ((node, answer.parts.get("events")) for node, answer in answers.items())
+    logs = ((node, answer.parts.get("events")) for node, answer in answers.items())
     rows: Iterable[dict[str, Any]] = (
-        {**event, "node": node} for node, part in said if part for event in part.value or ()
+        {**event, "node": node} for node, part in logs if part for event in part.value or ()
     )
     return sorted(rows, key=lambda event: float(event["time"]))
 
 
 def line(event: Mapping[str, Any]) -> str:
-    """An event for a person."""
+    """Format an event as one line."""
     at = datetime.fromtimestamp(event["time"])
     who = f"{event['who']}: " if event["who"] else f"{event['kind']}: "
     who += "failed: " if event["kind"] == "failed" else ""

@@ -12,12 +12,16 @@ from pathlib import Path
 
 from agent.cluster.names import own_name
 from agent.cluster.pacemaker.cib import Cib
+from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.core.commands import Command, add_explain, execute
-from agent.core.errors import Retry
+from agent.core.errors import Retry, SlipwayError
 from agent.guest_model.vm import Vm
 from agent.guests import look, power, recovery, shutdown
 from agent.guests.backup import schedule
 from agent.guests.containers import look as containers
+from agent.guests.definitions.model import ShownKind
 from agent.guests.definitions.running import record_stop
 from agent.guests.definitions.start import give, may_start
 from agent.guests.definitions.sync import sync
@@ -30,109 +34,206 @@ from agent.node import hypervisor
 from agent.node.guest_lock import lock_guest
 from agent.upgrade import wake as upgrade
 
+_KINDS: dict[str, ShownKind] = {"vm": "machine", "machine": "machine", "container": "container"}
+
 log = logging.getLogger(__name__)
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `guest` to the command line."""
-    parser = commands.add_parser("guest", help="virtual machines and containers alike")
-    actions = parser.add_subparsers(required=True, metavar="ACTION")
-    _add_list(actions)
-    _add_power(actions)
-    actions.add_parser(
-        "sync",
-        description="Give all members the definitions of this node's guests that changed, and ask "
-        "for those that are not current here.",
-    ).set_defaults(function=run_sync)
-    actions.add_parser(
-        "shut-down",
-        description="Shut all guests of this node down, as the node does that itself, within "
-        "shutdown_seconds of /etc/slipway/node.toml.",
-    ).set_defaults(function=run_shut_down)
-    actions.add_parser(
-        "resume", description="Start what ran when the node was shut down."
-    ).set_defaults(function=run_resume)
-    starting = actions.add_parser(
-        "may-start",
-        description="Whether a guest may start on this node: it belongs to it, or Pacemaker starts "
-        "it from a current copy, and then it belongs to it. Exit status: 0 when it may, 1 and the "
-        "reason when not.",
+    actions = add_command_group(
+        commands,
+        "guest",
+        "list, start and stop VMs and containers",
+        "List, start and stop guests, which are VMs and containers.",
+        "slipway guest start web",
     )
-    starting.add_argument("kind", choices=("vm", "container"))
-    starting.add_argument("name", metavar="NAME")
-    starting.add_argument(
+    parser = add_command(
+        actions,
+        "list",
+        "list the guests of this node",
+        "List the guests of this node with their state. With --cluster, list the guests of all "
+        "nodes with the node that owns each, but without their state.",
+        "slipway guest list --cluster",
+    )
+    parser.add_argument("--cluster", action="store_true", help="list the guests of all nodes")
+    add_json_option(parser)
+    set_handler(parser, show)
+
+    _add_power(actions)
+    parser = add_command(
+        actions,
+        "sync",
+        INTERNAL,
+        "Send the changed definitions of this node's guests to all nodes, and request those that "
+        "are outdated here.",
+        "slipway guest sync",
+    )
+    set_handler(parser, run_sync)
+    parser = add_command(
+        actions,
+        "shut-down",
+        INTERNAL,
+        "Shut down all guests of this node, as it does when it shuts down. The timeout is "
+        "shutdown_seconds in /etc/slipway/node.toml.",
+        "slipway guest shut-down",
+    )
+    set_handler(parser, run_shut_down)
+    parser = add_command(
+        actions,
+        "resume",
+        INTERNAL,
+        "Start the guests that were running when the node shut down.",
+        "slipway guest resume",
+    )
+    set_handler(parser, run_resume)
+    _add_ownership(actions)
+    _add_handover(actions)
+
+
+def _add_power(actions: Subcommands) -> None:
+    parser = add_command(
+        actions,
+        "start",
+        "start a guest",
+        "Start a guest of this node, or an HA-managed guest on any node.",
+        "slipway guest start web",
+        "slipway guest start vm web",
+    )
+    _add_guest_argument(parser)
+    add_explain(parser)
+    parser.set_defaults(action="start", force=False)
+    # Pacemaker starts and stops guests asynchronously, and a VM may ignore a shutdown request.
+    set_handler(parser, run_power, report="Requested the start of guest {name}.")
+
+    parser = add_command(
+        actions,
+        "stop",
+        "shut down a guest",
+        "Shut down a guest of this node, or an HA-managed guest on any node.",
+        "slipway guest stop web",
+        "slipway guest stop --force container mail",
+    )
+    _add_guest_argument(parser)
+    add_explain(parser)
+    parser.add_argument("--force", action="store_true", help="power it off immediately")
+    parser.set_defaults(action="stop")
+    set_handler(
+        parser,
+        run_power,
+        report=lambda options: (
+            "Powered off guest {name}."
+            if options.force
+            else "Requested the shutdown of guest {name}."
+        ),
+    )
+
+
+def _add_guest_argument(parser: argparse.ArgumentParser) -> None:
+    # The optional word is the second one: if it were the first, argparse would reject an option
+    # between the two.
+    first = parser.add_argument(
+        "kind",
+        metavar="[KIND] NAME",
+        help="name of the guest, optionally after its kind: vm (or machine) or container",
+    )
+    vars(first)["completer"] = lambda **_: list(_KINDS)
+    parser.add_argument("name", nargs="?", action=_GuestName, help=argparse.SUPPRESS)
+
+
+class _GuestName(argparse.Action):
+    """Turn `[KIND] NAME` into the options `kind`, which may be None, and `name`."""
+
+    def __call__(
+        self,
+        parser: argparse.ArgumentParser,
+        namespace: argparse.Namespace,
+        values: object,
+        option_string: str | None = None,
+    ) -> None:
+        first = namespace.kind
+        if values is None and " " in first:
+            # sudo matches the joined arguments, and would take the name "vm web" for two words.
+            parser.error("a name that contains spaces must follow its kind: vm or container")
+        if values is not None and first not in _KINDS:
+            parser.error(f"invalid kind: {first!r} (choose from {', '.join(_KINDS)})")
+        namespace.kind, namespace.name = (
+            (None, first) if values is None else (_KINDS[first], values)
+        )
+
+
+def _add_ownership(actions: Subcommands) -> None:
+    parser = add_command(
+        actions,
+        "may-start",
+        INTERNAL,
+        "Check whether a guest may start on this node. It may if this node owns it, or if "
+        "Pacemaker starts it from a current definition, which makes this node the owner. Exit "
+        "status: 0 if it may start, otherwise 1.",
+        "slipway guest may-start vm web",
+    )
+    parser.add_argument("kind", choices=("vm", "container"), help="kind of the guest")
+    parser.add_argument("name", metavar="NAME", help="name of the guest")
+    parser.add_argument(
         "--from",
         dest="source",
         type=Path,
         metavar="FILE",
         help="the configuration that a container starts from",
     )
-    starting.set_defaults(function=run_may_start)
-    giving = actions.add_parser(
+    set_handler(parser, run_may_start)
+
+    parser = add_command(
+        actions,
         "give",
-        description="Give a guest of this node to another member, which alone writes its "
-        "definition then.",
+        INTERNAL,
+        "Transfer the ownership of a guest from this node to another. Only the owner writes the "
+        "guest's definition.",
+        "slipway guest give vm web node2",
     )
-    giving.add_argument("kind", choices=("vm", "container"))
-    giving.add_argument("name", metavar="NAME")
-    giving.add_argument("node", metavar="NODE")
-    giving.set_defaults(function=run_give)
-    _add_handover(actions)
+    parser.add_argument("kind", choices=("vm", "container"), help="kind of the guest")
+    parser.add_argument("name", metavar="NAME", help="name of the guest")
+    parser.add_argument("node", metavar="NODE", help="the new owner")
+    set_handler(parser, run_give, report="Transferred guest {name} to {node}.")
 
 
-def _add_handover(actions: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    actions.add_parser(
+def _add_handover(actions: Subcommands) -> None:
+    parser = add_command(
+        actions,
         "record-stop",
-        description="Record the disks, UEFI variables and TPM state of an HA-managed VM that has "
-        "just stopped. libvirt's hook runs this, with the VM's XML on standard input.",
-    ).set_defaults(function=run_record_stop)
-    publishing = actions.add_parser(
+        INTERNAL,
+        "Record the disks, UEFI variables and TPM state of an HA-managed VM that has just "
+        "stopped. libvirt's hook runs this, with the VM's XML on standard input.",
+        "slipway guest record-stop",
+    )
+    set_handler(parser, run_record_stop)
+
+    parser = add_command(
+        actions,
         "publish",
-        description="Send the current disks, UEFI variables and TPM state of an HA-managed VM to "
-        "the other members. The resource agent runs this after a stop or a migration.",
+        INTERNAL,
+        "Send the current disks, UEFI variables and TPM state of an HA-managed VM to the other "
+        "nodes. The resource agent runs this after a stop or a migration.",
+        "slipway guest publish vm-web",
     )
-    publishing.add_argument("resource", metavar="RESOURCE", help="for example vm-web")
-    publishing.set_defaults(function=run_publish)
-    sending = actions.add_parser(
+    parser.add_argument("resource", metavar="RESOURCE", help="name of the Pacemaker resource")
+    set_handler(parser, run_publish)
+
+    parser = add_command(
+        actions,
         "send-firmware",
-        description="Copy the UEFI variables and TPM state of a stopped VM to another member. "
-        "`slipway migrate` runs this.",
+        INTERNAL,
+        "Copy the UEFI variables and TPM state of a stopped VM to another node. `slipway migrate` "
+        "runs this.",
+        "slipway guest send-firmware web node2",
     )
-    sending.add_argument("name", metavar="NAME")
-    sending.add_argument("node", metavar="NODE")
-    sending.set_defaults(function=run_send_firmware)
-
-
-def _add_list(actions: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    parser = actions.add_parser(
-        "list",
-        help="show the guests of this node",
-        description="Show the guests of this node. With --cluster those of all members, and to "
-        "which member each belongs; what they do, only their own member knows.",
-    )
-    parser.add_argument("--cluster", action="store_true", help="of all members")
-    parser.add_argument("--json", action="store_true", help="print an object")
-    parser.set_defaults(function=show)
-
-
-def _add_power(actions: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    for action, words in (("start", "start a guest"), ("stop", "shut a guest down")):
-        parser = actions.add_parser(
-            action,
-            help=words,
-            description=f"{words.capitalize()}: on this node, or wherever it is when it is under "
-            "HA.",
-        )
-        parser.add_argument("kind", choices=("machine", "container"))
-        parser.add_argument("name", metavar="NAME")
-        add_explain(parser)
-        parser.set_defaults(function=run_power, action=action, force=False)
-        if action == "stop":
-            parser.add_argument("--force", action="store_true", help="take the power away")
+    parser.add_argument("name", metavar="NAME", help="name of the VM")
+    parser.add_argument("node", metavar="NODE", help="the destination node")
+    set_handler(parser, run_send_firmware)
 
 
 def show(options: argparse.Namespace) -> int:
-    """Print guests. Returns the exit status."""
+    """Print the guests of this node or of the cluster."""
     rows: Sequence[Guest | Owned] = look.owners() if options.cluster else look.guests()
     if options.json:
         print(json.dumps({"guests": [row.model_dump(mode="json") for row in rows]}, indent=2))
@@ -154,20 +255,45 @@ def run_power(options: argparse.Namespace) -> int:
 
 
 def _plan_power(options: argparse.Namespace) -> Sequence[Command]:
-    resource = power.resource_of(options.kind, options.name)
-    # Who is under HA may be anywhere.
-    here: Sequence[str] = ()
-    if not resource and options.kind == "machine":
-        here = [each.name for each in hypervisor.machines()]
-    elif not resource:
-        here = containers.names()
-    return power.plan(
-        options.action, options.kind, options.name, resource, here, force=options.force
-    )
+    kind = options.kind or _find_kind(options.name, options.action)
+    resource = power.resource_of(kind, options.name)
+    # An HA-managed guest may be on any node.
+    here = () if resource else _list_local_names(kind)
+    return power.plan(options.action, kind, options.name, resource, here, force=options.force)
+
+
+def _list_local_names(kind: ShownKind) -> Sequence[str]:
+    if kind == "container":
+        return containers.names()
+    return [each.name for each in hypervisor.machines()]
+
+
+def _find_kind(name: str, action: str) -> ShownKind:
+    """Return the kind of a local or HA-managed guest. Raises SlipwayError unless it is unique."""
+    kinds = [
+        kind
+        for kind in set(_KINDS.values())
+        if name in _list_local_names(kind) or power.resource_of(kind, name)
+    ]
+    if not kinds:
+        raise SlipwayError(
+            f"guest {name} is neither on this node nor HA-managed",
+            hint="Run the command on the guest's node. To find it, run: slipway guest list "
+            "--cluster",
+        )
+    if len(kinds) > 1:
+        raise SlipwayError(
+            f"both a VM and a container are named {name}",
+            hint=f"Add the kind: slipway guest {action} vm|container {name}",
+        )
+    return kinds[0]
 
 
 def run_sync(_options: argparse.Namespace) -> int:
-    """Do what is needed. What passes by itself is no failure: the service runs again soon."""
+    """Synchronize definitions, then apply the cluster's records to this node.
+
+    A transient error is only logged, because the service runs again soon.
+    """
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
     try:
         sync()
@@ -175,30 +301,30 @@ def run_sync(_options: argparse.Namespace) -> int:
         log.info("%s", error.message)
         return 0
     replication.refresh()
-    texts = Cib().texts()
-    schedule.refresh(texts)
-    recovery.refresh(texts)
-    maintenance.wake(own_name(), texts)
-    upgrade.wake(own_name(), texts)
+    records = Cib().texts()
+    schedule.refresh(records)
+    recovery.refresh(records)
+    maintenance.wake(own_name(), records)
+    upgrade.wake(own_name(), records)
     return 0
 
 
 def run_shut_down(_options: argparse.Namespace) -> int:
-    """The node is going down."""
+    """Shut down all guests, because the node is shutting down."""
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
     shutdown.shut_down(shutdown.limit())
     return 0
 
 
 def run_resume(_options: argparse.Namespace) -> int:
-    """The node has started."""
+    """Start the guests that were running before the node shut down."""
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
     shutdown.resume()
     return 0
 
 
 def run_may_start(options: argparse.Namespace) -> int:
-    """Raises SlipwayError with the reason when the guest may not."""
+    """Raise SlipwayError with the reason if the guest may not start on this node."""
     may_start(options.kind, options.name, options.source)
     return 0
 
@@ -222,7 +348,7 @@ def run_send_firmware(options: argparse.Namespace) -> int:
 
 
 def run_give(options: argparse.Namespace) -> int:
-    """Give a guest away."""
+    """Transfer the ownership of a guest to another node."""
     with lock_guest(options.name, "guest give"):
         give(options.kind, options.name, options.node)
     return 0

@@ -1,4 +1,4 @@
-"""`slipway ha`: fencing, and guests that start on another node when theirs fails."""
+"""`slipway ha`: fencing, HA-managed guests and HA groups."""
 
 from __future__ import annotations
 
@@ -6,10 +6,12 @@ import argparse
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from pathlib import Path
-from typing import TypeAlias
 
 from agent.cluster import ha, status
 from agent.cluster.names import own_name
+from agent.commands.parsers import Subcommands, add_command_group, add_json_option
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.core.commands import Command, add_explain, execute, perform
 from agent.core.errors import SlipwayError
 from agent.core.lock import locked
@@ -19,76 +21,129 @@ from agent.guests.ha import handover, look, plan
 from agent.guests.ha.model import Group, Guest, Listed
 from agent.node.guest_lock import lock_guests
 
-Actions: TypeAlias = "argparse._SubParsersAction[argparse.ArgumentParser]"
 LOCK = Path("/run/slipway/ha.lock")
 
 
-def add_parser(commands: Actions) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `ha` to the command line."""
-    parser = commands.add_parser("ha", help="high availability")
-    actions = parser.add_subparsers(required=True, metavar="ACTION")
-    actions.add_parser(
+    actions = add_command_group(
+        commands,
+        "ha",
+        "manage high availability (HA) and failover",
+        "Enable fencing, and choose the guests that fail over to another node when their node "
+        "fails.",
+        "slipway ha enable",
+        "slipway ha add web",
+    )
+    parser = add_command(
+        actions,
         "enable",
-        help="switch fencing on at all members",
-        description="Switch fencing by watchdog on at all members, restart the cluster's daemons, "
-        "and prove that it works. Refused while guests run under Pacemaker.",
-    ).set_defaults(function=enable)
+        "enable fencing on all nodes",
+        "Enable watchdog fencing on all nodes, restart the cluster's daemons, and verify that "
+        "fencing works. The command fails while Pacemaker runs guests.",
+        "slipway ha enable",
+    )
+    set_handler(parser, enable, report="Enabled fencing on all nodes.")
     _add_guests(actions)
     _add_groups(actions)
 
 
-def _add_guests(actions: Actions) -> None:
-    adding = actions.add_parser(
+def _add_guests(actions: Subcommands) -> None:
+    parser = add_command(
+        actions,
         "add",
-        help="put a guest of this node under HA",
-        description="Have Pacemaker run a guest of this node, and start it on another one when "
-        "this one fails. Refused without fencing, and for disks that no other node has.",
+        "make a guest of this node HA-managed",
+        "Let Pacemaker run a guest of this node, and restart it on another node if this one "
+        "fails. Fencing must be enabled, and the guest's disks must be shared or replicated.",
+        "slipway ha add web",
+        "slipway ha add db --group rack1 --failback",
     )
-    adding.add_argument("guest", metavar="GUEST")
-    adding.add_argument("--group", metavar="GROUP", help="whose priorities say where it runs")
-    adding.add_argument(
-        "--failback", action="store_true", help="go back to the better node when it returns"
+    parser.add_argument("guest", metavar="GUEST", help="name of the guest")
+    parser.add_argument(
+        "--group", metavar="GROUP", help="HA group whose priorities choose the node"
     )
-    add_explain(adding)
-    adding.set_defaults(function=add)
-    removing = actions.add_parser(
+    parser.add_argument(
+        "--failback", action="store_true", help="fail back to the preferred node when it returns"
+    )
+    add_explain(parser)
+    set_handler(parser, add, report="Added guest {guest} to HA.")
+
+    parser = add_command(
+        actions,
         "remove",
-        help="take a guest out of HA",
-        description="Take a guest out of HA, on the node where it runs. It goes on.",
+        "remove a guest from HA",
+        "Remove a guest from HA. Run this on the guest's node. The guest keeps running.",
+        "slipway ha remove web",
     )
-    removing.add_argument("guest", metavar="GUEST")
-    add_explain(removing)
-    removing.set_defaults(function=remove)
-    listing = actions.add_parser("list", help="show guests under HA, and groups")
-    listing.add_argument("--json", action="store_true", help="print them as JSON")
-    listing.set_defaults(function=show)
+    parser.add_argument("guest", metavar="GUEST", help="name of the guest")
+    add_explain(parser)
+    set_handler(parser, remove, report="Removed guest {guest} from HA.")
+
+    parser = add_command(
+        actions,
+        "list",
+        "list HA-managed guests and HA groups",
+        "Show whether HA is enabled, the state and node of each HA-managed guest, and the HA "
+        "groups.",
+        "slipway ha list",
+    )
+    add_json_option(parser)
+    set_handler(parser, show)
 
 
-def _add_groups(actions: Actions) -> None:
-    groups = actions.add_parser("group", help="nodes with priorities")
-    changes = groups.add_subparsers(required=True, metavar="ACTION")
-    adding = changes.add_parser(
+def _add_groups(actions: Subcommands) -> None:
+    example = "slipway ha group add rack1 node1=100 node2=50"
+    verbs = add_command_group(
+        actions,
+        "group",
+        "manage HA groups",
+        "Manage HA groups, whose node priorities decide where guests run.",
+        example,
+    )
+    parser = add_command(
+        verbs,
         "add",
-        help="make a group, or give it other nodes",
-        description="Make a group, or give one other nodes and priorities: 1 to 999, the highest "
-        "comes first.",
+        "create or change an HA group",
+        "Create an HA group, or replace the nodes and priorities of an existing one.",
+        example,
     )
-    adding.add_argument("name", metavar="NAME")
-    adding.add_argument("nodes", metavar="NODE=PRIORITY", nargs="+")
-    adding.add_argument("--restricted", action="store_true", help="its guests run nowhere else")
-    add_explain(adding)
-    adding.set_defaults(function=add_group)
-    removing = changes.add_parser("remove", help="give up a group that has no guests")
-    removing.add_argument("name", metavar="NAME")
-    add_explain(removing)
-    removing.set_defaults(function=remove_group)
-    listing = changes.add_parser("list", help="show the groups")
-    listing.add_argument("--json", action="store_true", help="print them as JSON")
-    listing.set_defaults(function=show_groups)
+    parser.add_argument("name", metavar="NAME", help="name of the group")
+    parser.add_argument(
+        "nodes",
+        metavar="NODE=PRIORITY",
+        nargs="+",
+        help="priorities are 1 to 999; the highest is preferred",
+    )
+    parser.add_argument(
+        "--restricted", action="store_true", help="never run its guests on other nodes"
+    )
+    add_explain(parser)
+    set_handler(parser, add_group, report="Saved HA group {name}.")
+
+    parser = add_command(
+        verbs,
+        "remove",
+        "remove an HA group",
+        "Remove an HA group that no guest uses.",
+        "slipway ha group remove rack1",
+    )
+    parser.add_argument("name", metavar="NAME", help="name of the group")
+    add_explain(parser)
+    set_handler(parser, remove_group, report="Removed HA group {name}.")
+
+    parser = add_command(
+        verbs,
+        "list",
+        "list the HA groups",
+        "List the HA groups with their nodes and priorities.",
+        "slipway ha group list",
+    )
+    add_json_option(parser)
+    set_handler(parser, show_groups)
 
 
 def enable(_options: argparse.Namespace) -> int:
-    """Switch HA on and show the result."""
+    """Enable fencing, and show the cluster."""
     own = own_name()
     ha.enable(own)
     state, _ = status.read_cluster(own)
@@ -105,99 +160,99 @@ def _lock(options: argparse.Namespace, operation: str, *guests: str) -> Iterator
 
 
 def add(options: argparse.Namespace) -> int:
-    """Put a guest under HA. Its definition is with all members first."""
+    """Make a guest HA-managed, after sending its definition to all nodes."""
     with _lock(options, "ha add", options.guest):
-        seen = look.ha_situation(own_name())
-        if not options.explain and not seen.why_off:
+        situation = look.ha_situation(own_name())
+        if not options.explain and not situation.why_off:
             sync()
         candidate = look.candidate(options.guest)
-        commands = plan.add(candidate, options.group, seen, failback=options.failback)
+        commands = plan.add(candidate, options.group, situation, failback=options.failback)
         if not options.explain:
             handover.hand_to_ha(candidate.key)
-        return _do(options, commands)
+        return _run_plan(options, commands)
 
 
 def remove(options: argparse.Namespace) -> int:
-    """Take a guest out of HA."""
+    """Remove a guest from HA."""
     with _lock(options, "ha remove", options.guest):
-        seen = look.ha_situation(own_name())
+        situation = look.ha_situation(own_name())
         key, _ = look.known(options.guest)
-        found = look.listed(seen.own)
-        node = next((one.node for one in found.guests if one.name == options.guest), None)
+        listing = look.listed(situation.own)
+        node = next((one.node for one in listing.guests if one.name == options.guest), None)
         copied = key in definitions.copies()
-        removal = plan.remove(key, seen, node=node, copied=copied)
+        removal = plan.remove(key, situation, node=node, copied=copied)
         if not options.explain:
             handover.take_from_ha(key)
-        _do(options, removal.begin)
+        _run_plan(options, removal.begin)
         if options.explain:
-            return _do(options, removal.finish)
+            return _run_plan(options, removal.finish)
         perform(removal.finish, undo=False)
         return 0
 
 
 def add_group(options: argparse.Namespace) -> int:
-    """Make or change a group."""
+    """Create or change an HA group."""
     group = Group(
         name=options.name, nodes=_priorities(options.nodes), restricted=options.restricted
     )
     with _lock(options, "ha group add"):
-        return _do(options, plan.set_group(group, look.ha_situation(own_name())))
+        return _run_plan(options, plan.set_group(group, look.ha_situation(own_name())))
 
 
 def remove_group(options: argparse.Namespace) -> int:
-    """Give a group up."""
+    """Remove an HA group."""
     with _lock(options, "ha group remove"):
-        return _do(options, plan.remove_group(options.name, look.ha_situation(own_name())))
+        return _run_plan(options, plan.remove_group(options.name, look.ha_situation(own_name())))
 
 
 def show(options: argparse.Namespace) -> int:
-    """Print guests under HA, and groups."""
-    found = look.listed(own_name())
-    print(found.model_dump_json(indent=2) if options.json else _text(found))
+    """Print the HA-managed guests and the HA groups."""
+    listing = look.listed(own_name())
+    print(listing.model_dump_json(indent=2) if options.json else _text(listing))
     return 0
 
 
 def show_groups(options: argparse.Namespace) -> int:
     """Print the groups."""
-    found = look.listed(own_name())
+    listing = look.listed(own_name())
     if options.json:
-        print(found.model_dump_json(indent=2, include={"groups"}))
+        print(listing.model_dump_json(indent=2, include={"groups"}))
     else:
-        print("\n".join(map(_group_line, found.groups)) or "no groups")
+        print("\n".join(map(_group_line, listing.groups)) or "no groups")
     return 0
 
 
 def _priorities(words: Sequence[str]) -> dict[str, int]:
-    """From NODE=PRIORITY. Raises SlipwayError."""
-    found: dict[str, int] = {}
+    """Parse NODE=PRIORITY arguments. Raises SlipwayError."""
+    priorities: dict[str, int] = {}
     for word in words:
         node, _, priority = word.partition("=")
-        if not priority.isdecimal() or node in found:
-            raise SlipwayError(f"{word} is not NODE=PRIORITY, once for each node")
-        found[node] = int(priority)
-    return found
+        if not priority.isdecimal() or node in priorities:
+            raise SlipwayError(f"{word} is not NODE=PRIORITY, or repeats a node")
+        priorities[node] = int(priority)
+    return priorities
 
 
-def _text(found: Listed) -> str:
-    lines = ["HA: on" if found.enabled else f"HA: off, {found.why_off}"]
-    lines += [_guest_line(one) for one in found.guests] or ["no guests under HA"]
-    return "\n".join([*lines, *map(_group_line, found.groups)])
+def _text(listing: Listed) -> str:
+    lines = ["HA: on" if listing.enabled else f"HA: off, {listing.why_off}"]
+    lines += [_guest_line(one) for one in listing.guests] or ["no HA-managed guests"]
+    return "\n".join([*lines, *map(_group_line, listing.groups)])
 
 
 def _guest_line(one: Guest) -> str:
     words = [f"  {one.kind:9} {one.name:24} {one.state:10} {one.node or '-':16}"]
     words += [f"group {one.group}"] if one.group else []
     words += ["fails back"] if one.failback else []
-    words += ["wanted stopped"] if one.wanted == "stopped" else []
+    words += ["requested state: stopped"] if one.wanted == "stopped" else []
     return "  ".join(words)
 
 
 def _group_line(group: Group) -> str:
     order = sorted(group.nodes.items(), key=lambda item: -item[1])
     nodes = " > ".join(f"{node} ({priority})" for node, priority in order)
-    return f"  group {group.name}: {nodes}{', nowhere else' if group.restricted else ''}"
+    return f"  group {group.name}: {nodes}{', restricted' if group.restricted else ''}"
 
 
-def _do(options: argparse.Namespace, commands: Sequence[Command]) -> int:
+def _run_plan(options: argparse.Namespace, commands: Sequence[Command]) -> int:
     execute(commands, explain=options.explain, undo=True)
     return 0

@@ -1,4 +1,4 @@
-"""`slipway kit`: what a rack of blank machines needs to become one cluster, made offline."""
+"""`slipway kit`: create the CA and join tokens of a new cluster, offline."""
 
 from __future__ import annotations
 
@@ -10,26 +10,33 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from agent.cluster import kit
+from agent.commands.parsers import Subcommands
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.core.duration import duration
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.values import CLUSTER_NAME
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `kit` to the command line."""
-    parser = commands.add_parser(
+    parser = add_command(
+        commands,
         "kit",
-        help="make what blank computers need to become one cluster",
-        description="Make a cluster's authority and one join token per node, and show each "
-        "node's [cluster] table for its answer file. They are secrets. Works without root and "
-        "without a network, on any computer.",
-        epilog="Example: slipway kit lab --nodes node1,node2,node3 "
-        "--addresses 192.0.2.11,192.0.2.12,192.0.2.13 --ha --output kit",
+        "create the CA and join tokens of a new cluster",
+        "Create a cluster's certificate authority (CA) and one join token per node, and print the "
+        "[cluster] table for each node's answer file. The tables are secret. This works on any "
+        "host, without root or a network.",
+        "slipway kit lab --nodes node1,node2,node3 --addresses 192.0.2.11,192.0.2.12,192.0.2.13 "
+        "--ha --output kit",
     )
     parser.add_argument("name", metavar="NAME", help="name of the cluster")
     parser.add_argument(
-        "--nodes", required=True, type=_words, help="names of the nodes; the first one creates"
+        "--nodes",
+        required=True,
+        type=_words,
+        help="comma-separated node names; the first node creates the cluster",
     )
     parser.add_argument(
         "--addresses",
@@ -41,7 +48,7 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
         "--ha", action="store_true", help="enable fencing from the start, which failover needs"
     )
     parser.add_argument(
-        "--ttl", type=duration, default=kit.LIFETIME, help="life of the tokens; default: 7d"
+        "--ttl", type=duration, default=kit.LIFETIME, help="lifetime of the tokens; default: 7d"
     )
     parser.add_argument(
         "--output",
@@ -49,14 +56,14 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
         metavar="FOLDER",
         help="write NODE.toml files there instead; existing files are never overwritten",
     )
-    parser.set_defaults(function=run_kit)
+    set_handler(parser, run_kit)
 
 
 def run_kit(options: argparse.Namespace) -> int:
-    """Make a kit and print it, or write it into a folder."""
+    """Create a kit and print it, or write it into a directory."""
     if not re.fullmatch(CLUSTER_NAME, options.name):
         raise SlipwayError(
-            f'"{options.name}" is not the name of a cluster',
+            f'"{options.name}" is not a valid cluster name',
             hint="use letters, digits and hyphens, at most 15",
         )
     now = datetime.datetime.now(datetime.UTC)
@@ -107,7 +114,7 @@ def _write_kit(folder: Path, files: Mapping[Path, str]) -> None:
 def _pairs(nodes: tuple[str, ...], addresses: tuple[str, ...]) -> dict[str, str]:
     if addresses and len(addresses) != len(nodes):
         raise SlipwayError(
-            f"{len(nodes)} nodes and {len(addresses)} addresses do not fit",
+            f"{len(nodes)} nodes and {len(addresses)} addresses do not match",
             hint="give one address for each node, in the same order",
         )
     return dict(zip(nodes, addresses, strict=False))

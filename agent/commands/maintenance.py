@@ -1,4 +1,4 @@
-"""`slipway maintenance`: a node gives its guests away, and gets them back."""
+"""`slipway maintenance`: drain a node, and return it to service."""
 
 from __future__ import annotations
 
@@ -13,6 +13,9 @@ from agent.cluster import local
 from agent.cluster.names import own_name
 from agent.cluster.pacemaker import configuration
 from agent.cluster.pacemaker.cib import Cib
+from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.core.duration import duration
 from agent.core.errors import Retry, SlipwayError
 from agent.core.wait import look_until
@@ -30,93 +33,151 @@ LIMIT = datetime.timedelta(hours=2)
 LOOK_SECONDS = 2.0
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `maintenance` to the command line."""
-    parser = commands.add_parser("maintenance", help="empty a node, and fill it again")
-    actions = parser.add_subparsers(required=True, metavar="ACTION")
-    starting = actions.add_parser(
+    actions = add_command_group(
+        commands,
+        "maintenance",
+        "drain a node, or return it to service",
+        "Drain a node of its guests for maintenance, and return it to service afterwards.",
+        "slipway maintenance on node2",
+        "slipway maintenance off node2",
+    )
+    parser = add_command(
+        actions,
         "on",
-        help="have a node give its guests away",
-        description="Show what happens to each guest of a node, then do it. The node goes on by "
-        "itself, also after a restart; `off` ends it at any time.",
+        "drain a node",
+        "Show what will happen to each guest of a node, then drain the node. Draining continues "
+        "in the background, even after a reboot; `slipway maintenance off` ends it at any time.",
+        "slipway maintenance on node2 --dry-run",
+        "slipway maintenance on node2 --timeout 30m",
     )
-    starting.add_argument("node", metavar="NODE")
-    starting.add_argument("--dry-run", action="store_true", help="only show what would happen")
-    starting.add_argument("--stay", action="store_true", help="guests that move do not come back")
-    starting.add_argument(
-        "--limit", type=duration, default=LIMIT, metavar="TIME", help="wait so long, like 30m (2h)"
+    parser.add_argument("node", metavar="NODE", help="name of the node")
+    parser.add_argument(
+        "--dry-run", "--explain", action="store_true", help="only show what would happen"
     )
-    starting.set_defaults(function=on)
-    ending = actions.add_parser("off", help="let a node take guests again, its own first")
-    ending.add_argument("node", metavar="NODE")
-    ending.set_defaults(function=off)
-    shown = actions.add_parser("status", help="show the nodes in maintenance")
-    shown.add_argument("--json", action="store_true", help="print an object")
-    shown.set_defaults(function=status)
-    ruling = actions.add_parser(
+    parser.add_argument(
+        "--stay", action="store_true", help="do not move the guests back afterwards"
+    )
+    parser.add_argument(
+        "--timeout",
+        "--limit",
+        dest="limit",
+        type=duration,
+        default=LIMIT,
+        metavar="TIME",
+        help="how long to wait until the node is drained, such as 30m; default: 2h",
+    )
+    set_handler(parser, on)
+
+    parser = add_command(
+        actions,
+        "off",
+        "return a node to service",
+        "End a node's maintenance. It accepts guests again, and its own guests return within "
+        "minutes.",
+        "slipway maintenance off node2",
+    )
+    parser.add_argument("node", metavar="NODE", help="name of the node")
+    set_handler(parser, off)
+
+    parser = add_command(
+        actions,
+        "status",
+        "show the nodes in maintenance",
+        "Show the nodes in maintenance, and the guests that will return to them.",
+        "slipway maintenance status",
+    )
+    add_json_option(parser)
+    set_handler(parser, status)
+
+    parser = add_command(
+        actions,
         "rule",
-        help="say what happens to a guest",
-        description="Have a guest shut down when its node is emptied, and started again with it; "
-        "or moved, as usual.",
+        "choose whether draining migrates or stops a guest",
+        "Choose what happens to a guest when its node is drained.",
+        f"slipway maintenance rule web {STOP}",
     )
-    ruling.add_argument("guest", metavar="GUEST")
-    ruling.add_argument("rule", choices=("move", STOP))
-    ruling.set_defaults(function=rule)
-    actions.add_parser(
-        "table", description="What would happen to the guests of this node, as JSON."
-    ).set_defaults(function=show_table)
-    actions.add_parser(
-        "work", description="Do what this node has to do for any maintenance."
-    ).set_defaults(function=run_work)
-    actions.add_parser(
+    parser.add_argument("guest", metavar="GUEST", help="name of the guest")
+    parser.add_argument(
+        "rule",
+        choices=("move", STOP),
+        help="migrate the guest, which is the default, or shut it down until the maintenance ends",
+    )
+    set_handler(parser, rule, report="Set the maintenance rule of guest {guest} to {rule}.")
+
+    parser = add_command(
+        actions,
+        "table",
+        INTERNAL,
+        "Print the drain plan for this node's guests as JSON.",
+        "slipway maintenance table",
+    )
+    set_handler(parser, show_table)
+    parser = add_command(
+        actions,
+        "work",
+        INTERNAL,
+        "Run this node's pending steps of any maintenance.",
+        "slipway maintenance work",
+    )
+    set_handler(parser, run_work)
+    parser = add_command(
+        actions,
         "leave",
-        description="Move guests away as far as they can, as the node does it when it goes down.",
-    ).set_defaults(function=run_leave)
+        INTERNAL,
+        "Migrate away as many guests as possible, as the node does when it shuts down.",
+        "slipway maintenance leave",
+    )
+    set_handler(parser, run_leave)
 
 
 def on(options: argparse.Namespace) -> int:
-    """Empty a node, and wait until it is."""
+    """Drain a node, and wait until it is drained."""
     configuration.read_own()
     node, shared = options.node, Cib()
-    made = _table(node)
-    print(text(made), flush=True)
+    drain_plan = _table(node)
+    print(text(drain_plan), flush=True)
     if options.dry_run:
         return 0
-    check(made)
+    check(drain_plan)
     work.begin(node, shared, stay=options.stay)
     work.wake(own_name(), shared.texts())
     state = look_until(
-        lambda seen: seen is None or bool(seen.why) or seen.state == "empty",
+        lambda current: current is None or bool(current.why) or current.state == "empty",
         lambda: maintained(shared.texts()).get(node),
         options.limit.total_seconds(),
         LOOK_SECONDS,
     )
     if state is None:
-        raise SlipwayError(f"somebody has ended the maintenance of {node}")
+        raise SlipwayError(f"another command ended the maintenance of {node}")
     if state.why:
         raise SlipwayError(
-            f"{node} is not empty: {state.why}",
-            hint=f"to go on: slipway maintenance on {node}; to end it: slipway maintenance off "
+            f"{node} could not be drained: {state.why}",
+            hint=f"to retry: slipway maintenance on {node}; to end it: slipway maintenance off "
             f"{node}",
         )
     if state.state != "empty":
-        raise Retry(f"{node} is still emptying", hint=f"it goes on; slipway maintenance off {node}")
-    print(f"{node} is empty")
+        raise Retry(
+            f"{node} is still draining after the timeout",
+            hint=f"Draining continues. To end it, run: slipway maintenance off {node}",
+        )
+    print(f"{node} is drained")
     return 0
 
 
 def off(options: argparse.Namespace) -> int:
-    """End it."""
+    """Return a node to service."""
     configuration.read_own()
     shared = Cib()
     work.end(options.node, shared)
     work.wake(own_name(), shared.texts())
-    print(f"{options.node} takes guests again; its own come back within minutes")
+    print(f"{options.node} is in service again; its guests return within minutes")
     return 0
 
 
 def status(options: argparse.Namespace) -> int:
-    """Print the nodes in maintenance, and guests that are away from home."""
+    """Print the nodes in maintenance, and the guests that will return to them."""
     configuration.read_own()
     texts = Cib().texts()
     nodes, away = maintained(texts), moved(texts)
@@ -132,14 +193,14 @@ def status(options: argparse.Namespace) -> int:
         since = datetime.datetime.fromtimestamp(one.time).strftime("%Y-%m-%d %H:%M")
         print(f"{name:20} {one.state} since {since}{f': {one.why}' if one.why else ''}")
     for key, home in away.items():
-        print(f"{title(key)} goes back to {home}")
+        print(f"{title(key)} will return to {home}")
     if not nodes and not away:
         print("no node is in maintenance")
     return 0
 
 
 def rule(options: argparse.Namespace) -> int:
-    """Decide about a guest."""
+    """Store whether draining migrates or stops a guest."""
     configuration.read_own()
     key, _ = known(options.guest)
     Cib().replace(RULE + key, options.rule)
@@ -147,20 +208,20 @@ def rule(options: argparse.Namespace) -> int:
 
 
 def show_table(_options: argparse.Namespace) -> int:
-    """For the other members."""
+    """Print this node's drain plan as JSON, for the other nodes."""
     print(table_of(own_name()).model_dump_json())
     return 0
 
 
 def run_work(_options: argparse.Namespace) -> int:
-    """As systemd runs it."""
+    """Run this node's pending maintenance steps. slipway-maintenance.service calls this."""
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
     work.work(own_name())
     return 0
 
 
 def run_leave(_options: argparse.Namespace) -> int:
-    """The node is going down."""
+    """Migrate guests away, because the node is shutting down."""
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
     if local.configured():
         work.leave(own_name(), shutdown.limit())
@@ -168,19 +229,20 @@ def run_leave(_options: argparse.Namespace) -> int:
 
 
 def _table(node: str) -> Table:
-    """What the node itself says. Raises SlipwayError."""
+    """Return a node's drain plan, as that node reports it. Raises SlipwayError."""
     if node == own_name():
         return table_of(node)
-    made = configuration.read_own()
-    addresses = {each.name: each.addresses[0] for each in made.nodes}
+    cluster = configuration.read_own()
+    addresses = {each.name: each.addresses[0] for each in cluster.nodes}
     if node not in addresses:
         raise SlipwayError(f"{node} is not a member", hint=f"members are: {', '.join(addresses)}")
     answer = fetch(addresses[node], "maintenance")
     part = answer.parts.get("table")
     if part is None or part.value is None:
-        why = answer.error or (part.error if part else "it has no answer")
+        why = answer.error or (part.error if part else "its response has no drain plan")
         raise SlipwayError(
-            f"{node} cannot say what runs there: {why}",
-            hint="the guests under HA of a node that is off have started elsewhere",
+            f"{node} did not report its guests: {why}",
+            hint="If the node is off, its HA-managed guests fail over. Check: slipway cluster "
+            "status",
         )
     return Table.model_validate(part.value)

@@ -1,29 +1,34 @@
-"""`slipway migrate`: a guest goes to another member while it runs."""
+"""`slipway migrate`: live migration of a VM to another node."""
 
 from __future__ import annotations
 
 import argparse
 
 from agent.cluster.names import own_name
+from agent.commands.parsers import Subcommands
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.core.commands import add_explain
 from agent.guests.migration.work import migrate
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `migrate` to the command line."""
-    parser = commands.add_parser(
+    parser = add_command(
+        commands,
         "migrate",
-        help="move a running virtual machine to another member",
-        description="Move a virtual machine to another member while it runs, on its node; one "
-        "under HA on any member. Disks that the other node does not reach are copied.",
+        "live-migrate a VM to another node",
+        "Live-migrate a VM to another node. Run this on the VM's node, or on any node if the VM "
+        "is HA-managed. Disks that the destination cannot access are copied.",
+        "slipway migrate web node2",
     )
-    parser.add_argument("guest", metavar="GUEST")
-    parser.add_argument("node", metavar="NODE")
+    parser.add_argument("guest", metavar="GUEST", help="name of the guest")
+    parser.add_argument("node", metavar="NODE", help="the destination node")
     add_explain(parser)
-    parser.set_defaults(function=run_migrate)
+    set_handler(parser, run_migrate, report="Migrated guest {guest} to {node}.")
 
 
 def run_migrate(options: argparse.Namespace) -> int:
-    """Move a guest."""
+    """Migrate a guest to another node."""
     migrate(options.guest, options.node, own_name(), show=options.explain)
     return 0

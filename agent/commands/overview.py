@@ -1,4 +1,4 @@
-"""`slipway overview`: the whole cluster, as the page shows it."""
+"""`slipway overview`: the status of the whole cluster, as the dashboard shows it."""
 
 from __future__ import annotations
 
@@ -9,6 +9,9 @@ import socket
 
 from agent.cluster.names import own_name
 from agent.commands import problems
+from agent.commands.parsers import INTERNAL, Subcommands, add_json_option
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.core.errors import SlipwayError
 from agent.overview import parts, server
 from agent.overview.ask import Watch
@@ -19,39 +22,49 @@ from agent.overview.server import FOLDER
 FIRST_SOCKET = 3
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `overview` to the command line."""
-    parser = commands.add_parser(
+    parser = add_command(
+        commands,
         "overview",
-        help="show the whole cluster: every node, and what is wrong",
-        description="Ask every member what only it knows, and show all of it: what is wrong, and "
-        "what to do. Exit status: 0, or 3 when something needs a person.",
+        "show every node and the cluster's problems",
+        "Query every node, and show its status, the cluster's problems and their remedies. Exit "
+        "status: 0, or 3 if a problem is critical.",
+        "slipway overview",
+        "slipway overview --follow 5",
     )
-    parser.add_argument("--json", action="store_true", help="print an object")
+    add_json_option(parser)
     parser.add_argument(
         "--follow",
         type=float,
         metavar="SECONDS",
-        help="ask again and again, and print an object, on a line, whenever more is known",
+        help="poll at this interval, and print each update as one line of JSON",
     )
-    parser.set_defaults(function=show)
-    actions = parser.add_subparsers(help=argparse.SUPPRESS)
-    actions.add_parser("serve", description="Answer page and members.").set_defaults(function=serve)
+    set_handler(parser, show)
+    actions = parser.add_subparsers(help=argparse.SUPPRESS, prog=parser.prog)
+    parser = add_command(
+        actions,
+        "serve",
+        INTERNAL,
+        "Serve this node's status to the dashboard and the other nodes.",
+        "slipway overview serve",
+    )
+    set_handler(parser, serve)
 
 
 def show(options: argparse.Namespace) -> int:
     """Print the overview. Returns the exit status."""
     watch = Watch(own_name())
     if options.follow:
-        for seen in watch.follow(options.follow):
-            print(seen.model_dump_json(), flush=True)
-    seen = watch.once()
-    print(seen.model_dump_json(indent=2) if options.json else text(seen))
-    return problems.status(seen.problems)
+        for overview in watch.follow(options.follow):
+            print(overview.model_dump_json(), flush=True)
+    overview = watch.once()
+    print(overview.model_dump_json(indent=2) if options.json else text(overview))
+    return problems.status(overview.problems)
 
 
 def text(seen: Overview) -> str:
-    """The overview for a person."""
+    """Format the overview as one line per node, followed by the problems."""
     lines = []
     for name, answer in seen.nodes.items():
         status = answer.parts.get("status", Part()).value or {}
@@ -60,13 +73,13 @@ def text(seen: Overview) -> str:
 
 
 def serve(_options: argparse.Namespace) -> int:
-    """Answer until nobody asks any more. Raises SlipwayError when systemd gave no socket."""
-    # The parts are commands of this program. Their modules are read once, not in each process.
+    """Serve status requests until idle. Raises SlipwayError if systemd passed no socket."""
+    # Each report section is a command of this program. Import their modules once, before forking.
     from agent.__main__ import dispatch, make_parser
 
     make_parser()
     importlib.import_module("libvirt")
-    # Or each process that collects its garbage would touch, and so copy, all of them.
+    # Otherwise garbage collection in each child would touch, and so copy, all shared pages.
     gc.freeze()
 
     def collect(subject: Subject) -> dict[str, Part]:
@@ -77,7 +90,7 @@ def serve(_options: argparse.Namespace) -> int:
         listening = socket.socket(fileno=FIRST_SOCKET)
     except OSError as error:
         raise SlipwayError(
-            "there is no socket", hint="systemctl start slipway-overview.socket"
+            "systemd passed no listening socket", hint="systemctl start slipway-overview.socket"
         ) from error
     server.Server(listening, collect, FOLDER).serve_until_idle()
     return 0

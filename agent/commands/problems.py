@@ -1,4 +1,4 @@
-"""`slipway problems`: what is wrong in the whole cluster, and what to do about it."""
+"""`slipway problems`: the problems of the whole cluster, and their remedies."""
 
 from __future__ import annotations
 
@@ -8,24 +8,29 @@ from collections.abc import Sequence
 from datetime import datetime
 
 from agent.cluster.names import own_name
+from agent.commands.parsers import Subcommands, add_json_option
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.overview.ask import Watch
 from agent.overview.model import Problem
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `problems` to the command line."""
-    parser = commands.add_parser(
+    parser = add_command(
+        commands,
         "problems",
-        help="show what is wrong in the whole cluster, and what to do",
-        description="Ask every member, and show what is wrong, the worst first. Exit status: 0, or "
-        "3 when something needs a person.",
+        "show the cluster's problems and their remedies",
+        "Query every node and show the problems, most severe first. Exit status: 0, or 3 if a "
+        "problem is critical.",
+        "slipway problems",
     )
-    parser.add_argument("--json", action="store_true", help="print a list of objects")
-    parser.set_defaults(function=show)
+    add_json_option(parser)
+    set_handler(parser, show)
 
 
 def show(options: argparse.Namespace) -> int:
-    """Print the list. Returns the exit status."""
+    """Print the problems and return the exit status."""
     found = of_cluster()
     objects = [problem.model_dump(mode="json") for problem in found]
     print(json.dumps(objects, indent=2) if options.json else text(found))
@@ -33,24 +38,24 @@ def show(options: argparse.Namespace) -> int:
 
 
 def of_cluster() -> tuple[Problem, ...]:
-    """Ask every member."""
+    """Query every node and return the cluster's problems."""
     return Watch(own_name()).once().problems
 
 
 def text(found: Sequence[Problem]) -> str:
-    """The list for a person."""
+    """Format each problem, followed by its remedy."""
     lines = []
     for problem in found:
-        since = f" (since {_day(problem.since)})" if problem.since else ""
+        since = f" (since {_format_time(problem.since)})" if problem.since else ""
         lines.append(f"{problem.level}: {problem.what}{since}")
         lines += [f"  {problem.todo}"] if problem.todo else []
     return "\n".join(lines or ["nothing is wrong"])
 
 
-def _day(since: float) -> str:
+def _format_time(since: float) -> str:
     return f"{datetime.fromtimestamp(since):%Y-%m-%d %H:%M}"
 
 
 def status(found: Sequence[Problem]) -> int:
-    """3 when something needs a person."""
+    """Return the exit status: 3 if a problem is critical, otherwise 0."""
     return 3 if any(problem.level == "danger" for problem in found) else 0

@@ -1,4 +1,4 @@
-"""`slipway replicate`: disks on ZFS are copied to other members again and again."""
+"""`slipway replicate`: periodic replication of ZFS disks to other nodes."""
 
 from __future__ import annotations
 
@@ -6,6 +6,9 @@ import argparse
 import datetime
 
 from agent.cluster.pacemaker.cib import Cib
+from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.core.commands import add_explain
 from agent.core.duration import duration
 from agent.guests.definitions.replicas import sent_disks
@@ -17,62 +20,112 @@ from agent.node.guest_lock import lock_guest
 EVERY = datetime.timedelta(minutes=15)
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `replicate` to the command line."""
-    parser = commands.add_parser("replicate", help="replicas of disks on other members")
-    actions = parser.add_subparsers(required=True, metavar="ACTION")
-    adding = actions.add_parser(
+    actions = add_command_group(
+        commands,
+        "replicate",
+        "replicate guests' disks to other nodes",
+        "Replicate the ZFS disks of guests to other nodes, so that they can fail over without "
+        "shared storage.",
+        "slipway replicate add web node2 --every 5m",
+    )
+    parser = add_command(
+        actions,
         "add",
-        help="replicate a guest of this node again and again",
-        description="Copy the disks of a guest to other members again and again: what changed "
-        "since the last time. Its disks must be on ZFS, under the same dataset on all of them.",
+        "create or change a replication job",
+        "Periodically send the changes on the disks of a guest of this node to other nodes. The "
+        "disks must be on ZFS, under the same dataset on all of these nodes.",
+        "slipway replicate add web node2 node3 --every 5m",
     )
-    adding.add_argument("guest", metavar="GUEST")
-    adding.add_argument("nodes", metavar="NODE", nargs="+")
-    adding.add_argument(
-        "--every", type=duration, default=EVERY, metavar="TIME", help="like 5m or 1h (15m)"
+    _add_common(parser)
+    parser.add_argument("nodes", metavar="NODE", nargs="+", help="nodes that receive a replica")
+    parser.add_argument(
+        "--every",
+        type=duration,
+        default=EVERY,
+        metavar="TIME",
+        help="interval, such as 5m or 1h; default: 15m",
     )
-    add_explain(adding)
-    adding.set_defaults(function=add)
-    for name, function, words in (
-        ("remove", remove, "end the replication of a guest; replicas stay"),
-        ("run", run_now, "replicate a guest of this node now"),
-    ):
-        action = actions.add_parser(name, help=words)
-        action.add_argument("guest", metavar="GUEST")
-        add_explain(action)
-        action.set_defaults(function=function)
-    finishing = actions.add_parser(
+    set_handler(parser, add, report="Saved the replication job of guest {guest}.")
+
+    parser = add_command(
+        actions,
+        "remove",
+        "remove a replication job",
+        "Stop replicating a guest. Its existing replicas are kept.",
+        "slipway replicate remove web",
+    )
+    _add_common(parser)
+    set_handler(parser, remove, report="Removed the replication job of guest {guest}.")
+
+    parser = add_command(
+        actions,
+        "run",
+        "replicate a guest now",
+        "Run the replication job of a guest of this node now.",
+        "slipway replicate run web",
+    )
+    _add_common(parser)
+    set_handler(parser, run_now, report="Ran the replication job of guest {guest}.")
+
+    parser = add_command(
+        actions,
+        "list",
+        "list all replicas in the cluster",
+        "List every replica in the cluster with its interval, age and last error.",
+        "slipway replicate list",
+    )
+    add_json_option(parser)
+    set_handler(parser, show)
+    _add_hooks(actions)
+
+
+def _add_common(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("guest", metavar="GUEST", help="name of the guest")
+    add_explain(parser)
+
+
+def _add_hooks(actions: Subcommands) -> None:
+    parser = add_command(
+        actions,
         "finish",
-        description="Replicate a guest that Pacemaker has just stopped on this node, before it "
-        "starts elsewhere. Does nothing for one without replicas.",
+        INTERNAL,
+        "Replicate a guest that Pacemaker has just stopped on this node, before it starts on "
+        "another. A guest without replicas is ignored.",
+        "slipway replicate finish vm-web",
     )
-    finishing.add_argument("key", metavar="KEY", help="as in the cluster's records, like vm-web")
-    finishing.set_defaults(function=finish)
-    keeping = actions.add_parser(
+    parser.add_argument("key", metavar="KEY", help="the guest's key in the cluster's records")
+    set_handler(parser, finish)
+
+    parser = add_command(
+        actions,
         "set-aside",
-        description="Keep a disk of this node under another name, DATASET.SUFFIX, when it is newer "
-        "than the snapshots of its guest's node, and go on from the newest of those. The other "
-        "node runs it before it sends a replica.",
+        INTERNAL,
+        "If a disk on this node is newer than the snapshots on the guest's node, keep it as "
+        "DATASET.SUFFIX and continue from the newest of those snapshots. The guest's node runs "
+        "this before it sends a replica.",
+        "slipway replicate set-aside tank/web-0 newer 1234,5678",
     )
-    keeping.add_argument("dataset", metavar="DATASET")
-    keeping.add_argument("suffix", metavar="SUFFIX")
-    keeping.add_argument("guids", metavar="GUID,GUID", help="of the other node's snapshots")
-    keeping.set_defaults(function=set_aside)
-    aligning = actions.add_parser(
+    parser.add_argument("dataset", metavar="DATASET", help="ZFS dataset of the disk")
+    parser.add_argument("suffix", metavar="SUFFIX", help="suffix for the name of the kept disk")
+    parser.add_argument("guids", metavar="GUID,GUID", help="GUIDs of the sender's snapshots")
+    set_handler(parser, set_aside)
+
+    parser = add_command(
+        actions,
         "align",
-        description="Roll the replicated disks of a VM back to the newest snapshot that all of "
-        "them have. libvirt's hook runs it before the VM starts from its replica.",
+        INTERNAL,
+        "Roll the replicated disks of a VM back to the newest snapshot that all of them have. "
+        "libvirt's hook runs this before the VM starts from its replica.",
+        "slipway replicate align vm-web",
     )
-    aligning.add_argument("key", metavar="KEY", help="as in the cluster's records, like vm-web")
-    aligning.set_defaults(function=align)
-    listing = actions.add_parser("list", help="show all replicas of the cluster")
-    listing.add_argument("--json", action="store_true", help="print them as JSON")
-    listing.set_defaults(function=show)
+    parser.add_argument("key", metavar="KEY", help="the guest's key in the cluster's records")
+    set_handler(parser, align)
 
 
 def add(options: argparse.Namespace) -> int:
-    """Begin or change a job."""
+    """Create or change a replication job."""
     every = int(options.every.total_seconds())
     with lock_guest(options.guest, "replicate add", skip=options.explain):
         work.add(options.guest, options.nodes, every, show=options.explain)
@@ -80,20 +133,20 @@ def add(options: argparse.Namespace) -> int:
 
 
 def remove(options: argparse.Namespace) -> int:
-    """End a job."""
+    """Remove a replication job."""
     with lock_guest(options.guest, "replicate remove", skip=options.explain):
         work.remove(options.guest, show=options.explain)
     return 0
 
 
 def run_now(options: argparse.Namespace) -> int:
-    """Replicate now."""
+    """Run a guest's replication job now."""
     work.run_job(options.guest, show=options.explain)
     return 0
 
 
 def finish(options: argparse.Namespace) -> int:
-    """Replicate what has just been stopped."""
+    """Replicate a guest that Pacemaker has just stopped."""
     work.finish(options.key)
     return 0
 
@@ -105,18 +158,18 @@ def align(options: argparse.Namespace) -> int:
 
 
 def set_aside(options: argparse.Namespace) -> int:
-    """Keep a newer disk, and print what it is called now."""
+    """Keep a newer disk under another name, and print that name."""
     print(aside.set_aside(options.dataset, options.suffix, options.guids.split(",")))
     return 0
 
 
 def show(options: argparse.Namespace) -> int:
     """Print every replica."""
-    found = work.listed()
+    listing = work.listed()
     if options.json:
-        print(found.model_dump_json(indent=2))
+        print(listing.model_dump_json(indent=2))
     else:
-        lines = [*map(_line, found.jobs), *map(_newer, found.newer)]
+        lines = [*map(_line, listing.jobs), *map(_newer, listing.newer)]
         print("\n".join(lines) or "nothing is replicated")
     return 0
 
@@ -129,5 +182,5 @@ def _line(row: Row) -> str:
 
 def _newer(row: Newer) -> str:
     age = "of an unknown age" if row.lost is None else f"that was {row.lost} s old"
-    kept = f"kept as {', '.join(row.kept)}" if row.kept else "kept when it is there again"
+    kept = f"kept as {', '.join(row.kept)}" if row.kept else "kept when that node returns"
     return f"{row.guest}: started from a replica {age}; the newer disk of {row.node} is {kept}"

@@ -1,40 +1,62 @@
-"""`slipway sign-in`: second factors of the accounts that sign in on this node."""
+"""`slipway sign-in`: two-factor authentication (TOTP) for this node's accounts."""
 
 from __future__ import annotations
 
 import argparse
 
+from agent.commands.parsers import Subcommands, add_command_group
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.node import config, second_factor
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `sign-in` to the command line."""
-    parser = commands.add_parser("sign-in", help="second factors of accounts")
-    actions = parser.add_subparsers(required=True, metavar="ACTION")
-    enrolling = actions.add_parser(
-        "enrol",
-        help="give an account a second factor, and show it once",
-        description="Make a secret for an account of the node or of its directory, and show it as "
-        "a QR code for an authenticator app, with codes that replace the app once each. It is not "
-        "shown again. From then on the account's password alone is not enough over SSH and in "
-        "Cockpit, where the node has second factors.",
+    actions = add_command_group(
+        commands,
+        "sign-in",
+        "manage two-factor authentication (TOTP)",
+        "Manage two-factor authentication (TOTP) for the accounts that log in to this node.",
+        "slipway sign-in enrol anna",
     )
-    removing = actions.add_parser("remove", help="take an account's second factor away")
-    for action, function in ((enrolling, enrol), (removing, remove)):
-        action.add_argument("user", metavar="USER")
-        action.set_defaults(function=function)
+    parser = add_command(
+        actions,
+        "enrol",
+        "create an account's TOTP secret",
+        "Create a TOTP secret for a local or directory account, and show it once: as a QR code "
+        "for an authenticator app, with single-use recovery codes. If two-factor authentication "
+        "is enabled on the node, the password alone is then no longer enough for SSH and Cockpit.",
+        "slipway sign-in enrol anna",
+    )
+    parser.add_argument("user", metavar="USER", help="name of the account")
+    set_handler(parser, enrol, report="Created a TOTP secret for {user}.")
+
+    parser = add_command(
+        actions,
+        "remove",
+        "delete an account's TOTP secret",
+        "Delete the TOTP secret and the recovery codes of an account on this node.",
+        "slipway sign-in remove anna",
+    )
+    parser.add_argument("user", metavar="USER", help="name of the account")
+    set_handler(
+        parser,
+        remove,
+        question="Delete the TOTP secret and the recovery codes of {user}?",
+        report="Deleted the TOTP secret of {user}.",
+    )
 
 
 def enrol(options: argparse.Namespace) -> int:
-    """Make a secret and show it."""
-    made = second_factor.enrol(options.user, config.load().fqdn)
-    print(second_factor.qr_code(made.uri))
-    print(made.uri)
-    print("\nWithout the app, each of these once:", *made.codes, sep="\n  ")
+    """Create a TOTP secret, and print it with its recovery codes."""
+    secret = second_factor.enrol(options.user, config.load().fqdn)
+    print(second_factor.qr_code(secret.uri))
+    print(secret.uri)
+    print("\nRecovery codes, each valid once:", *secret.codes, sep="\n  ")
     return 0
 
 
 def remove(options: argparse.Namespace) -> int:
-    """Take a secret away."""
+    """Delete an account's TOTP secret."""
     second_factor.remove(options.user)
     return 0

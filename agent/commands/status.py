@@ -1,9 +1,12 @@
-"""`slipway status`: is the node ready, and if not, what is missing."""
+"""`slipway status`: whether the node is ready, and what it still lacks."""
 
 from __future__ import annotations
 
 import argparse
 
+from agent.commands.parsers import Subcommands, add_json_option
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.core.wait import look_until
 from agent.first_boot import status
 
@@ -11,15 +14,18 @@ READY, NOT_READY = 0, 3
 WAIT_SECONDS = 600.0
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `status` to the command line."""
-    parser = commands.add_parser(
+    parser = add_command(
+        commands,
         "status",
-        help="show whether the node is ready",
-        description="Show whether the node is ready, and then what is wrong. Exit status: 0 "
-        "ready, 3 not ready.",
+        "show whether this node is ready",
+        "Show whether this node is ready and, if it is, the cluster's problems. Exit status: 0 if "
+        "it is ready, 3 if it is not.",
+        "slipway status",
+        "slipway status --wait 300",
     )
-    parser.add_argument("--json", action="store_true", help="print the status object")
+    add_json_option(parser)
     parser.add_argument(
         "--wait",
         type=float,
@@ -27,17 +33,17 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
         const=WAIT_SECONDS,
         default=0.0,
         metavar="SECONDS",
-        help=f"wait until the node is ready, at most so long (default {WAIT_SECONDS:g})",
+        help=f"wait until the node is ready, with this timeout; default: {WAIT_SECONDS:g}",
     )
-    parser.set_defaults(function=show)
+    set_handler(parser, show)
 
 
 def show(options: argparse.Namespace) -> int:
-    """Print the status, once ready or out of time. Returns the exit status."""
+    """Print the status once the node is ready or --wait has expired. Return the exit status."""
     current = wait(options.wait)
     print(current.model_dump_json(indent=2) if options.json else text(current), flush=True)
     if current.ready and not options.json:
-        # Programs that ask again and again need not wait for it to be read.
+        # Imported late, so that programs that poll with --json do not pay for it.
         from agent.commands import problems
 
         print(problems.text(problems.of_cluster()))
@@ -45,12 +51,12 @@ def show(options: argparse.Namespace) -> int:
 
 
 def wait(seconds: float) -> status.Status:
-    """The first status that is ready, or the one after so many seconds."""
+    """Poll until the node is ready or the timeout expires, and return the last status."""
     return look_until(lambda seen: seen.ready, lambda: status.load(status.PATH), seconds)
 
 
 def text(current: status.Status) -> str:
-    """The status for a person."""
+    """Format the node's status and its setup steps."""
     lines: list[str] = [current.stage]
     if node := current.node:
         lines[0] = f"{node.fqdn}: {current.stage}"

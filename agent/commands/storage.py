@@ -1,4 +1,4 @@
-"""`slipway storage add|list|remove|wait`."""
+"""`slipway storage`: add, list and remove additional storage for guests."""
 
 from __future__ import annotations
 
@@ -13,6 +13,9 @@ from typing import get_origin
 
 from pydantic import ValidationError
 
+from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.core.commands import add_explain
 from agent.core.errors import SlipwayError
 from agent.core.values import PLAIN_NAME
@@ -24,44 +27,95 @@ from agent.storages.model import KINDS, Storage, fields_of, needs_secret, parse,
 from agent.storages.mounts import is_bare
 
 AGENT = "slipway-agent.service"
-# Seconds between two tries.
+# Seconds between two connection attempts.
 INTERVAL = 15.0
+# The arguments of the example for each kind of storage.
+_EXAMPLES = {
+    "directory": "bulk --path /srv/bulk",
+    "zfs": "tank --dataset tank/guests",
+    "lvm": "san --volume-group san",
+    "lvm-thin": "fast --volume-group data --thin-pool guests",
+    "nfs": "nas --server nas.example.org --export /srv/guests",
+    "smb": "nas --server nas.example.org --share guests --username slipway --secret-file -",
+    "iscsi": "san --portal 192.0.2.5 --target iqn.2026-01.org.example:guests",
+    "rbd": "ceph --monitor 192.0.2.5 --monitor 192.0.2.6 --pool guests --secret-file ceph.key",
+    "gluster": "shared --server 192.0.2.5 --server 192.0.2.6 --volume guests",
+}
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `storage` to the command line."""
-    storage = commands.add_parser("storage", help="storage for guests beside the node's disks")
-    actions = storage.add_subparsers(required=True, metavar="ACTION")
-    add = actions.add_parser("add", help="register a storage and take it into use")
-    kinds = add.add_subparsers(required=True, metavar="KIND", dest="kind")
+    example = f"slipway storage add nfs {_EXAMPLES['nfs']}"
+    actions = add_command_group(
+        commands,
+        "storage",
+        "add and remove storage for guests",
+        "Manage this node's additional storage for guests and backups.",
+        example,
+    )
+    parser = add_command(
+        actions,
+        "add",
+        "add a storage",
+        "Register an existing storage on this node and connect to it.",
+        example,
+    )
+    kinds = parser.add_subparsers(required=True, metavar="KIND", dest="kind")
     for kind in KINDS:
         _add_kind(kinds, kind)
-    listing = actions.add_parser("list", help="the storages of the node")
-    listing.add_argument("--json", action="store_true", help="print an object, with sizes")
-    listing.set_defaults(function=run_list)
-    remove = actions.add_parser(
-        "remove", help="give a storage up", description="What is on it is not touched."
+
+    parser = add_command(
+        actions,
+        "list",
+        "list the storages of this node",
+        "List the storages of this node and their state. The JSON output includes their sizes.",
+        "slipway storage list",
     )
-    remove.add_argument("name", metavar="NAME")
-    add_explain(remove)
-    remove.set_defaults(function=run_remove)
-    wait = actions.add_parser(
-        "wait", description="Take every storage into use when its server answers."
+    add_json_option(parser)
+    set_handler(parser, run_list)
+
+    parser = add_command(
+        actions,
+        "remove",
+        "disconnect a storage, and keep its data",
+        "Disconnect a storage from this node, and delete its settings and stored password. The "
+        "data on the storage is kept.",
+        "slipway storage remove nas",
     )
-    wait.add_argument("--once", action="store_true", help="try once, and go on without the others")
-    wait.set_defaults(function=run_wait)
+    parser.add_argument("name", metavar="NAME", help="name of the storage")
+    add_explain(parser)
+    set_handler(
+        parser,
+        run_remove,
+        question="Disconnect storage {name} and delete its settings? Its data is kept.",
+        report="Removed storage {name}; its data was kept.",
+    )
+
+    parser = add_command(
+        actions,
+        "wait",
+        INTERNAL,
+        "Connect every storage as soon as its server is reachable.",
+        "slipway storage wait --once",
+    )
+    parser.add_argument(
+        "--once", action="store_true", help="try once, and skip unreachable storages"
+    )
+    set_handler(parser, run_wait)
 
 
-def _add_kind(kinds: argparse._SubParsersAction[argparse.ArgumentParser], kind: str) -> None:
-    """The kind's docstring says what it is, and its fields are the options."""
+def _add_kind(kinds: Subcommands, kind: str) -> None:
+    """Add `storage add KIND`. The model's docstring gives the help, and its fields the options."""
     summary = (KINDS[kind].__doc__ or "").partition(".")[0]
-    parser = kinds.add_parser(kind, help=summary[:1].lower() + summary[1:])
+    summary = summary[:1].lower() + summary[1:]
+    example = f"slipway storage add {kind} {_EXAMPLES[kind]}"
+    parser = add_command(kinds, kind, summary, f"Add {summary}.", example)
     parser.add_argument("name", metavar="NAME", help="name of the storage")
     for name, field in fields_of(kind).items():
         several = get_origin(field.annotation) is tuple
         word = name.removesuffix("s") if several else name
         words = [str(field.description)]
-        words += ["give it for each"] if several else []
+        words += ["repeat the option for each"] if several else []
         words += [f"default: {field.default}"] if field.default and not field.is_required() else []
         parser.add_argument(
             f"--{word.replace('_', '-')}",
@@ -72,24 +126,27 @@ def _add_kind(kinds: argparse._SubParsersAction[argparse.ArgumentParser], kind: 
         )
     if KINDS[kind].SECRET:
         parser.add_argument(
-            "--secret-file", type=Path, help='file with the password or key, "-" to read it'
+            "--secret-file",
+            type=Path,
+            help='file with the password or key; "-" reads standard input',
         )
     add_explain(parser)
-    parser.set_defaults(function=run_add, secret_file=None)
+    parser.set_defaults(secret_file=None)
+    set_handler(parser, run_add, report="Added storage {name}.")
 
 
 def run_add(options: argparse.Namespace) -> int:
-    """Register a storage, unless it cannot be used."""
+    """Register and connect a storage. The registration is undone if connecting fails."""
     storage = storage_of(options)
     name = options.name
     if not re.fullmatch(PLAIN_NAME, name):
         raise SlipwayError(
-            "a name has small letters, digits, _ and -, begins with a letter, and is at most 31 "
-            "characters long",
+            "the name must begin with a letter and have at most 31 lowercase letters, digits, _ "
+            "and -",
             where=f"storage {name}",
         )
     if name in registry.load() or name in hypervisor.pools():
-        raise SlipwayError("there is a storage of this name", where=f"storage {name}")
+        raise SlipwayError("a storage with this name already exists", where=f"storage {name}")
     secret = _read_secret(storage, options.secret_file)
     if options.explain:
         use.connect(name, storage, explain=True)
@@ -105,7 +162,7 @@ def run_add(options: argparse.Namespace) -> int:
 
 
 def storage_of(options: argparse.Namespace) -> Storage:
-    """The storage that the command line describes. Raises SlipwayError."""
+    """Return the storage that the command line describes. Raises SlipwayError."""
     given = {name: getattr(options, name) for name in fields_of(options.kind)}
     values = {name: value for name, value in given.items() if value is not None}
     try:
@@ -123,7 +180,8 @@ def _read_secret(storage: Storage, path: Path | None) -> str:
         return ""
     if path is None:
         raise SlipwayError(
-            "the storage needs a password or key", hint="give --secret-file FILE, or - to read it"
+            "the storage needs a password or key",
+            hint="give --secret-file FILE, or --secret-file - for standard input",
         )
     text = sys.stdin.read() if str(path) == "-" else path.read_text()
     secret = text.strip("\r\n")
@@ -133,15 +191,15 @@ def _read_secret(storage: Storage, path: Path | None) -> str:
 
 
 def run_list(options: argparse.Namespace) -> int:
-    """Show the pools of libvirt and the storages they are."""
+    """Print libvirt's pools and the registered storages."""
     if options.json:
-        rows_of = [asdict(one) for one in fill.storage_usage()]
-        print(json.dumps({"storages": rows_of}, indent=2))
+        usage = [asdict(one) for one in fill.storage_usage()]
+        print(json.dumps({"storages": usage}, indent=2))
         return 0
-    declared, pools = registry.load(), hypervisor.pools()
+    registered, pools = registry.load(), hypervisor.pools()
     rows = [("NAME", "KIND", "STATE", "WHERE")]
-    for name in sorted({*declared, *pools}):
-        storage = declared.get(name)
+    for name in sorted({*registered, *pools}):
+        storage = registered.get(name)
         used = pools.get(name) and not is_bare(name, storage)
         state = "in use" if used else "not in use"
         rows.append(
@@ -158,24 +216,24 @@ def run_list(options: argparse.Namespace) -> int:
 
 
 def run_remove(options: argparse.Namespace) -> int:
-    """Give a storage up."""
-    declared = registry.load()
-    if options.name not in declared:
+    """Disconnect and unregister a storage. Its data is kept."""
+    registered = registry.load()
+    if options.name not in registered:
         raise SlipwayError(
-            "there is no declared storage of this name",
+            "no storage with this name is registered",
             where=f"storage {options.name}",
-            hint=f"declared are: {', '.join(declared) or 'none'}",
+            hint=f"registered storages: {', '.join(registered) or 'none'}",
         )
-    for place in use.places(options.name, declared[options.name]):
+    for place in use.places(options.name, registered[options.name]):
         check_unneeded(place)
-    use.disconnect(options.name, declared[options.name], explain=options.explain)
+    use.disconnect(options.name, registered[options.name], explain=options.explain)
     if not options.explain:
         registry.forget(options.name)
     return 0
 
 
 def run_wait(options: argparse.Namespace) -> int:
-    """Try until every storage is in use; then let the agent renew the status."""
+    """Retry until every storage is connected, then restart the agent to refresh the status."""
     if options.once:
         use.connect_all()
         return 0

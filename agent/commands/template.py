@@ -1,4 +1,4 @@
-"""`slipway template`: what containers can be made from."""
+"""`slipway template`: the templates from which containers are created."""
 
 from __future__ import annotations
 
@@ -7,6 +7,9 @@ import json
 import sys
 import threading
 
+from agent.commands.parsers import Subcommands, add_command_group, add_json_option
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.core.errors import SlipwayError
 from agent.guests.templates.catalogue import TemplateError
 from agent.guests.templates.fetch import Fetcher
@@ -16,42 +19,58 @@ from agent.node import config
 from agent.node.template_logins import add_logins
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `template` to the command line."""
-    template = commands.add_parser("template", help="templates of containers")
-    actions = template.add_subparsers(required=True, metavar="ACTION")
-    _add_list(actions)
-    _add_fetch(actions)
-    parser = actions.add_parser("remove", help="remove a template from the node")
-    parser.add_argument("name", metavar="NAME")
-    parser.set_defaults(function=remove)
-
-
-def _add_list(actions: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    parser = actions.add_parser(
-        "list",
-        help="show the templates of the node, or those that can be fetched",
-        description="Show the templates of the node. With --available ask the sources of "
-        f"{config.PATH} what they have; those that do not answer are named, and the exit status "
-        "is 1.",
+    actions = add_command_group(
+        commands,
+        "template",
+        "manage container templates",
+        "Download, list and delete the templates from which containers are created.",
+        "slipway template fetch debian/13/amd64",
     )
-    shown = parser.add_mutually_exclusive_group()
-    shown.add_argument("--available", action="store_true", help="what can be fetched")
-    shown.add_argument("--json", action="store_true", help="print the node's as an object")
-    parser.set_defaults(function=show)
+    parser = add_command(
+        actions,
+        "list",
+        "list local or downloadable templates",
+        "List the templates on this node. With --available, list what the sources in "
+        f"{config.PATH} offer; if a source does not respond, it is reported and the exit status "
+        "is 1.",
+        "slipway template list --available",
+    )
+    output = parser.add_mutually_exclusive_group()
+    output.add_argument("--available", action="store_true", help="list downloadable templates")
+    add_json_option(output)
+    set_handler(parser, show)
 
-
-def _add_fetch(actions: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    parser = actions.add_parser(
+    parser = add_command(
+        actions,
         "fetch",
-        help="fetch templates",
-        description="Fetch templates that the node does not have yet. The sources of "
-        f"{config.PATH} are asked in their order until one has it, and its digest is right.",
+        "download templates",
+        f"Download templates that this node does not have yet. The sources in {config.PATH} are "
+        "tried in order until one delivers the template with the correct checksum.",
+        "slipway template fetch debian/13/amd64",
     )
     parser.add_argument("names", nargs="*", metavar="NAME", help="such as debian/13/amd64")
-    parser.add_argument("--source", metavar="SOURCE", help="ask this source only")
-    parser.add_argument("--wanted", action="store_true", help="those of the node's configuration")
-    parser.set_defaults(function=fetch)
+    parser.add_argument("--source", metavar="SOURCE", help="use only this source")
+    parser.add_argument(
+        "--wanted", action="store_true", help="download those in the node's configuration"
+    )
+    set_handler(parser, fetch)
+
+    parser = add_command(
+        actions,
+        "remove",
+        "delete a template from this node",
+        "Delete a template from this node. Containers that were created from it are not affected.",
+        "slipway template remove debian/13/amd64",
+    )
+    parser.add_argument("name", metavar="NAME", help="name of the template")
+    set_handler(
+        parser,
+        remove,
+        question="Delete template {name} from this node?",
+        report="Deleted template {name}.",
+    )
 
 
 def show(options: argparse.Namespace) -> int:
@@ -70,7 +89,7 @@ def show(options: argparse.Namespace) -> int:
 
 
 def fetch(options: argparse.Namespace) -> int:
-    """Fetch templates, and say what became of each. Returns the exit status."""
+    """Download templates and print each result. Return 1 if any download failed."""
     settings = config.load().templates
     names = [*options.names, *(settings.fetch if options.wanted else ())]
     if not names and not options.wanted:
@@ -86,33 +105,33 @@ def fetch(options: argparse.Namespace) -> int:
 
 
 def remove(options: argparse.Namespace) -> int:
-    """Remove a template. Returns the exit status."""
+    """Delete a template."""
     Store().remove(options.name)
     return 0
 
 
 def fetcher(settings: config.Templates, only: str | None = None) -> Fetcher:
-    """The fetcher of all sources, other members first, or of one of them.
+    """Return a fetcher for all sources, other nodes first, or for the source `only`.
 
-    Raises TemplateError when there is no such source.
+    Raises TemplateError if there is no such source.
     """
     known = (*member_sources(), *add_logins(settings.sources))
     sources = [source for source in known if only in (None, source.name)]
     if only and not sources:
         names = ", ".join(source.name for source in known)
-        raise TemplateError(f"there is no source {only}", hint=f"there are: {names or 'none'}")
+        raise TemplateError(f"there is no source {only}", hint=f"known sources: {names or 'none'}")
     return Fetcher(Store(), sources, proxy=settings.proxy, progress=Meter().show)
 
 
 class Meter:
-    """Prints each ten percent of each template, or each 64 MiB where the size is not known."""
+    """Prints download progress every 10 %, or every 64 MiB if the size is unknown."""
 
     def __init__(self) -> None:
         self._shown: dict[str, int] = {}
         self._printing = threading.Lock()
 
     def show(self, name: str, done: int, size: int | None) -> None:
-        """Say how far a template is, in bytes, when there is something new to say."""
+        """Print a template's progress if it has reached the next step. Sizes are in bytes."""
         part = done * 10 // size if size else done >> 26
         with self._printing:
             if self._shown.get(name) == part:
@@ -126,12 +145,12 @@ def _show_available(sources: Fetcher) -> int:
     failed = False
     for source in sources.sources:
         try:
-            found = sources.available(source)
+            templates = sources.available(source)
         except SlipwayError as error:
             failed = True
             print(f"slipway: {source.name}: {error}", file=sys.stderr)
             continue
-        for template in sorted(found, key=lambda template: template.names[0]):
+        for template in sorted(templates, key=lambda template: template.names[0]):
             print(f"{source.name}  {template.version or '-'}  {' '.join(template.names)}")
     return 1 if failed else 0
 

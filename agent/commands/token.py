@@ -1,4 +1,4 @@
-"""`slipway token`: let other nodes join the cluster of this one."""
+"""`slipway token`: the tokens with which other nodes join this cluster."""
 
 from __future__ import annotations
 
@@ -11,39 +11,66 @@ from agent.cluster.pacemaker import configuration
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.trust.folder import Folder
+from agent.commands.parsers import Subcommands, add_command_group
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.core.duration import duration
 
 LIFETIME = datetime.timedelta(hours=2)
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `token` to the command line."""
-    parser = commands.add_parser("token", help="let other nodes join this cluster")
-    actions = parser.add_subparsers(required=True, metavar="ACTION")
-    create = actions.add_parser(
+    actions = add_command_group(
+        commands,
+        "token",
+        "manage join tokens",
+        "Manage the tokens with which other nodes join this cluster.",
+        "slipway token create --node node2",
+    )
+    parser = add_command(
+        actions,
         "create",
-        help="make a join token",
-        description="Make a join token and print it. It is a secret, and good for one node.",
+        "create a join token",
+        "Create a join token and print it. The token is a secret, and is valid for one node.",
+        "slipway token create --node node2 --ttl 1d",
     )
-    create.add_argument("--node", metavar="NAME", help="only a node of this name may use it")
-    create.add_argument("--ttl", type=duration, default=LIFETIME, help="its life; default: 2h")
-    create.add_argument(
-        "--replace", action="store_true", help="the node replaces a member of its name that is off"
+    parser.add_argument("--node", metavar="NAME", help="only a node with this name may use it")
+    parser.add_argument("--ttl", type=duration, default=LIFETIME, help="lifetime; default: 2h")
+    parser.add_argument(
+        "--replace",
+        action="store_true",
+        help="the node replaces an offline member of the same name",
     )
-    create.set_defaults(function=run_create)
-    actions.add_parser("list", help="show tokens, without their secrets").set_defaults(
-        function=run_list
+    set_handler(
+        parser, run_create, report="Created a join token. On the new node, run: slipway join"
     )
-    revoke = actions.add_parser("revoke", help="make a token useless")
-    revoke.add_argument("id", metavar="ID", help="as `slipway token list` shows it")
-    revoke.set_defaults(function=run_revoke)
+
+    parser = add_command(
+        actions,
+        "list",
+        "list the join tokens",
+        "List the join tokens with their expiry and state, without their secrets.",
+        "slipway token list",
+    )
+    set_handler(parser, run_list)
+
+    parser = add_command(
+        actions,
+        "revoke",
+        "revoke a join token",
+        "Revoke a join token, so that no node can join with it.",
+        "slipway token revoke 0123456789abcdef",
+    )
+    parser.add_argument("id", metavar="ID", help="ID of the token, from `slipway token list`")
+    set_handler(parser, run_revoke, report="Revoked join token {id}.")
 
 
 def run_create(options: argparse.Namespace) -> int:
-    """Make a token and print it."""
+    """Create a join token and print it."""
     seconds = options.ttl.total_seconds()
-    made = tokens.create(Folder(), Cib(), Pcsd(), seconds, options.node, replace=options.replace)
-    print(made.encode())
+    token = tokens.create(Folder(), Cib(), Pcsd(), seconds, options.node, replace=options.replace)
+    print(token.encode())
     return 0
 
 
@@ -58,7 +85,7 @@ def run_list(_options: argparse.Namespace) -> int:
 
 
 def run_revoke(options: argparse.Namespace) -> int:
-    """Make a token useless."""
-    made = configuration.read()
-    tokens.revoke(Cib(), options.id, [node.name for node in made.nodes] if made else ())
+    """Revoke a join token."""
+    cluster = configuration.read()
+    tokens.revoke(Cib(), options.id, [node.name for node in cluster.nodes] if cluster else ())
     return 0

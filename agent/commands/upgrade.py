@@ -1,4 +1,4 @@
-"""`slipway upgrade`: the nodes of a cluster go to another release, one after the other."""
+"""`slipway upgrade`: rolling upgrades of a cluster, and rollbacks."""
 
 from __future__ import annotations
 
@@ -15,6 +15,9 @@ from agent.cluster import local
 from agent.cluster.names import own_name
 from agent.cluster.pacemaker import configuration
 from agent.cluster.trust.records import Texts
+from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.core.errors import SlipwayError
 from agent.upgrade import checks, look, old_system, order, releases, wake, work
 from agent.upgrade.checks import NAMES, Check
@@ -22,80 +25,150 @@ from agent.upgrade.model import NODE, UPGRADE, Progress, Upgrade, goes_on, progr
 from agent.upgrade.releases import Release
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `upgrade` to the command line."""
-    parser = commands.add_parser("upgrade", help="bring all nodes to another release")
-    actions = parser.add_subparsers(required=True, metavar="ACTION")
-    checking = actions.add_parser(
+    actions = add_command_group(
+        commands,
+        "upgrade",
+        "run a rolling upgrade of all nodes",
+        "Upgrade all nodes to another release, one at a time, or roll a node back.",
+        "slipway upgrade check --from slipway.iso",
+    )
+    parser = add_command(
+        actions,
         "check",
-        help="show the release, and what is in the way",
-        description="Show the release, and what is in the way of an upgrade. Changes nothing. Exit "
-        "status: 0 nothing is, 1 something is.",
+        "run the preflight checks for an upgrade",
+        "Show the release and run the preflight checks. Nothing is changed. Exit status: 0 if all "
+        "checks pass, otherwise 1.",
+        "slipway upgrade check --from slipway.iso",
     )
-    checking.set_defaults(function=check)
-    starting = actions.add_parser(
+    _add_release(parser)
+    set_handler(parser, check)
+
+    parser = add_command(
+        actions,
         "start",
-        help="upgrade all nodes, one after the other",
-        description="Upgrade all nodes, one after the other: each gives its guests away, gets the "
-        "packages of the release, restarts, and takes its guests back. One that is not ready after "
-        "its restart starts the old system again, and the others wait.",
+        "start a rolling upgrade",
+        "Upgrade all nodes, one at a time. Each node is drained, installs the release, reboots, "
+        "and gets its guests back. A node that is not ready after the reboot rolls back, and the "
+        "others wait.",
+        "slipway upgrade start --from slipway.iso --pause",
     )
-    starting.add_argument("--pause", action="store_true", help="wait for `resume` after one node")
-    starting.add_argument(
-        "--accept", action="append", default=[], choices=NAMES, help="go on though this check fails"
+    _add_release(parser)
+    parser.add_argument("--pause", action="store_true", help="wait for `resume` after one node")
+    parser.add_argument(
+        "--accept",
+        action="append",
+        default=[],
+        choices=NAMES,
+        help="continue even if this check fails",
     )
-    starting.set_defaults(function=start)
-    for each in (checking, starting):
-        each.add_argument("release", nargs="?", metavar="RELEASE", help="default: the newest")
-        each.add_argument(
-            "--from",
-            dest="place",
-            metavar="PLACE",
-            help="address of a repository, or an ISO, a drive or a folder with one; default: where "
-            "the last release came from",
-        )
-    shown = actions.add_parser("status", help="show how far each node is")
-    shown.add_argument("--json", action="store_true", help="print an object")
-    shown.set_defaults(function=status)
-    resuming = actions.add_parser("resume", help="go on after a pause or a failure")
-    resuming.add_argument("--skip", metavar="NODE", help="go on without this node")
-    resuming.set_defaults(function=resume)
-    returning = actions.add_parser(
+    set_handler(parser, start)
+
+    parser = add_command(
+        actions,
+        "status",
+        "show the progress of each node",
+        "Show the release of the current or last upgrade, and the progress of each node.",
+        "slipway upgrade status",
+    )
+    add_json_option(parser)
+    set_handler(parser, status)
+
+    parser = add_command(
+        actions,
+        "resume",
+        "continue after a pause or a failure",
+        "Continue a paused upgrade, and retry the nodes whose upgrade failed.",
+        "slipway upgrade resume --skip node3",
+    )
+    parser.add_argument("--skip", metavar="NODE", help="continue without this node")
+    set_handler(parser, resume, report="Resumed the upgrade.")
+
+    parser = add_command(
+        actions,
         "rollback",
-        help="have a node start its old system",
-        description="Restore the packages that a node had before the upgrade; this is possible for "
-        "a week. Guests, data and the administrator's configuration stay as they are. The node is "
-        "drained and reboots twice.",
+        "roll a node back to its previous release",
+        "Restore the packages that a node had before the upgrade; this is possible for a week. "
+        "Guests, data and the administrator's configuration stay as they are. The node is drained "
+        "and reboots twice.",
+        "slipway upgrade rollback node1",
     )
-    returning.add_argument("node", metavar="NODE")
-    returning.set_defaults(function=rollback)
-    actions.add_parser("node", description="What this node lacks, as JSON.").set_defaults(
-        function=check_node
+    parser.add_argument("node", metavar="NODE", help="name of the node")
+    set_handler(parser, rollback)
+    _add_internal(actions)
+
+
+def _add_release(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "release", nargs="?", metavar="RELEASE", help="name of the release; default: the newest"
     )
-    actions.add_parser(
-        "installed", description="Print this node's package version and site key digest as JSON."
-    ).set_defaults(function=show_installation)
-    actions.add_parser(
-        "prepare-rollback", description="Give the old system this release's rollback program."
-    ).set_defaults(function=prepare_rollback)
-    actions.add_parser(
+    parser.add_argument(
+        "--from",
+        dest="place",
+        metavar="SOURCE",
+        help="URL of a repository, or an ISO image, drive or directory that contains one; "
+        "default: the source of the last release",
+    )
+
+
+def _add_internal(actions: Subcommands) -> None:
+    parser = add_command(
+        actions,
+        "node",
+        INTERNAL,
+        "Print this node's failed preflight checks as JSON.",
+        "slipway upgrade node",
+    )
+    set_handler(parser, check_node)
+    parser = add_command(
+        actions,
+        "installed",
+        INTERNAL,
+        "Print this node's package version and site key digest as JSON.",
+        "slipway upgrade installed",
+    )
+    set_handler(parser, show_installation)
+    parser = add_command(
+        actions,
+        "prepare-rollback",
+        INTERNAL,
+        "Install this release's rollback program in the previous system.",
+        "slipway upgrade prepare-rollback",
+    )
+    set_handler(parser, prepare_rollback)
+    parser = add_command(
+        actions,
         "tonight",
-        description="Whether this member installs security updates tonight: exit status 0 or 1.",
-    ).set_defaults(function=is_tonight)
-    actions.add_parser(
-        "work", description="Do what this node has to do for an upgrade."
-    ).set_defaults(function=run_work)
-    actions.add_parser(
-        "forget", description="Remove old systems and kernels after a week."
-    ).set_defaults(function=run_forget)
+        INTERNAL,
+        "Exit with 0 if this node installs security updates tonight, otherwise with 1.",
+        "slipway upgrade tonight",
+    )
+    set_handler(parser, is_tonight)
+    parser = add_command(
+        actions,
+        "work",
+        INTERNAL,
+        "Run this node's pending steps of an upgrade.",
+        "slipway upgrade work",
+    )
+    set_handler(parser, run_work)
+    parser = add_command(
+        actions,
+        "forget",
+        INTERNAL,
+        "Delete rollback snapshots and old kernels after a week.",
+        "slipway upgrade forget",
+    )
+    set_handler(parser, run_forget)
 
 
 def check(options: argparse.Namespace) -> int:
-    """Print the release, and what is in the way."""
+    """Print the release and the preflight checks. Return 1 if a check fails."""
     with ExitStack() as stack:
         release, source = _find(options, stack)
         print(f"release {release.name}: Slipway {release.version}, packages of {release.date[:10]}")
-        failed = _in_the_way(release, source)
+        failed = _run_preflight_checks(release, source)
     for each in failed:
         print(each)
     for name in NAMES:
@@ -104,7 +177,7 @@ def check(options: argparse.Namespace) -> int:
     return 1 if failed else 0
 
 
-def _in_the_way(release: Release, source: str | Path) -> list[Check]:
+def _run_preflight_checks(release: Release, source: str | Path) -> list[Check]:
     own = own_name()
     nodes = look.read_installations(own)
     mixed = len({each.version for each in nodes.values()}) > 1
@@ -124,29 +197,30 @@ def show_installation(_options: argparse.Namespace) -> int:
 
 
 def prepare_rollback(_options: argparse.Namespace) -> int:
-    """As the package's postinst runs it."""
+    """Prepare the previous system for a rollback. The package's postinst calls this."""
     old_system.prove_kept()
     return 0
 
 
 def check_node(_options: argparse.Namespace) -> int:
-    """Print what this node lacks, for the member that checks."""
+    """Print this node's failed preflight checks, for the node that runs `upgrade check`."""
     print(json.dumps([each.model_dump() for each in look.of_node(own_name())]))
     return 0
 
 
 def start(options: argparse.Namespace) -> int:
-    """Write the plan; the nodes do the rest."""
+    """Store the upgrade plan in the cluster; each node then runs its own part."""
     place, own = work.shared(), own_name()
     texts = place.texts()
     under_way = upgrade(texts)
     if under_way and goes_on(texts):
         raise SlipwayError(
-            f"the upgrade to {under_way.release} is not over", hint="see: slipway upgrade status"
+            f"the upgrade to {under_way.release} is still in progress",
+            hint="see: slipway upgrade status",
         )
     with ExitStack() as stack:
         release, source = _find(options, stack)
-        checks.refuse(_in_the_way(release, source), options.accept)
+        checks.refuse(_run_preflight_checks(release, source), options.accept)
         if isinstance(source, Path):
             print(f"copying {release.name} …", flush=True)
             source = releases.share(source / release.name, _own_address(own))
@@ -163,7 +237,10 @@ def start(options: argparse.Namespace) -> int:
     )
     _swap(place, texts, UPGRADE, what.model_dump_json())
     wake.wake(own, place.texts())
-    print(f"{' → '.join(nodes)}: see `slipway upgrade status`; it goes on by itself")
+    print(
+        f"{' → '.join(nodes)}: see `slipway upgrade status`; the upgrade continues in the "
+        "background"
+    )
     return 0
 
 
@@ -189,14 +266,16 @@ def _leave_out_upgraded(
 
 
 def _find(options: argparse.Namespace, stack: ExitStack) -> tuple[Release, str | Path]:
-    """The release, and where it is: an address for apt, or the folder of a medium."""
+    """Return the release and its source: a URL for apt, or a local repository directory."""
     place = options.place or releases.last_repository()
     if place.startswith(("http://", "https://")):
         release = releases.chosen(releases.listed(place), options.release)
         return release, f"{place.rstrip('/')}/{release.name}"
     if not Path(place).exists():
         raise SlipwayError(
-            "there is no such place", where=place, hint="--from URL, DEVICE or FOLDER"
+            "the source of the release does not exist",
+            where=place,
+            hint="--from URL, DEVICE or FOLDER",
         )
     repository = stack.enter_context(releases.medium(Path(place)))
     return releases.chosen(releases.on_medium(repository), options.release), repository
@@ -210,7 +289,7 @@ def _own_address(own: str) -> str:
 
 
 def status(options: argparse.Namespace) -> int:
-    """Print how far each node is."""
+    """Print the progress of each node."""
     texts = work.shared().texts()
     what = upgrade(texts)
     rows = {node: progress(texts, node) for node in what.order} if what else {}
@@ -230,10 +309,10 @@ def status(options: argparse.Namespace) -> int:
 
 
 def resume(options: argparse.Namespace) -> int:
-    """Go on."""
+    """Continue after a pause, and retry the nodes that failed."""
     place = work.shared()
     texts = place.texts()
-    what = _under_way(texts)
+    what = _require_upgrade(texts)
     if options.skip:
         _check_node(options.skip, what)
         work.say(options.skip, "skipped", place)
@@ -246,16 +325,16 @@ def resume(options: argparse.Namespace) -> int:
 
 
 def rollback(options: argparse.Namespace) -> int:
-    """Ask a node to go back."""
+    """Request the rollback of a node."""
     place = work.shared()
-    _check_node(options.node, _under_way(place.texts()))
+    _check_node(options.node, _require_upgrade(place.texts()))
     work.say(options.node, "returning", place)
     wake.wake(own_name(), place.texts())
-    print(f"{options.node} gives its guests away and starts its old system")
+    print(f"{options.node} will be drained and rolled back")
     return 0
 
 
-def _under_way(texts: dict[str, str]) -> Upgrade:
+def _require_upgrade(texts: dict[str, str]) -> Upgrade:
     what = upgrade(texts)
     if what is None:
         raise SlipwayError("no upgrade has been started", hint="slipway upgrade start")
@@ -265,25 +344,25 @@ def _under_way(texts: dict[str, str]) -> Upgrade:
 def _check_node(node: str, what: Upgrade) -> None:
     if node not in what.order:
         raise SlipwayError(
-            f"{node} is not in this upgrade", hint=f"there are: {', '.join(what.order)}"
+            f"{node} is not in this upgrade", hint=f"its nodes are: {', '.join(what.order)}"
         )
 
 
 def is_tonight(_options: argparse.Namespace) -> int:
-    """One member a night."""
+    """Return 0 if it is this node's turn for security updates; one node updates per night."""
     cluster = configuration.read()
     members = [node.name for node in cluster.nodes] if cluster else [own_name()]
     return 0 if order.updates_on(date.today(), members) == own_name() else 1
 
 
 def run_work(_options: argparse.Namespace) -> int:
-    """As systemd runs it."""
+    """Run this node's pending upgrade steps. slipway-upgrade.service calls this."""
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
     work.work(own_name(), work.shared())
     return 0
 
 
 def run_forget(_options: argparse.Namespace) -> int:
-    """As systemd runs it."""
+    """Delete expired rollback snapshots and old kernels. slipway-forget.service calls this."""
     work.forget()
     return 0

@@ -1,4 +1,4 @@
-"""`slipway watch`: looks again and again, and tells people. The unit slipway-watch runs it."""
+"""`slipway watch`: periodic health checks and notifications, run by slipway-watch.service."""
 
 from __future__ import annotations
 
@@ -12,6 +12,9 @@ from agent.alerts.delivery import check_delivery
 from agent.alerts.tell import Teller
 from agent.cluster.names import own_name
 from agent.cluster.pacemaker.ask import one_look
+from agent.commands.parsers import INTERNAL, Subcommands, add_command_group
+from agent.commands.terminal import set_handler
+from agent.core.cli_help import add_command
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import obstacle_of
 from agent.health import look
@@ -21,25 +24,45 @@ from agent.overview.ask import Watch
 from agent.overview.model import Answer, Overview
 from agent.overview.parts import collect_here
 
-# With a second look, and a dead member to wait for in both, people hear within a minute.
+# The check interval. A notification is sent within a minute, even with a confirming second check
+# and a timeout for an offline node in both.
 SECONDS = 40.0
-# All members look in the same moment, and who speaks gives the others so long for it.
+# All nodes check at the same moment; the notifying node waits this long for the others' results.
 OTHERS_SECONDS = 4.0
-# After so long nobody looks any more.
+# Results older than this mean that monitoring has stopped.
 OLD_SECONDS = 600.0
 log = logging.getLogger(__name__)
 
 
-def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+def add_parser(commands: Subcommands) -> None:
     """Add `watch` to the command line."""
-    parser = commands.add_parser("watch", description="How the machine is.")
-    actions = parser.add_subparsers(required=True, metavar="ACTION")
-    actions.add_parser("run", description="Look until it is ended.").set_defaults(function=run)
-    actions.add_parser("show", description="What was seen, as JSON.").set_defaults(function=show)
+    actions = add_command_group(
+        commands,
+        "watch",
+        INTERNAL,
+        "Monitor this node's health. slipway-watch.service runs this.",
+        "slipway watch show",
+    )
+    parser = add_command(
+        actions,
+        "run",
+        INTERNAL,
+        "Run health checks and send notifications until terminated.",
+        "slipway watch run",
+    )
+    set_handler(parser, run)
+    parser = add_command(
+        actions,
+        "show",
+        INTERNAL,
+        "Print the latest health check results as JSON.",
+        "slipway watch show",
+    )
+    set_handler(parser, show)
 
 
 def run(_options: argparse.Namespace) -> int:
-    """Look and tell, for ever."""
+    """Run health checks and send notifications until the process is terminated."""
     from agent.__main__ import make_parser
 
     parser = cache(make_parser)
@@ -51,10 +74,10 @@ def run(_options: argparse.Namespace) -> int:
         return int(options.function(options))
 
     def overview() -> Overview:
-        # Pacemaker has answered most of it in this round already.
+        # Most of these Pacemaker queries are already cached in this round.
         return nodes.nodes_of(Answer(parts=collect_here("cluster", dispatch)))
 
-    teller = Teller(nodes.own, overview)
+    notifier = Teller(nodes.own, overview)
     while True:
         with one_look():
             with isolated("this node's health"):
@@ -62,18 +85,18 @@ def run(_options: argparse.Namespace) -> int:
                 server.forget("node")
             time.sleep(OTHERS_SECONDS)
             try:
-                teller.round(time.time())
+                notifier.round(time.time())
             except Exception as error:
                 log.warning("alerts cannot be processed now: %s", obstacle_of(error).what)
         time.sleep(SECONDS - time.time() % SECONDS)
 
 
 def show(_options: argparse.Namespace) -> int:
-    """Print what the last look saw. Raises SlipwayError when it is long ago."""
-    seen = look.load()
-    if seen.time and time.time() - seen.time > OLD_SECONDS:
+    """Print the latest health check results. Raises SlipwayError if they are outdated."""
+    results = look.load()
+    if results.time and time.time() - results.time > OLD_SECONDS:
         raise SlipwayError(
-            "nobody looks at the machine any more", hint="systemctl restart slipway-watch"
+            "health monitoring has stopped", hint="Run: systemctl restart slipway-watch"
         )
-    print(seen.model_dump_json())
+    print(results.model_dump_json())
     return 0

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import textwrap
+from typing import Any
 
 WIDTH = 78
 
@@ -18,15 +19,16 @@ def add_command(
     """Add a command and return its parser.
 
     Args:
-        summary: The command's line in the list of commands.
+        summary: The command's line in the list of commands; if empty, it is not listed.
         description: Complete sentences for the command's own help; they are wrapped here.
         examples: Complete command lines, which are never wrapped.
     """
     heading = "examples:" if len(examples) > 1 else "example:"
+    listed: dict[str, Any] = {"help": summary} if summary else {}
     return commands.add_parser(
         name,
-        help=summary,
         description=textwrap.fill(description, WIDTH, break_on_hyphens=False),
         epilog="\n  ".join((heading, *examples)),
         formatter_class=argparse.RawDescriptionHelpFormatter,
+        **listed,
     )

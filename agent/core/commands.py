@@ -230,7 +230,13 @@ def explain(commands: Iterable[Command]) -> str:
 
 def add_explain(parser: argparse.ArgumentParser) -> None:
     """Add the option for a dry run."""
-    parser.add_argument("--explain", action="store_true", help="print the commands, run none")
+    parser.add_argument(
+        "--dry-run",
+        "--explain",
+        dest="explain",
+        action="store_true",
+        help="print the commands instead of running them",
+    )
 
 
 def execute(commands: Iterable[Command], *, explain: bool = False, undo: bool = False) -> None:

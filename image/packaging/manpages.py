@@ -83,6 +83,7 @@ def _entry(parser: argparse.ArgumentParser) -> Entry:
         (_invocation(action), _meaning(action))
         for action in parser._actions
         if not isinstance(action, argparse._SubParsersAction | argparse._HelpAction)
+        and action.help != argparse.SUPPRESS
     )
     commands = tuple((name, summary) for name, summary, _ in commands_of(parser))
     description, examples = parser.description or "", parser.epilog or ""
@@ -98,5 +99,4 @@ def _invocation(action: argparse.Action) -> str:
 
 def _meaning(action: argparse.Action) -> str:
     choices = ", ".join(map(str, action.choices or ()))
-    words = (action.help or "") % {"default": action.default, "choices": choices, "prog": ""}
-    return words if words != argparse.SUPPRESS else ""
+    return (action.help or "") % {"default": action.default, "choices": choices, "prog": ""}

@@ -52,7 +52,7 @@ def test_what_happens_is_shown_first(members: Members) -> None:
 def test_a_node_is_emptied_and_stays_so_after_a_restart(members: Members) -> None:
     first, second, third = members
     argv = ["slipway", "maintenance", "on", "node1"]
-    assert "node1 is empty" in second.run(argv, timeout=900).stdout
+    assert "node1 is drained" in second.run(argv, timeout=900).stdout
     assert running(first) == []
     assert sorted(running(second) + running(third)) == ["db", "web"]
     done = first.run(["virsh", "start", "card"], check=False)

@@ -174,7 +174,7 @@ def test_an_operator_starts_and_stops(node: Node) -> None:
     sudo = ["runuser", "-u", "runner", "--", "sudo", "--non-interactive", "slipway"]
     node.run([*sudo, "guest", "start", "machine", "web"])
     assert "running" in node.run(["virsh", "domstate", "web"]).stdout
-    node.run([*sudo, "guest", "stop", "--force", "machine", "web"])
+    node.run([*sudo, "guest", "stop", "--force", "web"])
     assert "shut off" in node.run(["virsh", "domstate", "web"]).stdout
     done = node.run([*sudo, "guest", "start", "machine", "nothing"], check=False)
     assert "no machine nothing on this node" in done.stderr

@@ -120,7 +120,7 @@ def test_ha(members: Members) -> None:
 
 
 def test_maintenance_empties_it(members: Members) -> None:
-    assert "node1 is empty" in slipway(members[2], "maintenance", "on", "node1")
+    assert "node1 is drained" in slipway(members[2], "maintenance", "on", "node1")
     assert writers.running(members[0].ssh) == []
     wait_running(members[1:], *LIVE, *REPLICATED)
 

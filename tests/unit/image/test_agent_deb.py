@@ -54,7 +54,7 @@ def test_every_command_has_a_manual_page(tmp_path: Path) -> None:
     requests = {line.split()[0] for line in lines if line.startswith((".", "'"))}
     assert requests == {".TH", ".SH", ".nf", ".fi", ".PP", ".TP", ".B", ".BR"}
     shown = (tmp_path / FOLDER / "slipway-container.8").read_text()
-    assert ".B \\-\\-explain" in shown
+    assert ".B \\-\\-dry\\-run, \\-\\-explain" in shown
     # An option of one kind of storage, below `storage add`.
     assert ".B \\-\\-thin\\-pool" in (tmp_path / FOLDER / "slipway-storage.8").read_text()
 

@@ -123,13 +123,13 @@ def test_a_storage_that_cannot_be_used_is_not_registered(
     assert main(words) == 0
     assert set(registry.load()) == {"nas", "other"}
     assert main(words) == 1
-    assert "there is a storage of this name" in capsys.readouterr().err
+    assert "a storage with this name already exists" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
     ("words", "said"),
     [
-        (["nfs", "Nas", "--server", "a", "--export", "/x"], "a name has small letters"),
+        (["nfs", "Nas", "--server", "a", "--export", "/x"], "the name must begin with a letter"),
         (["nfs", "n", "--server", "a b", "--export", "/x"], "--server cannot be 'a b'"),
         (["iscsi", "n", "--portal", "a", "--target", "t", "--port", "x"], "--port cannot be 'x'"),
         (["rbd", "n", "--monitor", "a", "--pool", "p"], "needs a password or key"),

@@ -1,0 +1,64 @@
+"""What a command adds on a terminal: a confirmation before it, and a one-line report after it.
+
+Scripts without a terminal, the dashboard and Slipway's own calls get neither, nor do dry runs.
+"""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from collections.abc import Callable
+from typing import TextIO, TypeAlias
+
+from agent.core.errors import SlipwayError
+
+# A format string whose fields are the parsed options, or a function that chooses one ("": none).
+MessageTemplate: TypeAlias = str | Callable[[argparse.Namespace], str]
+
+
+def set_handler(
+    parser: argparse.ArgumentParser,
+    function: Callable[[argparse.Namespace], int],
+    *,
+    question: MessageTemplate = "",
+    report: MessageTemplate = "",
+) -> None:
+    """Declare the function that runs a command and returns its exit status.
+
+    Args:
+        question: What the user must confirm before something is deleted. It also adds --yes.
+        report: What the command did; printed if the exit status is 0.
+    """
+    if question:
+        parser.add_argument("--yes", action="store_true", help="do not ask for confirmation")
+    parser.set_defaults(function=function, question=question, report=report)
+
+
+def run_handler(options: argparse.Namespace) -> int:
+    """Run a parsed command and return its exit status. Raises SlipwayError if the user declines."""
+    if getattr(options, "explain", False) or getattr(options, "dry_run", False):
+        return int(options.function(options))
+    question = _format_message(options.question, options)
+    if question and not options.yes and _is_terminal(sys.stdin) and _is_terminal(sys.stderr):
+        _confirm(question)
+    status = int(options.function(options))
+    if status == 0 and _is_terminal(sys.stdout):
+        if report := _format_message(options.report, options):
+            print(report)
+    return status
+
+
+def _format_message(template: MessageTemplate, options: argparse.Namespace) -> str:
+    return (template(options) if callable(template) else template).format_map(vars(options))
+
+
+def _is_terminal(stream: TextIO | None) -> bool:
+    # Python sets a standard stream to None if the caller has closed it.
+    return stream is not None and stream.isatty()
+
+
+def _confirm(question: str) -> None:
+    print(f"{question} [y/N] ", end="", file=sys.stderr, flush=True)
+    # Read as bytes: an answer in another encoding is a refusal like any other.
+    if sys.stdin.buffer.readline().strip().lower() not in (b"y", b"yes"):
+        raise SlipwayError("the command was cancelled, and nothing was changed")

@@ -1,0 +1,77 @@
+"""`slipway guest start|stop` with and without the guest's kind, and what operators may run."""
+
+import re
+from types import SimpleNamespace
+
+import pytest
+
+from agent.__main__ import dispatch, make_parser
+from agent.commands import guest
+from agent.core.errors import SlipwayError
+from agent.core.template import TEMPLATES
+
+
+@pytest.fixture(autouse=True)
+def guests(monkeypatch):
+    vms = [SimpleNamespace(name=name) for name in ("web", "twin", "container")]
+    monkeypatch.setattr(guest.hypervisor, "machines", lambda: vms)
+    monkeypatch.setattr(guest.containers, "names", lambda: ("mail", "twin"))
+    resources = {("machine", "db"): "vm-db"}
+    monkeypatch.setattr(guest.power, "resource_of", lambda *key: resources.get(key, ""))
+
+
+@pytest.mark.parametrize(
+    ("line", "expected"),
+    [
+        ("start web", "start --domain web"),
+        ("start vm web", "start --domain web"),
+        ("start machine web", "start --domain web"),
+        ("start container", "start --domain container"),
+        ("stop vm twin", "shutdown --domain twin"),
+        ("stop web --force", "destroy --domain web"),
+        ("stop --force web", "destroy --domain web"),
+        ("stop machine --force web", "destroy --domain web"),
+        ("stop mail", "lxc-stop"),
+        ("stop db", "resource disable vm-db"),
+    ],
+)
+def test_spellings(line, expected, capsys):
+    assert dispatch(["guest", *line.split(), "--dry-run"]) == 0
+    assert expected in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("name", "error"), [("twin", "both a VM and a container"), ("other", "neither on this node")]
+)
+def test_a_name_alone_must_identify_one_guest(name, error):
+    with pytest.raises(SlipwayError, match=error):
+        dispatch(["guest", "stop", name, "--dry-run"])
+
+
+@pytest.mark.parametrize("words", [[], ["lxc", "web"], ["vm web"], ["vm", "web", "db"]])
+def test_usage_errors(words):
+    with pytest.raises(SystemExit, match="2"):
+        make_parser("guest").parse_args(["guest", "start", *words])
+
+
+@pytest.mark.parametrize(
+    ("line", "allowed"),
+    [
+        ("start web", True),
+        ("start vm web", True),
+        ("start machine web", True),
+        ("stop --force web", True),
+        ("stop --force container web", True),
+        ("start", False),
+        ("stop --force", False),
+        ("start --help", False),
+        ("start web db", False),
+        ("start vm web db", False),
+        ("give vm web", False),
+        ("shut-down", False),
+    ],
+)
+def test_what_sudo_allows_operators(line, allowed):
+    rules = (TEMPLATES / "package/etc/sudoers.d/slipway-roles").read_text()
+    patterns = re.findall(r"/usr/bin/slipway (\^.*\$)", rules)
+    assert any(re.search(each, f"guest {line}") for each in patterns) is allowed

@@ -1,0 +1,90 @@
+"""Every command documents itself, and accepts the same spellings as the others."""
+
+import argparse
+import shlex
+
+import pytest
+
+from agent.__main__ import make_parser
+from agent.core.audit import is_change
+
+TOP = make_parser()
+# These print their own result, or pass their output to programs.
+OWN_REPORT = {
+    "backup recover",
+    "boot sync",
+    "cluster leave",
+    "cluster renew-authority",
+    "disk replace",
+    "join",
+    "maintenance off",
+    "maintenance on",
+    "template fetch",
+    "upgrade rollback",
+    "upgrade start",
+}
+
+
+def walk(parser, listed=True):
+    yield parser, listed
+    for action in parser._actions:
+        if isinstance(action, argparse._SubParsersAction):
+            names = {choice.dest for choice in action._choices_actions}
+            for name, child in action.choices.items():
+                yield from walk(child, listed and name in names)
+
+
+PARSERS = {parser.prog: parser for parser, _ in walk(TOP)}
+LISTED = {
+    parser.prog.removeprefix("slipway "): parser
+    for parser, listed in walk(TOP)
+    if listed and parser.get_default("function")
+}
+
+
+def examples(parser):
+    return [shlex.split(line.partition(" < ")[0]) for line in parser.epilog.splitlines()[1:]]
+
+
+@pytest.mark.parametrize("name", PARSERS)
+def test_help_has_a_description_examples_and_every_argument(name):
+    parser = PARSERS[name]
+    assert parser.description.endswith(".")
+    assert parser.epilog in parser.format_help()
+    arguments = [x for x in parser._actions if not isinstance(x, argparse._SubParsersAction)]
+    assert [each.dest for each in arguments if not each.help] == []
+    assert examples(parser)
+
+
+@pytest.mark.parametrize("name", PARSERS)
+def test_examples_parse_and_fill_the_messages(name):
+    for words in examples(PARSERS[name]):
+        assert words[: len(name.split())] == name.split()
+        if "--help" in words:
+            assert " ".join(words[:-1]) in PARSERS
+            continue
+        options = TOP.parse_args(words[1:])
+        for template in (options.question, options.report):
+            text = template(options) if callable(template) else template
+            assert "None" not in text.format_map(vars(options))
+
+
+def test_internal_commands_are_not_listed():
+    assert "guest start" in LISTED
+    assert not {"guest sync", "agent run", "overview serve"} & set(LISTED)
+
+
+def test_every_change_is_reported():
+    silent = {name for name, parser in LISTED.items() if not parser.get_default("report")}
+    assert {name for name in silent if is_change(name.split())} == OWN_REPORT
+
+
+def test_dry_run_and_explain_are_one_option():
+    spellings = {frozenset(x.option_strings) for each in PARSERS.values() for x in each._actions}
+    both = frozenset(("--dry-run", "--explain"))
+    assert {each for each in spellings if each & both} == {both}
+
+
+@pytest.mark.parametrize("option", ["--timeout", "--limit"])
+def test_timeout_and_limit_are_one_option(option):
+    assert TOP.parse_args(["maintenance", "on", "node1", option, "1m"]).limit.seconds == 60
