@@ -16,7 +16,7 @@ from agent.commands.terminal import set_handler
 from agent.core import history
 from agent.core.cli_help import add_command
 from agent.overview.ask import Watch, fetch
-from agent.overview.model import Answer
+from agent.overview.model import Answer, format_level
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -73,7 +73,7 @@ def merged(answers: Mapping[str, Answer]) -> list[dict[str, Any]]:
 def line(event: Mapping[str, Any]) -> str:
     """Format an event as one line."""
     at = datetime.fromtimestamp(event["time"])
-    who = f"{event['who']}: " if event["who"] else f"{event['kind']}: "
+    who = f"{event['who']}: " if event["who"] else f"{format_level(event['kind'])}: "
     who += "failed: " if event["kind"] == "failed" else ""
     on = f"  {event['node']}" if "node" in event else ""
     return f"{at:%Y-%m-%d %H:%M}{on}  {who}{event['what']}"

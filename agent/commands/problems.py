@@ -12,7 +12,7 @@ from agent.commands.parsers import Subcommands, add_json_option
 from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
 from agent.overview.ask import Watch
-from agent.overview.model import Problem
+from agent.overview.model import Problem, format_level
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -47,7 +47,7 @@ def text(found: Sequence[Problem]) -> str:
     lines = []
     for problem in found:
         since = f" (since {_format_time(problem.since)})" if problem.since else ""
-        lines.append(f"{problem.level}: {problem.what}{since}")
+        lines.append(f"{format_level(problem.level)}: {problem.what}{since}")
         lines += [f"  {problem.todo}"] if problem.todo else []
     return "\n".join(lines or ["nothing is wrong"])
 

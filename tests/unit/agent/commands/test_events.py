@@ -18,6 +18,6 @@ def test_members_remember_together() -> None:
     assert [row["node"] for row in rows] == ["node2", "node1"]
     said = [line(row).partition("  ")[2] for row in rows]
     assert said == [
-        "node2  danger: node3 is offline",
+        "node2  critical: node3 is offline",
         "node1  anna: slipway guest stop machine web",
     ]

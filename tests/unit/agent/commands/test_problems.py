@@ -10,7 +10,7 @@ OFF = Problem(name="node2/member", level="danger", what="node2 is offline")
 
 
 def test_each_is_a_line_with_what_to_do_below() -> None:
-    said = "danger: node2 is offline\nwarning: local is full\n  tidy"
+    said = "critical: node2 is offline\nwarning: local is full\n  tidy"
     assert text([OFF, FULL]) == said
     assert text([]) == "nothing is wrong"
 
