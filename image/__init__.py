@@ -1,4 +1,4 @@
-"""The builder: from lists of packages to an installation medium, and what serves it."""
+"""The builder, which turns package lists into an ISO image, and the netboot server."""
 
-# It lets this process import names of released versions.
+# Importing agent installs the aliases for released names.
 import agent  # noqa: F401

@@ -27,7 +27,7 @@ NEW_KEY = """Created a new site key, {path}. Back up its directory.
 
 
 def build(options: argparse.Namespace) -> int:
-    """Build the ISO into out/."""
+    """Build the ISO image, the netboot files and the packages into the output directory."""
     from agent.node import stack
     from image.core.cache import Cache
     from image.core.progress import Progress

@@ -1,6 +1,7 @@
-"""`slipway`, as pip installs it: this file is the package, and all that a checkout has lies in it.
+"""The `__init__.py` of the installed Python package `slipway`, which contains the source tree.
 
-Only it is known to Python then, so it stands beside other packages called `installer`.
+Only the name `slipway` is installed at the top level, so it does not conflict with other packages
+that are named `installer` or `image`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The Python package of an administrator's computer, for pip and pipx."""
+"""The workstation's Python package, for pip and pipx."""
 
 from __future__ import annotations
 
@@ -9,24 +9,24 @@ from pathlib import Path
 from agent import __version__
 from agent.core.command import run
 
-# What is the installed package's __init__.py, and there alone.
+# In the installed package, this file exists only as the top-level __init__.py.
 LAUNCHER = "image/launcher.py"
 
 
 def sources(top: Path) -> list[Path]:
-    """What is in it, as pyproject.toml says."""
+    """Return the files and directories that pyproject.toml includes in the wheel."""
     settings = tomllib.loads((top / "pyproject.toml").read_text())
     names = settings["tool"]["hatch"]["build"]["targets"]["wheel"]["only-include"]
     return [top / name for name in names]
 
 
 def wheel_file(folder: Path) -> Path:
-    """The package's path in the folder that it was made in."""
+    """Return the path of the wheel in the directory where it is built."""
     return folder / f"slipway-{__version__}-py3-none-any.whl"
 
 
 def make_wheel(top: Path, folder: Path) -> None:
-    """Write the package into a folder. top: a checkout, or this package where it is installed."""
+    """Build the wheel into `folder`. `top` is a checkout or the installed package."""
     copy = folder / "source"
     for path in sources(top):
         target = copy / path.relative_to(top)

@@ -1,8 +1,7 @@
-"""Results of build steps, kept by the content of what went into them.
+"""The cache of build steps, addressed by the content of their inputs.
 
-A step is named and has inputs, name to text; its id is the SHA-256 of both. The same inputs give
-the same id, and then the step's folder is taken from the cache instead of being made again. The
-inputs are kept beside the result, so that a rebuild can be explained.
+A step's ID is the SHA-256 of its name and its inputs. If a result with that ID exists, the step is
+not run again. The inputs are stored with the result, so that a rebuild can be explained.
 """
 
 from __future__ import annotations
@@ -17,15 +16,18 @@ from pathlib import Path
 
 from image.core.progress import Listener
 
-# How many results of each step stay: the newest and the one before, for going back and forth.
+# Results kept per step. The previous one makes switching between two versions fast.
 KEPT = 2
 SECONDS = "seconds"
 
 
 @dataclass(frozen=True)
 class Step:
-    """One build step. inputs: all that it depends on; make: fills an empty folder, and has its
-    tools' lines heard.
+    """One build step.
+
+    Attributes:
+        inputs: Everything that the result depends on, as text by name.
+        make: Fills an empty directory, and passes its tools' output lines to the listener.
     """
 
     name: str
@@ -34,23 +36,23 @@ class Step:
 
     @property
     def id(self) -> str:
-        """The content id, 16 hexadecimal digits."""
+        """The content ID, 16 hexadecimal digits."""
         return content_id({"step": self.name, **self.inputs})
 
 
 @dataclass(frozen=True)
 class Cache:
-    """A folder of results, outside the checkout: ROOT/STEP/ID/."""
+    """The directory of cached results, laid out as ROOT/STEP/ID/."""
 
     root: Path
 
     def find(self, step: Step) -> Path | None:
-        """The finished result of the step, or None."""
+        """Return the directory of the step's finished result, or None."""
         folder = self.root / step.name / step.id
         return folder if folder.is_dir() else None
 
     def make(self, step: Step, hear: Listener) -> Path:
-        """Make the result of the step anew; an interrupted one is never taken for finished."""
+        """Run the step and return its directory. An interrupted run never counts as finished."""
         folder = self.root / step.name / step.id
         partial = folder.with_suffix(".partial")
         shutil.rmtree(partial, ignore_errors=True)
@@ -60,11 +62,11 @@ class Cache:
         (partial / SECONDS).write_text(f"{time.monotonic() - begin:.1f}")
         (partial / "inputs.json").write_text(json.dumps(step.inputs, indent=2, sort_keys=True))
         partial.rename(folder)
-        self._forget_old(step.name)
+        self._delete_old_results(step.name)
         return folder
 
     def why(self, step: Step) -> str:
-        """In words: which inputs differ from the newest result there is."""
+        """Explain a rebuild: name the inputs that differ from those of the newest result."""
         results = self._newest_first(step.name)
         if not results:
             return "never built"
@@ -78,19 +80,19 @@ class Cache:
         finished = [p for p in results if p.suffix != ".partial"]
         return sorted(finished, key=lambda p: p.stat().st_mtime, reverse=True)
 
-    def _forget_old(self, name: str) -> None:
+    def _delete_old_results(self, name: str) -> None:
         for old in self._newest_first(name)[KEPT:]:
             shutil.rmtree(old)
 
 
 def content_id(inputs: dict[str, str]) -> str:
-    """A short id of named texts, the same in whatever order they come."""
+    """Return a short hash of a mapping, independent of the order of its keys."""
     text = json.dumps(inputs, sort_keys=True)
     return hashlib.sha256(text.encode()).hexdigest()[:16]
 
 
 def digest_of(paths: Iterable[Path], base: Path) -> str:
-    """One digest of files and folders: their names below base, modes and contents."""
+    """Hash files and directories: their paths below `base`, executable bits and contents."""
     total = hashlib.sha256()
     for path in sorted(paths):
         for file in sorted(path.rglob("*")) if path.is_dir() else [path]:
@@ -104,6 +106,6 @@ def digest_of(paths: Iterable[Path], base: Path) -> str:
 
 
 def file_sha256(path: Path) -> str:
-    """SHA-256 of a file's content, hexadecimal."""
+    """Return the SHA-256 of a file in hexadecimal."""
     with path.open("rb") as file:
         return hashlib.file_digest(file, "sha256").hexdigest()

@@ -1,4 +1,4 @@
-"""The newest release, as CHANGELOG.md tells it."""
+"""Read the newest release from CHANGELOG.md."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ HEADING = re.compile(r"^## (\S+) \((\d{4}-\d\d-\d\d)\)\n", re.MULTILINE)
 
 @dataclass(frozen=True)
 class Release:
-    """One release. changes: what stands below its heading."""
+    """A release in the changelog. `changes` is the text below its heading."""
 
     version: str
     date: datetime
@@ -22,12 +22,14 @@ class Release:
 
 
 def newest_release(changelog: Path) -> Release:
-    """The first release with a date. Raises SlipwayError when there is none."""
-    _, *found = HEADING.split(changelog.read_text(), maxsplit=1)
-    if not found:
+    """Return the first release that has a date. Raises SlipwayError if there is none."""
+    _, *parts = HEADING.split(changelog.read_text(), maxsplit=1)
+    if not parts:
         raise SlipwayError(
-            "no release with a date was found", where=str(changelog), hint="## 1.2.3 (2026-12-31)"
+            "no release with a date was found",
+            where=str(changelog),
+            hint="Add a heading such as: ## 1.2.3 (2026-12-31)",
         )
-    version, day, rest = found
+    version, day, rest = parts
     changes = rest.partition("\n## ")[0].strip()
     return Release(version, datetime.fromisoformat(day).replace(tzinfo=UTC), changes)

@@ -1,4 +1,4 @@
-"""Root trees: mounts that a chroot needs, overlays over a tree, commands inside one."""
+"""Create root file system trees, overlay them, run commands in them and pack them as images."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from agent.core.command import Argument, Result, run
 from agent.core.errors import SlipwayError
 from image.core.progress import Listener
 
-# Debian's archive by its public name, as apt brings it.
+# apt's example sources file, which has the public URLs of Debian's archive.
 PUBLIC_ARCHIVE = "usr/share/doc/apt/examples/debian.sources"
-# Documentation stays out of the node; licenses stay in.
+# Debian's documentation is excluded from the node, except for the licenses.
 DPKG_OPTIONS = (
     "force-unsafe-io",
     "path-exclude=/usr/share/man/*",
@@ -23,9 +23,9 @@ DPKG_OPTIONS = (
     f"path-include=/{PUBLIC_ARCHIVE}",
 )
 
-# Where apt keeps the files of what it has installed.
+# apt's cache of downloaded packages.
 ARCHIVES = "var/cache/apt/archives"
-# What installing packages leaves in a tree.
+# Files that package installation leaves behind in a tree.
 PACKAGING = (
     "etc/apt/apt.conf.d/99mmdebstrap",
     "etc/dpkg/dpkg.cfg.d/99mmdebstrap",
@@ -36,15 +36,15 @@ PACKAGING = (
     "var/log/*",
     "tmp/*",
 )
-# What programs in a tree expect, as (type or --rbind source, path below the tree).
+# The mounts that a chroot needs: (file system type or bind source, mount point).
 SYSTEM_MOUNTS = (("proc", "proc"), ("sysfs", "sys"), ("/dev", "dev"), ("tmpfs", "run"))
-# Lies beside an image: how many bytes its files have in all.
+# A file next to an image that holds the total size of the image's files.
 UNPACKED_BYTES = "unpacked-bytes"
 
 
 @contextmanager
 def system_mounts(root: Path) -> Iterator[Path]:
-    """/proc, /sys, /dev and an empty /run below root while the context lasts."""
+    """Mount /proc, /sys, /dev and an empty /run below `root` for the duration of the block."""
     with ExitStack() as stack:
         for what, where in SYSTEM_MOUNTS:
             kind = ["--rbind", what] if what.startswith("/") else ["-t", what, what]
@@ -55,7 +55,7 @@ def system_mounts(root: Path) -> Iterator[Path]:
 
 
 def _place_resolver(root: Path) -> None:
-    """A node's /etc/resolv.conf points here; apt in the tree needs one too."""
+    """Copy the host's resolv.conf to the target of the tree's symlink, so that apt has DNS."""
     resolver = root / "run/NetworkManager/resolv.conf"
     resolver.parent.mkdir()
     shutil.copyfile("/etc/resolv.conf", resolver)
@@ -64,7 +64,7 @@ def _place_resolver(root: Path) -> None:
 def mmdebstrap_arguments(
     suite: str, apt: Path, root: Path, packages: Sequence[str], options: Sequence[str] = ()
 ) -> list[str]:
-    """mmdebstrap's command line for a new tree. apt: the folder with sources.list and apt.conf."""
+    """Return the command that bootstraps a tree. `apt` holds sources.list and apt.conf."""
     return [
         *("mmdebstrap", "--mode=root", "--variant=minbase", "--format=directory"),
         f"--aptopt={apt / 'apt.conf'}",
@@ -77,7 +77,7 @@ def mmdebstrap_arguments(
 
 @contextmanager
 def overlay(lower: Sequence[Path], scratch: Path) -> Iterator[tuple[Path, Path]]:
-    """A writable view of trees, the first on top: gives (the merged tree, what changed)."""
+    """Mount a writable overlay on trees, the first on top. Yields (merged tree, upper layer)."""
     merged, upper, work = (scratch / name for name in ("merged", "upper", "work"))
     for folder in (merged, upper, work):
         folder.mkdir(parents=True)
@@ -92,15 +92,15 @@ def overlay(lower: Sequence[Path], scratch: Path) -> Iterator[tuple[Path, Path]]
 def run_inside(
     root: Path, argv: Sequence[Argument], *, on_line: Callable[[str], None] | None = None
 ) -> Result:
-    """Run a program of the tree, in the tree. No initramfs is made by packages on the way."""
+    """Run a program in a chroot. Packages that it installs do not generate an initramfs."""
     return run(["chroot", root, *argv], env={"INITRD": "No"}, on_line=on_line)
 
 
 def apt_install(root: Path, apt: Path, packages: Sequence[str], hear: Listener) -> None:
-    """Install packages in a tree, with the apt settings of this build (folder `apt`)."""
+    """Install packages in a tree, using the build's apt configuration in the directory `apt`."""
     for name in ("apt.conf", "sources.list"):
         shutil.copy(apt / name, root / "tmp" / name)
-    # A finished node has other sources.
+    # The node's own sources differ from the build's, so they are ignored here.
     sources = {"SourceList": "/tmp/sources.list", "SourceParts": "-"}
     setting = ["--config-file", "/tmp/apt.conf"]
     setting += [f"--option=Dir::Etc::{name}={value}" for name, value in sources.items()]
@@ -113,14 +113,14 @@ def apt_install(root: Path, apt: Path, packages: Sequence[str], hear: Listener) 
 def apt_install_files(
     root: Path, apt: Path, files: Sequence[Path], hear: Listener, packages: Sequence[str] = ()
 ) -> None:
-    """Install packages from files, with what they need, and others beside them."""
+    """Install .deb files with their dependencies, and the named `packages` from the archive."""
     for file in files:
         shutil.copy(file, root / "tmp" / file.name)
     apt_install(root, apt, [*(f"/tmp/{file.name}" for file in files), *packages], hear)
 
 
 def kernel_version(root: Path) -> str:
-    """The version of the tree's one kernel. Raises SlipwayError when there is not just one."""
+    """Return the version of the tree's kernel. Raises SlipwayError unless there is exactly one."""
     kernels = [path.name.removeprefix("vmlinuz-") for path in (root / "boot").glob("vmlinuz-*")]
     if len(kernels) != 1:
         raise SlipwayError(
@@ -130,7 +130,7 @@ def kernel_version(root: Path) -> str:
 
 
 def remove(root: Path, patterns: Iterable[str]) -> None:
-    """Remove files and folders by patterns below the root."""
+    """Delete the files and directories below `root` that match the glob patterns."""
     for pattern in patterns:
         for path in root.glob(pattern):
             if path.is_dir() and not path.is_symlink():
@@ -140,7 +140,11 @@ def remove(root: Path, patterns: Iterable[str]) -> None:
 
 
 def write_image(tree: Path, image: Path, hear: Listener, excluded: Sequence[str] = ()) -> None:
-    """Write a tree as a squashfs image, with UNPACKED_BYTES. excluded: wildcards below it."""
+    """Pack a tree as a squashfs image, and write its unpacked size next to it.
+
+    Args:
+        excluded: Glob patterns, relative to the tree.
+    """
     left_out = [f"--exclude={tree / pattern}" for pattern in excluded]
     size = run(["du", "--summarize", "--bytes", *left_out, tree]).stdout.split()[0]
     image.with_name(UNPACKED_BYTES).write_text(size)
@@ -148,10 +152,10 @@ def write_image(tree: Path, image: Path, hear: Listener, excluded: Sequence[str]
 
 
 def squashfs_arguments(source: Path, output: Path, excluded: Sequence[str] = ()) -> list[str]:
-    """mksquashfs's command line. excluded: wildcards below the source; they come last, because
-    everything after -e is one.
+    """Return the mksquashfs command.
 
-    zstd 9 with 128 KiB blocks: 2 % larger than level 15 and made in a sixth of the time.
+    The `excluded` patterns come last, because mksquashfs treats everything after -e as a pattern.
+    zstd level 9 with 128 KiB blocks is 2 % larger than level 15, and six times as fast.
     """
     arguments = ["mksquashfs", str(source), str(output), "-noappend", "-comp", "zstd"]
     arguments += ["-Xcompression-level", "9", "-b", "128K", "-no-progress", "-wildcards"]

@@ -1,8 +1,8 @@
-"""The code that a build step runs, found by reading it.
+"""Hash the code that a build step runs, so that the step is rebuilt only if that code changes.
 
-A step begins with one function. What that names, in its own module or imported from another, is
-read in turn: Slipway's functions, classes and constants. In which module they stand, comments,
-docstrings and the words of errors do not count, as they change nothing that is made.
+The analysis starts at the step's function, and follows every reference to a function, class or
+constant of Slipway. Module locations, comments, docstrings and error messages are ignored, because
+they do not affect the result.
 """
 
 from __future__ import annotations
@@ -16,24 +16,29 @@ from pathlib import Path
 
 
 def digest_of_code(function: Callable[..., object], top: Path) -> str:
-    """SHA-256 of a function and of all that it reaches. top: the folder of Slipway's source."""
-    todo, found = [(function.__module__, function.__name__)], dict[tuple[str, str], str]()
+    """Return the SHA-256 of a function and of all code that it reaches in the source at `top`."""
+    todo, dumps = [(function.__module__, function.__name__)], dict[tuple[str, str], str]()
     while todo:
-        module, name = place = todo.pop()
-        source = _read(module, top)
-        if place in found or source is None:
+        module, name = key = todo.pop()
+        source = _parse_module(module, top)
+        if key in dumps or source is None:
             continue
         statements = source.definitions[name]
-        found[place] = "\n".join(map(ast.dump, statements))
-        words = {each for statement in statements for each in _names_in(statement)}
-        todo += [definition for each in words if (definition := _find(module, each, top))]
-    return hashlib.sha256("\n".join(sorted(found.values())).encode()).hexdigest()
+        dumps[key] = "\n".join(map(ast.dump, statements))
+        references = {
+            each for statement in statements for each in _list_referenced_names(statement)
+        }
+        todo += [definition for each in references if (definition := _resolve(module, each, top))]
+    return hashlib.sha256("\n".join(sorted(dumps.values())).encode()).hexdigest()
 
 
 @dataclass(frozen=True)
 class _Source:
-    """A module. definitions: the statements that make each name; imports: what imported names
-    stand for, `tree` for `image.core.chroot`.
+    """A parsed module.
+
+    Attributes:
+        definitions: The statements that define each top-level name.
+        imports: The dotted name that each imported name stands for.
     """
 
     definitions: dict[str, list[ast.stmt]]
@@ -41,8 +46,8 @@ class _Source:
 
 
 @cache
-def _read(module: str, top: Path) -> _Source | None:
-    """A module of Slipway; None for any other."""
+def _parse_module(module: str, top: Path) -> _Source | None:
+    """Parse a module of Slipway. Returns None for any other module."""
     path = top / module.replace(".", "/")
     file = path / "__init__.py" if path.is_dir() else path.with_suffix(".py")
     if not file.is_file():
@@ -51,46 +56,46 @@ def _read(module: str, top: Path) -> _Source | None:
     imports: dict[str, str] = {}
     for node in ast.walk(tree):
         if isinstance(node, ast.ImportFrom | ast.Import):
-            whence = f"{node.module}." if isinstance(node, ast.ImportFrom) else ""
-            imports |= {each.asname or each.name: whence + each.name for each in node.names}
+            prefix = f"{node.module}." if isinstance(node, ast.ImportFrom) else ""
+            imports |= {each.asname or each.name: prefix + each.name for each in node.names}
     definitions: dict[str, list[ast.stmt]] = {}
-    for statement in _Essence().visit(tree).body:
-        for name in _made_by(statement):
+    for statement in _Stripper().visit(tree).body:
+        for name in _list_defined_names(statement):
             definitions.setdefault(name, []).append(statement)
     return _Source(definitions, imports)
 
 
-def _made_by(statement: ast.stmt) -> set[str]:
-    """The names that a statement makes. One that makes none belongs to those that it works on."""
+def _list_defined_names(statement: ast.stmt) -> set[str]:
+    """Return the names that a statement defines or, if there are none, the names that it uses."""
     if isinstance(statement, ast.FunctionDef | ast.ClassDef):
         return {statement.name}
     names = [node for node in ast.walk(statement) if isinstance(node, ast.Name)]
-    made = {node.id for node in names if isinstance(node.ctx, ast.Store)}
-    return made or {node.id for node in names}
+    assigned = {node.id for node in names if isinstance(node.ctx, ast.Store)}
+    return assigned or {node.id for node in names}
 
 
-def _names_in(statement: ast.stmt) -> Iterator[str]:
-    """What a statement names: `remove`, `tree.remove`."""
+def _list_referenced_names(statement: ast.stmt) -> Iterator[str]:
+    """Yield the plain and dotted names in a statement, such as `remove` and `chroot.remove`."""
     for node in ast.walk(statement):
         if isinstance(node, ast.Name | ast.Attribute):
             yield ast.unparse(node)
 
 
-def _find(module: str, name: str, top: Path) -> tuple[str, str] | None:
-    """Where that is defined which a module calls so; None where it is not Slipway's."""
-    source = _read(module, top)
+def _resolve(module: str, name: str, top: Path) -> tuple[str, str] | None:
+    """Resolve a name in `module` to (defining module, name), or None if it is not Slipway's."""
+    source = _parse_module(module, top)
     first, dot, rest = name.partition(".")
     if source is None or first in source.definitions:
         return (module, first) if source else None
     parts = f"{source.imports.get(first, first)}{dot}{rest}".split(".")
     for end in range(len(parts) - 1, 0, -1):
-        if _read(".".join(parts[:end]), top):
-            return _find(".".join(parts[:end]), ".".join(parts[end:]), top)
+        if _parse_module(".".join(parts[:end]), top):
+            return _resolve(".".join(parts[:end]), ".".join(parts[end:]), top)
     return None
 
 
-class _Essence(ast.NodeTransformer):
-    """Leaves out what changes nothing that is made."""
+class _Stripper(ast.NodeTransformer):
+    """Strips the parts of a syntax tree that cannot affect a step's result."""
 
     def visit_FunctionDef(self, node: ast.FunctionDef) -> ast.AST:
         return self._without_docstring(node)
@@ -99,10 +104,10 @@ class _Essence(ast.NodeTransformer):
         return self._without_docstring(node)
 
     def visit_Import(self, _node: ast.Import) -> None:
-        """The names that it makes lead to what is imported."""
+        """Drop the import; references are resolved through `_Source.imports`."""
 
     def visit_ImportFrom(self, _node: ast.ImportFrom) -> None:
-        """As above."""
+        """Drop the import; references are resolved through `_Source.imports`."""
 
     def visit_Raise(self, _node: ast.Raise) -> ast.AST:
         return ast.Raise()

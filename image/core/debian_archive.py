@@ -1,4 +1,4 @@
-"""The state of Debian's archive: the one that a tree was built from, and today's."""
+"""Query Debian's archive: the packages that a tree was built from, and the current ones."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ SELECTED = re.compile(r"^Inst (\S+) \((\S+) ", re.MULTILINE)
 
 
 def package_names(stack: Stack) -> Sequence[str]:
-    """All packages of a node, sorted."""
+    """Return the sorted names of the packages that the stack file lists for a node."""
     names = {stack.kernel}
     for role in stack.roles:
         names.update(role.packages, role.firmware)
@@ -32,9 +32,10 @@ def read_archive_date(root: Path) -> int:
 
 
 def select_built(root: Path, apt: Path, names: Collection[str]) -> dict[str, str]:
-    """Return the versions that a tree's lists offer of these packages and their dependencies.
+    """Return the versions of these packages and their dependencies in a tree's package lists.
 
-    apt: the folder with sources.list and apt.conf.
+    Args:
+        apt: The directory with sources.list and apt.conf.
     """
     return _select(root / LISTS, apt, names)
 

@@ -10,7 +10,7 @@ from agent.core.command import run
 
 
 def link_or_copy(source: Path, target: Path) -> None:
-    """Hard-link a file to another place, or copy it where that is another file system."""
+    """Hard-link a file, or copy it if the target is on another file system."""
     target.parent.mkdir(parents=True, exist_ok=True)
     try:
         os.link(source.resolve(), target)
@@ -19,7 +19,7 @@ def link_or_copy(source: Path, target: Path) -> None:
 
 
 def link_tree(source: Path, target: Path) -> None:
-    """Replace the tree at `target` by links to all files of another."""
+    """Replace the directory `target` with hard links to all files in `source`."""
     shutil.rmtree(target, ignore_errors=True)
     for path in source.rglob("*"):
         if path.is_file():

@@ -1,7 +1,7 @@
-"""What a person sees while the build runs: one line a stage, with the time it took.
+"""The build's progress display: one line per step, with its duration.
 
-On a terminal the line of the running stage shows what its tool says now; elsewhere only the
-stages' ends are printed. The tools' whole output goes to out/logs/STAGE.log.
+On a terminal, the line of the running step shows its tool's latest output. Otherwise only the start
+and the end of each step are printed. The full output goes to out/logs/STEP.log.
 """
 
 from __future__ import annotations
@@ -19,7 +19,12 @@ Listener = Callable[[str], None]
 
 @dataclass
 class Progress:
-    """logs: the folder of the tools' output. verbose: show it as well."""
+    """Prints the build's progress.
+
+    Attributes:
+        logs: The directory for the tools' output.
+        verbose: Also print that output.
+    """
 
     logs: Path
     verbose: bool = False
@@ -28,35 +33,35 @@ class Progress:
 
     @contextmanager
     def stage(self, name: str, detail: str) -> Iterator[Listener]:
-        """Show a stage while it runs; gives the function that hears its tools' lines."""
+        """Show a step while it runs. Yields the listener for its tools' output lines."""
         self.logs.mkdir(parents=True, exist_ok=True)
         begin = time.monotonic()
         with (self.logs / f"{name}.log").open("w") as log:
 
-            def hear(line: str) -> None:
+            def on_line(line: str) -> None:
                 log.write(line + "\n")
                 log.flush()
                 if self.verbose:
                     print(f"    {line}", file=self.out, flush=True)
                 elif self.out.isatty():
-                    self._same_line(begin, name, line.strip())
+                    self._overwrite_line(begin, name, line.strip())
 
             if self.out.isatty():
-                self._same_line(begin, name, detail)
+                self._overwrite_line(begin, name, detail)
             else:
                 print(f"  ...    {name:<11} {detail}", file=self.out, flush=True)
-            yield hear
+            yield on_line
         self._end_line(f"{time.monotonic() - begin:6.1f} s {name:<11} {detail}")
 
     def taken(self, name: str) -> None:
-        """A stage whose result was there already."""
+        """Report that a step's result came from the cache."""
         self._end_line(f"     -   {name:<11} from the cache")
 
     def total(self) -> float:
-        """Seconds since the build began."""
+        """Return the seconds since the build started."""
         return time.monotonic() - self.started
 
-    def _same_line(self, begin: float, name: str, text: str) -> None:
+    def _overwrite_line(self, begin: float, name: str, text: str) -> None:
         line = f"{time.monotonic() - begin:6.1f} s {name:<11} {text}"
         print(f"\r\033[K{line[:78]}", end="", file=self.out, flush=True)
 

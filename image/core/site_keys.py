@@ -1,4 +1,4 @@
-"""The site's keys: every node that it installs trusts its packages and its kernel modules.
+"""The site's signing keys for packages and kernel modules, which all of its nodes trust.
 
 The first build creates them. Nodes accept only releases that are signed with them; docs/upgrade.md
 has the procedure for replacing them.
@@ -14,15 +14,19 @@ from pathlib import Path
 
 from agent.core.command import run
 
-# Shim takes a certificate for kernel modules, and then for nothing else.
+# With this extended key usage, shim accepts the certificate only for kernel modules.
 FOR_MODULES = "codeSigning,1.3.6.1.4.1.2312.16.1.2"
 DAYS = 36500
 
 
 @dataclass(frozen=True)
 class SiteKeys:
-    """A folder that only root enters. packages: the OpenPGP key of repositories; certificate and
-    key: of modules, in PEM.
+    """The directory of the site's keys, which only root can access.
+
+    Attributes:
+        packages: The public OpenPGP key that signs the package repository.
+        certificate: The certificate for kernel modules, in PEM.
+        key: The private key of that certificate, in PEM.
     """
 
     folder: Path
@@ -42,7 +46,7 @@ class SiteKeys:
     def make(self) -> list[Path]:
         """Create the keys that are missing, and return their public files. Safe to repeat."""
         missing = [path for path in (self.certificate, self.packages) if not path.exists()]
-        # So that two sites' can be told apart where machines list them.
+        # The random part distinguishes two sites' keys in a server's list of enrolled keys.
         name = f"Slipway site {secrets.token_hex(4)}"
         if not self.certificate.exists():
             self._make_certificate(name)
@@ -52,8 +56,8 @@ class SiteKeys:
 
     def read_certificate_date(self) -> int:
         """Return when the certificate for modules was created, in seconds since 1970."""
-        shown = ["-noout", "-startdate", "-dateopt", "iso_8601"]
-        line = run(["openssl", "x509", "-in", self.certificate, *shown]).stdout
+        output_options = ["-noout", "-startdate", "-dateopt", "iso_8601"]
+        line = run(["openssl", "x509", "-in", self.certificate, *output_options]).stdout
         return int(datetime.fromisoformat(line.strip().partition("=")[2]).timestamp())
 
     def read_date(self) -> int:
@@ -63,15 +67,15 @@ class SiteKeys:
         return max(self.read_certificate_date(), *created)
 
     def sign(self, file: Path) -> str:
-        """A text with its signature around it."""
+        """Return the file's text with an OpenPGP cleartext signature."""
         return self._gpg("--clearsign", "--output", "-", str(file))
 
     def _make_certificate(self, name: str) -> None:
         new = self.certificate.with_suffix(".new")
         subject = ["-subj", f"/CN={name}", "-days", str(DAYS)]
         purpose = ["-addext", f"extendedKeyUsage={FOR_MODULES}"]
-        made = ["-newkey", "rsa:2048", "-noenc", "-keyout", str(self.key), "-out", str(new)]
-        run(["openssl", "req", "-new", "-x509", *subject, *purpose, *made])
+        key_options = ["-newkey", "rsa:2048", "-noenc", "-keyout", str(self.key), "-out", str(new)]
+        run(["openssl", "req", "-new", "-x509", *subject, *purpose, *key_options])
         new.rename(self.certificate)
 
     def _make_packages_key(self, name: str) -> None:
@@ -88,5 +92,5 @@ class SiteKeys:
         try:
             return run(["gpg", *home, "--batch", "--passphrase", "", *words]).stdout
         finally:
-            # It would go on for ever.
+            # gpg-agent would otherwise keep running after the build.
             run(["gpgconf", *home, "--kill", "gpg-agent"])

@@ -1,4 +1,4 @@
-"""The version of Slipway's packages: it rises with each input, and never reads the clock.
+"""The version of Slipway's packages, which rises with each input and never depends on the clock.
 
 apt installs a package only if its version is higher than the installed one. So the version is
 Slipway's own plus a build number, the sum of three dates in seconds: of the source, of Debian's

@@ -1,4 +1,4 @@
-"""`image inspect`: what an ISO holds, how it starts, and what it was prepared with."""
+"""`slipway inspect`: show an ISO image's files, its boot modes, and what `prepare` added."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from installer.answers.places import FILE_NAME, Web
 from installer.answers.prepared import FIRST_BOOT, FOLDER, SOURCE, parse
 
 MENU = "/boot/grub/grub.cfg"
-# Shown as one.
+# Each of these directories is listed as a single entry.
 FOLDERS = ("/boot", "/repository")
 ENTRY = re.compile(r'^menuentry "(.*?)".* \{$', re.MULTILINE)
 ANSWER_FILE, SOURCE_FILE, PROGRAM = (
@@ -45,21 +45,22 @@ def _run(options: argparse.Namespace) -> int:
 
 
 def describe(iso: FinishedIso, show_secrets: bool) -> Iterator[str]:
-    """All that a person may want to know of an ISO, line by line."""
-    yield f"{iso.path.name}: Slipway {iso.version}, {_size(iso.path.stat().st_size)}"
-    yield f"starts from a CD in {_listed(iso.cd)}, from a USB stick in {_listed(iso.usb)}"
+    """Yield the lines of the report on an ISO image."""
+    yield f"{iso.path.name}: Slipway {iso.version}, {_format_size(iso.path.stat().st_size)}"
+    cd, usb = _format_firmware(iso.cd), _format_firmware(iso.usb)
+    yield f"boots from a CD in {cd}, from a USB drive in {usb}"
     yield ""
     yield "boot menu:"
     yield from (f"  {title}" for title in ENTRY.findall(iso.read(MENU).decode()))
     yield ""
     yield "files:"
-    yield from (f"  {_size(size):>10}  {name}" for name, size in sizes(iso.files).items())
+    yield from (f"  {_format_size(size):>10}  {name}" for name, size in sizes(iso.files).items())
     yield ""
-    yield from _preparation(iso, show_secrets)
+    yield from _describe_preparation(iso, show_secrets)
 
 
 def sizes(files: Mapping[str, int]) -> dict[str, int]:
-    """Bytes by path; GRUB is one entry, and so are the packages. Empty files are none."""
+    """Return the size in bytes by path, summing each of `FOLDERS` and omitting empty files."""
     summed: dict[str, int] = {}
     for path, size in files.items():
         top = f"/{path.split('/')[1]}"
@@ -69,14 +70,14 @@ def sizes(files: Mapping[str, int]) -> dict[str, int]:
     return summed
 
 
-def _preparation(iso: FinishedIso, show_secrets: bool) -> Iterator[str]:
+def _describe_preparation(iso: FinishedIso, show_secrets: bool) -> Iterator[str]:
     if not iso.files.keys() & {ANSWER_FILE, SOURCE_FILE, PROGRAM}:
         yield "not prepared"
         return
     yield "prepared with:"
     if PROGRAM in iso.files:
         yield f"  a program for the first boot, {iso.files[PROGRAM]} bytes"
-    for name, show in ((SOURCE_FILE, _source), (ANSWER_FILE, _answer)):
+    for name, show in ((SOURCE_FILE, _describe_source), (ANSWER_FILE, _describe_answer)):
         if name in iso.files:
             try:
                 yield from show(iso.read(name), name, show_secrets)
@@ -84,7 +85,7 @@ def _preparation(iso: FinishedIso, show_secrets: bool) -> Iterator[str]:
                 yield f"  {error}"
 
 
-def _source(content: bytes, name: str, show_secrets: bool) -> Iterator[str]:
+def _describe_source(content: bytes, name: str, show_secrets: bool) -> Iterator[str]:
     source = parse(content, name)
     if source.label:
         yield f"  answer volume: {source.label}"
@@ -97,7 +98,7 @@ def _source(content: bytes, name: str, show_secrets: bool) -> Iterator[str]:
         yield f"  token:         {token}"
 
 
-def _answer(content: bytes, name: str, show_secrets: bool) -> Iterator[str]:
+def _describe_answer(content: bytes, name: str, show_secrets: bool) -> Iterator[str]:
     answer = load_answer(content, name).answer
     masked = answer.model_dump(mode="json", by_alias=True, exclude_unset=True, exclude_none=True)
     text = content.decode("utf-8-sig") if show_secrets else tomlkit.dumps(masked)
@@ -106,9 +107,9 @@ def _answer(content: bytes, name: str, show_secrets: bool) -> Iterator[str]:
     yield from (f"    {line}".rstrip() for line in text.splitlines())
 
 
-def _size(size: int) -> str:
+def _format_size(size: int) -> str:
     return f"{size / 1e6:.1f} MB" if size >= 100_000 else f"{size} bytes"
 
 
-def _listed(firmware: frozenset[str]) -> str:
+def _format_firmware(firmware: frozenset[str]) -> str:
     return " and ".join(sorted(firmware)) or "no firmware"

@@ -1,7 +1,8 @@
-"""The ISO: one file that starts from CD and from a USB stick, in BIOS and in UEFI.
+"""Create the hybrid ISO image, which boots from a CD or a USB drive, in BIOS or UEFI mode.
 
-An appended GPT ESP holds Debian's signed shim and GRUB (Secure Boot works without keys of our
-own); El Torito points at the same ESP for CDs; GRUB's boot_hybrid.img starts sticks in BIOS.
+An appended EFI system partition (ESP) holds Debian's signed shim and GRUB, so Secure Boot needs no
+keys of our own. El Torito points at the same ESP for CDs. GRUB's boot_hybrid.img boots USB drives
+in BIOS mode.
 """
 
 from __future__ import annotations
@@ -20,11 +21,11 @@ from image.serve.netboot_scripts import KERNEL_PARAMETERS, SERIAL_LINES
 GRUB = Path("/usr/lib/grub/i386-pc")
 SIGNED = Path("/usr/lib/grub/x86_64-efi-signed/gcdx64.efi.signed")
 SHIM = Path("/usr/lib/shim/shimx64.efi.signed")
-# What shim starts when the machine has a request to enrol a key; without it, it is switched off.
+# MokManager. shim runs it when a key enrolment is pending, and powers off if it is missing.
 KEY_MANAGER = Path("/usr/lib/shim/mmx64.efi.signed")
-# By the names that firmware and shim ask for.
+# The keys are the file names that the firmware and shim load.
 EFI_FILES = {"bootx64.efi": SHIM, "grubx64.efi": SIGNED, "mmx64.efi": KEY_MANAGER}
-# All that grub.cfg uses before the medium's own module folder can be read.
+# The modules that GRUB needs before it can read the module directory on the image.
 BIOS_MODULES = (
     *("biosdisk", "iso9660", "part_gpt", "part_msdos", "search", "search_fs_file"),
     *("normal", "configfile", "linux", "echo", "test", "serial", "terminal"),
@@ -33,8 +34,12 @@ BIOS_MODULES = (
 
 @dataclass(frozen=True)
 class Contents:
-    """The files of the ISO: path on it, where its content comes from. build: tells it from those of
-    the same release.
+    """The contents of an ISO image.
+
+    Attributes:
+        files: The source file for each path on the image.
+        epoch: The timestamp of all files, in seconds since 1970.
+        build: Distinguishes this image from other builds of the same version.
     """
 
     files: dict[str, Path]
@@ -43,17 +48,17 @@ class Contents:
 
     @property
     def mark(self) -> str:
-        """What only this ISO has."""
+        """The unique ID of this image; see image.media.iso_id."""
         return mark_of(self.epoch, __version__, self.build)
 
     @property
     def marker(self) -> str:
-        """The name of the file by which GRUB finds this ISO."""
+        """The name of the file by which GRUB finds this image."""
         return Path(f"{NAME_START}{self.mark}").name
 
 
 def esp_size_kib(files: list[Path]) -> int:
-    """Room for the files and FAT's own needs, in multiples of 64 KiB."""
+    """Return the space for the files and FAT's overhead, rounded up to a multiple of 64 KiB."""
     needed = sum(file.stat().st_size for file in files) // 1024 + 400
     return (needed + 63) // 64 * 64
 
@@ -61,7 +66,7 @@ def esp_size_kib(files: list[Path]) -> int:
 def make_esp(
     esp: Path, shim: Path, grub: Path, stub: Path, key_manager: Path = KEY_MANAGER
 ) -> None:
-    """A FAT image with the signed chain; same input, same bytes."""
+    """Write a reproducible FAT image with the signed boot loaders."""
     size = esp_size_kib([shim, grub, key_manager, stub])
     label = ["--invariant", "-i", "51192A70", "-n", "SLIPWAY-EFI"]
     run(["mkfs.vfat", *label, "-C", esp, str(size)])
@@ -76,7 +81,7 @@ def make_esp(
 
 
 def make_bios_image(output: Path) -> None:
-    """GRUB for El Torito in BIOS: cdboot.img followed by a core image."""
+    """Write GRUB's El Torito image for BIOS: cdboot.img followed by a core image."""
     core = output.with_suffix(".core")
     target = ["-O", "i386-pc", "-d", str(GRUB), "-p", "/boot/grub", "-o", str(core)]
     run(["grub-mkimage", *target, *BIOS_MODULES])
@@ -85,7 +90,7 @@ def make_bios_image(output: Path) -> None:
 
 
 def xorriso_arguments(contents: Contents, tree: Path, esp: Path, output: Path) -> list[str]:
-    """xorriso's command line; big files are grafted in from where they lie."""
+    """Return the xorriso command. Large files are grafted in place, not copied first."""
     grafts = [f"{path}={source}" for path, source in sorted(contents.files.items())]
     return [
         *("xorriso", "-no_rc", "-as", "mkisofs", "-iso-level", "3"),
@@ -103,7 +108,7 @@ def xorriso_arguments(contents: Contents, tree: Path, esp: Path, output: Path) -
 
 
 def make_iso(contents: Contents, output: Path, hear: Listener) -> None:
-    """Write the ISO; what it is put together from lies beside it meanwhile."""
+    """Write the ISO image. Temporary files are created next to `output`."""
     tree, esp = output.with_name("tree"), output.with_name("esp.img")
     render_tree(
         "iso",
@@ -119,7 +124,7 @@ def make_iso(contents: Contents, output: Path, hear: Listener) -> None:
     for module in (*GRUB.glob("*.mod"), *GRUB.glob("*.lst")):
         shutil.copy(module, bios)
     make_bios_image(bios / "eltorito.img")
-    # Files that people copy to a stick start from there: nobody sees a partition of an ISO.
+    # A USB drive that the files were copied to boots from here, since a file copy omits the ESP.
     efi = tree / "EFI/boot"
     efi.mkdir(parents=True)
     for name, source in EFI_FILES.items():

@@ -1,7 +1,8 @@
-"""The mark of an ISO, which no other ISO has: what starts from it uses nothing of another medium.
+"""The unique ID (the "mark") of an ISO image, which keeps a boot from mixing two images.
 
-It has the form of ISO 9660's dates, and is the volume's: Linux and GRUB take that for its UUID, and
-live-boot looks at no second volume with a UUID that it has seen. Only the day is one.
+The ID has the format of an ISO 9660 date and is stored as the volume's date. Linux and GRUB use
+that as the volume's UUID, and live-boot skips a volume whose UUID it has already seen. Only the day
+is a real date; the time of day is a hash.
 """
 
 from __future__ import annotations
@@ -9,14 +10,14 @@ from __future__ import annotations
 import hashlib
 from datetime import UTC, datetime, timedelta
 
-# GRUB finds the medium by the name of this file, live-boot by the content of the other.
+# GRUB finds the image by the name of the first file, live-boot by the content of the second.
 NAME_START = ".disk/slipway-"
 LIVE_BOOT = ".disk/live-uuid"
 HUNDREDTHS_OF_A_DAY = 24 * 60 * 60 * 100
 
 
 def mark_of(epoch: int, *contents: str) -> str:
-    """The mark of an ISO with these contents, built at the day of `epoch`: 16 digits."""
+    """Return the 16-digit ID of an image with these contents, built on the day of `epoch`."""
     digest = hashlib.sha256("\0".join([str(epoch), *contents]).encode()).digest()
     since_midnight = int.from_bytes(digest) % HUNDREDTHS_OF_A_DAY
     midnight = datetime.fromtimestamp(epoch, UTC).replace(hour=0, minute=0, second=0)

@@ -1,4 +1,4 @@
-"""A copy of an ISO gets a mark of its own: every place that says the mark says the new one."""
+"""Give a copy of an ISO image its own ID, in every place that stores the ID."""
 
 from __future__ import annotations
 
@@ -8,18 +8,18 @@ from pathlib import Path
 from image.media.iso_id import LIVE_BOOT, mark_of
 from image.media.iso_reader import MARKER, FinishedIso
 
-# GRUB's first file on the EFI system partition says it too.
+# The files that contain the ID. `mark_esp` handles the GRUB stub on the EFI system partition.
 MARKED = ("/boot/grub/grub.cfg", "/boot/grub/stub.cfg", f"/{LIVE_BOOT}")
 
 
 def new_mark(iso: FinishedIso, added: Mapping[str, bytes]) -> str:
-    """The mark of a copy with these files, content by name; empty where the ISO has none."""
+    """Return the ID of a copy with the `added` files, or "" if the original has no ID."""
     contents = (f"{name} {content.hex()}" for name, content in added.items())
     return mark_of(iso.epoch, iso.mark, *contents) if iso.mark else ""
 
 
 def mark_arguments(iso: FinishedIso, mark: str, folder: Path) -> list[str]:
-    """xorriso's arguments to have the mark on its copy. folder: for the files that change."""
+    """Return the xorriso arguments that set the copy's ID. `folder` receives changed files."""
     changes = []
     for number, name in enumerate(MARKED):
         file = folder / str(number)
@@ -36,7 +36,7 @@ def mark_arguments(iso: FinishedIso, mark: str, folder: Path) -> list[str]:
 
 
 def mark_esp(copy: FinishedIso, old: str) -> None:
-    """Have the copy's mark on its EFI system partition, in the place of the old one."""
+    """Replace the `old` ID with the copy's own on its EFI system partition."""
     start, length = copy.esp
     with copy.path.open("r+b") as file:
         file.seek(start)

@@ -1,7 +1,7 @@
-"""The netboot tree: what blank machines start from over the network, beside the ISO.
+"""The netboot tree: the files from which blank servers boot over the network.
 
-UEFI starts Debian's signed shim, which takes GRUB beside it; BIOS starts iPXE. Both load the
-medium's own kernel and initrd, and the initrd fetches the images of the live system.
+UEFI loads Debian's signed shim, which loads GRUB from the same directory. BIOS loads iPXE. Both
+load the ISO image's kernel and initrd, and the initrd fetches the live system's images.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from installer.core.medium import FILE_NAMES, NODE_IMAGE
 
 TREE = "tree"
 SUMS = "SHA256SUMS"
-# What firmware loads, by the names that it and shim ask for.
+# The boot loaders, by the file names that the firmware and shim request.
 FIRMWARE_FILES = {
     "shimx64.efi": SHIM,
     "grubx64.efi": Path("/usr/lib/grub/x86_64-efi-signed/grubnetx64.efi.signed"),
@@ -34,12 +34,12 @@ FIRMWARE_FILES = {
     "undionly.kpxe": Path("/usr/lib/ipxe/undionly.kpxe"),
     "ipxe.efi": Path("/usr/lib/ipxe/ipxe.efi"),
 }
-# What live-boot stacks, in this order.
+# The images that live-boot stacks, in this order.
 LIVE_IMAGES = (FILE_NAMES[NODE_IMAGE], INSTALLER_FILE)
 
 
 def make_netboot(files: Mapping[str, Path], folder: Path) -> None:
-    """Fill folder/tree. files: the medium's files, by their paths on it; they are not copied."""
+    """Fill `folder`/tree. `files` maps paths on the ISO image to files, which are hard-linked."""
     tree = folder / TREE
     for path, source in {**files, **FIRMWARE_FILES}.items():
         link_or_copy(source, tree / path)
@@ -58,7 +58,7 @@ def make_netboot(files: Mapping[str, Path], folder: Path) -> None:
 
 
 def sums(paths: Iterable[str], folder: Path, below: str = "") -> str:
-    """Lines for `sha256sum -c`, which is run in the folder, or below it."""
+    """Return lines for `sha256sum -c`, with paths relative to `folder`/`below`."""
     start = Path(below)
     return "".join(
         f"{file_sha256(folder / path)}  {Path(path).relative_to(start)}\n" for path in paths

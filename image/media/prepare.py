@@ -1,7 +1,7 @@
-"""`image prepare`: a new ISO with an answer file, or with where to get one, from a built ISO.
+"""`slipway prepare`: copy an ISO image and add an answer file, or the location of one.
 
-xorriso copies the ISO and lays the folder /slipway on it. What makes it start, in both firmwares
-and from both kinds of media, is replayed: only addresses change, and the mark.
+xorriso copies the image, adds the directory /slipway, and replays the boot setup for both firmware
+types and both kinds of media. Only block addresses and the image's ID change.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ from installer.answers.schema import Answer
 from installer.validate import validate_now
 
 ON_ISO = f"/{FOLDER.name}"
-# No file system's label is longer than that of ISO 9660.
+# ISO 9660 has the longest labels of the supported file systems.
 LABEL = re.compile(r"[ -~]{1,32}")
 # The native xorriso form of the mkisofs options in image/media/iso.py. With them, an unmodified
 # copy is identical to the original.
@@ -53,7 +53,7 @@ SAME = (
 
 @dataclass(frozen=True)
 class Wanted:
-    """What to prepare an ISO with. answer, first_boot: files of this machine."""
+    """The settings for preparing an image. `answer` and `first_boot` are local files."""
 
     answer: Path | None = None
     source: Preparation = Preparation()
@@ -62,7 +62,7 @@ class Wanted:
 
 @dataclass(frozen=True)
 class Prepared:
-    """What goes to /slipway on the ISO, content by name, and what its maker should know."""
+    """The files for /slipway on the image, as content by name, and warnings for the user."""
 
     files: dict[str, bytes]
     warnings: tuple[str, ...]
@@ -107,15 +107,15 @@ def _run(options: argparse.Namespace) -> int:
 
 
 def prepare(source: Path, wanted: Wanted, output: Path) -> tuple[str, ...]:
-    """Write the new ISO; gives what its maker should know. Raises SlipwayError.
+    """Write the prepared image, and return warnings for the user. Raises SlipwayError.
 
-    `output` appears when it is complete. It must not be there yet.
+    `output` must not exist. It appears only when it is complete.
     """
     if output.exists():
         raise SlipwayError(
-            "this file is there already, and is not overwritten",
+            "this file exists and is not overwritten",
             where=str(output),
-            hint="Remove it, or give another name with --output.",
+            hint="Delete it, or choose another name with --output.",
         )
     iso = read_iso(source)
     prepared = prepare_files(wanted)
@@ -124,29 +124,29 @@ def prepare(source: Path, wanted: Wanted, output: Path) -> tuple[str, ...]:
 
 
 def source_settings(options: argparse.Namespace) -> Preparation:
-    """Where the installer shall look, as the command line says. Raises SlipwayError."""
+    """Return the answer source that the command line names. Raises SlipwayError."""
     if options.fetch is not None:
         token = None if options.token is None else SecretStr(options.token)
         return fetch_settings(options.fetch, options.fingerprint or "", token)
     if options.fingerprint is not None or options.token is not None:
-        raise SlipwayError("--fingerprint and --token belong to --fetch")
+        raise SlipwayError("--fingerprint and --token require --fetch")
     if options.label is not None and not LABEL.fullmatch(options.label):
-        raise SlipwayError("a label has 1 to 32 characters of ASCII", where="--label")
+        raise SlipwayError("a label must have 1 to 32 ASCII characters", where="--label")
     return Preparation(label=options.label or "")
 
 
 def fetch_settings(url: str, fingerprint: str, token: SecretStr | None) -> Preparation:
-    """An answer server to ask. Raises SlipwayError when the installer would not trust it."""
+    """Return the settings for an answer server. Raises SlipwayError if they are insecure."""
     try:
         server = web_place(url, Request(), fingerprint, token)
     except SourceError as error:
-        hint = "Give an address that starts with https://, and a secret with --token."
+        hint = "Use a URL that starts with https://, and pass a secret with --token."
         raise SlipwayError(error.message, where="--fetch", hint=hint) from None
     return Preparation(url=url, fingerprint=server.fingerprint, token=server.token)
 
 
 def prepare_files(wanted: Wanted) -> Prepared:
-    """Read and check all that goes to the ISO. Raises SlipwayError."""
+    """Read and validate the files to add to the image. Raises SlipwayError."""
     files: dict[str, bytes] = {}
     warnings: list[str] = []
     if wanted.first_boot:
@@ -158,14 +158,14 @@ def prepare_files(wanted: Wanted) -> Prepared:
     settings = wanted.source.model_dump(exclude_defaults=True)
     if wanted.source.token:
         settings["token"] = wanted.source.token.get_secret_value()
-        warnings.append("whoever has the ISO can read the token on it")
+        warnings.append("anyone with the ISO image can read its token")
     if settings:
         files[SOURCE.name] = render("prepared/slipway/source.toml", settings=settings).encode()
     return Prepared(files, tuple(warnings))
 
 
 def read_program(path: Path) -> bytes:
-    """The program for the first boot. Raises SlipwayError when it cannot be one."""
+    """Read the first-boot script. Raises SlipwayError if it is too large or not executable."""
     try:
         content = plain_script(read_bounded(path, MAXIMUM_PROGRAM_BYTES))
     except TooLarge:
@@ -175,23 +175,23 @@ def read_program(path: Path) -> bytes:
 
 
 def check_answer(answer: Answer, with_program: bool) -> Iterator[str]:
-    """What the maker of an ISO with this answer should know. Raises SlipwayError."""
+    """Validate an answer for use on an image, and yield warnings. Raises SlipwayError."""
     yield from validate_now(answer)
     runs = answer.first_boot is not None and answer.first_boot.source == "from-iso"
     if runs and not with_program:
         raise SlipwayError(
-            "the answer file runs a program from the ISO, and there is none",
+            "the answer file runs a first-boot program from the ISO image, but none was given",
             where="first-boot.source",
-            hint="Give the program with --first-boot.",
+            hint="Add the program with --first-boot.",
         )
     if with_program and not runs:
         yield 'the program is not run: the answer file has no [first-boot] with source "from-iso"'
     keys = ", ".join(secret_keys(answer.model_dump(by_alias=True)))
-    yield f"whoever has the ISO can read the secrets of the answer file on it: {keys}"
+    yield f"anyone with the ISO image can read the secrets in its answer file: {keys}"
 
 
 def secret_keys(value: object, path: KeyPath = ()) -> Iterator[str]:
-    """The keys of an answer's data whose values are secret."""
+    """Yield the keys of an answer whose values are secrets."""
     if isinstance(value, SecretStr) or (isinstance(value, str) and split_credentials(value)[1]):
         yield key_text(path)
     elif isinstance(value, dict):
@@ -203,13 +203,13 @@ def secret_keys(value: object, path: KeyPath = ()) -> Iterator[str]:
 
 
 def copy_arguments(iso: FinishedIso, output: Path) -> list[str]:
-    """xorriso's command line for a copy that starts as the ISO does; changes may follow."""
+    """Return the xorriso command for a bootable copy. The caller appends its changes."""
     date = ["-volume_date", "uuid", iso.mark] if iso.mark else []
     return [*XORRISO, *indev(iso.path), "-outdev", f"stdio:{output.absolute()}", *SAME, *date]
 
 
 def folder_arguments(iso: FinishedIso, folder: Path) -> list[str]:
-    """xorriso's arguments to lay the folder on the copy, in place of an earlier one."""
+    """Return the xorriso arguments that add `folder` as /slipway, replacing an existing one."""
     earlier = any(name.startswith(f"{ON_ISO}/") for name in iso.files)
     return [
         *(["-rm_r", ON_ISO, "--"] if earlier else []),
@@ -220,7 +220,7 @@ def folder_arguments(iso: FinishedIso, folder: Path) -> list[str]:
 
 
 def write_iso(iso: FinishedIso, files: dict[str, bytes], output: Path) -> None:
-    """Copy the ISO with these files in /slipway; only its owner can read the copy."""
+    """Copy the image with these files in /slipway. Only its owner can read the copy."""
     try:
         with TemporaryDirectory(prefix=".slipway-", dir=output.parent) as scratch:
             folder, new = Path(scratch, "folder"), Path(scratch, "new.iso")
@@ -230,15 +230,15 @@ def write_iso(iso: FinishedIso, files: dict[str, bytes], output: Path) -> None:
                 path.write_bytes(content)
                 path.chmod(0o700 if name == FIRST_BOOT.name else 0o600)
             mark = new_mark(iso, files)
-            marked = mark_arguments(iso, mark, Path(scratch)) if mark else []
-            changes = [*folder_arguments(iso, folder), *marked, "-commit"]
+            id_arguments = mark_arguments(iso, mark, Path(scratch)) if mark else []
+            changes = [*folder_arguments(iso, folder), *id_arguments, "-commit"]
             epoch = {"SOURCE_DATE_EPOCH": str(iso.epoch)}
             run([*copy_arguments(iso, new), *changes], env=epoch)
-            made = read_iso(new)
-            if (made.cd, made.usb) != (iso.cd, iso.usb):
-                raise SlipwayError("this version of xorriso cannot copy what makes the ISO start")
+            copy = read_iso(new)
+            if (copy.cd, copy.usb) != (iso.cd, iso.usb):
+                raise SlipwayError("this version of xorriso cannot create a bootable copy")
             if mark:
-                mark_esp(made, iso.mark)
+                mark_esp(copy, iso.mark)
             new.chmod(0o600)
             new.rename(output)
     except CommandFailed as error:

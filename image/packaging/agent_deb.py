@@ -1,4 +1,4 @@
-"""The Debian package `slipway`: the agent, as any other software of the node."""
+"""The Debian package `slipway`, which installs the agent on a node."""
 
 from __future__ import annotations
 
@@ -21,38 +21,38 @@ from image.packaging.metapackage import Metapackage, make_metapackage
 
 LIBRARY = Path("usr/lib/slipway")
 DOCUMENTS = Path("usr/share/doc/slipway")
-# The page, where Cockpit looks for pages, and where it is in the checkout.
+# The dashboard's location on a node, where Cockpit finds it, and in the checkout.
 PAGE, PAGE_SOURCES = Path("usr/share/cockpit/slipway"), Path("agent/page")
-# What of config-templates the node itself renders.
+# The directories of config-templates that the agent renders on the node.
 NODE_TEMPLATES = ("agent", "boot")
-# The folders of config-templates that are the package's own files.
+# The directories of config-templates that are rendered into the package.
 PACKAGE_TEMPLATES = ("package", "initramfs")
 
 
 def copy_sources(names: tuple[str, ...], top: Path, target: Path) -> None:
-    """Copy packages of the checkout, without what Python leaves beside them."""
+    """Copy Python packages from the checkout, without their bytecode."""
     for name in names:
         ignore = shutil.ignore_patterns("__pycache__", "*.pyc")
         shutil.copytree(top / name, target / name, ignore=ignore, dirs_exist_ok=True)
 
 
 def copy_agent(top: Path, tree: Path) -> None:
-    """Copy the agent of the checkout to its place in a tree, and its page to Cockpit's."""
+    """Copy the agent and its Cockpit dashboard from the checkout into a tree."""
     copy_sources(("agent",), top, tree / LIBRARY)
     shutil.rmtree(tree / LIBRARY / PAGE_SOURCES)
     shutil.copytree(top / PAGE_SOURCES, tree / PAGE, dirs_exist_ok=True)
 
 
 def render_package(tree: Path, version: str = __version__) -> None:
-    """Write the package's own files into a tree."""
+    """Render the package's configuration files, units and scripts into a tree."""
     for name in PACKAGE_TEMPLATES:
         render_tree(name, tree, version=version, ports=ports, maintainer=MAINTAINER)
-    # sudo wants its files so, and git does not keep it.
+    # sudo expects this mode, which git does not store.
     (tree / "etc/sudoers.d/slipway-roles").chmod(0o440)
 
 
 def package_file(folder: Path) -> Path:
-    """The package's path in the folder it was made in."""
+    """Return the path of the package in the directory where it is built."""
     return folder / f"slipway_{__version__}_all.deb"
 
 
@@ -64,13 +64,15 @@ def make_packages(
     version: str = __version__,
     debian: Path | None = None,
 ) -> None:
-    """Write `slipway`, and `slipway-node`, which needs it and all other packages of a node.
+    """Build `slipway` and the metapackage `slipway-node`, which depends on all node packages.
 
-    stack: the stack file that the agent reads; version: of both packages, see image.core.version;
-    debian: a tree of Debian's packages, whose apt knows the address of the public archive.
+    Args:
+        stack: The stack file that the agent reads.
+        version: The version of both packages; see image.core.version.
+        debian: A Debian tree, from which the URLs of the public archive are read.
     """
     make_package(top, stack, folder, keys, version, debian)
-    about = Metapackage("slipway-node", version, "all that a Slipway node has")
+    about = Metapackage("slipway-node", version, "all packages of a Slipway node")
     needed = (f"slipway (= {version})", *package_names(load(stack)))
     make_metapackage(about, needed, top, folder)
 
@@ -83,7 +85,7 @@ def make_package(
     version: str = __version__,
     debian: Path | None = None,
 ) -> None:
-    """Write folder/slipway_VERSION_all.deb. keys: of the site whose releases nodes take."""
+    """Build `folder`/slipway_VERSION_all.deb. Nodes will trust releases signed with `keys`."""
     tree = folder / "tree"
     copy_agent(top, tree)
     shutil.copy(stack, tree / LIBRARY / "stack.toml")

@@ -1,4 +1,4 @@
-"""What Debian asks of each package, and dpkg-deb."""
+"""Build a Debian package from a tree, adding the files that Debian policy requires."""
 
 from __future__ import annotations
 
@@ -18,9 +18,11 @@ MANUAL = ("README.md", "CHANGELOG.md", "docs", "examples")
 
 
 def make_deb(tree: Path, top: Path, file: Path) -> None:
-    """Write a package's file from its tree, with licence, changes and compressed manual pages.
+    """Add the license and the changelog, compress the man pages, build, and delete the tree.
 
-    The tree is gone then. top: the checkout; file: it begins with the package's name.
+    Args:
+        top: The checkout.
+        file: The .deb file to write. Its name begins with the package name.
     """
     name = file.name.partition("_")[0]
     documents = tree / "usr/share/doc" / name
@@ -29,7 +31,7 @@ def make_deb(tree: Path, top: Path, file: Path) -> None:
     render_tree("deb", documents, name=name, release=release, date=date, maintainer=MAINTAINER)
     pages = sorted((tree / FOLDER).glob("*"))
     run(["gzip", "--best", "--no-name", documents / "changelog", *pages])
-    # The same files make the same package, and so a release of the same name.
+    # The package is reproducible, so an unchanged build keeps its release name.
     epoch = {"SOURCE_DATE_EPOCH": str(int(release.date.timestamp()))}
     run(["dpkg-deb", "--build", "--root-owner-group", "-Zxz", tree, file], env=epoch)
     shutil.rmtree(tree)

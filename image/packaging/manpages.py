@@ -1,4 +1,4 @@
-"""Manual pages, made from the command line itself: one for `slipway`, one for each command."""
+"""Generate man pages from the argument parser: one for `slipway`, and one per command."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from agent.__main__ import make_parser
 from agent.core.template import render
 
 FOLDER = Path("usr/share/man/man8")
-# Of usage lines, whatever terminal the builder runs in.
+# The width of usage lines, independent of the terminal that the build runs in.
 WIDTH = 78
 
 
 @dataclass(frozen=True)
 class Entry:
-    """One command line. arguments: each with its meaning."""
+    """The section for one command. `arguments` holds pairs of argument and help text."""
 
     name: str
     usage: str
@@ -28,7 +28,7 @@ class Entry:
 
 @dataclass(frozen=True)
 class Page:
-    """One manual page; the first entry is the command itself, the others are its actions."""
+    """One man page. The first entry is the command itself, and the others are its subcommands."""
 
     title: str
     summary: str
@@ -36,7 +36,7 @@ class Page:
 
 
 def write_pages(tree: Path, version: str) -> None:
-    """Write every page below the tree."""
+    """Write the man pages of the node's commands into a package tree."""
     pages = list(pages_of(make_parser()))
     for page in pages:
         others = sorted(other.title for other in pages if other != page)
@@ -44,15 +44,15 @@ def write_pages(tree: Path, version: str) -> None:
 
 
 def write_page(page: Page, others: Sequence[str], tree: Path, version: str) -> None:
-    """Write one page below the tree. others: the titles that it points to."""
+    """Write one man page into a package tree. `others` are the titles under SEE ALSO."""
     (tree / FOLDER).mkdir(parents=True, exist_ok=True)
     text = render("manual/slipway.8", page=page, others=others, version=version)
     (tree / FOLDER / f"{page.title}.8").write_text(text)
 
 
 def pages_of(parser: argparse.ArgumentParser) -> Iterator[Page]:
-    """The pages of a command line with commands."""
-    yield Page(parser.prog, parser.description or "", (_entry(parser),))
+    """Yield the page of the program, then one page per command."""
+    yield Page(parser.prog, parser.description or "", (_make_entry(parser),))
     for name, summary, command in commands_of(parser):
         yield Page(f"{parser.prog}-{name}", summary, tuple(make_entries(command)))
 
@@ -60,7 +60,7 @@ def pages_of(parser: argparse.ArgumentParser) -> Iterator[Page]:
 def commands_of(
     parser: argparse.ArgumentParser,
 ) -> Iterator[tuple[str, str, argparse.ArgumentParser]]:
-    """Name, summary and parser of each command of the parser that is for people."""
+    """Yield the name, summary and parser of each subcommand that `--help` lists."""
     for action in parser._actions:
         if isinstance(action, argparse._SubParsersAction):
             summaries = {choice.dest: choice.help or "" for choice in action._choices_actions}
@@ -70,17 +70,17 @@ def commands_of(
 
 def make_entries(parser: argparse.ArgumentParser) -> Iterator[Entry]:
     """Yield the entry of a command, then those of its subcommands."""
-    yield _entry(parser)
+    yield _make_entry(parser)
     for _, _, action in commands_of(parser):
         yield from make_entries(action)
 
 
-def _entry(parser: argparse.ArgumentParser) -> Entry:
+def _make_entry(parser: argparse.ArgumentParser) -> Entry:
     formatter = argparse.HelpFormatter(parser.prog, width=WIDTH)
     formatter.add_usage(parser.usage, parser._actions, parser._mutually_exclusive_groups)
     usage = formatter.format_help().removeprefix("usage: ").rstrip()
     arguments = tuple(
-        (_invocation(action), _meaning(action))
+        (_format_invocation(action), _format_help(action))
         for action in parser._actions
         if not isinstance(action, argparse._SubParsersAction | argparse._HelpAction)
         and action.help != argparse.SUPPRESS
@@ -90,13 +90,13 @@ def _entry(parser: argparse.ArgumentParser) -> Entry:
     return Entry(parser.prog, usage, description, (*arguments, *commands), examples)
 
 
-def _invocation(action: argparse.Action) -> str:
+def _format_invocation(action: argparse.Action) -> str:
     value = action.metavar if isinstance(action.metavar, str) else action.dest.upper()
     if not action.option_strings:
         return value
     return ", ".join(action.option_strings) + ("" if action.nargs == 0 else f" {value}")
 
 
-def _meaning(action: argparse.Action) -> str:
+def _format_help(action: argparse.Action) -> str:
     choices = ", ".join(map(str, action.choices or ()))
     return (action.help or "") % {"default": action.default, "choices": choices, "prog": ""}

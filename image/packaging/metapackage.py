@@ -1,4 +1,4 @@
-"""Packages by which apt brings what a release of the node needs."""
+"""Metapackages, whose dependencies make apt install everything that a release needs."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from image.packaging.deb import MAINTAINER, make_deb
 
 @dataclass(frozen=True)
 class Metapackage:
-    """summary: one line."""
+    """The name, version and one-line summary of a metapackage."""
 
     name: str
     version: str
@@ -26,9 +26,11 @@ class Metapackage:
 def make_metapackage(
     about: Metapackage, depends: Iterable[str], top: Path, folder: Path, templates: str = ""
 ) -> Path:
-    """Write the package into a folder; gives its file.
+    """Build a metapackage into `folder`, and return the path of its .deb file.
 
-    top: the checkout; templates: a folder of config-templates with settings that belong to it.
+    Args:
+        top: The checkout.
+        templates: A directory of config-templates with files to include.
     """
     tree = folder / f"{about.name}-tree"
     render_tree(

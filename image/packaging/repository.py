@@ -1,6 +1,6 @@
-"""A release: all packages of a node, as one build has them, in a repository that the site signs.
+"""The signed apt repository of releases. A release holds all node packages of one build.
 
-REPOSITORY/releases.json lists them; each has a folder of its own, which never changes:
+REPOSITORY/releases.json lists the releases. Each has its own directory, which never changes:
 
 NAME/pool/*.deb, NAME/dists/NAME/{InRelease,main/binary-amd64/Packages{,.xz}}
 """
@@ -38,9 +38,10 @@ def derive_name(debs: Sequence[Path]) -> str:
 def make_release(
     name: str, debs: Sequence[Path], keys: SiteKeys, folder: Path, debian: str = ""
 ) -> None:
-    """Make folder/repository, with the release of this name alone.
+    """Create `folder`/repository with this one release in it.
 
-    debian: the Debian release that its packages come from, such as trixie.
+    Args:
+        debian: The Debian suite that the packages come from, such as trixie.
     """
     repository = folder / REPOSITORY
     release = repository / name
@@ -50,31 +51,31 @@ def make_release(
     index = suite / PACKAGES
     index.parent.mkdir(parents=True)
     index.write_text(run(["apt-ftparchive", "packages", "pool"], cwd=release).stdout)
-    # apt takes the first from media, and the second from web servers.
+    # apt reads the plain index from local media, and the compressed one from web servers.
     run(["xz", "--keep", index])
-    # Of the newest package: the same packages make the same release, whenever it is built.
+    # Using the newest package's date makes the release independent of the time of the build.
     date = datetime.fromtimestamp(max(deb.stat().st_mtime for deb in debs), UTC)
-    told = {"Origin": "Slipway", "Suite": name, "Codename": name, "Components": "main"}
-    told |= {"Architectures": "amd64", "Date": format_datetime(date, usegmt=True)}
-    told |= {DEBIAN_SUITE: debian} if debian else {}
-    lines = "".join(f"{key}: {value}\n" for key, value in told.items())
+    fields = {"Origin": "Slipway", "Suite": name, "Codename": name, "Components": "main"}
+    fields |= {"Architectures": "amd64", "Date": format_datetime(date, usegmt=True)}
+    fields |= {DEBIAN_SUITE: debian} if debian else {}
+    lines = "".join(f"{key}: {value}\n" for key, value in fields.items())
     sums = run(["apt-ftparchive", "release", "."], cwd=suite).stdout.partition("\nSHA256:")[2]
     plain = folder / "Release"
     sha256_lines = sums.partition("\nSHA512:")[0].rstrip()
     plain.write_text(f"{lines}SHA256:{sha256_lines}\n")
     (suite / "InRelease").write_text(keys.sign(plain))
     plain.unlink()
-    build = int(found[1]) if (found := BUILD.search(index.read_text())) else 0
+    build = int(match[1]) if (match := BUILD.search(index.read_text())) else 0
     about = {"name": name, "version": __version__, "build": build, "date": date.isoformat()}
     (release / ABOUT).write_text(json.dumps(about) + "\n")
     write_index(repository)
 
 
 def write_index(repository: Path) -> None:
-    """List the releases that there are, the oldest first."""
-    found = [json.loads(path.read_text()) for path in repository.glob(f"*/{ABOUT}")]
-    found.sort(key=_rank_release)
-    write_atomically(repository / INDEX, json.dumps({"releases": found}, indent=2) + "\n")
+    """Write releases.json, which lists the repository's releases from oldest to newest."""
+    releases = [json.loads(path.read_text()) for path in repository.glob(f"*/{ABOUT}")]
+    releases.sort(key=_rank_release)
+    write_atomically(repository / INDEX, json.dumps({"releases": releases}, indent=2) + "\n")
 
 
 def _rank_release(about: dict[str, Any]) -> tuple[object, ...]:
@@ -84,9 +85,10 @@ def _rank_release(about: dict[str, Any]) -> tuple[object, ...]:
 
 
 def publish_release(made: Path, repository: Path) -> None:
-    """Put a release beside those that were published before. made: what `make_release` filled.
+    """Add a release to the published repository. `made` is the output of `make_release`.
 
-    Raises SlipwayError if a release with the same name and other packages is there.
+    Raises:
+        SlipwayError: A release with the same name but different packages is already published.
     """
     (release,) = (path.parent for path in (made / REPOSITORY).glob(f"*/{ABOUT}"))
     target = repository / release.name

@@ -1,4 +1,4 @@
-"""One run of the builder: obtain every step in order, then publish what a user gets."""
+"""Run the build: obtain the result of every step in order, then publish the output."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ NETBOOT = "netboot"
 
 @dataclass(frozen=True)
 class Build:
-    """The builder at work. out: the folder of what a user gets."""
+    """One run of the builder. `out` is the output directory."""
 
     steps: Steps
     cache: Cache
@@ -36,30 +36,30 @@ class Build:
     out: Path
 
     def run(self) -> None:
-        """Build what is not there yet, and publish it in `out` unless that is there already."""
+        """Run the steps that are not cached, and publish the result unless `out` is up to date."""
         check_place(self.out)
-        made = self._obtain_all()
-        steps = {name: result.id for name, result in made.items()}
+        results = self._obtain_all()
+        steps = {name: result.id for name, result in results.items()}
         files = [
-            made["iso"].folder / ISO_NAME,
-            agent_deb.package_file(made["package"].folder),
-            wheel.wheel_file(made["wheel"].folder),
-            admin_deb.administrator_package_file(made["administrator"].folder),
+            results["iso"].folder / ISO_NAME,
+            agent_deb.package_file(results["package"].folder),
+            wheel.wheel_file(results["wheel"].folder),
+            admin_deb.administrator_package_file(results["administrator"].folder),
         ]
         tree, repository = self.out / NETBOOT, self.out / REPOSITORY
         if is_published(steps, [*files, tree, repository], self.out):
             print(f"nothing has changed: {self.out / ISO_NAME}")
             return
         publish(files, self.out)
-        publish_release(made["release"].folder, repository)
-        link_tree(made["netboot"].folder / netboot.TREE, tree)
+        publish_release(results["release"].folder, repository)
+        link_tree(results["netboot"].folder / netboot.TREE, tree)
         manifest = {
             "version": __version__,
             "epoch": self.steps.epoch,
             "steps": steps,
             "sizes_bytes": {file.name: file.stat().st_size for file in files},
-            "seconds": {name: result.seconds for name, result in made.items()},
-            "packages": installed_packages(made["packages"].folder / "root"),
+            "seconds": {name: result.seconds for name, result in results.items()},
+            "packages": installed_packages(results["packages"].folder / "root"),
         }
         (self.out / MANIFEST).write_text(json.dumps(manifest, indent=2) + "\n")
         size = files[0].stat().st_size / 1e6
@@ -80,35 +80,35 @@ class Build:
         parts = (live_system, node_image, zfs, template, installer)
         files = medium_files(*parts)
         iso = self._obtain(self.steps.iso(files, upgrades, parts))
-        tree_of_netboot = self._obtain(self.steps.netboot(files, parts))
+        netboot_tree = self._obtain(self.steps.netboot(files, parts))
         python_package = self._obtain(self.steps.wheel())
-        for_administrators = self._obtain(self.steps.administrator(python_package))
-        packages = (deb, python_package, for_administrators)
-        made = (tree, modules, zfs_packages, *packages, *parts, upgrades, iso, tree_of_netboot)
-        return {result.name: result for result in made}
+        admin_package = self._obtain(self.steps.administrator(python_package))
+        packages = (deb, python_package, admin_package)
+        results = (tree, modules, zfs_packages, *packages, *parts, upgrades, iso, netboot_tree)
+        return {result.name: result for result in results}
 
     def _obtain(self, step: Step) -> Made:
         folder = self.cache.find(step)
         if folder:
             self.progress.taken(step.name)
         else:
-            with self.progress.stage(step.name, self.cache.why(step)) as hear:
-                folder = self.cache.make(step, hear)
+            with self.progress.stage(step.name, self.cache.why(step)) as on_line:
+                folder = self.cache.make(step, on_line)
         return Made(step.name, step.id, folder)
 
 
 def check_place(out: Path) -> None:
-    """Refuse a folder in which the netboot files would take the place of something else."""
+    """Raise SlipwayError if publishing would replace a netboot directory that no build created."""
     if (out / NETBOOT).exists() and not (out / SUMS).exists():
         raise SlipwayError(
-            "there is something that no build has made",
+            "the build would replace this directory, which it did not create",
             where=str(out / NETBOOT),
-            hint="Name another folder with --out, or move it away.",
+            hint="Move it, or choose another output directory with --out.",
         )
 
 
 def is_published(steps: dict[str, str], files: Sequence[Path], out: Path) -> bool:
-    """Whether `out` holds what these steps make."""
+    """Return whether `out` already holds the results of these steps."""
     manifest = out / MANIFEST
     wanted = [manifest, out / SUMS, *(out / file.name for file in files)]
     if not all(path.exists() for path in wanted):
@@ -117,9 +117,9 @@ def is_published(steps: dict[str, str], files: Sequence[Path], out: Path) -> boo
 
 
 def publish(files: Sequence[Path], out: Path) -> None:
-    """Put finished files in `out`, as hard links where the file system allows, with digests.
+    """Hard-link or copy the finished files into `out`, and write their checksums.
 
-    Those of the last build go, and nothing else: prepared media lie beside them.
+    Only the previous build's files are deleted, because `out` may also hold prepared images.
     """
     manifest = out / MANIFEST
     before = json.loads(manifest.read_text())["sizes_bytes"] if manifest.exists() else {}
@@ -133,12 +133,12 @@ def publish(files: Sequence[Path], out: Path) -> None:
 
 
 def installed_packages(root: Path) -> dict[str, str]:
-    """Every package of the tree with its version."""
+    """Return the version of every package that is installed in the tree."""
     query = ["dpkg-query", f"--admindir={root / 'var/lib/dpkg'}", "--show"]
     lines = run([*query, "--showformat=${Package} ${Version}\n"]).stdout.splitlines()
     return dict(sorted(line.split(" ", 1) for line in lines))
 
 
 def release_epoch(changelog: Path) -> int:
-    """Seconds since 1970 of the newest release's date: the time stamp of everything built."""
+    """Return the newest release's date in seconds since 1970, the timestamp of all built files."""
     return int(newest_release(changelog).date.timestamp())

@@ -1,4 +1,4 @@
-"""`build --refresh`: have the build use Debian's newest packages.
+"""`build --refresh`: make the build use Debian's newest packages.
 
 The cache identifies a package tree by the names of its packages. A refresh that finds newer
 versions stores their digest, which is one more input of the trees from then on.

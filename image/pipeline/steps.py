@@ -1,4 +1,4 @@
-"""The steps of the build: what each is made from, and by which function.
+"""The build steps: the inputs of each, and the function that runs it.
 
 packages ─┬─► zfs-modules ─► zfs-packages ─┬─► live ─┐
           │                                ├─► zfs ◄─┼─► installer ─┬─► iso
@@ -36,7 +36,7 @@ ISO_NAME = f"slipway-{__version__}-amd64.iso"
 
 @dataclass(frozen=True)
 class Made:
-    """The result of a step: its content id and its folder."""
+    """The result of a step: its name, its content ID and its directory in the cache."""
 
     name: str
     id: str
@@ -44,14 +44,19 @@ class Made:
 
     @property
     def seconds(self) -> float:
-        """How long making it took."""
+        """The time that the step took."""
         return float((self.folder / SECONDS).read_text())
 
 
 @dataclass(frozen=True)
 class Steps:
-    """Makes the steps. top: the checkout; apt: the folder with apt's settings; epoch: seconds;
-    refreshed: the digest of the last refresh, see image.pipeline.refresh.
+    """Defines the build steps. Each method takes the results that its step depends on.
+
+    Attributes:
+        top: The checkout.
+        apt: The directory with sources.list and apt.conf.
+        epoch: The timestamp of all built files, in seconds since 1970.
+        refreshed: The digest of the last refresh; see image.pipeline.refresh.
     """
 
     top: Path
@@ -63,13 +68,13 @@ class Steps:
     refreshed: str = ""
 
     def packages(self) -> Step:
-        """The stack's packages as a tree."""
+        """The base tree with the stack's packages."""
         names = package_names(self.stack)
         inputs = {
             "packages": " ".join(names),
             "sources": (self.apt / "sources.list").read_text(),
-            "code": self._code(base.make_packages),
-            "locale": _templates("locale"),
+            "code": self._hash_code(base.make_packages),
+            "locale": _hash_templates("locale"),
             **self._describe_refresh(),
         }
         return Step(
@@ -79,9 +84,10 @@ class Steps:
         )
 
     def zfs_modules(self, tree: Made) -> Step:
-        """OpenZFS's kernel module: compiled anew only for another kernel or another OpenZFS.
+        """The OpenZFS kernel modules, recompiled only for a new kernel or OpenZFS version.
 
-        How it is compiled does not change what it does, and minutes of compiling are dear.
+        The step's code is not an input: it does not affect the modules, and compiling takes
+        minutes.
         """
         root = tree.folder / "root"
         inputs = {
@@ -95,12 +101,12 @@ class Steps:
         )
 
     def zfs_packages(self, tree: Made, modules: Made) -> Step:
-        """Packages of OpenZFS's modules, signed by the site."""
+        """The packages with the OpenZFS modules, signed with the site's key."""
         inputs = {
             "zfs-modules": modules.id,
             "certificate": self.keys.certificate.read_text(),
-            "templates": _templates("deb", "metapackage", "zfs", "zfs-modules"),
-            "code": self._code(zfs.make_zfs_packages),
+            "templates": _hash_templates("deb", "metapackage", "zfs", "zfs-modules"),
+            "code": self._hash_code(zfs.make_zfs_packages),
         }
         version = (tree.folder / base.ZFS_VERSION).read_text()
         return Step(
@@ -116,12 +122,12 @@ class Steps:
         )
 
     def live(self, tree: Made, zfs_packages: Made) -> Step:
-        """What the live system adds, kernel and initrd."""
+        """The live system's layer, the kernel and the initrd."""
         inputs = {
             "packages": tree.id,
             "zfs-packages": zfs_packages.id,
-            "initramfs": _templates(*live.INITRAMFS),
-            "code": self._code(live.make_live),
+            "initramfs": _hash_templates(*live.INITRAMFS),
+            "code": self._hash_code(live.make_live),
         }
         return Step(
             "live",
@@ -132,9 +138,11 @@ class Steps:
         )
 
     def package(self, tree: Made | None = None) -> Step:
-        """Slipway's own Debian package, and the one that needs all others of a node.
+        """The Debian packages `slipway` and `slipway-node`.
 
-        tree: Debian's packages of the same release, whose date is part of the version.
+        Args:
+            tree: The base tree of the same release. The date of its package lists is part of the
+                version.
         """
         debian = tree.folder / "root" if tree else None
         archive_date = read_archive_date(debian) if debian else 0
@@ -145,7 +153,7 @@ class Steps:
             "manual": digest_of([self.top / name for name in MANUAL], self.top),
             "stack": file_sha256(self.stack_file),
             "keys": self.keys.packages.read_text() + self.keys.certificate.read_text(),
-            "templates": _templates(
+            "templates": _hash_templates(
                 "deb",
                 "manual",
                 "metapackage",
@@ -154,7 +162,7 @@ class Steps:
                 *agent_deb.NODE_TEMPLATES,
             ),
             "release": repr(newest_release(self.top / "CHANGELOG.md")),
-            "code": self._code(agent_deb.make_packages),
+            "code": self._hash_code(agent_deb.make_packages),
         }
         return Step(
             "package",
@@ -165,18 +173,18 @@ class Steps:
         )
 
     def wheel(self) -> Step:
-        """The Python package for administrators."""
+        """The workstation's Python package."""
         inputs = {
             "sources": digest_of(wheel.sources(self.top), self.top),
-            "code": self._code(wheel.make_wheel),
+            "code": self._hash_code(wheel.make_wheel),
         }
         return Step("wheel", inputs, lambda folder, _: wheel.make_wheel(self.top, folder))
 
     def administrator(self, python_package: Made) -> Step:
-        """The same as a Debian package."""
+        """The workstation's Debian package, `slipway-admin`."""
         make = admin_deb.make_administrator_package
         file = wheel.wheel_file(python_package.folder)
-        inputs = {"wheel": python_package.id, "code": self._code(make)}
+        inputs = {"wheel": python_package.id, "code": self._hash_code(make)}
         return Step("administrator", inputs, lambda folder, _: make(self.top, file, folder))
 
     def node(self, tree: Made, deb: Made) -> Step:
@@ -185,8 +193,8 @@ class Steps:
             "packages": tree.id,
             "package": deb.id,
             "stack": file_sha256(self.stack_file),
-            "templates": _templates("image"),
-            "code": self._code(node.make_node),
+            "templates": _hash_templates("image"),
+            "code": self._hash_code(node.make_node),
         }
         file = agent_deb.package_file(deb.folder)
         return Step(
@@ -200,13 +208,14 @@ class Steps:
     def zfs(self, tree: Made, zfs_packages: Made, node_image: Made) -> Step:
         """The layer for nodes with ZFS.
 
-        It holds dpkg's whole database, and in that the version of Slipway's own package.
+        It depends on the node image because it contains the whole dpkg database, including the
+        version of the `slipway` package.
         """
         inputs = {
             "packages": tree.id,
             "zfs-packages": zfs_packages.id,
             "node": node_image.id,
-            "code": self._code(zfs.make_zfs_layer),
+            "code": self._hash_code(zfs.make_zfs_layer),
         }
         lower = [node_image.folder / "layer", tree.folder / "root"]
         return Step(
@@ -218,16 +227,16 @@ class Steps:
         )
 
     def release(self, tree: Made, zfs_packages: Made, zfs_layer: Made, deb: Made) -> Step:
-        """All packages of a node, for upgrades."""
+        """The signed repository with all node packages, for upgrades."""
         inputs = {
             "packages": tree.id,
             "zfs-packages": zfs_packages.id,
             "zfs": zfs_layer.id,
             "package": deb.id,
             "key": self.keys.packages.read_text(),
-            "code": self._code(repository.make_release),
+            "code": self._hash_code(repository.make_release),
         }
-        places = (
+        directories = (
             tree.folder / "root" / ARCHIVES,
             zfs_layer.folder / zfs.ARCHIVED,
             zfs_packages.folder,
@@ -235,21 +244,21 @@ class Steps:
         )
 
         def make(folder: Path, _hear: Listener) -> None:
-            debs = sorted(deb for place in places for deb in place.glob("*.deb"))
+            debs = sorted(deb for directory in directories for deb in directory.glob("*.deb"))
             name = repository.derive_name(debs)
             repository.make_release(name, debs, self.keys, folder, self.stack.suite)
 
         return Step("release", inputs, make)
 
     def debian_template(self) -> Step:
-        """The layer with the template for the first container."""
+        """The layer with the Debian container template."""
         inputs = {
             "stack": self.stack.suite,
             "sources": (self.apt / "sources.list").read_text(),
-            "templates": _templates("debian-template"),
+            "templates": _hash_templates("debian-template"),
             "epoch": str(self.epoch),
             **self._describe_refresh(),
-            "code": self._code(debian_template.make_debian_template),
+            "code": self._hash_code(debian_template.make_debian_template),
         }
         return Step(
             "debian-template",
@@ -262,15 +271,15 @@ class Steps:
     def installer(
         self, live_system: Made, node_image: Made, zfs_layer: Made, template: Made
     ) -> Step:
-        """The installer's image."""
+        """The live system's image with the installer."""
         inputs = {
             "live": live_system.id,
             "node": node_image.id,
             "zfs": zfs_layer.id,
             "debian-template": template.id,
             "installer": digest_of([self.top / "installer"], self.top),
-            "templates": _templates("."),
-            "code": self._code(live.make_installer),
+            "templates": _hash_templates("."),
+            "code": self._hash_code(live.make_installer),
         }
         images = (
             node_image.folder / medium.NODE_IMAGE,
@@ -286,11 +295,11 @@ class Steps:
         )
 
     def iso(self, files: dict[str, Path], upgrades: Made, parts: Sequence[Made]) -> Step:
-        """The installation medium. files: see `medium_files`; parts: what they were made by."""
+        """The ISO image. `files` is from `medium_files`; `parts` are the steps behind them."""
         inputs = {
             **{part.name: part.id for part in parts},
-            "templates": _templates("iso", "boot"),
-            "code": self._code(iso.make_iso),
+            "templates": _hash_templates("iso", "boot"),
+            "code": self._hash_code(iso.make_iso),
             "epoch": str(self.epoch),
             "release": upgrades.id,
         }
@@ -301,26 +310,26 @@ class Steps:
         )
 
     def netboot(self, files: dict[str, Path], parts: Sequence[Made]) -> Step:
-        """The tree that machines start from over the network, with the medium's files."""
+        """The netboot tree, which shares its large files with the ISO image."""
         inputs = {
             **{part.name: part.id for part in parts},
-            "templates": _templates("netboot", "boot"),
-            "code": self._code(netboot.make_netboot),
+            "templates": _hash_templates("netboot", "boot"),
+            "code": self._hash_code(netboot.make_netboot),
         }
         return Step("netboot", inputs, lambda folder, _: netboot.make_netboot(files, folder))
 
     def _describe_refresh(self) -> dict[str, str]:
         return {"refreshed": self.refreshed} if self.refreshed else {}
 
-    def _code(self, make: Callable[..., None]) -> str:
+    def _hash_code(self, make: Callable[..., None]) -> str:
         return digest_of_code(make, self.top)
 
 
 def medium_files(
     live_system: Made, node_image: Made, zfs_layer: Made, template: Made, installer: Made
 ) -> dict[str, Path]:
-    """The medium's big files, the same on the ISO and in the netboot tree: path, made where."""
-    made = {
+    """Return the large files that the ISO image and the netboot tree share: source by path."""
+    producers = {
         medium.KERNEL: live_system,
         medium.INITRD: live_system,
         medium.NODE_IMAGE: node_image,
@@ -328,10 +337,10 @@ def medium_files(
         medium.TEMPLATE_IMAGE: template,
     }
     return {
-        **{medium.FILE_NAMES[name]: result.folder / name for name, result in made.items()},
+        **{medium.FILE_NAMES[name]: result.folder / name for name, result in producers.items()},
         live.INSTALLER_FILE: installer.folder / live.INSTALLER_IMAGE,
     }
 
 
-def _templates(*folders: str) -> str:
+def _hash_templates(*folders: str) -> str:
     return digest_of([TEMPLATES / name for name in folders], TEMPLATES)

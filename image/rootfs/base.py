@@ -1,4 +1,4 @@
-"""The stack's packages as a root tree: the slow step, made once per list of packages."""
+"""The base tree: Debian with the stack's packages. This slow step runs once per package list."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from image.core.debian_archive import package_names
 from image.core.progress import Listener
 from image.rootfs.zfs import SOURCE as ZFS_SOURCE
 
-# No service may start while packages are configured in a tree.
+# Services must not start while packages are configured in a tree.
 NO_SERVICES = 'printf "#!/bin/sh\\nexit 101\\n" > "$1/usr/sbin/policy-rc.d"'
 NO_SERVICES_HOOK = f'mkdir -p "$1/usr/sbin" && {NO_SERVICES} && chmod 755 "$1/usr/sbin/policy-rc.d"'
 
@@ -22,18 +22,18 @@ ZFS_VERSION = "zfs-version"
 
 
 def mmdebstrap_arguments(stack: Stack, apt: Path, root: Path) -> list[str]:
-    """mmdebstrap's command line. apt: the folder with sources.list and apt.conf."""
-    # The lists tell which version of a package that comes later belongs to this tree; the packages'
-    # files are what upgrades need, see image.packaging.repository.
+    """Return the command that bootstraps the tree. `apt` holds sources.list and apt.conf."""
+    # The package lists are kept so that later steps install matching versions. The .deb files are
+    # kept for upgrades; see image.packaging.repository.
     kept = [f"--skip={step}" for step in ("essential/unlink", "cleanup/apt")]
     options = [*kept, f"--setup-hook={NO_SERVICES_HOOK}"]
     return chroot.mmdebstrap_arguments(stack.suite, apt, root, package_names(stack), options)
 
 
 def make_packages(stack: Stack, apt: Path, folder: Path, hear: Listener) -> None:
-    """Fill folder/root with the stack's packages, configured, with its locales.
+    """Bootstrap `folder`/root with the stack's packages, and generate its locales.
 
-    folder/zfs-version is the version of OpenZFS that the archive has for this tree.
+    Also writes `folder`/zfs-version, the OpenZFS version that the archive offers for this tree.
     """
     root = folder / "root"
     run(mmdebstrap_arguments(stack, apt, root), env={"INITRD": "No"}, on_line=hear)

@@ -1,7 +1,7 @@
-"""The Debian template: what the first container is made from, without any network.
+"""The Debian container template, which lets a new node create a container offline.
 
-mmdebstrap makes it like the node, from the same archive. It lies on the medium as a layer that
-holds the node's store of templates with this one in it.
+mmdebstrap builds it from the same archive as the node. The ISO image carries it as a layer that
+contains the node's template store with this one template.
 """
 
 from __future__ import annotations
@@ -33,24 +33,24 @@ PACKAGES = (
     "systemd-sysv",
 )
 ENABLED = ("systemd-networkd.service",)
-# What a container's root may not do, and would be told as failed.
+# These units need privileges that a container lacks, and would be reported as failed.
 MASKED = ("sys-kernel-config.mount", "sys-kernel-debug.mount", "systemd-modules-load.service")
 REMOVED = (
     *PACKAGING,
     *("etc/hostname", "etc/resolv.conf.dpkg*", "etc/.resolv.conf.*.bak"),
     *("var/cache/ldconfig/*", "dev/*", "run/*"),
 )
-# 14 % larger than level 19, and made in a thirtieth of its time.
+# Level 9 is 14 % larger than level 19, and 30 times as fast.
 COMPRESSION = "zstd -9 -T0"
 
 
 def mmdebstrap_arguments(stack: Stack, apt: Path, root: Path) -> list[str]:
-    """mmdebstrap's command line. apt: the folder with sources.list and apt.conf."""
+    """Return the command that bootstraps the template. `apt` holds sources.list and apt.conf."""
     return chroot.mmdebstrap_arguments(stack.suite, apt, root, PACKAGES)
 
 
 def tar_arguments(root: Path, epoch: int, output: Path) -> list[str]:
-    """tar's command line; same tree, same bytes. epoch: no file is newer, in seconds."""
+    """Return a reproducible tar command. File times are clamped to `epoch`, in seconds."""
     return [
         *("tar", "--create", "--numeric-owner", "--xattrs", "--xattrs-include=*"),
         *("--sort=name", f"--mtime=@{epoch}", "--clamp-mtime", f"--directory={root}"),
@@ -59,7 +59,7 @@ def tar_arguments(root: Path, epoch: int, output: Path) -> list[str]:
 
 
 def make_debian_template(stack: Stack, apt: Path, epoch: int, folder: Path, hear: Listener) -> None:
-    """Write folder/debian-template.squashfs: the store of templates with Debian's in it."""
+    """Write `folder`/debian-template.squashfs, a template store with the Debian template."""
     root, archive, layer = folder / "root", folder / "archive", folder / "layer"
     run(mmdebstrap_arguments(stack, apt, root), on_line=hear)
     render_tree("debian-template", root)
@@ -72,11 +72,11 @@ def make_debian_template(stack: Stack, apt: Path, epoch: int, folder: Path, hear
     store.keep(f"debian/{debian_version(root)}/amd64", ".tar.zst", archive)
     remove(store.folder, [".lock"])
     write_image(layer, folder / TEMPLATE_IMAGE, hear)
-    for made in (root, layer):
-        shutil.rmtree(made)
+    for tree in (root, layer):
+        shutil.rmtree(tree)
 
 
 def debian_version(root: Path) -> str:
-    """Debian's version number in a tree: "13"."""
+    """Return the Debian version of a tree, such as "13"."""
     lines = (root / "etc/os-release").read_text().splitlines()
     return next(line.partition("=")[2].strip('"') for line in lines if "VERSION_ID=" in line)

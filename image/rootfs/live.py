@@ -1,4 +1,4 @@
-"""The live system: what the installer needs beyond the node, and the one kernel and initrd."""
+"""The live system: the installer's layer on top of the node image, the kernel and the initrd."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from image.packaging.agent_deb import LIBRARY, copy_sources
 from image.rootfs.zfs import modules_package
 from installer.core.medium import INITRD, KERNEL
 
-# Only the live system needs these; the node stays without them.
+# Only the live system needs these packages; they are not installed on nodes.
 PACKAGES = (
     "live-boot",
     "live-boot-initramfs-tools",
@@ -40,26 +40,27 @@ PACKAGES = (
     "zfs-initramfs",
     "zfsutils-linux",
 )
-# Templates of what its initrd is made by; a node's own initrds have only the first.
+# The templates that configure the live initrd. Nodes build their initrds with only the first.
 INITRAMFS = ("initramfs", "initramfs-live")
 INSTALLER_IMAGE = "installer.squashfs"
-# On the medium; live-boot stacks it on the node.
+# The path on the ISO image. live-boot stacks this layer on the node image.
 INSTALLER_FILE = f"live/20-{INSTALLER_IMAGE}"
 
 
 def make_live(packages: Path, modules: Path, apt: Path, folder: Path, hear: Listener) -> None:
-    """Fill folder with `layer` (what the live system adds), the kernel and the initrd.
+    """Fill `folder` with the kernel, the initrd and `layer`, which the live system adds.
 
-    The initrd is made in a tree that has live-boot and all that a node's root may lie on, so one
-    initrd starts the live system and every node; the node's own updates make it smaller.
+    The initrd includes live-boot and the drivers for every supported root file system, so it boots
+    both the live system and any node. A node's first update replaces it with a smaller one.
 
-    modules: the folder with OpenZFS's packages.
+    Args:
+        modules: The directory with the OpenZFS packages.
     """
     with overlay([packages], folder / "overlay") as (root, upper):
         version = kernel_version(root)
         with system_mounts(root):
-            own = sorted(modules.glob(f"{modules_package(version)}_*.deb"))
-            apt_install_files(root, apt, own, hear, PACKAGES)
+            module_debs = sorted(modules.glob(f"{modules_package(version)}_*.deb"))
+            apt_install_files(root, apt, module_debs, hear, PACKAGES)
             for templates in INITRAMFS:
                 render_tree(templates, root)
             run_inside(root, ["mkinitramfs", "-o", f"/tmp/{INITRD}", version], on_line=hear)
@@ -72,9 +73,11 @@ def make_live(packages: Path, modules: Path, apt: Path, folder: Path, hear: List
 
 
 def medium_description(live: Path, images: Sequence[Path]) -> dict[str, object]:
-    """What the installer checks before it trusts the medium: sizes in bytes, SHA-256 digests.
+    """Return the sizes and SHA-256 digests with which the installer verifies the ISO image.
 
-    live: the folder of kernel and initrd; images: what may be unpacked on a node.
+    Args:
+        live: The directory with the kernel and the initrd.
+        images: The squashfs images that the installer may unpack on a node.
     """
     files = {path.name: path for path in (live / KERNEL, live / INITRD, *images)}
     return {
@@ -96,7 +99,7 @@ def _describe(path: Path) -> dict[str, object]:
 def make_installer(
     top: Path, live: Path, images: Sequence[Path], folder: Path, hear: Listener
 ) -> None:
-    """Write folder/installer.squashfs: the live layer with the installer of this checkout."""
+    """Write `folder`/installer.squashfs: the live layer with this checkout's installer."""
     layer = folder / "layer"
     run(["cp", "--archive", "--reflink=auto", live / "layer", layer])
     copy_sources(("installer",), top, layer / LIBRARY)
@@ -108,15 +111,15 @@ def make_installer(
     run(["python3", "-m", "compileall", "-q", *prefix, layer / LIBRARY / "installer"])
     description = json.dumps(medium_description(live, images), indent=2)
     (layer / LIBRARY / "medium.json").write_text(description)
-    # Empty means: not a first start. Else systemd would enable all that Debian's presets name, at
-    # every start.
+    # An empty machine-id tells systemd that this is not a first boot. Otherwise it would apply
+    # Debian's presets and enable their units at every boot.
     (layer / "etc/machine-id").write_text("")
     run(squashfs_arguments(layer, folder / INSTALLER_IMAGE), on_line=hear)
     shutil.rmtree(layer)
 
 
 def compile_texts(folder: Path) -> None:
-    """Put what gettext reads in the place of each translation below this folder."""
+    """Replace each .po file below the directory with its compiled .mo file."""
     for source in sorted(folder.rglob("*.po")):
         run(["msgfmt", "--check", "--output-file", source.with_suffix(".mo"), source])
         source.unlink()

@@ -1,4 +1,4 @@
-"""The node image: the packages' tree, configured, without anything that must differ per node."""
+"""The node image: the configured base tree, without anything that must differ between nodes."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ from image.core.chroot import (
 from image.core.progress import Listener
 from installer.core.medium import NODE_IMAGE
 
-# What mmdebstrap makes of the build's sources.list.
+# mmdebstrap's copy of the build's sources.list.
 BUILD_SOURCES = "etc/apt/sources.list.d/0000sources.list"
 # Slipway's package has its own files for these.
 REPLACED = (BUILD_SOURCES, "etc/cockpit/disallowed-users")
-# Left by building, of no use on a node.
+# Build leftovers that a node does not need.
 REMOVED = (
     *PACKAGING,
     "usr/sbin/policy-rc.d",
@@ -33,8 +33,8 @@ REMOVED = (
     "var/cache/debconf/*-old",
     "var/lib/systemd/random-seed",
     "var/tmp/*",
-    # Scripts for another init. While a unit has one, systemctl enables and disables both, and reads
-    # all units once more for it; pcs does so several times while a node joins.
+    # SysV init scripts. If a unit has one, systemctl enables and disables both, and reloads all
+    # units an extra time. pcs triggers that several times while a node joins.
     "etc/init.d/*",
     "etc/rc?.d/*",
 )
@@ -46,16 +46,16 @@ EXCLUDED = ("boot/vmlinuz*", "boot/initrd*", "proc/*", "sys/*", "dev/*", "run/*"
 
 
 def make_node(stack: Stack, packages: Path, deb: Path, folder: Path, hear: Listener) -> None:
-    """Write folder/node.squashfs from the packages' tree and Slipway's own package.
+    """Write `folder`/node.squashfs from the base tree and the `slipway` package.
 
-    folder/layer keeps what differs from the packages' tree, for layers on top of the node.
+    `folder`/layer keeps the differences from the base tree, for layers that build on the node.
     """
     with overlay([packages], folder / "overlay") as (root, upper):
         render_tree("image", root, version=__version__)
         remove(root, REPLACED)
         install(deb, root, hear)
-        for needing_it in sorted(deb.parent.glob("slipway-node_*.deb")):
-            install(needing_it, root, hear)
+        for metapackage in sorted(deb.parent.glob("slipway-node_*.deb")):
+            install(metapackage, root, hear)
         # mdadm's package lists the arrays of the build host.
         run(["sed", "--in-place", "/^ARRAY/d", root / "etc/mdadm/mdadm.conf"])
         disable(stack, root, hear)
@@ -69,10 +69,10 @@ def make_node(stack: Stack, packages: Path, deb: Path, folder: Path, hear: Liste
 
 
 def remove_idle_profiles(root: Path) -> None:
-    """Remove AppArmor profiles that confine nothing.
+    """Delete the AppArmor profiles that confine nothing.
 
-    Debian ships some 75 of them, for desktop programs under kernels that restrict user
-    namespaces; a node would compile them all before anything else at its first boot.
+    Debian ships about 75 of them, for desktop programs on kernels that restrict user namespaces. A
+    node would compile them all at its first boot, before starting anything else.
     """
     for profile in (root / "etc/apparmor.d").iterdir():
         if profile.is_file() and "flags=(unconfined)" in profile.read_text():
@@ -80,26 +80,29 @@ def remove_idle_profiles(root: Path) -> None:
 
 
 def mark_updated(root: Path) -> None:
-    """Say that /etc and /var fit /usr, see systemd-update-done(8): nothing is rebuilt at boot."""
+    """Mark /etc and /var as up to date, so that systemd rebuilds no caches at boot.
+
+    See systemd-update-done(8).
+    """
     markers = [root / folder / ".updated" for folder in ("etc", "var")]
     run(["touch", "--reference", root / "usr", *markers])
 
 
 def install(deb: Path, root: Path, hear: Listener) -> None:
-    """Install one package file in the tree."""
+    """Install a .deb file in the tree, including Slipway's man pages and manual."""
     shutil.copy(deb, root / "tmp" / deb.name)
     with system_mounts(root):
         run_inside(root, ["dpkg", MANUAL, DOCUMENTS, "--install", f"/tmp/{deb.name}"], on_line=hear)
 
 
 def use_public_archive(root: Path) -> None:
-    """Have a tree take Debian's packages from the archive itself, not from where they came."""
+    """Point a tree's apt at Debian's public archive instead of the build's mirror."""
     (root / BUILD_SOURCES).unlink()
     shutil.copy(root / PUBLIC_ARCHIVE, root / "etc/apt/sources.list.d")
 
 
 def disable(stack: Stack, root: Path, hear: Listener) -> None:
-    """Switch off what packages switched on by themselves."""
+    """Disable the units and PAM profiles that packages enabled but the stack does not want."""
     units = [unit for role in stack.roles for unit in role.disabled]
     run(["systemctl", f"--root={root}", "disable", *units], on_line=hear)
     profiles = [profile for role in stack.roles for profile in role.disabled_pam]

@@ -1,5 +1,6 @@
-"""OpenZFS for the node: compiled once per kernel, signed by the site, and laid on nodes that have a
-ZFS pool. Nodes without one stay without its tools.
+"""OpenZFS: the kernel modules, their signed packages, and the layer for nodes with a ZFS pool.
+
+The modules are compiled once per kernel. Nodes without a ZFS pool do not get the layer.
 """
 
 from __future__ import annotations
@@ -37,14 +38,14 @@ TOOLS = (
     "sanoid",
 )
 SOURCE = "zfs-dkms"
-# Of the layer: what else than the tools of the node's own would be the same on every node.
+# Deleted from the layer. The host ID must not be the same on every node.
 REMOVED = (*PACKAGING, "etc/hostid")
-# Beside the layer: the files of its packages, which upgrades need.
+# The directory next to the layer that holds its .deb files, for upgrades.
 ARCHIVED = "archives"
 
 
 def make_zfs_modules(packages: Path, apt: Path, folder: Path, hear: Listener) -> None:
-    """Compile the module in a throwaway tree; folder/modules gets it."""
+    """Compile the kernel modules in a temporary overlay, and copy them to `folder`/modules."""
     with overlay([packages], folder / "overlay") as (root, _):
         kernel = kernel_version(root)
         with system_mounts(root):
@@ -54,20 +55,24 @@ def make_zfs_modules(packages: Path, apt: Path, folder: Path, hear: Listener) ->
 
 
 def modules_folder(kernel: str) -> str:
-    """Where DKMS puts its modules, below a root."""
+    """Return the directory, relative to the root, where DKMS installs modules."""
     return f"usr/lib/modules/{kernel}/updates/dkms"
 
 
 def add_modules(modules: Path, root: Path, kernel: str) -> None:
-    """Put compiled modules into a tree."""
+    """Copy compiled modules into a tree, and run depmod there."""
     shutil.copytree(modules / "modules", root / modules_folder(kernel), dirs_exist_ok=True)
     run_inside(root, ["depmod", kernel])
 
 
 @dataclass(frozen=True)
 class Compiled:
-    """packages: the tree that it was compiled for; folder: what `make_zfs_modules` filled;
-    version: of OpenZFS.
+    """Compiled OpenZFS kernel modules.
+
+    Attributes:
+        packages: The base tree that they were compiled for.
+        folder: The output directory of `make_zfs_modules`.
+        version: The OpenZFS version.
     """
 
     packages: Path
@@ -78,23 +83,23 @@ class Compiled:
 def make_zfs_packages(
     compiled: Compiled, keys: SiteKeys, apt: Path, top: Path, folder: Path
 ) -> None:
-    """Write the package with the modules, signed, and one that needs it and the tools."""
+    """Build the package of signed modules, and a metapackage for it and the ZFS tools."""
     # Modules that are signed with a newer certificate replace those of the same OpenZFS.
     version = f"{compiled.version}+{keys.read_certificate_date()}"
     with overlay([compiled.packages], folder / "overlay") as (root, _):
         kernel = kernel_version(root)
         tree = folder / "tree"
-        place = tree / f"usr/lib/modules/{kernel}/updates/slipway"
-        shutil.copytree(compiled.folder / "modules", place)
+        target = tree / f"usr/lib/modules/{kernel}/updates/slipway"
+        shutil.copytree(compiled.folder / "modules", target)
         with system_mounts(root):
             apt_install(root, apt, [f"linux-kbuild-{kernel.partition('-')[0]}"], lambda _: None)
-            sign_modules(place, root, keys)
+            sign_modules(target, root, keys)
     shutil.rmtree(folder / "overlay")
     name = modules_package(kernel)
     values = {"name": name, "version": version, "kernel": kernel, "maintainer": MAINTAINER}
     render_tree("zfs-modules", tree, **values)
     make_deb(tree, top, folder / f"{name}_{version}_amd64.deb")
-    # A newer kernel makes a newer package, and with it comes that kernel's module.
+    # The version includes the kernel's, so that an upgrade installs the new kernel's modules.
     newest = Metapackage(
         "slipway-zfs", f"{kernel}+{version}".replace("-", "+"), "OpenZFS of a Slipway node"
     )
@@ -102,36 +107,37 @@ def make_zfs_packages(
 
 
 def modules_package(kernel: str) -> str:
-    """The name of the package with the modules for a kernel."""
+    """Return the name of the package with the modules for a kernel."""
     return f"slipway-zfs-{kernel}"
 
 
 def sign_modules(folder: Path, root: Path, keys: SiteKeys) -> None:
-    """Sign compressed modules with the kernel's own program. root: a tree with that and /run."""
+    """Sign the compressed modules. `root` must have the kernel's sign-file, and /run mounted."""
     (program,) = root.glob("usr/lib/linux-kbuild-*/scripts/sign-file")
-    inside = root / "run/signing"
-    # In memory: the tree lies in a cache that others may read.
-    inside.mkdir(mode=0o700)
+    signing_dir = root / "run/signing"
+    # The key is copied to a tmpfs, because other users may be able to read the cache.
+    signing_dir.mkdir(mode=0o700)
     for file in (keys.key, keys.certificate):
-        shutil.copy(file, inside)
+        shutil.copy(file, signing_dir)
     signer = [f"/run/signing/{file.name}" for file in (keys.key, keys.certificate)]
     for packed in folder.glob("*.ko.xz"):
         run(["unxz", packed])
         module = packed.with_suffix("")
-        shutil.copy(module, inside)
-        place = f"/run/signing/{module.name}"
-        run_inside(root, [f"/{program.relative_to(root)}", "sha256", *signer, place])
-        shutil.copy(inside / module.name, module)
-        # What the kernel itself can unpack.
+        shutil.copy(module, signing_dir)
+        target = f"/run/signing/{module.name}"
+        run_inside(root, [f"/{program.relative_to(root)}", "sha256", *signer, target])
+        shutil.copy(signing_dir / module.name, module)
+        # The kernel's own decompressor supports only these xz settings.
         run(["xz", "--check=crc32", "--lzma2=dict=1MiB", module])
 
 
 def make_zfs_layer(
     lower: Sequence[Path], modules: Path, apt: Path, folder: Path, hear: Listener
 ) -> None:
-    """Write folder/zfs.squashfs: what a node with ZFS has beyond the node in `lower`.
+    """Write `folder`/zfs.squashfs, the layer that adds ZFS to the node in `lower`.
 
-    modules: the folder that `make_zfs_packages` filled.
+    Args:
+        modules: The output directory of `make_zfs_packages`.
     """
     with overlay(lower, folder / "overlay") as (root, upper):
         with system_mounts(root):

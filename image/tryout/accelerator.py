@@ -1,4 +1,4 @@
-"""Which accelerator works here: found out by starting a kernel, not by looking at a device node."""
+"""Choose KVM or emulation by booting a kernel; the presence of /dev/kvm proves nothing."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ from image.tryout.spec import MachineSpec
 
 log = logging.getLogger(__name__)
 
-# Without a root file system a kernel runs through its whole start in less than a second, and
-# panics with these words. Half a KVM (a nested one, say) fails long before.
+# Without a root file system, a kernel boots in less than a second and then panics with this
+# message. A partly working KVM, such as a nested one, fails long before that.
 LAST_WORDS = "Kernel panic"
 LIMIT = 10.0
 
 
 def probe(kernel: Path) -> Accelerator:
-    """KVM if it starts this kernel, emulation if not."""
+    """Return KVM if it boots this kernel, and otherwise emulation (TCG)."""
     command = [
         "qemu-system-x86_64",
         "-nodefaults",
@@ -42,10 +42,10 @@ def probe(kernel: Path) -> Accelerator:
 
 
 def slow_time(accelerator: Accelerator, factor: int) -> Dilation | None:
-    """A time from now on that is slower in machines, if they are emulated."""
+    """Return a time dilation that starts now, or None if the VMs are not emulated."""
     return Dilation(factor, datetime.now(UTC)) if accelerator == TCG else None
 
 
 def own_time(spec: MachineSpec, accelerator: Accelerator) -> MachineSpec:
-    """The machine with such a time, unless it shares one with others."""
+    """Return the spec with its own time dilation, unless it already shares one with other VMs."""
     return replace(spec, dilation=spec.dilation or slow_time(accelerator, DILATION))

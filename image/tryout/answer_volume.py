@@ -1,4 +1,4 @@
-"""The volume that hands an answer file to the installer."""
+"""The FAT volume that passes an answer file to the installer."""
 
 from __future__ import annotations
 
@@ -13,9 +13,10 @@ SIZE_KIB = 2048
 
 
 def make_volume(image: Path, files: Mapping[str, str | bytes], label: str = LABEL) -> Path:
-    """Make a FAT image with these files at its root, replacing an older one; returns `image`.
+    """Create or replace a FAT image with these files in its root, and return its path.
 
-    files: content by name; text is written as UTF-8.
+    Args:
+        files: The content of each file, by name. Text is written as UTF-8.
     """
     image.unlink(missing_ok=True)
     image.parent.mkdir(parents=True, exist_ok=True)

@@ -1,4 +1,4 @@
-"""Answer files for machines of the laboratory."""
+"""Answer files for emulated servers."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ import tomlkit
 from image.tryout.layouts import Layout
 
 FQDN = "node1.lab.example.org"
-# Occurs nowhere by itself, so that a leak is found by searching for it; a shell, a template or a
-# line format on the way would change it.
+# The password is unique, so a search finds any leak. Its special characters reveal any mangling by
+# a shell, a template or a line format.
 PASSWORD = """Zq7 "lab" & $(id) `id` 'pw' \\n %s:{{Kx4}}"""
-# Where QEMU's user network expects a machine.
+# The guest address that QEMU's user-mode network expects.
 ADDRESS = "10.0.2.15/24"
 GATEWAY = "10.0.2.2"
 DNS = "10.0.2.3"
@@ -21,9 +21,10 @@ Answer = dict[str, Any]
 
 
 def answer(layout: Layout, public_key: str, *, dhcp: bool = False) -> Answer:
-    """A complete answer for the layout's disks and the machine's only network card.
+    """Return a complete answer for the layout's disks and a single NIC.
 
-    dhcp: the node asks for its address at each boot, and is offered the same.
+    Args:
+        dhcp: The node uses DHCP at every boot, and always gets the same address.
     """
     static = {"source": "from-answer", "cidr": ADDRESS, "gateway": GATEWAY, "dns": DNS}
     return {

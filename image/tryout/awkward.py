@@ -1,8 +1,8 @@
-"""A small PC at a site that gives it no help.
+"""The server of `try --awkward`: a small PC on a network without supporting services.
 
 It has no serial port, its hardware clock is eight hours fast, it reaches no time server, and DHCP
-gives it an address in 10.0.3.0/24, the network that LXC claims by default. The only ways to follow
-it are its screen, its reset, and SSH.
+gives it an address in 10.0.3.0/24, LXC's default network. It can be observed only through its
+screen, its reset, and SSH.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ POLL_SECONDS = 15
 
 
 def make_awkward(spec: MachineSpec) -> MachineSpec:
-    """The same disks and forwarded ports in such a machine."""
+    """Return the spec of such a server, with the same disks and forwarded ports."""
     [nic] = spec.nics
     assert isinstance(nic.network, UserNetwork)
     network = replace(nic.network, cidr=NETWORK, isolated=True)
@@ -33,9 +33,10 @@ def make_awkward(spec: MachineSpec) -> MachineSpec:
 
 
 def poll_until_ready(node: InstalledNode, machine: Machine) -> dict[str, float]:
-    """Ask over SSH until the node is ready; returns the seconds since power-on by milestone.
+    """Poll over SSH until the node is ready, and return the seconds since power-on by milestone.
 
-    Raises LabTimeout, or LabError when the agent has stopped trying.
+    Raises:
+        LabError: The agent has stopped trying, or the timeout has expired.
     """
 
     def is_ready() -> bool | None:

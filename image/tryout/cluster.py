@@ -1,4 +1,4 @@
-"""`./build.sh try --nodes N`: blank machines and a kit, switched on at once, to one cluster."""
+"""`slipway try --nodes N`: install emulated servers from a kit, all at once, as one cluster."""
 
 from __future__ import annotations
 
@@ -17,22 +17,20 @@ from image.tryout.single_node import WORDS, measured_on
 from image.tryout.spec import FirmwareName
 from image.tryout.ssh import make_key
 
-# How long the first member may take to see all others, after each of them is ready: seconds of
-# its own time.
+# Seconds of VM time for the first member to see all others, once each of them is ready.
 SETTLED_LIMIT = 300.0
 
 
 def tryout_fleet(count: int, firmware: FirmwareName, *, keep: bool, folder: Path) -> None:
-    """Install `count` machines, wait until they are one cluster with HA, and report.
+    """Install `count` servers, wait for an HA cluster, and write `folder`/report.json.
 
-    `folder`/report.json holds the times. keep: leave the nodes running. Raises SlipwayError when
-    any of it fails.
+    With `keep`, the nodes stay running. Raises SlipwayError if a step fails.
     """
     image = iso.newest()
     shutil.rmtree(folder, ignore_errors=True)
     key = make_key(folder / "key")
     chosen = accelerator.probe(iso.extract(image, iso.KERNEL, folder / "vmlinuz"))
-    print(f"{image.name}: {firmware}, {count} machines, {chosen.name}", flush=True)
+    print(f"{image.name}: {firmware}, {count} servers, {chosen.name}", flush=True)
     specs = tuple(replace(spec, outlive=keep) for spec in fleet_specs(count, firmware))
     answers = fleet_answers(count, key.public)
     with power_on(specs, answers, image, key, chosen, folder, on_line=show) as members:
@@ -58,7 +56,7 @@ def tryout_fleet(count: int, firmware: FirmwareName, *, keep: bool, folder: Path
 
 
 def complete(count: int) -> Callable[[dict[str, Any]], bool]:
-    """Whether a state is that of a cluster of so many online members, with HA."""
+    """Return a predicate for a cluster status with HA enabled and `count` members online."""
 
     def check(state: dict[str, Any]) -> bool:
         return bool(state["ha"] and state["quorum"]["online"] == count == len(state["members"]))
@@ -67,14 +65,14 @@ def complete(count: int) -> Callable[[dict[str, Any]], bool]:
 
 
 def show(name: str, line: Line) -> None:
-    """Show what Slipway's own programs say on the consoles."""
-    if said := WORDS.search(line.text):
-        print(f"{line.seconds:7.1f} s  {name}  {said[0]}", flush=True)
+    """Print a console line with the node's name, if it comes from the installer or the agent."""
+    if match := WORDS.search(line.text):
+        print(f"{line.seconds:7.1f} s  {name}  {match[0]}", flush=True)
 
 
 def _leave(members: Sequence[Member]) -> None:
     for member in members:
         member.machine.leave()
         print(f"{member.name}:\n  {shlex.join(member.ssh.login)}\n  {member.installed.web_address}")
-    print(f"The cluster's page is {members[0].installed.web_address}")
-    print("Switch them off with poweroff on each.")
+    print(f"The cluster's dashboard is at {members[0].installed.web_address}")
+    print("To stop the cluster, run poweroff on each node.")

@@ -1,13 +1,12 @@
-"""Time that passes slower in a machine than around it, so that its processors seem faster.
+"""Time dilation: slow down a VM's clocks, so that its CPUs appear faster.
 
-Emulation is an order of magnitude slower than a processor, and machines that share a host's
-processors are slower still; the limits of corosync, SBD and Pacemaker are seconds all the same.
-libfaketime slows down the host's clocks as QEMU sees them, and all clocks and timers that it gives
-to a machine follow. This is time dilation: Gupta et al., "To Infinity and Beyond: Time-Warped
-Network Emulation", NSDI 2006.
+Emulation is an order of magnitude slower than hardware, and slower still when VMs share CPUs, but
+the timeouts of Corosync, SBD and Pacemaker stay the same. libfaketime slows the host's clocks as
+QEMU sees them, and all of the VM's clocks and timers follow. See Gupta et al., "To Infinity and
+Beyond: Time-Warped Network Emulation", NSDI 2006.
 
-It also makes them faster. Linux changes between programs 250 times a second, and QEMU forgets each
-time where memory and translated code are: on a slow host that is half of all its work.
+Dilation also speeds VMs up. Linux switches tasks 250 times a second, and QEMU flushes its address
+and code lookup caches each time. On a slow host, that is half of its work.
 """
 
 from __future__ import annotations
@@ -17,30 +16,29 @@ from dataclasses import dataclass
 from datetime import datetime
 
 LIBRARY = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
-# With more, what a machine merely waits for costs as much as is gained.
+# With a higher factor, the VM's idle waits cost as much time as is gained.
 DILATION = 4
 
 
 @dataclass(frozen=True)
 class Dilation:
-    """factor: seconds around a machine for one second in it; since: when both had the same time.
+    """A slowed-down clock. VMs that communicate must share one.
 
-    Machines that talk to each other share both.
+    Attributes:
+        factor: Host seconds per VM second.
+        since: The moment at which the VM's clock and the host's agreed.
     """
 
     factor: int
     since: datetime
 
     def inside(self, now: datetime) -> datetime:
-        """The time in a machine when it is `now` around it."""
+        """Return the VM's time when the host's time is `now`."""
         return self.since + (now - self.since) / self.factor
 
 
 def dilated(argv: Sequence[str], dilation: Dilation | None, now: datetime) -> list[str]:
-    """The command that runs QEMU in such a time, or as it is without one.
-
-    Only machines that are emulated follow it.
-    """
+    """Wrap a QEMU command to run with this dilation, if any. It affects only emulated VMs."""
     if dilation is None:
         return list(argv)
     inside = dilation.inside(now).strftime("%Y-%m-%d %H:%M:%S")

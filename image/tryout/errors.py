@@ -1,4 +1,4 @@
-"""What goes wrong in the laboratory."""
+"""Errors of emulated servers."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ from agent.core.errors import SlipwayError
 
 
 class LabError(SlipwayError):
-    """A machine did something else than what was waited for."""
+    """An emulated server did not behave as expected."""
 
 
 class LabTimeout(LabError):
-    """Something did not happen within its limit (seconds)."""
+    """An expected event did not occur within `limit` seconds."""
 
     def __init__(self, what: str, limit: float, *, where: str, hint: str | None = None) -> None:
         super().__init__(f"waited {limit:g} seconds for {what}", where=where, hint=hint)

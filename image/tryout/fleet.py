@@ -1,8 +1,7 @@
-"""Several machines that become one cluster: their networks, their answers from a kit, their start.
+"""Emulated servers that form one cluster: their networks, their answer files and their boot.
 
-Each machine has three network cards: one for people, on QEMU's own network, and two Ethernet
-segments that the machines share, the cluster's links. It has the hardware watchdog that QEMU
-offers. Emulated machines have a slower time of their own.
+Each server has QEMU's hardware watchdog and three NICs: the management NIC on QEMU's user-mode
+network, and two cluster links on shared Ethernet segments. Emulated servers share a time dilation.
 """
 
 from __future__ import annotations
@@ -51,16 +50,16 @@ from image.tryout.wait import until
 
 CLUSTER = "lab"
 LAYOUT = LAYOUTS["lvm-ext4"]
-# The names of the network cards, in their order: people, first link, second link.
+# The NIC names, in order: management, first cluster link, second cluster link.
 CARDS = ("lan0", "lan1", "lan2")
 BRIDGES = ("vmbr1", "vmbr2")
 WATCHDOG = ("-device", "i6300esb", "-action", "watchdog=reset")
-# Seconds of the machines' own time; three are emulated on two cores that others use as well.
+# Timeouts in seconds of VM time, sized for three emulated servers on two busy cores.
 MEMBER_LIMIT = 1200.0
 STATUS_LIMIT = 120.0
-# A look keeps an emulated processor busy for seconds, which the cluster needs itself.
+# Each poll occupies an emulated CPU for seconds, which the cluster needs for itself.
 LOOK_INTERVAL = 10.0
-# A node resets itself 10 s after it lost the others.
+# A node's watchdog resets it 10 seconds after it loses contact with the others.
 RESET_LIMIT = 150.0
 MEMBER_MILESTONES = (
     Milestone("agent_started", "slipway-agent: started", 600),
@@ -75,7 +74,7 @@ T = TypeVar("T")
 
 
 def link_address(number: int, link: int = 0) -> str:
-    """The address of machine `number`, from 1, on a link of the cluster."""
+    """Return the IP address of server `number`, counted from 1, on a cluster link."""
     return f"10.77.{link}.{number}"
 
 
@@ -86,7 +85,7 @@ def node_name(number: int) -> str:
 def fleet_specs(
     count: int, firmware: FirmwareName, layout: Layout = LAYOUT
 ) -> tuple[MachineSpec, ...]:
-    """Machines that share two Ethernet segments."""
+    """Return the specs of `count` servers that share two Ethernet segments."""
     segments = tuple(SocketNetwork(free_port()) for _ in BRIDGES)
     return tuple(_spec(number, firmware, segments, layout) for number in range(1, count + 1))
 
@@ -110,7 +109,7 @@ def _mac(number: int, card: int) -> str:
 
 
 def fleet_answers(count: int, public_key: str, layout: Layout = LAYOUT) -> tuple[Answer, ...]:
-    """The answers of a kit's machines; HA is asked for."""
+    """Return an answer for each server, from a new kit with HA enabled."""
     names = [node_name(number) for number in range(1, count + 1)]
     addresses = {node_name(number): link_address(number) for number in range(1, count + 1)}
     tables = kit.make(CLUSTER, names, addresses, datetime.now(UTC))
@@ -121,9 +120,9 @@ def fleet_answers(count: int, public_key: str, layout: Layout = LAYOUT) -> tuple
 
 
 def _answer(number: int, table: dict[str, Any], public_key: str, layout: Layout) -> Answer:
-    made = answer(layout, public_key)
-    made["global"]["fqdn"] = f"{node_name(number)}.lab.example.org"
-    made["network"] |= {
+    content = answer(layout, public_key)
+    content["global"]["fqdn"] = f"{node_name(number)}.lab.example.org"
+    content["network"] |= {
         "interface": CARDS[0],
         "interface-name-pinning": {
             "enabled": True,
@@ -134,26 +133,26 @@ def _answer(number: int, table: dict[str, Any], public_key: str, layout: Layout)
             for link, (bridge, card) in enumerate(zip(BRIDGES, CARDS[1:], strict=True))
         ],
     }
-    made["cluster"] = table | {"links": list(BRIDGES)}
+    content["cluster"] = table | {"links": list(BRIDGES)}
     if table["mode"] == "create":
-        made["cluster"]["ha"] = True
-    return made
+        content["cluster"]["ha"] = True
+    return content
 
 
 def cluster_state(node: Ssh) -> dict[str, Any] | None:
-    """`slipway cluster status --json` of a node; None while it cannot be asked."""
+    """Return a node's `slipway cluster status --json`, or None if the node does not respond."""
     argv = ["slipway", "cluster", "status", "--json"]
     try:
-        said = node.run(argv, check=False, limit=STATUS_LIMIT)
-        found: dict[str, Any] = json.loads(said.stdout)
+        result = node.run(argv, check=False, limit=STATUS_LIMIT)
+        status: dict[str, Any] = json.loads(result.stdout)
     except (CommandTimeout, ValueError):
         return None
-    return found
+    return status
 
 
 @dataclass
 class Member:
-    """A node of the fleet, and its machine since it was last switched on. starts: from its disk."""
+    """A cluster node and its current VM. `starts` counts its boots from disk."""
 
     installed: InstalledNode
     machine: Machine
@@ -168,30 +167,30 @@ class Member:
         return self.installed.ssh
 
     def pull_power(self) -> None:
-        """Switch the machine off, as pulling its cord does; it may be off."""
+        """Cut the VM's power, unless it is already off."""
         with self.machine:
             pass
 
     def switch_on(self) -> None:
-        """Start the machine from its disk again."""
+        """Boot the VM from its disk again."""
         self.starts += 1
         self.machine = self.installed.boot(self.installed.home.with_name(f"boot-{self.starts}"))
 
     def plug_links(self, *, plugged: bool) -> None:
-        """Plug in the cables of the cluster's links, or pull them."""
+        """Connect or disconnect the cables of the cluster links."""
         for nic in self.machine.spec.nics[1:]:
             self.machine.plug_cable(nic, plugged=plugged)
 
     def cluster(self) -> dict[str, Any] | None:
-        """The cluster as this node sees it; None while it cannot be asked."""
+        """Return the cluster status as this node sees it, or None if it does not respond."""
         return cluster_state(self.ssh)
 
     def wait_for(
         self, condition: Callable[[dict[str, Any]], bool], limit: float, what: str
     ) -> dict[str, Any]:
-        """Wait until the cluster's state, as this node sees it, is as wanted. Raises LabTimeout.
+        """Wait until this node's cluster status meets the condition. Raises LabTimeout.
 
-        limit: seconds of the machine's time.
+        `limit` is in seconds of VM time.
         """
 
         def attempt() -> dict[str, Any] | None:
@@ -201,13 +200,13 @@ class Member:
         return self.until(attempt, limit, what)
 
     def until(self, attempt: Callable[[], T | None], limit: float, what: str) -> T:
-        """Wait for something here; limit: seconds of the machine's time. See image.tryout.wait."""
+        """Poll as image.tryout.wait.until does, with `limit` in seconds of VM time."""
         slowness = self.installed.spec.slowness
         interval = LOOK_INTERVAL * slowness
         return until(attempt, limit * slowness, what, where=self.name, interval=interval)
 
     def wait_for_reset(self) -> None:
-        """Wait until the watchdog resets the machine, which lost the others. Raises LabError."""
+        """Wait until the watchdog resets the isolated node. Raises LabError."""
         self.machine.qmp.wait_event("WATCHDOG", RESET_LIMIT * self.installed.spec.slowness)
 
 
@@ -220,11 +219,11 @@ def power_on(
     folder: Path,
     on_line: Listener = lambda _name, _line: None,
 ) -> AbstractContextManager[tuple[Member, ...]]:
-    """Switch blank machines on at once; they install themselves from the ISO. See `started`."""
+    """Power on blank servers together, and install them from the ISO image. See `started`."""
 
     def installed(spec: MachineSpec, wanted: Answer) -> tuple[InstalledNode, float]:
-        heard = partial(on_line, spec.name)
-        return install(spec, wanted, image, key, accelerator, folder / spec.name, on_line=heard)
+        listener = partial(on_line, spec.name)
+        return install(spec, wanted, image, key, accelerator, folder / spec.name, on_line=listener)
 
     return started(specs, answers, installed, accelerator, on_line)
 
@@ -237,19 +236,18 @@ def started(
     accelerator: Accelerator,
     on_line: Listener = lambda _name, _line: None,
 ) -> Iterator[tuple[Member, ...]]:
-    """Machines are installed side by side, start from their disks and go on alone.
+    """Install servers in parallel, boot them from disk, and yield them once all are ready.
 
-    Gives the running nodes once each of them is ready; their `seconds`, from power-on, are of the
-    time around them.
-    Machines that do not outlive the program are switched off at the end. Raises LabError.
+    Their `seconds` are host time since power-on. VMs without `outlive` are powered off at the end
+    of the block. Raises LabError.
     """
     dilation = slow_time(accelerator, DILATION)
     with ExitStack() as running, ThreadPoolExecutor(len(specs)) as pool:
 
         def bring_up(spec: MachineSpec, wanted: Answer) -> Member:
             node, start = installed(replace(spec, dilation=dilation), wanted)
-            logs, heard = node.home.with_name("boot-1"), partial(on_line, spec.name)
-            member = Member(node, node.boot(logs, power_on=start, on_line=heard))
+            logs, listener = node.home.with_name("boot-1"), partial(on_line, spec.name)
+            member = Member(node, node.boot(logs, power_on=start, on_line=listener))
             running.callback(member.pull_power)
             seconds = follow(member.machine.serial, MEMBER_MILESTONES, FAILED, node.spec.slowness)
             member.installed = replace(node, seconds=node.seconds | seconds)

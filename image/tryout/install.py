@@ -1,4 +1,4 @@
-"""From blank disks to a node that is ready: install from the ISO, restart without it, wait."""
+"""Install a node on an emulated server from the ISO image, boot it, and wait until it is ready."""
 
 from __future__ import annotations
 
@@ -22,18 +22,18 @@ from image.tryout.wait import until
 
 SSH_PORT = 22
 WEB_PORT = 9090
-# Seconds; sized for emulation on two busy cores of a slow host.
+# Timeouts in seconds, sized for emulation on two busy cores of a slow host.
 MENU_LIMIT = 300.0
 REBOOT_LIMIT = 300.0
 LOGIN_LIMIT = 300.0
-# A whole installation without a serial port, where only the screen shows a failure.
+# The timeout for a whole installation without a serial port, where only the screen shows errors.
 UNOBSERVED_LIMIT = 1200.0
 SCREENSHOT_SECONDS = 5.0
 
 
 @dataclass(frozen=True)
 class Milestone:
-    """A line that a program of Slipway prints on the console, and the seconds it may take."""
+    """An expected console line of the installer or the agent. `limit` is its timeout in seconds."""
 
     name: str
     line: str
@@ -59,7 +59,7 @@ Listener = Callable[[Line], None]
 
 
 def free_port() -> int:
-    """A TCP port of the loopback address that nothing listens on now."""
+    """Return a TCP port on the loopback address that is currently unused."""
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
         port: int = probe.getsockname()[1]
@@ -67,7 +67,7 @@ def free_port() -> int:
 
 
 def node_spec(name: str, firmware: FirmwareName, layout: Layout) -> MachineSpec:
-    """A machine with the layout's disks, and its SSH and web ports within reach."""
+    """Return a server with the layout's disks, and with its SSH and web UI ports forwarded."""
     forwards = tuple(Forward(free_port(), guest) for guest in (SSH_PORT, WEB_PORT))
     return MachineSpec(
         name,
@@ -79,7 +79,7 @@ def node_spec(name: str, firmware: FirmwareName, layout: Layout) -> MachineSpec:
 
 @dataclass(frozen=True)
 class InstalledNode:
-    """A node on its disks, switched off. seconds: when each milestone came, from power-on."""
+    """An installed, powered-off node. `seconds` has each milestone's time since power-on."""
 
     spec: MachineSpec
     home: Path
@@ -98,7 +98,7 @@ class InstalledNode:
     def boot(
         self, logs: Path, *, power_on: float | None = None, on_line: Listener | None = None
     ) -> Machine:
-        """Switch the node on. power_on, on_line: see Machine."""
+        """Power the node on. See `Machine` for `power_on` and `on_line`."""
         return Machine(
             self.spec, self.home, logs, self.accelerator, power_on=power_on, on_line=on_line
         )
@@ -107,22 +107,23 @@ class InstalledNode:
 def follow(
     serial: Serial, milestones: tuple[Milestone, ...], failed: str, patience: float = 1.0
 ) -> dict[str, float]:
-    """Wait for each milestone in turn: seconds from power-on by name.
+    """Wait for each milestone in turn, and return its seconds since power-on by name.
 
-    patience: what the limits are multiplied with, where the machine's time is slower.
-    Raises LabTimeout, or LabError as soon as the console says that it failed.
+    Args:
+        failed: A pattern for console lines that mean failure; such a line raises LabError.
+        patience: The factor for all timeouts, for a VM with time dilation.
     """
     seconds = {}
     for milestone in milestones:
-        found = serial.wait_for(
+        line = serial.wait_for(
             milestone.line, milestone.limit * patience, repr(milestone.line), unless=failed
         )
-        seconds[milestone.name] = round(found.seconds, 1)
+        seconds[milestone.name] = round(line.seconds, 1)
     return seconds
 
 
 def wait_until_ready(machine: Machine) -> dict[str, float]:
-    """Wait until the agent of a node says that it is ready; the seconds as `follow` has them."""
+    """Wait until the node's agent reports that it is ready. Returns the times, as `follow` does."""
     return follow(machine.serial, AGENT_MILESTONES, AGENT_FAILED, machine.spec.slowness)
 
 
@@ -147,10 +148,13 @@ def install(
     on_line: Listener | None = None,
     menu_key: str = "",
 ) -> tuple[InstalledNode, float]:
-    """Install a node on the spec's disks: the node, and its time.monotonic() at power-on.
+    """Install a node on the spec's disks. Returns the node and time.monotonic() at power-on.
 
-    folder: gets `disks/`, and the logs in `install/`; on_line: see Machine; menu_key: chooses in
-    the boot menu, which starts a node that is on the disks, or else the first entry.
+    Args:
+        folder: Receives the disks in `disks/` and the logs in `install/`.
+        on_line: Called with each console line.
+        menu_key: A hotkey for the boot menu. Without it, the menu boots an installed node if there
+            is one, and otherwise its first entry.
     """
     volume = make_volume(folder / "answer.img", {"answer.toml": as_toml(answer)})
     media = (Medium(iso), Medium(volume, "usb", boot=False))

@@ -1,4 +1,4 @@
-"""The built ISO: where it is, what is in it, and copies of it that are damaged on purpose."""
+"""Find the built ISO image, and extract files from it."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ NODE_IMAGE = "/live/10-node.squashfs"
 
 
 def newest() -> Path:
-    """The ISO that was built last. Raises SlipwayError when there is none."""
+    """Return the most recently built ISO image. Raises SlipwayError if there is none."""
     images = sorted(OUT.glob("slipway-*-amd64.iso"), key=lambda path: path.stat().st_mtime)
     if not images:
         raise SlipwayError(
@@ -24,7 +24,7 @@ def newest() -> Path:
 
 
 def extract(image: Path, path: str, target: Path) -> Path:
-    """Copy one file out of the ISO; returns `target`."""
+    """Copy one file out of the ISO image, and return `target`."""
     target.parent.mkdir(parents=True, exist_ok=True)
     target.unlink(missing_ok=True)
     run(["xorriso", "-osirrox", "on", "-indev", image, "-extract_single", path, target])

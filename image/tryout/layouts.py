@@ -1,4 +1,4 @@
-"""The disk layouts that the laboratory installs."""
+"""The disk layouts that `try --layout` and the integration tests install."""
 
 from __future__ import annotations
 
@@ -8,8 +8,12 @@ from typing import Any
 
 @dataclass(frozen=True)
 class Layout:
-    """disks: the names of the virtio disks of the root; disk_setup: the answer's table, without
-    the choice of these; data: the disks of extra pools.
+    """A disk layout.
+
+    Attributes:
+        disks: The names of the virtio disks for the root file system.
+        disk_setup: The answer's [disk-setup] table, without the selection of those disks.
+        data: The names of the disks for extra pools.
     """
 
     disks: tuple[str, ...]
@@ -18,11 +22,11 @@ class Layout:
 
     @property
     def pools(self) -> list[dict[str, Any]]:
-        """The tables of the extra pools."""
+        """The answer's tables for the extra pools."""
         return list(self.disk_setup.get("data", ()))
 
 
-# As many disks as any layout takes.
+# Enough disk names for the largest layout.
 NAMES = ("vda", "vdb", "vdc", "vdd", "vde")
 
 
@@ -43,8 +47,8 @@ EXTRA = [
     {"name": "fast", "layout": "lvm-thin", "disk-list": ["vdc"]},
     {"name": "bulk", "layout": "btrfs", "disk-list": ["vdd"], "btrfs": {"raid": "raid0"}},
 ]
-# Each level with the smallest number of disks that it takes. md copies all of a mirror, used or
-# not, so that one is kept small.
+# Each RAID level uses its minimum number of disks. The md mirror is small, because md synchronizes
+# unused space too.
 LAYOUTS = {
     "lvm-ext4": Layout(_names(1), {"filesystem": "ext4"}),
     "lvm-xfs": Layout(_names(1), {"filesystem": "xfs"}),
@@ -60,7 +64,7 @@ LAYOUTS = {
     "btrfs-raid10": _btrfs("raid10", 4),
     "data-pools": Layout(_names(1), {"filesystem": "ext4", "data": EXTRA}, ("vdb", "vdc", "vdd")),
 }
-# As many home clusters are: guests on a pool of ZFS that every node has.
+# A common layout of home clusters: every node has a ZFS pool for guests.
 HOME = Layout(_names(1), {"filesystem": "ext4", "data": EXTRA[:1]}, ("vdb",))
-# Those that may lose a disk.
+# The layouts that survive the loss of a disk.
 REDUNDANT = tuple(name for name in LAYOUTS if "raid" in name and not name.endswith("raid0"))

@@ -1,4 +1,4 @@
-"""A running machine: the QEMU process, its monitor and its serial console."""
+"""A running emulated server: its QEMU process, its monitor and its serial console."""
 
 from __future__ import annotations
 
@@ -25,16 +25,16 @@ from image.tryout.spec import MachineSpec, Nic, Paths
 from image.tryout.wait import until
 from image.tryout.write_cache import WriteCache
 
-# Seconds for QEMU itself, not for what runs in it.
+# Timeouts in seconds for QEMU itself, not for the system that runs in it.
 START_LIMIT = 30.0
 STOP_LIMIT = 30.0
 SAVE_LIMIT = 120.0
 
 
 class Machine:
-    """A machine that is switched on. Use it with `with`: it is switched off at the end.
+    """A running QEMU VM. As a context manager, it is powered off at the end of the block.
 
-    Its serial log, last screenshot and command line stay in the folder for logs.
+    Its serial log, last screenshot and command line remain in the log directory.
     """
 
     def __init__(
@@ -47,10 +47,14 @@ class Machine:
         power_on: float | None = None,
         on_line: Callable[[Line], None] | None = None,
     ) -> None:
-        """Make what is missing in `home`, start QEMU, and let the machine run.
+        """Create any missing disks in `home`, and start the VM.
 
-        power_on: the time.monotonic() from which its serial console counts, now by default.
-        Raises LabError when QEMU does not start.
+        Args:
+            power_on: The time.monotonic() from which console times are counted; default: now.
+            on_line: Called with each console line.
+
+        Raises:
+            LabError: QEMU does not start.
         """
         self.spec = spec
         self.paths = Paths(home, logs, Path(tempfile.mkdtemp(prefix="lab-")))
@@ -79,7 +83,7 @@ class Machine:
                 if not nic.plugged:
                     self.plug_cable(nic, plugged=False)
             if spec.incoming:
-                until(self._loaded, SAVE_LIMIT, "the memory to be loaded", where=spec.name)
+                until(self._is_state_loaded, SAVE_LIMIT, "the memory to be loaded", where=spec.name)
             self.qmp.execute("cont")
         except BaseException:
             self._kill()
@@ -98,9 +102,10 @@ class Machine:
             self.stop()
 
     def wait_for_reset(self, limit: float) -> None:
-        """Wait until the guest restarts the machine. limit: seconds of its time.
+        """Wait until the VM reboots. `limit` is in seconds of VM time.
 
-        Raises LabTimeout, LabError on power-off.
+        Raises:
+            LabError: The VM powered off instead, or the timeout expired.
         """
         limit *= self.spec.slowness
         if not self.spec.stop_at_reboot:
@@ -111,47 +116,48 @@ class Machine:
             raise LabError(f"the machine did not restart but ended: {reason}", where=self.spec.name)
 
     def wait_for_power_off(self, limit: float) -> None:
-        """Wait until the guest switches the machine off, with such a limit. Raises LabTimeout."""
+        """Wait until the VM powers itself off, for `limit` seconds of VM time."""
         self.qmp.wait_event("SHUTDOWN", limit * self.spec.slowness, reason="guest-shutdown")
 
     def reset(self) -> None:
-        """Press the reset button: the guest gets no time for anything."""
+        """Reset the VM immediately, as its reset button would."""
         self.qmp.execute("system_reset")
 
     def pause(self) -> None:
-        """Stop the guest's processors; its network and clock stand still with them."""
+        """Pause the VM's CPUs. Its network and its clock stop with them."""
         self.qmp.execute("stop")
 
     def resume(self) -> None:
         self.qmp.execute("cont")
 
     def screenshot(self, name: str = "screen.png") -> Path:
-        """A picture of the screen, in the folder for logs."""
+        """Save a screenshot in the log directory, and return its path."""
         path = (self.paths.logs / name).resolve()
         self.qmp.execute("screendump", filename=str(path), format="png")
         return path
 
     def plug_usb(self, name: str, image: Path, *, writable: bool = False) -> None:
-        """Plug in a USB stick."""
+        """Attach an image file as a USB drive."""
         file = {"driver": "file", "filename": str(image)}
         options = {"driver": "raw", "node_name": name, "read_only": not writable, "file": file}
         self.qmp.execute("blockdev-add", **options)
         self.qmp.execute("device_add", driver="usb-storage", bus="usb.0", id=name, drive=name)
 
     def unplug_usb(self, name: str, limit: float = 30.0) -> None:
-        """Pull a stick that `plug_usb` plugged in."""
+        """Detach a USB drive that `plug_usb` attached."""
         self.qmp.execute("device_del", id=name)
         self.qmp.wait_event("DEVICE_DELETED", limit, device=name)
         self.qmp.execute("blockdev-del", node_name=name)
 
     def plug_cable(self, nic: Nic, *, plugged: bool) -> None:
-        """Plug a NIC's cable in, or pull it."""
+        """Connect or disconnect a NIC's cable."""
         self.qmp.execute("set_link", name=self.nic_name(nic), up=plugged)
 
     def save_memory(self, path: Path) -> None:
-        """Keep the state, without the disks, in a file: a spec's `incoming`. It stays paused.
+        """Pause the VM and save its state, without the disks, for a spec's `incoming`.
 
-        Raises LabError, LabTimeout.
+        Raises:
+            LabError: Saving failed or timed out.
         """
         self.qmp.execute("stop")
         self.qmp.execute("migrate", uri=f"file:{path}")
@@ -165,39 +171,40 @@ class Machine:
             raise LabError(f"the memory was not saved: {status}", where=self.spec.name)
 
     def stop(self) -> None:
-        """Take the last screenshot and switch the machine off, as pulling its cord does."""
-        # A machine that ended by itself, or hangs, must not stay either.
+        """Take a last screenshot, then cut the VM's power."""
+        # Clean up even if the VM has already exited or hangs.
         with suppress(LabError, OSError, subprocess.TimeoutExpired):
             self.screenshot()
-            # Before QEMU, which flushes everything when it ends.
+            # Drop the caches first, because QEMU flushes everything when it exits.
             for cache in self._caches:
                 cache.lose()
             self.qmp.execute("quit")
             self._process.wait(STOP_LIMIT)
-        self._let_go()
+        self._disconnect()
         self._kill()
 
     def leave(self) -> None:
-        """Leave the machine running when this program ends (its spec says `outlive`)."""
-        self._let_go()
+        """Disconnect from a VM with `outlive`, which keeps running after this program exits."""
+        self._disconnect()
         # The destructor of Popen would complain about a child that still runs.
         self._process.returncode = 0
 
     def connect_serial(self, on_line: Callable[[Line], None] | None = None) -> None:
-        """Plug a cable into the serial port; `serial.close` pulls it. on_line: see Serial."""
+        """Connect to the serial console, until `serial.close`. `Serial` calls `on_line`."""
         console = socket(AF_UNIX, SOCK_STREAM)
         console.connect(str(self.paths.serial))
         self.serial = Serial(console, self.power_on, name=self.spec.name, on_line=on_line)
 
     def writes(self, disk: str = "") -> int:
-        """How many times a disk, or any, was written to or trimmed since power-on."""
+        """Return the number of writes and trims since power-on, for one disk or for all."""
         devices = self.qmp.execute("query-blockstats")
         counted = [each["stats"] for each in devices if disk in ("", each["device"])]
         return sum(each["wr_operations"] + each["unmap_operations"] for each in counted)
 
     def slow_down(self, disk: str, rate: int) -> None:
-        """Let a disk take so many bytes a second and no more; as many as it can for 0."""
-        # Bytes of both, read, written; the same for requests. QMP's own command has names with "_".
+        """Limit a disk's writes to `rate` bytes per second; 0 removes the limit."""
+        # The limits are total, read and write bytes, then the same for requests. The QMP command
+        # cannot be used, because its argument names contain "_".
         self.qmp.monitor(f"block_set_io_throttle {disk} 0 0 {rate} 0 0 0")
 
     def nic_name(self, nic: Nic) -> str:
@@ -206,10 +213,10 @@ class Machine:
 
     def _start(self, argv: list[str]) -> subprocess.Popen[bytes]:
         (self.paths.logs / "command").write_text(shlex.join(argv) + "\n")
-        with (self.paths.logs / "qemu.log").open("wb") as said:
-            # A session of its own: Ctrl-C ends this program, which then ends the machine.
+        with (self.paths.logs / "qemu.log").open("wb") as output:
+            # In its own session, QEMU does not receive Ctrl-C; this program stops it instead.
             return subprocess.Popen(
-                argv, stdin=subprocess.DEVNULL, stdout=said, stderr=said, start_new_session=True
+                argv, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True
             )
 
     def _kill(self) -> None:
@@ -219,27 +226,27 @@ class Machine:
         self._process.wait()
         shutil.rmtree(self.paths.sockets)
 
-    def _let_go(self) -> None:
+    def _disconnect(self) -> None:
         self.serial.close()
         self.qmp.close()
 
-    def _loaded(self) -> bool | None:
-        # A `cont` that comes before is lost: the saved machine stood still.
+    def _is_state_loaded(self) -> bool | None:
+        # QEMU ignores an earlier `cont`, because the saved VM was paused.
         return self.qmp.execute("query-status")["status"] != "inmigrate" or None
 
     def _connect(self) -> Qmp | None:
         if self._process.poll() is not None:
-            said = (self.paths.logs / "qemu.log").read_text(errors="replace").strip()
-            raise LabError("QEMU does not start", where=self.spec.name, hint=said)
+            output = (self.paths.logs / "qemu.log").read_text(errors="replace").strip()
+            raise LabError("QEMU does not start", where=self.spec.name, hint=output)
         try:
             return Qmp(self.paths.monitor)
         except (OSError, LabError):
-            # It listens before it has looked at all of its arguments, and may end after that.
+            # QEMU listens before it has checked all of its arguments, and may still exit.
             return None
 
 
 def make_disks(spec: MachineSpec, paths: Paths) -> None:
-    """Make the disks and firmware variables which are not there yet."""
+    """Create the disk images and the UEFI variable store, unless they exist."""
     for disk in spec.disks:
         image = paths.disk(disk)
         if not image.exists():

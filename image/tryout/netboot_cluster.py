@@ -1,4 +1,4 @@
-"""`try --nodes N --netboot`: from blank machines and a site file of ten lines to one cluster."""
+"""`slipway try --nodes N --netboot`: install a cluster over the network from a short site file."""
 
 from __future__ import annotations
 
@@ -49,12 +49,12 @@ answer.cluster.ha = true
 groups = [{ name = "rack", match.mac = "52:54:00:*", cluster = "lab", nodes = { $nodes } }]
 """
 )
-# Of the first node, which creates the cluster; the others follow it.
+# The host number of the first node, which creates the cluster. The others follow in order.
 FIRST = 11
 
 
 def site(count: int, public_key: str) -> str:
-    """The site file of so many machines."""
+    """Return the site file for `count` servers."""
     names = (fleet.node_name(number) for number in range(1, count + 1))
     nodes = (f'{name} = "{address(number)}"' for number, name in enumerate(names))
     return SITE.substitute(
@@ -70,12 +70,12 @@ def site(count: int, public_key: str) -> str:
 
 
 def address(number: int) -> str:
-    """The address of a node, from 0."""
+    """Return the IP address of node `number`, counted from 0."""
     return f"{HOST.rpartition('.')[0]}.{FIRST + number}"
 
 
 def machines(count: int, firmware: FirmwareName) -> tuple[MachineSpec, ...]:
-    """Blank machines with one network card each, which starts them."""
+    """Return the specs of blank servers that boot from their only NIC."""
     return tuple(
         MachineSpec(
             f"machine{number}",
@@ -89,14 +89,14 @@ def machines(count: int, firmware: FirmwareName) -> tuple[MachineSpec, ...]:
 
 
 def wait_until_ready(machine: Machine) -> dict[str, float]:
-    """Wait until it is installed, has started from its disk, and is a member: seconds by name."""
+    """Wait until a server is installed and has joined. Returns the seconds by milestone."""
     patience = PATIENCE * machine.spec.slowness
     installed = follow(machine.serial, INSTALLER_MILESTONES, FAILED, patience)
     return installed | follow(machine.serial, fleet.MEMBER_MILESTONES, fleet.FAILED, patience)
 
 
 def wait_until_complete(node: Ssh, count: int) -> dict[str, Any]:
-    """Wait until a node sees all members, and HA. Raises LabTimeout."""
+    """Wait until the node reports HA and `count` online members. Raises LabTimeout."""
     node.wait_until_up(LOGIN_LIMIT)
 
     def attempt() -> dict[str, Any] | None:
@@ -116,10 +116,10 @@ def netboot_cluster(count: int, firmware: FirmwareName, folder: Path) -> Iterato
     """
     shutil.rmtree(folder, ignore_errors=True)
     key = make_key(folder / "key")
-    chosen = probe(OUT / "netboot/live/vmlinuz")
+    accelerator = probe(OUT / "netboot/live/vmlinuz")
     text = site(count, key.public)
-    print(f"netboot: {firmware}, {count} servers, {chosen.name}\n\n{text}", flush=True)
-    dilation = slow_time(chosen, DILATION)
+    print(f"netboot: {firmware}, {count} servers, {accelerator.name}\n\n{text}", flush=True)
+    dilation = slow_time(accelerator, DILATION)
     specs = [replace(spec, dilation=dilation) for spec in machines(count, firmware)]
     networks = (nic.network for spec in specs for nic in spec.nics)
     with ExitStack() as stack:
@@ -131,7 +131,7 @@ def netboot_cluster(count: int, firmware: FirmwareName, folder: Path) -> Iterato
                     spec,
                     folder / "disks" / spec.name,
                     folder / spec.name,
-                    chosen,
+                    accelerator,
                     on_line=partial(show, spec.name),
                 )
             )
@@ -150,7 +150,7 @@ def netboot_cluster(count: int, firmware: FirmwareName, folder: Path) -> Iterato
         print(first.output("slipway", "cluster", "status"))
         yield {
             "firmware": firmware,
-            "machine": measured_on(chosen),
+            "machine": measured_on(accelerator),
             "dilation": specs[0].slowness,
             "memory_mib": specs[0].memory_mib,
             "seconds": seconds,

@@ -19,7 +19,7 @@ from image.tryout.wait import until
 
 TOP = Path(__file__).resolve().parents[2]
 HTTPS = f"https://{HOST}"
-# Of the web UI, which is reachable only inside the segment's network namespace.
+# The password of the web UI, which is reachable only inside the segment's network namespace.
 PASSWORD = "let me in"
 START_SECONDS = 120
 STOP_SECONDS = 60

@@ -1,4 +1,4 @@
-"""QEMU's command line for a machine: a pure function of what the machine is made of."""
+"""Build QEMU's command line from the spec of an emulated server."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ OVMF = Path("/usr/share/OVMF")
 
 @dataclass(frozen=True)
 class FirmwareFiles:
-    """An OVMF build and the variables that a new machine starts with."""
+    """An OVMF build, and the UEFI variables that a new VM starts with."""
 
     code: Path
     variables: Path
@@ -32,27 +32,26 @@ class FirmwareFiles:
 
 FIRMWARE: dict[FirmwareName, FirmwareFiles] = {
     "uefi": FirmwareFiles(OVMF / "OVMF_CODE_4M.fd", OVMF / "OVMF_VARS_4M.fd"),
-    # With the keys that sign Debian's shim enrolled.
+    # These variables have the keys enrolled that sign Debian's shim.
     "uefi-sb": FirmwareFiles(OVMF / "OVMF_CODE_4M.secboot.fd", OVMF / "OVMF_VARS_4M.ms.fd"),
 }
 
 
 @dataclass(frozen=True)
 class Accelerator:
-    """How QEMU runs the guest's instructions, and on which model of a processor."""
+    """QEMU's arguments for an accelerator (KVM or TCG) and its CPU model."""
 
     name: str
     arguments: tuple[str, ...]
 
 
 KVM = Accelerator("kvm", ("-accel", "kvm", "-cpu", "host"))
-# Linux clears and copies memory with "rep stosb" and "rep movsb" where the processor offers
-# ERMS and FSRM; emulation executes those byte by byte, and boots twice as long.
+# On a CPU with ERMS and FSRM, Linux clears and copies memory with "rep stosb" and "rep movsb".
+# Emulation executes those byte by byte, which doubles the boot time.
 SLOW = ("-erms", "-fsrm")
-# On a busy host Linux finds that its clock (TSC) and a timer of the board disagree, takes the
-# clock for broken, and asks the board for the time from then on: that leaves an emulated machine
-# little time for anything else. It does not compare them where the processor has these two. QEMU's
-# clock is like that, and QEMU says so only when it is told to.
+# On a busy host, Linux sees the TSC drift from the board's timer, marks the TSC unstable and reads
+# the board's timer from then on, which uses most of an emulated CPU. It skips that comparison if
+# the CPU has these two features. QEMU's TSC qualifies, but advertises them only when forced.
 STEADY_CLOCK = ("x-force-features=on", "+invtsc", "+tsc-adjust")
 TCG = Accelerator(
     "tcg", ("-accel", "tcg,thread=multi", "-cpu", ",".join(("max", *SLOW, *STEADY_CLOCK)))
@@ -60,7 +59,7 @@ TCG = Accelerator(
 
 
 def qemu_arguments(spec: MachineSpec, paths: Paths, accelerator: Accelerator) -> list[str]:
-    """The whole command line. The machine starts paused, until QMP's `cont`."""
+    """Return the QEMU command. The VM starts paused, until QMP's `cont`."""
     secure = spec.firmware == "uefi-sb"
     return [
         "qemu-system-x86_64",
@@ -74,7 +73,7 @@ def qemu_arguments(spec: MachineSpec, paths: Paths, accelerator: Accelerator) ->
         *("-display", "none"),
         *("-device", "VGA"),
         *("-action", f"reboot={'shutdown' if spec.stop_at_reboot else 'reset'}"),
-        # Paused, a machine that was powered off can still give its last screenshot.
+        # Pausing at power-off allows a last screenshot.
         *("-action", f"shutdown={'poweroff' if spec.outlive else 'pause'}"),
         *("-qmp", f"unix:{_quoted(paths.monitor)},server=on,wait=off"),
         *("-chardev", _serial(paths)),
@@ -96,13 +95,13 @@ def qemu_arguments(spec: MachineSpec, paths: Paths, accelerator: Accelerator) ->
 
 
 def rtc_arguments(spec: MachineSpec, now: datetime) -> list[str]:
-    """The arguments for a hardware clock that is wrong. now: in UTC."""
+    """Return the arguments that offset the VM's hardware clock. `now` is in UTC."""
     start = now + timedelta(seconds=spec.rtc_offset)
     return ["-rtc", f"base={start:%Y-%m-%dT%H:%M:%S}"] if spec.rtc_offset else []
 
 
 def _quoted(path: Path) -> str:
-    """QEMU's option lists end a value at a comma, unless it is doubled."""
+    """Escape a path for a QEMU option list, in which a single comma ends a value."""
     return os.fspath(path).replace(",", ",,")
 
 
@@ -129,12 +128,12 @@ def _controllers(spec: MachineSpec) -> Iterator[str]:
 
 
 def _disk(number: int, disk: Disk, paths: Paths, spec: MachineSpec) -> Iterator[str]:
-    """Without a cache of its own a disk keeps every write: none is ever flushed to the host's."""
+    """Yield a disk's arguments. Without `write_cache`, all writes persist without a flush."""
     if spec.write_cache:
-        kept = f"cache=writeback,file=nbd+unix:///?socket={_quoted(paths.served_disk(disk))}"
+        storage = f"cache=writeback,file=nbd+unix:///?socket={_quoted(paths.served_disk(disk))}"
     else:
-        kept = f"cache=unsafe,discard=unmap,detect-zeroes=unmap,file={_quoted(paths.disk(disk))}"
-    yield from ("-drive", f"if=none,id={disk.name},format=qcow2,{kept}")
+        storage = f"cache=unsafe,discard=unmap,detect-zeroes=unmap,file={_quoted(paths.disk(disk))}"
+    yield from ("-drive", f"if=none,id={disk.name},format=qcow2,{storage}")
     device = {
         "virtio": "virtio-blk-pci",
         "scsi": "scsi-hd,bus=scsi.0",
@@ -142,7 +141,7 @@ def _disk(number: int, disk: Disk, paths: Paths, spec: MachineSpec) -> Iterator[
         "ata": "ide-hd",
     }[disk.bus]
     sectors = f",logical_block_size={disk.sector},physical_block_size={disk.sector}"
-    # UEFI keeps an order of its own.
+    # UEFI keeps its own boot order.
     after_network = spec.firmware == "bios" and any(nic.boot for nic in spec.nics)
     boot = f",bootindex={len(spec.nics) + number}" if after_network else ""
     yield "-device"
@@ -177,8 +176,8 @@ def _nic(number: int, nic: Nic, paths: Paths, spec: MachineSpec) -> Iterator[str
     else:
         segment = f"mcast=230.0.0.1:{nic.network.port},localaddr=127.0.0.1"
         yield from ("-netdev", f"socket,id={name},{segment}")
-    # QEMU's iPXE is what a BIOS starts from the network with. UEFI has its own, and cannot start a
-    # signed boot loader through iPXE; it would cost time at each boot.
+    # BIOS needs QEMU's iPXE ROM to boot from the network. UEFI has its own network stack and cannot
+    # load a signed boot loader through iPXE, so the ROM would only slow down every boot.
     boot = f",bootindex={number}" if nic.boot and spec.firmware == "bios" else ",romfile="
     yield from ("-device", f"virtio-net-pci,netdev={name},mac={nic.mac}{boot}")
 

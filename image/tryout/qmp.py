@@ -1,4 +1,4 @@
-"""QEMU's monitor protocol (QMP) over a unix socket: commands, and events that are waited for.
+"""A client for QEMU's monitor protocol (QMP) on a Unix socket.
 
 Debian packages no QMP library for Python.
 """
@@ -15,15 +15,15 @@ from typing import Any
 from image.tryout.errors import LabError, LabTimeout
 
 Message = dict[str, Any]
-# QEMU answers at once, except for commands that write a machine's memory to disk.
+# QEMU responds immediately, except to commands that write a VM's memory to disk.
 COMMAND_LIMIT = 120.0
 
 
 class Qmp:
-    """One connection to a monitor; events are kept until somebody waits for them."""
+    """A connection to a QEMU monitor. Events are queued until `wait_event` reads them."""
 
     def __init__(self, path: Path) -> None:
-        """Connect and leave the negotiation. Raises OSError while nobody listens there."""
+        """Connect and negotiate capabilities. Raises OSError if QEMU is not listening yet."""
         self._where = str(path)
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         self._received = b""
@@ -37,9 +37,10 @@ class Qmp:
             raise
 
     def execute(self, command: str, **arguments: object) -> Any:
-        """Run one command and return its answer. Argument names have "_" where QMP has "-".
+        """Run a command and return its result. Write "_" for "-" in argument names.
 
-        Raises LabError with QEMU's reason, LabTimeout.
+        Raises:
+            LabError: QEMU reports an error, or does not respond in time.
         """
         named = {name.replace("_", "-"): value for name, value in arguments.items()}
         self._socket.sendall(json.dumps({"execute": command, "arguments": named}).encode() + b"\n")
@@ -52,17 +53,14 @@ class Qmp:
             self._events.append(message)
 
     def monitor(self, line: str) -> None:
-        """Run a command that only the human monitor has and that is silent when it succeeds.
-
-        Raises LabError with what it said.
-        """
-        if said := str(self.execute("human-monitor-command", command_line=line)).strip():
-            raise LabError(f"{line}: {said}", where=self._where)
+        """Run a human monitor command that is silent on success; any output raises LabError."""
+        if output := str(self.execute("human-monitor-command", command_line=line)).strip():
+            raise LabError(f"{line}: {output}", where=self._where)
 
     def wait_event(self, name: str, limit: float, **data: object) -> Message:
-        """The first event of this name, with these values in its data, not yet waited for.
+        """Return the data of the next event with this name and these values.
 
-        limit is seconds. Events before it are dropped. Raises LabTimeout.
+        Earlier events are dropped. Raises LabTimeout after `limit` seconds.
         """
         end = time.monotonic() + limit
         while True:
@@ -71,15 +69,15 @@ class Qmp:
                 if self._events
                 else self._receive(end - time.monotonic(), f"the event {name}", limit)
             )
-            found: Message = message.get("data", {})
-            if message.get("event") == name and data.items() <= found.items():
-                return found
+            event_data: Message = message.get("data", {})
+            if message.get("event") == name and data.items() <= event_data.items():
+                return event_data
 
     def close(self) -> None:
         self._socket.close()
 
     def _receive(self, remaining: float, what: str, limit: float | None = None) -> Message:
-        """The next message of either kind."""
+        """Return the next message, which is a response or an event."""
         end = time.monotonic() + remaining
         while b"\n" not in self._received:
             self._socket.settimeout(max(end - time.monotonic(), 0.001))

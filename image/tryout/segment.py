@@ -1,6 +1,6 @@
-"""An Ethernet segment of this host's own: a bridge in a network namespace, with tap devices.
+"""A private Ethernet segment: a bridge with tap devices in a new network namespace.
 
-What the test's thread starts inside of it, machines and servers, sees this network and no other.
+VMs and servers that the calling thread starts inside the namespace see only this network.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from agent.core.command import run
 
 BRIDGE = "segment0"
-# The test's own address there, and that of a DHCP server which knows nothing of Slipway.
+# This host's address on the segment.
 HOST = "192.0.2.1"
 NETWORK = "192.0.2.0/24"
 LEASES = ("192.0.2.100", "192.0.2.120")
@@ -20,15 +20,17 @@ LEASES = ("192.0.2.100", "192.0.2.120")
 
 @contextmanager
 def segment(taps: Sequence[str], idle: Sequence[str] = ()) -> Iterator[None]:
-    """Make the segment and be in it. Needs root.
+    """Create the segment, and move this thread into its namespace for the block. Needs root.
 
-    taps: names of the devices for machines; idle: of those that lead nowhere.
+    Args:
+        taps: The names of the tap devices that are ports of the bridge.
+        idle: The names of tap devices that are connected to nothing.
     """
     before = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
     os.unshare(os.CLONE_NEWNET)
     try:
         run(["ip", "link", "set", "lo", "up"])
-        # Without spanning tree a port forwards at once, before firmware has given up.
+        # Without STP, a port forwards immediately, before the firmware's DHCP times out.
         run(["ip", "link", "add", BRIDGE, "type", "bridge", "stp_state", "0", "forward_delay", "0"])
         run(["ip", "address", "add", f"{HOST}/24", "dev", BRIDGE])
         run(["ip", "link", "set", BRIDGE, "up"])

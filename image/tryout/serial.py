@@ -1,4 +1,4 @@
-"""A machine's serial console: every line with its time, waiting for text, typing."""
+"""An emulated server's serial console: timestamped lines, waiting for text, and typing."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from image.tryout.errors import LabError, LabTimeout
 
 # Terminal control: CSI sequences, OSC sequences, two-character escapes, and bare returns.
 CONTROL = re.compile(r"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b]*(\x07|\x1b\\)|\x1b[ -/]*[0-~]|\r")
-# How much of the console an error shows.
+# The number of console lines that an error shows.
 LAST_LINES = 25
 
 
 @dataclass(frozen=True)
 class Line:
-    """One line, without terminal control; seconds since power-on at its end."""
+    """A console line without control sequences, and the seconds since power-on at its end."""
 
     seconds: float
     text: str
@@ -28,16 +28,16 @@ class Line:
 
 @dataclass(frozen=True)
 class Found:
-    """Text that was waited for, and when it came (seconds since power-on)."""
+    """A match on the console, and the seconds since power-on at which it appeared."""
 
     seconds: float
     match: re.Match[str]
 
 
 class Serial:
-    """The console's far end. A thread reads all the time, so that nothing is lost.
+    """A client of the serial console. A thread reads continuously, so that no output is lost.
 
-    Waiting goes forward only, as a reader does: each search starts where the last match ended.
+    Each search starts where the previous match ended.
     """
 
     def __init__(
@@ -48,8 +48,12 @@ class Serial:
         name: str,
         on_line: Callable[[Line], None] | None = None,
     ) -> None:
-        """power_on: time.monotonic() when the machine started; name: for error messages;
-        on_line: called from the reading thread with each complete line.
+        """Start reading.
+
+        Args:
+            power_on: The time.monotonic() at which the VM started.
+            name: The VM's name, for error messages.
+            on_line: Called from the reading thread with each complete line.
         """
         self._connection = connection
         self._power_on = power_on
@@ -57,7 +61,7 @@ class Serial:
         self._on_line = on_line
         self._lines: list[Line] = []
         self._unfinished = ""
-        # Called from the reading thread with everything as it comes, terminal control and all.
+        # Called from the reading thread with the raw output, including control sequences.
         self.on_data: Callable[[bytes], None] | None = None
         self._ended = False
         self._position = (0, 0)
@@ -74,10 +78,12 @@ class Serial:
     def wait_for(
         self, pattern: str, limit: float, what: str, *, unless: str | None = None
     ) -> Found:
-        """Wait until a line, complete or not, holds the pattern.
+        """Wait until a line, complete or not, matches the pattern.
 
-        limit: seconds; what: in the words of the error; unless: a pattern that ends the waiting,
-        because after it the other cannot come. Raises LabTimeout, LabError.
+        Args:
+            limit: The timeout in seconds, after which LabTimeout is raised.
+            what: Describes the expected text in error messages.
+            unless: A pattern that means failure; a match raises LabError.
         """
         wanted = re.compile(pattern)
         unwanted = re.compile(unless) if unless else None
@@ -96,7 +102,7 @@ class Serial:
         self._connection.sendall(text.encode())
 
     def log_in(self, user: str, password: str, limit: float) -> None:
-        """Log in at the prompt, as root or another user with a shell. limit: seconds a prompt."""
+        """Log in as a user who has a shell. `limit` is the timeout for each prompt, in seconds."""
         self.send("\n")
         self.wait_for("login: $", limit, "the login prompt")
         self.send(f"{user}\n")
@@ -105,11 +111,11 @@ class Serial:
         self.wait_for("[#$] $", limit, f"the shell of {user}")
 
     def run(self, command: str, limit: float) -> tuple[int, list[str]]:
-        """Run one line in the shell whose prompt is on the console: exit status and output.
+        """Run a command in the console's shell, and return its exit status and output.
 
-        The kernel's messages come on the same line and are in the output too.
+        The output also contains any kernel messages, because they share the console.
         """
-        # The echo of what is typed must not look like the marks, so the shell computes them.
+        # The shell computes the markers, so that the echo of the typed command does not match them.
         self.send(f'echo "<$((40 + 2))>"; {command}; echo "<end $?>"\n')
         self.wait_for("<42>", limit, f"the shell to start: {command}")
         first = self._position[0]
@@ -120,7 +126,7 @@ class Serial:
         return int(found.match[1]), [*output, unfinished] if unfinished else output
 
     def close(self) -> None:
-        """Leave the console; the machine is not disturbed."""
+        """Disconnect from the console without affecting the VM."""
         if not self._ended:
             self._connection.shutdown(socket.SHUT_RDWR)
         self._thread.join()
@@ -129,7 +135,7 @@ class Serial:
     def _search(
         self, wanted: re.Pattern[str], unwanted: re.Pattern[str] | None, what: str
     ) -> Found | None:
-        """Look through what is new; nothing is looked at twice, except the unfinished line."""
+        """Search the new output. Only the unfinished line is searched more than once."""
         now = time.monotonic() - self._power_on
         index, column = self._position
         for line in [*self._lines[index:], Line(now, CONTROL.sub("", self._unfinished))]:

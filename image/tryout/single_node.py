@@ -1,4 +1,4 @@
-"""`./build.sh try`: install the built ISO on a blank machine, and report what happened."""
+"""`slipway try`: install the built ISO image on one emulated server, and report the result."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from image.tryout.spec import FirmwareName
 from image.tryout.ssh import make_key
 
 WORDS = re.compile("slipway-(installer|agent): .*")
-# What the node tells about itself at the end.
+# The commands whose output describes the node at the end.
 QUESTIONS = (
     ("name", ("hostname", "-f")),
     ("address", ("ip", "-brief", "address", "show", "vmbr0")),
@@ -33,7 +33,7 @@ QUESTIONS = (
 def tryout(
     layout: str, firmware: FirmwareName, *, keep: bool, folder: Path, awkward: bool = False
 ) -> None:
-    """Install, restart without the ISO, wait until ready; `folder`/report.json holds the times.
+    """Install a node, boot it, wait until it is ready, and write `folder`/report.json.
 
     Args:
         keep: Leave the node running.
@@ -47,7 +47,7 @@ def tryout(
     spec = replace(node_spec("try", firmware, LAYOUTS[layout]), outlive=keep)
     if awkward:
         spec = make_awkward(spec)
-        print(f"It has no serial port. Its screen: {folder}/install/screen.png", flush=True)
+        print(f"The server has no serial port. See {folder}/install/screen.png", flush=True)
     wanted = answer(LAYOUTS[layout], key.public, dhcp=awkward)
     node, power_on = install(spec, wanted, image, key, chosen, folder, on_line=_show)
     machine = node.boot(folder / "boot", power_on=power_on, on_line=_show)
@@ -65,15 +65,15 @@ def tryout(
     if keep:
         machine.screenshot()
         machine.leave()
-        print(f"The node runs on:\n  {shlex.join(node.ssh.login)}\n  {node.web_address}")
-        print(f"Switch it off with: {shlex.join([*node.ssh.login, 'poweroff'])}")
+        print(f"The node is still running:\n  {shlex.join(node.ssh.login)}\n  {node.web_address}")
+        print(f"Power it off with: {shlex.join([*node.ssh.login, 'poweroff'])}")
     else:
         machine.stop()
         shutil.rmtree(node.home)
 
 
 def measured_on(chosen: Accelerator) -> dict[str, object]:
-    """The machine that figures were measured on."""
+    """Describe the host on which the timings were measured."""
     lines = Path("/proc/cpuinfo").read_text().splitlines()
     models = [line.partition(":")[2].strip() for line in lines if line.startswith("model name")]
     return {
@@ -84,9 +84,9 @@ def measured_on(chosen: Accelerator) -> dict[str, object]:
 
 
 def _show(line: Line) -> None:
-    """Show what Slipway's own programs say on the console."""
-    if said := WORDS.search(line.text):
-        print(f"{line.seconds:7.1f} s  {said[0]}", flush=True)
+    """Print a console line if it comes from the installer or the agent."""
+    if match := WORDS.search(line.text):
+        print(f"{line.seconds:7.1f} s  {match[0]}", flush=True)
 
 
 def _describe(node: InstalledNode) -> None:

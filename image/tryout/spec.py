@@ -1,4 +1,4 @@
-"""What a test machine is made of, as data."""
+"""The hardware of an emulated server, as data."""
 
 from __future__ import annotations
 
@@ -17,10 +17,12 @@ Bus = Literal["virtio", "scsi", "nvme", "ata"]
 
 @dataclass(frozen=True)
 class Disk:
-    """One disk; it is made when the machine first starts and kept for its next start.
+    """A disk, which is created at the VM's first start and kept for later starts.
 
-    size: bytes; sector: logical and physical sector size in bytes (ata: 512 only).
-    backing: an image whose content the disk starts with and which is never written.
+    Attributes:
+        size: The size in bytes.
+        sector: The logical and physical sector size in bytes; ATA supports only 512.
+        backing: A read-only image with the disk's initial content.
     """
 
     name: str
@@ -33,9 +35,10 @@ class Disk:
 
 @dataclass(frozen=True)
 class Forward:
-    """A TCP port of the host, on loopback, which leads to a port of the guest.
+    """A TCP port on the host's loopback address that is forwarded to a port of the VM.
 
-    address: the guest's; without one, the first that DHCP offers.
+    Attributes:
+        address: The VM's IP address; default: the first one that DHCP offers.
     """
 
     host: int
@@ -45,11 +48,16 @@ class Forward:
 
 @dataclass(frozen=True)
 class UserNetwork:
-    """QEMU's own network 10.0.2.0/24 and fec0::/64: gateways 10.0.2.2 and fec0::2, DNS 10.0.2.3.
+    """QEMU's user-mode network, by default 10.0.2.0/24 and fec0::/64.
 
-    ipv4: without it only fec0::/64 is there, and nothing can be forwarded; dhcp_start: what DHCP
-    offers, 10.0.2.15 by default; wire: a test can send and receive raw frames on it.
-    cidr: replaces 10.0.2.0/24; isolated: nothing leaves it but the replies to forwarded ports.
+    The gateways are 10.0.2.2 and fec0::2, and the DNS server is 10.0.2.3.
+
+    Attributes:
+        ipv4: If false, the network is IPv6-only and ports cannot be forwarded.
+        dhcp_start: The first address that DHCP offers; default: 10.0.2.15.
+        wire: Add a socket on which a test can send and receive raw frames.
+        cidr: Replaces 10.0.2.0/24.
+        isolated: Block all outgoing traffic except replies on forwarded ports.
     """
 
     forwards: tuple[Forward, ...] = ()
@@ -62,22 +70,26 @@ class UserNetwork:
 
 @dataclass(frozen=True)
 class SocketNetwork:
-    """An Ethernet segment shared by all machines of this host that name the same UDP port."""
+    """An Ethernet segment shared by all VMs on this host that use the same UDP port."""
 
     port: int
 
 
 @dataclass(frozen=True)
 class TapNetwork:
-    """A tap device of this host, by its name."""
+    """A tap device on the host."""
 
     tap: str
 
 
 @dataclass(frozen=True)
 class Nic:
-    """A virtio network card. plugged: the cable is in when the machine starts; boot: a BIOS starts
-    from it, before any disk. UEFI has an order of its own, which it keeps between starts.
+    """A virtio NIC.
+
+    Attributes:
+        plugged: The cable is connected when the VM starts.
+        boot: BIOS boots from this NIC before any disk. UEFI keeps its own boot order between
+            starts.
     """
 
     mac: str
@@ -88,7 +100,7 @@ class Nic:
 
 @dataclass(frozen=True)
 class Medium:
-    """A removable medium, read-only. boot: the firmware is told to start from it."""
+    """A read-only CD or USB drive. With `boot`, the firmware boots from it."""
 
     image: Path
     kind: Literal["cdrom", "usb"] = "cdrom"
@@ -97,7 +109,7 @@ class Medium:
 
 @dataclass(frozen=True)
 class Kernel:
-    """A kernel that QEMU loads by itself, past firmware and boot loader."""
+    """A kernel that QEMU loads directly, bypassing the boot loader."""
 
     image: Path
     command_line: str
@@ -106,21 +118,21 @@ class Kernel:
 
 @dataclass(frozen=True)
 class MachineSpec:
-    """A whole machine.
+    """The hardware and the behavior of an emulated server.
 
-    cpus: emulated ones wait for each other on a busy host, and QEMU has ended with a failed
-    assertion while one of two looked for PCI devices.
-    stop_at_reboot: when the guest resets, pause and emit SHUTDOWN instead of starting again.
-    second_line: people are on its second serial line, and nobody is on the first.
-    serial_port: without it, the machine's serial console stays silent.
-    rtc_offset: seconds by which its hardware clock is fast.
-    incoming: the memory of a machine like this one, which it goes on with (Machine.save_memory).
-    outlive: the machine may go on after the program that started it, and ends when the guest
-    powers off. Others end with the program, and stay there paused after a power-off.
-    dilation: of the machine's time, see image.tryout.dilation.
-    write_cache: its disks lose what was not flushed when it is switched off; see
-    image.tryout.write_cache.
-    extra: QEMU arguments that no field covers.
+    Attributes:
+        cpus: Use 1 if possible. Emulated CPUs wait for each other on a busy host, and QEMU has
+            aborted while one of two CPUs scanned the PCI bus.
+        stop_at_reboot: When the VM resets, pause it and emit SHUTDOWN instead of rebooting.
+        incoming: A state from `Machine.save_memory` of an identical VM, to resume from.
+        second_line: The console is on the second serial port, and the first is unconnected.
+        serial_port: If false, the VM has no serial port and its console stays silent.
+        rtc_offset: The seconds by which the hardware clock is fast.
+        outlive: The VM may outlive this program, and exits when it powers off. Other VMs exit with
+            the program, and stay paused after a power-off.
+        dilation: See image.tryout.dilation.
+        write_cache: Disks lose unflushed writes at a power cut; see image.tryout.write_cache.
+        extra: Additional QEMU arguments.
     """
 
     name: str
@@ -143,11 +155,11 @@ class MachineSpec:
 
     @property
     def slowness(self) -> int:
-        """Seconds around the machine for one second of its own time."""
+        """Host seconds per second of VM time."""
         return self.dilation.factor if self.dilation else 1
 
     def forwarded(self, guest_port: int) -> int:
-        """The host's port that leads to this port of the guest. Raises KeyError."""
+        """Return the host port that is forwarded to this port of the VM. Raises KeyError."""
         for nic in self.nics:
             if isinstance(nic.network, UserNetwork):
                 for forward in nic.network.forwards:
@@ -158,11 +170,13 @@ class MachineSpec:
 
 @dataclass(frozen=True)
 class Paths:
-    """Where a machine keeps its things.
+    """The directories of an emulated server.
 
-    home: disks and firmware variables, kept between starts; logs: what this start leaves behind;
-    sockets: monitor and serial console, in a folder with a short name (a socket's path may
-    have 107 characters).
+    Attributes:
+        home: Disks and UEFI variables, which are kept between starts.
+        logs: The logs of the current start.
+        sockets: The monitor and console sockets. The path must be short, because a socket's path is
+            limited to 107 characters.
     """
 
     home: Path
@@ -173,7 +187,7 @@ class Paths:
         return self.home / f"{disk.name}.qcow2"
 
     def served_disk(self, disk: Disk) -> Path:
-        """The socket of a disk with a cache, see image.tryout.write_cache."""
+        """Return the NBD socket of a disk with a write cache; see image.tryout.write_cache."""
         return self.sockets / disk.name
 
     @property
@@ -189,7 +203,7 @@ class Paths:
         return self.sockets / "serial"
 
     def wire(self, nic: str) -> tuple[Path, Path]:
-        """The two ends of the wire at a NIC: the test's and the machine's."""
+        """Return the two sockets for a NIC's raw frames: the test's and the VM's."""
         return self.sockets / f"{nic}-test", self.sockets / f"{nic}-machine"
 
     @property

@@ -1,4 +1,4 @@
-"""Commands on a machine over SSH, with a key made for the laboratory."""
+"""Run commands on an emulated server over SSH, with a generated key."""
 
 from __future__ import annotations
 
@@ -11,18 +11,18 @@ from agent.core.command import Result, run
 from agent.core.errors import CommandTimeout
 from image.tryout.wait import until
 
-# ssh's own status when it could not connect or log in.
+# The exit status of ssh when it cannot connect or log in.
 NO_CONNECTION = 255
-# Machines of the laboratory come and go with new host keys each time.
+# Every emulated server has a new host key.
 ANY_HOST = {"StrictHostKeyChecking": "no", "UserKnownHostsFile": "/dev/null"}
-# Programs have nobody to ask, and read what ssh itself says as an error.
+# Never prompt, and suppress ssh's warnings, which callers would read as error output.
 UNATTENDED = {
     "BatchMode": "yes",
     "ConnectTimeout": "20",
     "IdentitiesOnly": "yes",
     "LogLevel": "ERROR",
 }
-# A login costs an emulated machine seconds of its processor, a command on an open connection none.
+# Connections are shared, because each login costs an emulated server seconds of CPU time.
 SHARED = {"ControlMaster": "auto", "ControlPath": "/tmp/ssh-%C", "ControlPersist": "60"}
 
 
@@ -30,20 +30,20 @@ def _options(options: Mapping[str, str]) -> list[str]:
     return [word for name, value in options.items() for word in ("-o", f"{name}={value}")]
 
 
-# Of every ssh and scp that a program runs.
+# The options of every non-interactive ssh and scp command.
 PROGRAM = ["-F", "none", *_options(ANY_HOST | UNATTENDED | SHARED)]
 
 
 @dataclass(frozen=True)
 class Key:
-    """An SSH key pair; public is the line for authorized_keys."""
+    """An SSH key pair. `public` is the line for authorized_keys."""
 
     private: Path
     public: str
 
 
 def make_key(folder: Path) -> Key:
-    """A new key pair in the folder, or the one that is there."""
+    """Return the key pair in the directory, generating it if needed."""
     private = folder / "id_ed25519"
     if not private.exists():
         folder.mkdir(parents=True, exist_ok=True)
@@ -53,9 +53,10 @@ def make_key(folder: Path) -> Key:
 
 @dataclass(frozen=True)
 class Ssh:
-    """Root's login on the machine behind a port of this host's loopback, or of another host.
+    """A root login on an emulated server, by default through a forwarded loopback port.
 
-    patience: what limits are multiplied with, for a machine whose time is slower.
+    Attributes:
+        patience: The factor for all timeouts, for a VM with time dilation.
     """
 
     port: int
@@ -65,7 +66,7 @@ class Ssh:
 
     @property
     def login(self) -> list[str]:
-        """The command that gives a person a shell."""
+        """The command for an interactive shell."""
         return ["ssh", *_options(ANY_HOST), *self._destination]
 
     @property
@@ -75,22 +76,22 @@ class Ssh:
     def run(
         self, argv: Sequence[str], *, check: bool = True, limit: float = 120, input: str = ""
     ) -> Result:
-        """Run a program on the machine. Raises CommandFailed, CommandTimeout (limit: seconds)."""
+        """Run a program on the server. Raises CommandFailed, or CommandTimeout after `limit` s."""
         command = ["ssh", *PROGRAM, *self._destination, "--", shlex.join(argv)]
         return run(command, check=check, timeout=limit * self.patience, input=input)
 
     def output(self, *argv: str) -> str:
-        """What a program prints on the machine, without blanks at its ends."""
+        """Run a program on the server, and return its stripped output."""
         return self.run(argv).stdout.strip()
 
     def copy(self, file: Path, target: str) -> None:
-        """Put a file on the machine. Raises CommandFailed."""
+        """Copy a file to the server. Raises CommandFailed."""
         login = ["-i", str(self.key.private), "-P", str(self.port)]
         run(["scp", "-q", *PROGRAM, *login, file, f"root@127.0.0.1:{target}"])
 
     def wait_until_up(self, limit: float) -> None:
-        """Wait until a machine that was started lets in; limit: seconds. Raises LabTimeout."""
-        # The connection of its last start may still seem to be open.
+        """Wait until the server accepts a login. Raises LabTimeout after `limit` seconds."""
+        # The shared connection from before a reboot may still appear to be open.
         run(["ssh", *PROGRAM, "-O", "exit", *self._destination], check=False)
 
         def attempt() -> bool | None:

@@ -1,4 +1,4 @@
-"""Asking again and again: until there is an answer, or in the background."""
+"""Poll for a condition, with a timeout."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ T = TypeVar("T")
 def until(
     attempt: Callable[[], T | None], limit: float, what: str, *, where: str, interval: float = 0.5
 ) -> T:
-    """Call `attempt` until it answers something else than None, and return that.
+    """Call `attempt` until it returns something other than None, and return that value.
 
-    limit and interval are seconds. Raises LabTimeout.
+    `limit` and `interval` are in seconds. Raises LabTimeout.
     """
     end = time.monotonic() + limit
-    while (answer := attempt()) is None:
+    while (result := attempt()) is None:
         if time.monotonic() > end:
             raise LabTimeout(what, limit, where=where)
         time.sleep(interval)
-    return answer
+    return result

@@ -1,7 +1,6 @@
-"""Disks that lose what was not flushed when the power is cut, as real ones do.
+"""Disks that lose unflushed writes at a power cut, as real disks do.
 
-nbdkit takes a disk's writes and keeps them for itself until the machine flushes: only then are they
-in the image.
+nbdkit caches a disk's writes, and passes them to the image only when the VM flushes.
 """
 
 from __future__ import annotations
@@ -14,15 +13,15 @@ from image.tryout.spec import GIB
 from image.tryout.wait import until
 
 START_LIMIT = 30.0
-# A served image cannot grow: it needs room for all that the disk holds, and for qcow2's tables.
+# An image cannot grow while nbdkit serves it, so it needs this much extra space for qcow2's tables.
 TABLES = GIB
 
 
 class WriteCache:
-    """A disk's cache while the machine is on. socket: where QEMU finds the disk."""
+    """The write cache of a running VM's disk. QEMU connects to the disk at `socket`."""
 
     def __init__(self, image: Path, size: int, socket: Path) -> None:
-        """image: qcow2, of a disk of `size` bytes."""
+        """Serve the qcow2 `image` of a disk of `size` bytes."""
         run(["truncate", f"--size=>{size + TABLES}", image])
         served = ["--filter=cache", "file", str(image), "cache=writeback"]
         argv = ["nbdkit", "--foreground", "--exit-with-parent", "--unix", str(socket), *served]
@@ -30,6 +29,6 @@ class WriteCache:
         until(lambda: socket.exists() or None, START_LIMIT, "the disk", where=str(image))
 
     def lose(self) -> None:
-        """Forget what was not flushed. The disk is gone for QEMU."""
+        """Discard the unflushed writes, and disconnect the disk from QEMU."""
         self._process.kill()
         self._process.wait()

@@ -20,7 +20,7 @@ SECURE_BOOT = "/sys/firmware/efi/efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e0
 # How many of the installer's milestones are over when the image is about to be unpacked.
 DISKS_READY = 3
 # The boot menu's entries, and the keys that choose them.
-NODE_ENTRY = "Start the node that is on this machine's disk"
+NODE_ENTRY = "Boot the node that is installed on this server"
 INSTALL_KEY, SECOND_LINE_KEY, RESCUE_KEY = "i", "2", "r"
 
 

@@ -29,11 +29,11 @@ def id_of_packages(top: Path, apt: Path) -> str:
         ("agent/core/command.py", '"LC_ALL": "C.UTF-8"', '"LC_ALL": "POSIX"', True),
         (
             "image/core/debian_archive.py",
-            '"""All packages of a node, sorted."""',
+            '"""Return the sorted names of the packages that the stack file lists for a node."""',
             '"""Sorted."""',
             False,
         ),
-        ("image/rootfs/base.py", "# No service may start", "# Nothing may start", False),
+        ("image/rootfs/base.py", "# Services must not start", "# Nothing may start", False),
         ("agent/core/template.py", "the template cannot be", "no template can be", False),
         ("image/rootfs/zfs.py", 'ARCHIVED = "archives"', 'ARCHIVED = "files"', False),
         ("image/media/iso.py", "def make_iso(", "def make_image(", False),

@@ -55,10 +55,10 @@ def test_a_built_iso(built: FinishedIso, capsys: pytest.CaptureFixture[str]) -> 
     lines = inspected(capsys, built.path).splitlines()
     size = f"{built.path.stat().st_size / 1e6:.1f} MB"
     assert lines[0] == f"small.iso: Slipway {__version__}, {size}"
-    assert lines[1] == "starts from a CD in BIOS and UEFI, from a USB stick in BIOS and UEFI"
+    assert lines[1] == "boots from a CD in BIOS and UEFI, from a USB drive in BIOS and UEFI"
     menu = lines[lines.index("boot menu:") + 1 : lines.index("files:") - 1]
     assert menu[0] == f"  Slipway {built.version}: install"
-    assert len(menu) == 6
+    assert len(menu) == 7
     assert "      3.0 MB  /live/10-node.squashfs" in lines
     assert lines[-1] == "not prepared"
 

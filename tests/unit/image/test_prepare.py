@@ -40,7 +40,7 @@ def test_the_answer_file_is_on_the_iso(built: FinishedIso, answer: Path, tmp_pat
     assert iso.read("/slipway/answer.toml") == answer.read_bytes()
     assert added(iso, built) == {"/slipway/answer.toml"}
     assert warnings == (
-        "whoever has the ISO can read the secrets of the answer file on it: global.root-password",
+        "anyone with the ISO image can read the secrets in its answer file: global.root-password",
     )
 
 
@@ -103,7 +103,7 @@ def test_the_default_name_is_beside_the_iso(
     assert read_iso(output).read("/slipway/answer.toml") == answer.read_bytes()
     told = capsys.readouterr()
     assert told.out.startswith(f"{output}: ")
-    assert "warning: whoever has the ISO" in told.err
+    assert "warning: anyone with the ISO image" in told.err
     assert PASSWORD not in told.out + told.err
     assert {path.name for path in tmp_path.iterdir()} == {iso.name, output.name, answer.name}
 
@@ -131,9 +131,9 @@ def test_an_existing_file_is_not_overwritten(
 ) -> None:
     output = tmp_path / "new.iso"
     output.write_text("mine")
-    assert "is there already" in refused(built.path, Wanted(answer), output)
+    assert "exists and is not overwritten" in refused(built.path, Wanted(answer), output)
     assert output.read_text() == "mine"
-    assert "is there already" in refused(built.path, Wanted(answer), built.path)
+    assert "exists and is not overwritten" in refused(built.path, Wanted(answer), built.path)
 
 
 def test_an_answer_with_errors_is_refused_with_all_of_them(
@@ -183,7 +183,7 @@ def test_half_an_iso_is_refused(
     content = built.path.read_bytes()
     half = tmp_path / "half.iso"
     half.write_bytes(content[: int(len(content) * share)])
-    assert "not a whole one" in refused(half, Wanted(answer), tmp_path / "new.iso")
+    assert "not a complete ISO image" in refused(half, Wanted(answer), tmp_path / "new.iso")
 
 
 def test_a_full_disk_is_an_error(built: FinishedIso, answer: Path, tmp_path: Path) -> None:
@@ -201,7 +201,7 @@ def test_a_copy_that_does_not_start_is_refused(
 ) -> None:
     lost = ("-boot_image", "any", "discard")
     monkeypatch.setattr("image.media.prepare.SAME", (*SAME, *lost))
-    assert "what makes the ISO start" in refused(built.path, Wanted(answer), tmp_path / "new.iso")
+    assert "a bootable copy" in refused(built.path, Wanted(answer), tmp_path / "new.iso")
 
 
 def test_a_folder_that_is_not_there_is_an_error(
@@ -272,11 +272,11 @@ def test_programs(content: bytes, built: FinishedIso, tmp_path: Path) -> None:
         (["--fetch", "https://me:pw@a.example.org"], "--fetch: the URL"),
         (["--fetch", "https://a", "--fingerprint", "abc"], "64 hexadecimal digits"),
         (["--fetch", "https://a", "--token", "a b"], "may only contain printable ASCII"),
-        (["--label", "X", "--token", "geheim"], "belong to --fetch"),
-        (["--label", "X", "--fingerprint", FINGERPRINT], "belong to --fetch"),
-        (["--label", ""], "1 to 32 characters"),
-        (["--label", "x" * 33], "1 to 32 characters"),
-        (["--label", "a\nb"], "1 to 32 characters"),
+        (["--label", "X", "--token", "geheim"], "require --fetch"),
+        (["--label", "X", "--fingerprint", FINGERPRINT], "require --fetch"),
+        (["--label", ""], "1 to 32 ASCII characters"),
+        (["--label", "x" * 33], "1 to 32 ASCII characters"),
+        (["--label", "a\nb"], "1 to 32 ASCII characters"),
         (["--answer", "/nonexistent"], "/nonexistent: cannot be read: No such file"),
     ],
 )

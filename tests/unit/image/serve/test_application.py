@@ -385,7 +385,7 @@ def test_without_netboot_files_people_are_told_how_to_get_them(
     client.post("/machines/1/approve", data={"token": token})
     shutil.rmtree(tmp_path / "netboot")
     told = client.get(machine.boot_url())
-    assert told.status_code == 500 and "./build.sh" in told.json()["hint"]
+    assert told.status_code == 500 and "slipway build" in told.json()["hint"]
 
 
 def test_a_defect_is_in_the_log_and_not_in_the_answer(

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Replaces the function with which live-boot carries out "toram". That one also copies the package
-# repository, which is almost half of the medium, and which no installation reads.
+# Replaces live-boot's "toram" function. The original also copies the package repository, which is
+# almost half of the medium and which the installer never reads.
 
 copy_live_to() {
     medium=$1
