@@ -9,7 +9,7 @@ import sys
 from collections.abc import Sequence
 
 from agent import __version__
-from agent.commands.terminal import run_handler
+from agent.core.cli_terminal import run_handler
 from agent.core.errors import SlipwayError
 
 # Each command's module, which provides add_parser(subparsers). Commands that only units and hooks

@@ -9,8 +9,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.errors import SlipwayError
 from agent.core.lock import locked
 from agent.core.obstacle import obstacle_of

@@ -22,8 +22,8 @@ from agent.alerts.settings import SECRETS, Settings
 from agent.alerts.tell import ways
 from agent.cluster.names import own_name
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.duration import duration
 from agent.core.errors import SlipwayError
 from agent.core.lock import locked

@@ -9,8 +9,8 @@ from pathlib import Path
 
 from agent.cluster import local
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.commands import add_explain, execute
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import obstacle_of

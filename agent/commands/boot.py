@@ -6,8 +6,8 @@ import argparse
 from pathlib import Path
 
 from agent.commands.parsers import Subcommands, add_command_group
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.errors import SlipwayError
 from agent.node import config
 from agent.node.boot.esp import (

@@ -11,8 +11,8 @@ from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.refresh import refresh
 from agent.cluster.trust.folder import Folder
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.node.systemd import Systemd
 
 

@@ -19,8 +19,8 @@ from agent.cluster.trust import renewal
 from agent.cluster.trust.folder import Folder
 from agent.cluster.trust.records import Records
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.commands import add_explain, execute
 from agent.core.errors import SlipwayError
 from agent.guests import leave as guests

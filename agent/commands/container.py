@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.commands import Command, add_explain, execute, warn
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.parts import Kind

@@ -7,8 +7,8 @@ import secrets
 from dataclasses import replace
 
 from agent.commands.parsers import Subcommands, add_command_group
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.errors import SlipwayError
 from agent.guests.definitions.needs import check_unneeded
 from agent.node import config

@@ -19,8 +19,8 @@ from agent.cluster.trust import authority, identity
 from agent.cluster.trust.folder import Folder
 from agent.cluster.view import read_members
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.errors import SlipwayError
 from agent.guests.definitions import clash
 

@@ -12,9 +12,9 @@ from typing import Any
 
 from agent.cluster.names import own_name
 from agent.commands.parsers import Subcommands, add_json_option
-from agent.commands.terminal import set_handler
 from agent.core import history
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.overview.ask import Watch, fetch
 from agent.overview.model import Answer, format_level
 

@@ -13,8 +13,8 @@ from pathlib import Path
 from agent.cluster.names import own_name
 from agent.cluster.pacemaker.cib import Cib
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.commands import Command, add_explain, execute
 from agent.core.errors import Retry, SlipwayError
 from agent.guest_model.vm import Vm

@@ -10,8 +10,8 @@ from pathlib import Path
 from agent.cluster import ha, status
 from agent.cluster.names import own_name
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.commands import Command, add_explain, execute, perform
 from agent.core.errors import SlipwayError
 from agent.core.lock import locked

@@ -12,8 +12,8 @@ from agent.cluster import join, local
 from agent.cluster.network import links
 from agent.cluster.trust.token import Token
 from agent.commands.parsers import Subcommands
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.errors import Retry, SlipwayError
 from agent.core.wait import Tries, persist
 from agent.guests.definitions import clash

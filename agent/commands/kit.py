@@ -11,8 +11,8 @@ from pathlib import Path
 
 from agent.cluster import kit
 from agent.commands.parsers import Subcommands
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.duration import duration
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically

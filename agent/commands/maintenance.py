@@ -14,8 +14,8 @@ from agent.cluster.names import own_name
 from agent.cluster.pacemaker import configuration
 from agent.cluster.pacemaker.cib import Cib
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.duration import duration
 from agent.core.errors import Retry, SlipwayError
 from agent.core.wait import look_until

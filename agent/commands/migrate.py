@@ -6,8 +6,8 @@ import argparse
 
 from agent.cluster.names import own_name
 from agent.commands.parsers import Subcommands
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.commands import add_explain
 from agent.guests.migration.work import migrate
 

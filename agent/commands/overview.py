@@ -10,8 +10,8 @@ import socket
 from agent.cluster.names import own_name
 from agent.commands import problems
 from agent.commands.parsers import INTERNAL, Subcommands, add_json_option
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.errors import SlipwayError
 from agent.overview import parts, server
 from agent.overview.ask import Watch

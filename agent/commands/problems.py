@@ -9,8 +9,8 @@ from datetime import datetime
 
 from agent.cluster.names import own_name
 from agent.commands.parsers import Subcommands, add_json_option
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.overview.ask import Watch
 from agent.overview.model import Problem, format_level
 

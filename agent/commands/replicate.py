@@ -7,8 +7,8 @@ import datetime
 
 from agent.cluster.pacemaker.cib import Cib
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.commands import add_explain
 from agent.core.duration import duration
 from agent.guests.definitions.replicas import sent_disks

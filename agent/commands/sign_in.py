@@ -5,8 +5,8 @@ from __future__ import annotations
 import argparse
 
 from agent.commands.parsers import Subcommands, add_command_group
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.node import config, second_factor
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import argparse
 
 from agent.commands.parsers import Subcommands, add_json_option
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.wait import look_until
 from agent.first_boot import status
 

@@ -14,8 +14,8 @@ from typing import get_origin
 from pydantic import ValidationError
 
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.commands import add_explain
 from agent.core.errors import SlipwayError
 from agent.core.values import PLAIN_NAME

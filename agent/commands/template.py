@@ -8,8 +8,8 @@ import sys
 import threading
 
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.errors import SlipwayError
 from agent.guests.templates.catalogue import TemplateError
 from agent.guests.templates.fetch import Fetcher

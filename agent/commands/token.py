@@ -12,8 +12,8 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.trust.folder import Folder
 from agent.commands.parsers import Subcommands, add_command_group
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.duration import duration
 
 LIFETIME = datetime.timedelta(hours=2)

@@ -16,8 +16,8 @@ from agent.cluster.names import own_name
 from agent.cluster.pacemaker import configuration
 from agent.cluster.trust.records import Texts
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.errors import SlipwayError
 from agent.upgrade import checks, look, old_system, order, releases, wake, work
 from agent.upgrade.checks import NAMES, Check

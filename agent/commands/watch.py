@@ -13,8 +13,8 @@ from agent.alerts.tell import Teller
 from agent.cluster.names import own_name
 from agent.cluster.pacemaker.ask import one_look
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group
-from agent.commands.terminal import set_handler
 from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import obstacle_of
 from agent.health import look

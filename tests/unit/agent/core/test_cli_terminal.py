@@ -9,7 +9,7 @@ import pytest
 
 from agent.__main__ import dispatch, make_parser
 from agent.commands import sign_in
-from agent.commands.terminal import run_handler
+from agent.core.cli_terminal import run_handler
 from agent.core.errors import SlipwayError
 
 DELETING = [
