@@ -1,6 +1,6 @@
-"""A container's LXC configuration: what it says, and changed copies of it. Pure.
+"""Parses a container's LXC configuration, and creates modified copies of it. Pure.
 
-See lxc.container.conf(5). A change touches only the lines that it is about.
+See lxc.container.conf(5). A modification leaves all unrelated lines unchanged.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ VIRTUAL_FILESYSTEMS = ("tmpfs", "proc", "sysfs", "devpts", "mqueue", "cgroup", "
 
 @dataclass(frozen=True)
 class Line:
-    """A line that sets a key. number: from 0."""
+    """A line that sets a key. Lines are numbered from 0."""
 
     number: int
     key: str
@@ -77,7 +77,7 @@ class ContainerConfig:
     @cached_property
     def parts(self) -> tuple[Part, ...]:
         """Every part that the configuration names."""
-        # An empty value takes back the earlier values of its key.
+        # An empty value clears the earlier values of its key.
         cleared = {line.key: line.number for line in self.lines if not line.value}
         return tuple(
             replace(part, position=(line.number,))
@@ -87,7 +87,7 @@ class ContainerConfig:
         )
 
     def without(self, parts: Iterable[Part]) -> ContainerConfig:
-        """Remove the lines of parts of this very configuration."""
+        """Remove the lines of the given parts, which must come from this configuration."""
         gone = {part.position[0] for part in parts}
         kept = (text for number, text in enumerate(self.text.split("\n")) if number not in gone)
         return ContainerConfig("\n".join(kept))
@@ -134,7 +134,7 @@ def _file(key: str, path: PurePosixPath) -> Iterator[Part]:
 
 
 def _mount(entry: str) -> Iterator[Part]:
-    """entry: a line as in fstab."""
+    """Yield the part that a mount entry in fstab format depends on, if any."""
     source, target, kind, options, *_ = (*map(_unescaped, entry.split()), "", "", "", "")
     bound = bool({"bind", "rbind"} & set(options.split(",")))
     if (kind in VIRTUAL_FILESYSTEMS and not bound) or source in COMMON_DEVICES:

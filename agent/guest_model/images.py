@@ -1,4 +1,4 @@
-"""The parts that only a disk image names: a stopped VM's definition has no backing chains."""
+"""Reads backing files from disk image headers, because a stopped VM's definition omits them."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from agent.core.command import run
 from agent.guest_model.parts import Kind, Part, Source
 from agent.guest_model.vm import DRIVES, Vm
 
-# libvirt follows no longer chain either.
+# libvirt has the same limit.
 MAX_CHAIN = 200
 SECONDS = 60
 

@@ -33,10 +33,11 @@ class Kind(StrEnum):
 
 @dataclass(frozen=True)
 class Source:
-    """Where a part's data is: at a path, in a volume of a libvirt pool, or on a server.
+    """The location of a part's data: a path, a volume in a libvirt pool, or a server.
 
-    name: of the volume in the pool, or of the image on the server. format: such as "qcow2"; empty
-    where the definition names none.
+    Attributes:
+        name: The name of the volume in the pool, or of the image on the server.
+        format: The image format, such as "qcow2"; empty if the definition names none.
     """
 
     path: str = ""
@@ -53,9 +54,11 @@ class Source:
 class Part:
     """One part of a guest.
 
-    name: what distinguishes it from others of its kind, such as "vda" or "PCI 0000:3b:00.0". A
-    backing file has the name of its disk. position: where the definition has it, for `without`;
-    empty if the definition only implies it.
+    Attributes:
+        name: Distinguishes the part from others of its kind, such as "vda" or "PCI 0000:3b:00.0". A
+            backing file has the name of its disk.
+        position: The part's location in the definition, used to remove it; empty if the definition
+            only implies the part.
     """
 
     kind: Kind

@@ -88,7 +88,7 @@ def has_open_console(vm: Vm) -> bool:
 
 
 def close_consoles(vm: Vm) -> Vm:
-    """Have consoles without a password listen where the node's default says."""
+    """Reset exposed consoles without a password to the node's default listen address."""
     root = parse(vm.xml, "domain")
     for graphics in filter(_is_open, root.findall("devices/graphics")):
         remove(graphics, ".", "listen")

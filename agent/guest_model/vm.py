@@ -1,6 +1,6 @@
-"""A VM's definition: what it says, and changed copies of it. Pure.
+"""Parses a VM's domain XML, and creates modified copies of it. Pure.
 
-A change touches only the elements that it is about. All other XML stays, known or not.
+A modification leaves all unrelated XML unchanged, including unknown elements.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ DRIVES = (Kind.DISK, Kind.NETWORK_DISK, Kind.LUN, Kind.MEDIA)
 
 @dataclass(frozen=True)
 class Vm:
-    """A domain's XML, stored or running. Creating one raises InvalidDefinition."""
+    """A domain's XML, stored or running. The constructor raises `InvalidDefinition` for bad XML."""
 
     xml: str
 
@@ -62,7 +62,9 @@ class Vm:
         return tuple(part for part in self.parts if part.kind in kinds)
 
     def without(self, parts: Iterable[Part]) -> Vm:
-        """Remove parts of this very definition. A drive stays, with its media ejected."""
+        """Remove parts, which must come from this definition. Media are ejected from their
+        drive.
+        """
         root = deepcopy(self._root)
         ejected = {part.position: part.kind is Kind.MEDIA for part in parts if part.position}
         for position in sorted(ejected, reverse=True):

@@ -1,1 +1,1 @@
-"""The guests of this node, machines and containers alike: which there are, start, stop."""
+"""Lists, starts and stops the guests of this node: VMs and containers."""

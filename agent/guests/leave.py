@@ -1,4 +1,4 @@
-"""What becomes of guests when their node leaves its cluster: they stay its own, and go on there."""
+"""Detaches a node's guests from the cluster when the node leaves. They keep running on the node."""
 
 from __future__ import annotations
 
@@ -30,8 +30,11 @@ from agent.guests.replication import trust, work
 
 @dataclass(frozen=True)
 class LeavingGuests:
-    """What a node that is to leave sees. places: where Pacemaker has each guest under HA, None for
-    one that is off; jobs: of replication. Both by the guests' keys.
+    """The guests as seen by a node that is about to leave the cluster.
+
+    Attributes:
+        places: The node of each HA-managed guest, by key; None if the guest is stopped.
+        jobs: The replication jobs, by guest key.
     """
 
     state: DefinitionsState
@@ -40,7 +43,10 @@ class LeavingGuests:
 
 
 def handed_back(seen: LeavingGuests) -> tuple[str, ...]:
-    """Guests under HA that go along: those that run here, and this node's that are off."""
+    """Return the HA-managed guests that leave with the node.
+
+    These are the guests that run here, and the stopped guests that this node owns.
+    """
     own, claims = seen.state.own, seen.state.claims
     return tuple(
         key
@@ -50,21 +56,22 @@ def handed_back(seen: LeavingGuests) -> tuple[str, ...]:
 
 
 def going(seen: LeavingGuests) -> tuple[str, ...]:
-    """All guests that go along."""
+    """Return all guests that leave with the node."""
     own = {key for key, claim in seen.state.claims.items() if claim.node == seen.state.own}
     return tuple(sorted((own - seen.places.keys()).union(handed_back(seen))))
 
 
 def left_over(seen: LeavingGuests) -> tuple[str, ...]:
-    """Containers under HA that stay with the others. LXC may have a configuration here, and would
-    start them a second time.
+    """Return the HA-managed containers that stay in the cluster.
+
+    LXC may still have their configuration here, and would start a second instance.
     """
     others = seen.places.keys() - set(going(seen))
     return tuple(key for key in sorted(others) if guest(key)[0] == "container")
 
 
 def without(seen: LeavingGuests) -> dict[str, Job]:
-    """Jobs of guests that stay with the others, without replicas on this node."""
+    """Return the replication jobs of guests that stay in the cluster, without this node."""
     return {
         key: replace(job, nodes=tuple(node for node in job.nodes if node != seen.state.own))
         for key, job in sorted(seen.jobs.items())
@@ -73,7 +80,7 @@ def without(seen: LeavingGuests) -> dict[str, Job]:
 
 
 def obstacles(seen: LeavingGuests) -> Iterator[Obstacle]:
-    """What would be lost, or be there twice. Pure."""
+    """Yield an obstacle for everything that leaving would lose or duplicate. Pure."""
     state = seen.state
     for key, job in without(seen).items():
         if len(job.nodes) == 1:
@@ -95,7 +102,7 @@ def obstacles(seen: LeavingGuests) -> Iterator[Obstacle]:
 
 
 def check(seen: LeavingGuests) -> None:
-    """Raises WaitForOperator with all that keeps the node from leaving."""
+    """Raise WaitForOperator with every obstacle that keeps the node from leaving."""
     found = tuple(obstacles(seen))
     if found:
         raise WaitForOperator(
@@ -105,7 +112,7 @@ def check(seen: LeavingGuests) -> None:
 
 
 def text(seen: LeavingGuests) -> str:
-    """What happens to each guest, for a person."""
+    """Describe what happens to each guest when the node leaves."""
     back = handed_back(seen)
     rows = [
         f"  {title(key)} stays here{', without HA' if key in back else ''}" for key in going(seen)
@@ -114,7 +121,7 @@ def text(seen: LeavingGuests) -> str:
 
 
 def read() -> LeavingGuests:
-    """As it is now. Raises Retry without quorum, CommandFailed."""
+    """Read the current state of the guests. Raises Retry without quorum, and CommandFailed."""
     state = look.read_definitions(REFUSED)
     if state is None:
         raise Retry("this node is in no cluster with quorum", hint="slipway cluster status")
@@ -124,7 +131,10 @@ def read() -> LeavingGuests:
 
 
 def part(seen: LeavingGuests, shared: Texts) -> None:
-    """Part this node's guests from the cluster; they go on. Safe to repeat. Raises SlipwayError."""
+    """Detach this node's guests from the cluster, without stopping them.
+
+    This is safe to repeat. Raises SlipwayError.
+    """
     for key in handed_back(seen):
         copied = key in seen.state.copies
         situation = ha.ha_situation(seen.state.own)
@@ -132,7 +142,7 @@ def part(seen: LeavingGuests, shared: Texts) -> None:
         take_from_ha(key)
         perform(removal.begin)
         perform(removal.finish, undo=False)
-    # Pacemaker moves other guests here no more.
+    # Standby keeps Pacemaker from moving other guests to this node.
     pcs.keep_guests_off(seen.state.own)
     for key in set(going(seen)) & seen.jobs.keys():
         work.remove(guest(key)[1], show=False)
@@ -144,9 +154,9 @@ def part(seen: LeavingGuests, shared: Texts) -> None:
 
 
 def live_alone() -> None:
-    """Forget the cluster's guests, and keep its schedules for those of this node. Safe to repeat.
+    """Delete the cluster's guest data, and keep the backup schedules for this node's guests.
 
-    Copies stay among the earlier definitions for a while. Raises SlipwayError, OSError.
+    Copies of definitions are archived first. This is safe to repeat. Raises SlipwayError, OSError.
     """
     for key in look.copies():
         set_aside(copy_of(key))

@@ -1,4 +1,4 @@
-"""Looking: the guests of this node, and to whom those of the cluster belong. Changes nothing."""
+"""Reads the guests of this node, and the owners of the cluster's guests."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from agent.guests.model import Guest, Owned, State
 from agent.node import hypervisor
 from agent.node.hypervisor import Machine
 
-# LXC's words.
+# Maps LXC's state names to Slipway's.
 CONTAINER_STATES: dict[str, State] = {
     "RUNNING": "running",
     "STOPPED": "stopped",
@@ -22,7 +22,10 @@ CONTAINER_STATES: dict[str, State] = {
 
 
 def guests() -> tuple[Guest, ...]:
-    """Machines, then containers, each by name. Raises Retry, CommandFailed, ContainerError."""
+    """List the VMs and then the containers, each sorted by name.
+
+    Raises Retry, CommandFailed, ContainerError.
+    """
     machines = (of_machine(each) for each in hypervisor.machines())
     names = look.names()
     doing = look.doing() if names else {}
@@ -31,7 +34,7 @@ def guests() -> tuple[Guest, ...]:
 
 
 def of_machine(machine: Machine) -> Guest:
-    """A virtual machine as libvirt describes it."""
+    """Convert libvirt's description of a VM."""
     return Guest(
         kind="machine",
         name=machine.name,
@@ -42,17 +45,16 @@ def of_machine(machine: Machine) -> Guest:
     )
 
 
-def _container(name: str, said: str, addresses: tuple[str, ...]) -> Guest:
-    """said: LXC's word for what it does."""
+def _container(name: str, lxc_state: str, addresses: tuple[str, ...]) -> Guest:
     path = folder_of(name) / CONFIGURATION
     values = lxc.values(path.read_text() if path.exists() else "")
-    return of_container(name, CONTAINER_STATES.get(said, "other"), values, addresses)
+    return of_container(name, CONTAINER_STATES.get(lxc_state, "other"), values, addresses)
 
 
 def of_container(
     name: str, state: State, values: Mapping[str, tuple[str, ...]], addresses: tuple[str, ...]
 ) -> Guest:
-    """A container. values: of its configuration."""
+    """Describe a container, given the values of its LXC configuration."""
     settings = lxc.settings(values)
     return Guest(
         kind="container",
@@ -66,7 +68,10 @@ def of_container(
 
 
 def owners() -> tuple[Owned, ...]:
-    """Every guest of the cluster, by name. Raises CommandFailed where the cluster does not run."""
+    """List every guest of the cluster with its owner, sorted by name.
+
+    Raises CommandFailed if the cluster is not running.
+    """
     claimed = definitions.claims(Cib().texts())
     found = [(*definitions.guest(key), claim.node) for key, claim in claimed.items()]
     return tuple(

@@ -1,4 +1,4 @@
-"""A guest of this node, whatever it is."""
+"""Data types that describe VMs and containers alike."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ State = Literal["running", "paused", "stopped", "other"]
 
 
 class Guest(Model):
-    """A guest that is defined on this node, or runs here. memory_bytes: 0 without a limit."""
+    """A guest that is defined or running on this node. memory_bytes is 0 if there is no limit."""
 
     kind: ShownKind
     name: str
@@ -23,7 +23,7 @@ class Guest(Model):
 
 
 class Owned(Model):
-    """A guest of the cluster, and the member that it belongs to."""
+    """A guest of the cluster, and the node that owns it."""
 
     kind: ShownKind
     name: str

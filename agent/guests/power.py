@@ -1,4 +1,4 @@
-"""Starting and stopping a guest: by Pacemaker where it is under HA, else by libvirt or LXC."""
+"""Starts and stops a guest: through Pacemaker if it is HA-managed, otherwise libvirt or LXC."""
 
 from __future__ import annotations
 
@@ -25,10 +25,16 @@ def plan(
     *,
     force: bool = False,
 ) -> tuple[Command, ...]:
-    """What starts or stops a guest. action: "start" or "stop"; resource: its name in Pacemaker,
-    empty without HA; here: names of the guests of that kind on this node.
+    """Return the commands that start or stop a guest.
 
-    Raises SlipwayError for a guest that is not here and that Pacemaker does not know.
+    Args:
+        action: "start" or "stop".
+        resource: The guest's Pacemaker resource ID; empty if it is not HA-managed.
+        here: The names of this node's guests of that kind.
+
+    Raises:
+        SlipwayError: The guest is neither on this node nor HA-managed, or `force` is given for an
+            HA-managed guest.
     """
     if resource and not force:
         return (pcs_change("resource", "enable" if action == "start" else "disable", resource),)
@@ -49,7 +55,7 @@ def plan(
 
 
 def resource_of(kind: ShownKind, name: str) -> str:
-    """The name under which Pacemaker runs a guest; empty when it does not. Raises CommandFailed."""
+    """Return a guest's Pacemaker resource ID; empty if it has none. Raises CommandFailed."""
     if not local.configured():
         return ""
     found = resources(cib()).get(key("vm" if kind == "machine" else kind, name))

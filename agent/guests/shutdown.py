@@ -1,6 +1,6 @@
-"""Guests go down with their node, all at once, and those that ran start again with it.
+"""Shuts guests down in parallel with their node, and starts them again at the next boot.
 
-Pacemaker has moved or stopped those under HA before.
+Pacemaker has already moved or stopped the HA-managed guests at that point.
 """
 
 from __future__ import annotations
@@ -20,26 +20,28 @@ from agent.guests.definitions import look as definitions
 from agent.guests.definitions.model import SHOWN_KINDS, guest, key, title
 from agent.node import config, hypervisor
 
-# A file for each guest that ran when the node was shut down.
+# Holds a marker file for each guest that was running when the node was shut down.
 RAN = Path("/var/lib/slipway/ran")
 UNIT = "slipway-resume.service"
 LOOK_SECONDS = 1.0
-# A machine that was still starting has not noticed that its button was pressed.
+# A VM that is still booting misses the power button event, so the request is repeated.
 AGAIN_SECONDS = 10.0
-# Storage of a guest, or the cluster, may come later than the node.
+# A guest's storage, or the cluster, may become available later than the node.
 STARTING = Tries(first=5, longest=120, total=86400)
 log = logging.getLogger(__name__)
 
 
 def running() -> frozenset[str]:
-    """Keys of the guests that can be asked to shut down; a paused one cannot. Raises Retry."""
+    """Return the keys of the guests that can shut down, which excludes paused ones. Raises
+    Retry.
+    """
     machines = (key("vm", name) for name, runs in hypervisor.active().items() if runs)
     containers = run(["lxc-ls", "--running", "-1"]).stdout.split()
     return frozenset([*machines, *(key("container", name) for name in containers)])
 
 
 def ask(one: str) -> Command:
-    """Ask a guest to shut down, and do not wait for it."""
+    """Return the command that requests a guest's shutdown without waiting for it."""
     kind, name = guest(one)
     if kind == "vm":
         return Command((*power.VIRSH, "shutdown", "--domain", name), may_fail=True)
@@ -47,19 +49,19 @@ def ask(one: str) -> Command:
 
 
 def limit() -> int:
-    """How many seconds the node's guests may take."""
+    """Return the shutdown timeout of the node's guests, in seconds."""
     try:
         return config.load().shutdown_seconds
     except SlipwayError as error:
-        # No guest loses its power for a word in that file.
+        # An error in the configuration file must not cause guests to be powered off.
         log.warning("%s", error)
         return config.SHUTDOWN_SECONDS
 
 
 def shut_down(seconds: float, ran: Path = RAN, only: Collection[str] | None = None) -> None:
-    """Shut all guests of the node down, or only some, and note what ran.
+    """Shut down all guests, or those in `only`, and leave a marker in `ran` for each.
 
-    Who still runs after so many seconds loses its power. Raises Retry, CommandFailed.
+    Guests that still run after `seconds` are forcibly stopped. Raises Retry, CommandFailed.
     """
     on = running() if only is None else running().intersection(only)
     for one in on & definitions.definitions().keys() - definitions.noted():
@@ -72,19 +74,19 @@ def shut_down(seconds: float, ran: Path = RAN, only: Collection[str] | None = No
         try:
             perform(_change("stop", one, force=True), undo=False)
         except CommandFailed as error:
-            # It may have ended by itself in this moment; the others need their turn in any case.
+            # The guest may have just stopped. In any case the remaining guests must be stopped.
             if one in definitions.on([one]):
                 log.error("%s still runs: %s", title(one), error.message)
 
 
 def _wait(asked: frozenset[str], seconds: float) -> frozenset[str]:
-    """Wait until all are off; gives those that are not when the time is over."""
+    """Wait until the guests have stopped. Return those that are still active at the timeout."""
     left = asked
     end = time.monotonic() + seconds
     while left and (rest := end - time.monotonic()) > 0:
         left = look_until(
             lambda left: not left,
-            # One that shuts down runs no more, and is on until its end.
+            # A guest that is shutting down is no longer "running", but is still active.
             lambda: asked & definitions.on(asked).keys(),
             min(rest, AGAIN_SECONDS),
             LOOK_SECONDS,
@@ -94,7 +96,7 @@ def _wait(asked: frozenset[str], seconds: float) -> frozenset[str]:
 
 
 def resume(ran: Path = RAN, tries: Tries = STARTING) -> None:
-    """Start what ran when the node was shut down, and try again what cannot start yet."""
+    """Start the guests that were running at the node's shutdown, and retry those that fail."""
 
     def attempt() -> None:
         waiting = {path.name for path in ran.glob("*")}
@@ -105,13 +107,13 @@ def resume(ran: Path = RAN, tries: Tries = STARTING) -> None:
         if failed:
             raise Retry("; ".join(f"{title(one)}: {why}" for one, why in failed.items()))
 
-    def tell(error: Retry, wait: float) -> None:
+    def log_retry(error: Retry, wait: float) -> None:
         log.warning("does not start yet: %s; next try in %.0f seconds", error.message, wait)
 
     try:
-        # More may arrive meanwhile, and systemd does not start again what runs.
+        # New markers may appear meanwhile, and systemd does not restart a running unit.
         while any(ran.glob("*")):
-            persist(attempt, Retry, tell, tries)
+            persist(attempt, Retry, log_retry, tries)
     except Retry:
         for path in ran.glob("*"):
             path.unlink()
@@ -119,13 +121,13 @@ def resume(ran: Path = RAN, tries: Tries = STARTING) -> None:
 
 
 def resume_later(stopped: Path, ran: Path = RAN) -> None:
-    """Have systemd start guests that were shut down for another reason. Raises CommandFailed."""
+    """Have systemd start the guests that have a marker in `stopped`. Raises CommandFailed."""
     if hand_over(stopped, ran):
         run(["systemctl", "start", "--no-block", UNIT])
 
 
 def hand_over(source: Path, target: Path) -> bool:
-    """Move the notes of guests that are to start again; says whether there were any."""
+    """Move the markers of guests that must start again. Return whether there were any."""
     paths = list(source.glob("*"))
     for path in paths:
         target.mkdir(parents=True, exist_ok=True)
@@ -134,7 +136,7 @@ def hand_over(source: Path, target: Path) -> bool:
 
 
 def _start(one: str) -> str:
-    """Start a guest; gives the reason when it does not."""
+    """Start a guest. Return the error message, or an empty string on success."""
     log.info("starting %s, which ran when the node was shut down", title(one))
     try:
         perform(_change("start", one), undo=False)

@@ -1,6 +1,6 @@
-"""Definitions of guests at every member: one writer each, copies that are known to be current.
+"""Keeps a current copy of every guest's definition on every member.
 
-The writer of a definition is the member that the guest belongs to, where it runs or ran last. It
-tells the digest to all members in the CIB and sends a copy to each; a member refuses to start a
-guest from a copy with another digest.
+Only a guest's owner writes its definition. The owner is the node where the guest runs or last ran.
+It publishes the definition's digest in the CIB, as a claim, and sends a copy to each member. A
+member refuses to start a guest from a copy with another digest.
 """

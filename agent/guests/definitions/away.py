@@ -1,7 +1,7 @@
-"""Which nodes take no guests now, as all members know it from the CIB.
+"""Parses the CIB records that mark nodes as unavailable for guests.
 
-`maintenance-NODE` is there from `slipway maintenance on` to `off`, `leaving-NODE` from a node's
-shutdown to its next start.
+`maintenance-NODE` exists from `slipway maintenance on` until `off`. `leaving-NODE` exists from a
+node's shutdown until its next boot.
 """
 
 from __future__ import annotations
@@ -12,13 +12,13 @@ MAINTENANCE, LEAVING = "maintenance-", "leaving-"
 
 
 def leaving(texts: Mapping[str, str]) -> dict[str, int]:
-    """Since when nodes are on their way down, or off after it, in seconds since 1970."""
+    """Return the nodes that are shutting down or shut down, each with the Unix time it began."""
     found = ((name, text) for name, text in texts.items() if name.startswith(LEAVING))
     return {name.removeprefix(LEAVING): int(text) for name, text in found if text.isdigit()}
 
 
 def away(texts: Mapping[str, str]) -> frozenset[str]:
-    """Nodes in maintenance, and nodes on their way down. texts: Slipway's texts in the CIB."""
+    """Return the nodes that are in maintenance or shutting down, given the CIB records."""
     prefixes = (MAINTENANCE, LEAVING)
     return frozenset(
         name.removeprefix(prefix)

@@ -27,9 +27,13 @@ log = logging.getLogger(__name__)
 
 
 class Version(NamedTuple):
-    """epoch: grows when a node takes the VM over; number: grows with each change on that node.
+    """The version of a bundle.
 
-    So changes that a failed node could not send never outrank those of its successor.
+    Changes that a failed node could not send never outrank those of its successor.
+
+    Attributes:
+        epoch: Increases when a node takes the VM over.
+        number: Increases with each change on that node.
     """
 
     epoch: int = 0
@@ -55,7 +59,7 @@ class Version(NamedTuple):
 
 @dataclass(frozen=True, order=True)
 class Bundle:
-    """A bundle on this node. node: its author; uuid: of the VM."""
+    """A bundle file on this node. `node` is its author, and `uuid` identifies the VM."""
 
     version: Version
     node: str
@@ -63,8 +67,9 @@ class Bundle:
     path: Path
 
     def read(self) -> dict[str, bytes]:
-        """Return the state. Raises SlipwayError for a damaged file, and deletes it, so that this
-        node requests it again.
+        """Return the firmware state.
+
+        A damaged file raises SlipwayError and is deleted, so that this node requests it again.
         """
         try:
             return firmware.unpack(zlib.decompress(self.path.read_bytes().partition(b"\n")[2]))

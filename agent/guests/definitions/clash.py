@@ -1,6 +1,6 @@
-"""Two guests with one name: found before a node joins, as names are unique in a cluster.
+"""Finds conflicting guest names before a node joins, because names are unique in a cluster.
 
-A machine is known by its UUID, a container by the hardware address of its first network card.
+A VM is identified by its UUID, a container by the MAC address of its first NIC.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from agent.guests.definitions.model import Claim, claims, copy_of, guest, title
 
 
 def identity(key: str, definition: str) -> str:
-    """What tells a guest from another of its name; empty when nothing does."""
+    """Return the guest's UUID or MAC address; empty if the definition has none."""
     if guest(key)[0] == "container":
         return ContainerConfig(definition).mac
     try:
@@ -27,7 +27,7 @@ def identity(key: str, definition: str) -> str:
 
 
 def own() -> dict[str, str]:
-    """The identities of this node's guests, by their keys. Raises OSError."""
+    """Return the identities of this node's guests, by key. Raises OSError."""
     copied = {key: copy_of(key).read_text() for key in look.noted() & look.copies().keys()}
     found = copied | look.definitions()
     return {key: identity(key, text) for key, text in found.items()}
@@ -36,10 +36,14 @@ def own() -> dict[str, str]:
 def clashes(
     node: str, theirs: Mapping[str, str], ours: Mapping[str, str], owners: Mapping[str, Claim]
 ) -> tuple[str, ...]:
-    """What the cluster has another guest of, in words. Pure.
+    """Return a message for each guest of a joining node whose name is already in use. Pure.
 
-    theirs: identities of the guests of a node that wants to join; ours: those of the copies here;
-    owners: claims. All by the guests' keys. A node that comes back has its own guests.
+    A node that rejoins has no conflict with its own guests. All mappings are by guest key.
+
+    Args:
+        theirs: The identities of the joining node's guests.
+        ours: The identities in this node's copies.
+        owners: The cluster's claims.
     """
     names: dict[str, list[str]] = {}
     for key in sorted(owners):
@@ -53,6 +57,6 @@ def clashes(
 
 
 def with_members(node: str, theirs: Mapping[str, str], shared: Texts = Cib()) -> tuple[str, ...]:
-    """The same, by what this member knows now. Raises CommandFailed."""
+    """Apply `clashes` to this member's current copies and claims. Raises CommandFailed."""
     ours = {key: identity(key, copy_of(key).read_text()) for key in look.copies()}
     return clashes(node, theirs, ours, claims(shared.texts()))

@@ -1,7 +1,7 @@
-"""Keeps a VM's firmware files on this node and its newest bundle in line.
+"""Synchronizes a VM's firmware files on this node with its newest bundle.
 
-The files are the newer side while the VM runs here, and afterwards until another node takes it
-over. Otherwise the bundle is. Nothing here calls libvirt, so that its hooks can use all of it.
+The files are authoritative while the VM runs here, and afterwards until another node takes it over.
+Otherwise the bundle is. Nothing here calls libvirt, so libvirt's hooks can use all of it.
 """
 
 from __future__ import annotations
@@ -53,7 +53,8 @@ class FirmwareState:
         with self._locked() as newest:
             if newest and newest.node == self.own and newest.version >= announced:
                 self._save_changes(newest)
-            # It may have migrated since the caller saw it, and that bundle be its new node's.
+            # The VM may have migrated since the caller checked, and the bundle may be from its new
+            # node.
             elif still_runs():
                 highest = max(announced, newest.version) if newest else announced
                 self._write(highest.next_epoch(), self._read_files())

@@ -1,4 +1,4 @@
-"""Definitions that were given up stay for a while: nobody can know that they are not wanted."""
+"""Archives replaced and deleted definitions for 30 days, in case they are still needed."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ SECONDS = 30 * 24 * 3600
 
 
 def set_aside(definition: Path, folder: Path = FOLDER) -> None:
-    """Keep what a definition says now, beside its earlier texts. Raises OSError."""
+    """Add the current content of a definition file to the archive. Raises OSError."""
     if definition.exists():
         text, stamp = definition.read_text(), time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
         name = f"{definition.stem}.{stamp}-{digest(text)[:8]}{definition.suffix}"
@@ -22,7 +22,7 @@ def set_aside(definition: Path, folder: Path = FOLDER) -> None:
 
 
 def forget_old(folder: Path = FOLDER) -> None:
-    """Remove what is older than 30 days, by a clock that can be trusted. Raises OSError."""
+    """Delete archived files older than 30 days, if the clock is trusted. Raises OSError."""
     paths = [path for path in folder.glob("*.*.*") if time.time() - path.stat().st_mtime > SECONDS]
     if paths and trusted():
         for path in paths:

@@ -1,4 +1,4 @@
-"""What a member has: guests that are defined, copies, what is on. Changes nothing."""
+"""Reads a member's guest definitions, copies and active guests."""
 
 from __future__ import annotations
 
@@ -27,19 +27,20 @@ from agent.guests.definitions.model import (
 from agent.guests.definitions.plan import DefinitionsState
 from agent.node import hypervisor
 
-# Where libvirt keeps the definitions that it has been given.
+# libvirt stores persistent definitions here.
 LIBVIRT = Path("/etc/libvirt/qemu")
-# A file for each guest of this node that is under HA.
+# Holds a marker file for each HA-managed guest that this node owns.
 NOTED = Path("/var/lib/slipway/under-ha")
-# Pacemaker's own file of the CIB, which it replaces at every change of the configuration.
+# Pacemaker replaces this file at every change of the cluster configuration.
 CIB_FILE = Path("/var/lib/pacemaker/cib/cib.xml")
-# What slipway-guests.path watches; of the CIB a part, which slipway-records.service notes.
+# slipway-guests.path watches these. Of the CIB it watches only the part that
+# slipway-records.service extracts.
 WATCHED = (LIBVIRT, LXC, COPIES, CIB_FILE)
 SECONDS = 120
 
 
 def stamps(paths: Iterable[Path]) -> tuple[tuple[int, int] | None, ...]:
-    """Inode and time of each of the watched paths: others when one of them has changed."""
+    """Return the inode and modification time of each path, in order to detect changes."""
     return tuple(_stamp(path) for path in paths)
 
 
@@ -52,7 +53,7 @@ def _stamp(path: Path) -> tuple[int, int] | None:
 
 
 def definitions(libvirt: Path = LIBVIRT, lxc: Path = LXC) -> dict[str, str]:
-    """The text of every definition as members share it, by the guests' keys."""
+    """Return the text of every local definition, in the form that members share, by guest key."""
     machines: dict[str, Path] = {key("vm", path.stem): path for path in libvirt.glob("*.xml")}
     containers = {key("container", path.parent.name): path for path in lxc.glob("*/config")}
     found = {name: _keeping_tpm(path.read_text()) for name, path in machines.items()}
@@ -67,21 +68,22 @@ def _keeping_tpm(xml: str) -> str:
 
 
 def copies(folder: Path = COPIES) -> dict[str, str]:
-    """The digest of every copy, by the guests' keys."""
+    """Return the digest of every copy, by guest key."""
     paths = [path for suffix in SUFFIXES.values() for path in folder.glob(f"*{suffix}")]
     return {path.stem: digest(path.read_text()) for path in paths if path.name[0] != "."}
 
 
 def managed(folder: Path = COPIES) -> frozenset[str]:
-    """Guests that Pacemaker starts from their copies."""
+    """Return the keys of the guests that Pacemaker starts from their copies."""
     pairs = section("resources").iter("nvpair")
     paths = [Path(pair.get("value", "")) for pair in pairs if pair.get("name") == "config"]
     return frozenset(path.stem for path in paths if path.parent == folder)
 
 
 def counting(definitions: Mapping[str, str], managed: Collection[str]) -> dict[str, str]:
-    """The definitions that count. LXC's own of a container that Pacemaker starts does not: it stays
-    on a node that the container leaves.
+    """Return the definitions without the LXC configurations of HA-managed containers.
+
+    Such a configuration stays behind when the container moves to another node.
     """
     return {
         name: text
@@ -91,13 +93,14 @@ def counting(definitions: Mapping[str, str], managed: Collection[str]) -> dict[s
 
 
 def noted(folder: Path = NOTED) -> frozenset[str]:
-    """Guests of this node that were under HA when it last looked."""
+    """Return the keys of this node's guests that were HA-managed at the last synchronization."""
     return frozenset(path.name for path in folder.glob("*"))
 
 
 def left_over(defined: Iterable[str], managed: Collection[str]) -> frozenset[str]:
-    """Machines under HA of which there is a file, though libvirt has no definition. It writes one
-    when it has copied the disks of such a machine to another node. Raises Retry.
+    """Return the HA-managed VMs that have a definition file although libvirt has no definition.
+
+    libvirt writes such a file after it has migrated a VM together with its disks. Raises Retry.
     """
     machines = frozenset(defined).intersection(managed)
     known = hypervisor.persistent() if machines else frozenset()
@@ -105,7 +108,7 @@ def left_over(defined: Iterable[str], managed: Collection[str]) -> frozenset[str
 
 
 def same_machine(definition: str, copy: str) -> bool:
-    """Whether two definitions are of the same virtual machine, by its UUID."""
+    """Return whether two definitions describe the same VM, judging by the UUID."""
     if definition == copy:
         return True
     try:
@@ -116,9 +119,10 @@ def same_machine(definition: str, copy: str) -> bool:
 
 
 def on(guests: Iterable[str]) -> dict[str, bool]:
-    """Guests that are on, by their keys, and whether each runs or is paused. Raises Retry.
+    """Return the active guests by key: True if running, False if paused. Raises Retry.
 
-    guests: all that matter; who has none of a kind is not asked.
+    Args:
+        guests: The keys of interest. libvirt or LXC is queried only if there is one of its kind.
     """
     kinds = {guest(name)[0] for name in guests}
     machines = hypervisor.active() if "vm" in kinds else {}
@@ -129,10 +133,10 @@ def on(guests: Iterable[str]) -> dict[str, bool]:
 
 
 def read_definitions(refused: Path, folder: Path = COPIES) -> DefinitionsState | None:
-    """All of it; None while this node takes part in no cluster with quorum.
+    """Read the complete state; None if this node is not in a cluster with quorum.
 
-    The files are read before the CIB: a copy is never older than the claim that it came with.
-    Raises CommandFailed, Retry.
+    The files are read before the CIB, because a copy is never older than the claim that it came
+    with. Raises CommandFailed, Retry.
     """
     made, view = configuration.read(), monitor.read_pacemaker()
     if made is None or view is None or not view.quorate:
@@ -164,7 +168,7 @@ def read_definitions(refused: Path, folder: Path = COPIES) -> DefinitionsState |
 
 
 def starting_with_the_node(libvirt: Path = LIBVIRT, lxc: Path = LXC) -> frozenset[str]:
-    """Guests that are set to start with the node."""
+    """Return the keys of the guests that are configured to start at boot."""
     machines = [key("vm", path.stem) for path in (libvirt / "autostart").glob("*.xml")]
     containers = [
         key("container", path.parent.name)

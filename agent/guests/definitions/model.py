@@ -1,4 +1,4 @@
-"""Names of guests in the cluster, and what the CIB says about each."""
+"""Guest keys, and the claims in the CIB that record each guest's owner and definition."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from agent.core.errors import SlipwayError
 from agent.core.values import NODE_NAME
 
 Kind = Literal["vm", "container"]
-# The same in what commands print as JSON.
+# The kinds as they appear in JSON output.
 ShownKind = Literal["machine", "container"]
 SHOWN_KINDS: dict[Kind, ShownKind] = {"vm": "machine", "container": "container"}
 SUFFIXES: dict[Kind, str] = {"vm": ".xml", "container": ".conf"}
 CLAIM, WANTED = "guest-", "copies-"
-# What may stand in a unit's ExecStart= and in a path as it is.
+# Names that need no quoting in a unit's ExecStart= or in a path.
 _SIMPLE = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.+-]*")
 _PLAIN = re.compile(r"[^A-Za-z0-9.-]")
 _ESCAPED = re.compile(r"(?:_[0-9A-F]{2})+")
@@ -28,9 +28,9 @@ _CLAIM = re.compile(rf"({NODE_NAME}):([0-9a-f]{{64}}(?:,[0-9a-f]{{64}})*)")
 
 
 def key(kind: Kind, name: str) -> str:
-    """What a guest is called in the CIB and in file names: `vm-web`.
+    """Return a guest's key, which identifies it in the CIB and in file names: `vm-web`.
 
-    All but letters, digits, hyphens and dots is written as its bytes, `_20` for a blank.
+    Characters other than letters, digits, hyphens and dots are escaped as bytes: a space is `_20`.
     """
 
     def escape(match: re.Match[str]) -> str:
@@ -40,7 +40,7 @@ def key(kind: Kind, name: str) -> str:
 
 
 def guest(key: str) -> tuple[Kind, str]:
-    """Kind and name of the guest with this key."""
+    """Return the kind and name of the guest with this key."""
 
     def unescape(match: re.Match[str]) -> str:
         return bytes.fromhex(match[0].replace("_", "")).decode()
@@ -50,7 +50,7 @@ def guest(key: str) -> tuple[Kind, str]:
 
 
 def check_name(name: str) -> str:
-    """The name. Raises SlipwayError unless it can be a folder's, and a word of a command."""
+    """Return the name. Raises SlipwayError unless it is safe in a path and on a command line."""
     if not _SIMPLE.fullmatch(name):
         raise SlipwayError(
             f"a guest called {name!r} can be neither backed up nor replicated",
@@ -60,28 +60,29 @@ def check_name(name: str) -> str:
 
 
 def title(key: str) -> str:
-    """The guest for a person: `vm web`."""
+    """Format a guest key for messages: `vm web`."""
     return " ".join(guest(key))
 
 
 def copy_of(key: str, folder: Path = COPIES) -> Path:
-    """The file with a member's copy of the definition."""
+    """Return the path of this member's copy of a definition."""
     return folder / f"{key}{SUFFIXES[guest(key)[0]]}"
 
 
 def digest(text: str) -> str:
-    """SHA-256 of a definition, in hexadecimal."""
+    """Return the SHA-256 digest of a definition, in hexadecimal."""
     return hashlib.sha256(text.encode()).hexdigest()
 
 
 @dataclass(frozen=True)
 class Claim:
-    """To whom a guest belongs, and which definitions of it are current.
+    """The owner of a guest, and the digests of its current definitions.
 
-    While the writer sends a new definition to the others, the last one is current too: should the
-    writer die then, the guest starts from either. generation: grows with each change, and is a
-    part of the text's name in the CIB, so that of two members that change a claim one alone
-    succeeds; the highest counts.
+    Attributes:
+        digests: While the owner distributes a new definition, the previous one is also current. If
+            the owner fails meanwhile, the guest can start from either.
+        generation: Increases with each change; the highest is valid. It is part of the CIB record's
+            name, so only one of two concurrent changes succeeds.
     """
 
     node: str
@@ -93,12 +94,12 @@ class Claim:
 
 
 def claim_name(key: str, generation: int) -> str:
-    """The name of the text in the CIB. No key contains two underscores."""
+    """Return the name of a claim's CIB record. No key contains two consecutive underscores."""
     return f"{CLAIM}{key}__{generation}"
 
 
 def claims(texts: Mapping[str, str]) -> dict[str, Claim]:
-    """The claims that count, by the guests' keys. texts: Slipway's texts in the CIB."""
+    """Return the valid claim of each guest, by key, given the CIB records."""
     found: dict[str, Claim] = {}
     for name, text in texts.items():
         place, match = _NAME.fullmatch(name), _CLAIM.fullmatch(text)
@@ -110,11 +111,11 @@ def claims(texts: Mapping[str, str]) -> dict[str, Claim]:
 
 
 def claim_names(texts: Iterable[str], key: str, below: int | None = None) -> tuple[str, ...]:
-    """Names of all texts about a guest; with `below` only those of earlier generations."""
+    """Return the names of a guest's claim records; with `below`, only of earlier generations."""
     places = [place for name in texts if (place := _NAME.fullmatch(name)) and place[1] == key]
     return tuple(place[0] for place in places if below is None or int(place[2]) < below)
 
 
 def wanting(texts: Mapping[str, str]) -> frozenset[str]:
-    """Members that have asked for copies."""
+    """Return the members that have requested copies."""
     return frozenset(name.removeprefix(WANTED) for name in texts if name.startswith(WANTED))

@@ -1,7 +1,7 @@
-"""Which guests need a disk, a volume or a file: asked right before one of them is given up.
+"""Finds the guests that depend on a disk, volume or file, before it is erased or deleted.
 
-The whole stack counts: a guest needs the file of its disk and what that is based on, the file
-system and the volume that it lies in, and every disk below.
+The whole storage stack counts. A guest depends on its disk image and the backing files, on the file
+system and volume that store them, and on every underlying disk.
 """
 
 from __future__ import annotations
@@ -23,8 +23,9 @@ from agent.storages.disks import disks_of
 
 
 def check_unneeded(place: str | Path, *, but: str = "") -> None:
-    """Raises SlipwayError that names the guests which need the place. but: one that does not
-    count, by its key. Raises Retry when libvirt cannot be asked.
+    """Raise SlipwayError, naming the guests, if any guest except `but` depends on the path.
+
+    `but` is a guest key. Raises Retry if libvirt cannot be queried.
     """
     needed = guests_on(place, but=but)
     if needed:
@@ -36,7 +37,7 @@ def check_unneeded(place: str | Path, *, but: str = "") -> None:
 
 
 def guests_on(place: str | Path, *, but: str = "") -> tuple[str, ...]:
-    """Titles of the guests with a disk on the place, running or not."""
+    """Return the display names of all guests, running or not, with a disk stored on the path."""
     stack, wanted = Stack(), real_name(place)
     found = {
         title(key)
@@ -47,10 +48,10 @@ def guests_on(place: str | Path, *, but: str = "") -> tuple[str, ...]:
 
 
 def _disks() -> Iterator[tuple[str, str]]:
-    """Every disk of a guest that this node knows, by the guest's key."""
+    """Yield the guest key and path of every guest disk known to this node."""
     storages = registry.load()
     machines = {f"vm-{one.name}": one.xml for one in hypervisor.guests()}
-    # Pacemaker starts machines from copies; libvirt knows them only while they run.
+    # Pacemaker starts VMs from copies, so libvirt knows them only while they run.
     copies = {
         key: copy_of(key).read_text() for key in definitions.copies() if guest(key)[0] == "vm"
     }
@@ -64,16 +65,16 @@ def _disks() -> Iterator[tuple[str, str]]:
 
 
 def path_of(place: str) -> str:
-    """Where a disk is. place: its path, or POOL/VOLUME; nothing for what libvirt does not find."""
+    """Resolve a path or POOL/VOLUME to a path; empty if libvirt does not find the volume."""
     if place.startswith("/"):
         return place
-    # A disk that QEMU takes from a server may have any name, or none.
+    # A network disk may have any name, or none.
     pool, _, volume = place.partition("/")
     return volume and hypervisor.path_of(pool, volume)
 
 
 def _with_bases(disk: str) -> Iterator[str]:
-    """A disk, and the files that it is based on."""
+    """Yield a disk and its backing files."""
     yield disk
     if Path(disk).is_file():
         yield from (source.path for source in backing_chain(disk) if source.path)

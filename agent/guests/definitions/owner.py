@@ -1,4 +1,4 @@
-"""Whose a guest is: asked before its disks are given up here."""
+"""Verifies that this node owns a guest, before the guest's disks are deleted or replaced."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from agent.guests.definitions.model import Kind, claims, key, title
 
 
 def check_own(kind: Kind, name: str, shared: Texts = Cib()) -> None:
-    """Raises SlipwayError when the guest is another member's, or that cannot be known."""
+    """Raise SlipwayError if another member owns the guest, or if the owner cannot be determined."""
     if not local.configured():
         return
     guest, own = key(kind, name), own_name()

@@ -1,4 +1,4 @@
-"""What a member has to do for the definitions of guests. Pure."""
+"""Plans the actions that synchronize a member's definitions, copies and claims. Pure."""
 
 from __future__ import annotations
 
@@ -10,16 +10,23 @@ from agent.guests.definitions.model import Claim
 
 @dataclass(frozen=True)
 class DefinitionsState:
-    """What a member of a cluster with quorum sees; guests are named by their keys.
+    """The guests as seen by a member of a cluster with quorum. Guests are identified by key.
 
-    own: its name; members, online: all members, and those that take part; definitions, copies:
-    digests of the guests defined on this node, and of its copies; claims: from the CIB; same:
-    guests whose definition here is of the same machine as the copy; active, running: guests that
-    are on here, and those of them that are not paused; managed: guests that Pacemaker starts from
-    the copies; wanting: members that have asked for copies; refused: guests that were to start
-    with this node, and could not before the cluster had quorum; left: machines under HA of which
-    libvirt has left a file here that is no definition; noted: guests of this node that were under
-    HA when it last looked.
+    Attributes:
+        own: This node's name.
+        members: All configured members.
+        online: The members that are online.
+        definitions: The digests of the guests defined on this node.
+        copies: The digests of this node's copies.
+        claims: The claims in the CIB.
+        same: Guests whose local definition and copy describe the same VM.
+        active: Guests that are running or paused here.
+        running: Active guests that are not paused.
+        managed: Guests that Pacemaker starts from the copies.
+        wanting: Members that have requested copies.
+        refused: Guests that could not start at boot because the cluster had no quorum yet.
+        left: HA-managed VMs for which libvirt has left a file that is not a definition.
+        noted: This node's guests that were HA-managed at the last synchronization.
     """
 
     own: str
@@ -39,7 +46,7 @@ class DefinitionsState:
 
     @property
     def others(self) -> tuple[str, ...]:
-        """The other members that take part."""
+        """The other members that are online."""
         return tuple(sorted(self.online & self.members - {self.own}))
 
 
@@ -69,7 +76,7 @@ class Send:
 
 @dataclass(frozen=True)
 class Withdraw:
-    """The guest is gone: delete its claim."""
+    """Delete the claim of a guest that no longer exists."""
 
     guest: str
 
@@ -83,28 +90,28 @@ class Forget:
 
 @dataclass(frozen=True)
 class Want:
-    """Ask the members for current copies, or say that this is done."""
+    """Request current copies from the members, or withdraw the request."""
 
     wanted: bool
 
 
 @dataclass(frozen=True)
 class Start:
-    """Start a guest that could not start with the node."""
+    """Start a guest whose start at boot was refused."""
 
     guest: str
 
 
 @dataclass(frozen=True)
 class Clear:
-    """Delete a file that libvirt has left: it would be a definition after libvirt's next start."""
+    """Delete a leftover file, which libvirt would load as a definition at its next start."""
 
     guest: str
 
 
 @dataclass(frozen=True)
 class Note:
-    """Note that a guest of this node is under HA, or that it is not any more."""
+    """Create or delete the marker that a guest of this node is HA-managed."""
 
     guest: str
     managed: bool
@@ -112,7 +119,7 @@ class Note:
 
 @dataclass(frozen=True)
 class HandBack:
-    """Define a guest on this node by its copy: Pacemaker, which had no other, has given it up."""
+    """Define a guest from its copy, which is its only definition after it was removed from HA."""
 
     guest: str
 
@@ -121,19 +128,19 @@ Action = Note | HandBack | Say | Copy | Send | Withdraw | Forget | Want | Start 
 
 
 def plan(state: DefinitionsState) -> tuple[Action, ...]:
-    """The actions in their order. Each may fail or be interrupted: the next plan goes on.
+    """Return the actions in order. If one fails or is interrupted, the next plan continues.
 
-    A new definition is announced first, then sent, then declared the only current one.
+    A new definition is first announced, then sent, and then declared the only current one.
     """
     changed = {key: source(state, key) for key in sorted(_changed(state))}
     mine = {*changed, *(key for key, claim in state.claims.items() if claim.node == state.own)}
     gone = tuple(key for key in sorted(mine) if _gone(state, key))
     kept = tuple(key for key in sorted(mine - set(gone)) if key in {*changed, *state.copies})
-    # A missing record is no wish: what runs here or is under HA keeps its copy.
+    # A missing claim is not a request to delete: active and HA-managed guests keep their copies.
     used = state.active | state.managed | state.noted
     unclaimed = set(state.copies) - set(state.claims) - set(changed) - used
     asking = tuple(node for node in state.others if node in state.wanting)
-    # First, as it needs nobody else.
+    # These start first, because starting them depends on no other member.
     waiting = sorted(state.refused - state.active)
     actions: list[Action] = [Clear(key) for key in sorted(state.left)]
     actions += _notes(state)
@@ -154,7 +161,7 @@ def plan(state: DefinitionsState) -> tuple[Action, ...]:
 
 
 def _notes(state: DefinitionsState) -> Iterator[Action]:
-    """Whoever takes a guest out of HA with pcs means HA, not the guest."""
+    """Update the HA markers. Deleting a resource with pcs ends HA, but must keep the guest."""
     for key in sorted(state.managed - state.noted):
         if (claim := state.claims.get(key)) and claim.node == state.own:
             yield Note(key, managed=True)
@@ -169,7 +176,7 @@ def _notes(state: DefinitionsState) -> Iterator[Action]:
 
 
 def stale(state: DefinitionsState) -> tuple[str, ...]:
-    """Guests of other members of which this node has no current copy."""
+    """Return the guests of other members for which this node has no current copy."""
     return tuple(
         key
         for key, claim in sorted(state.claims.items())
@@ -178,7 +185,7 @@ def stale(state: DefinitionsState) -> tuple[str, ...]:
 
 
 def conflicts(state: DefinitionsState) -> tuple[str, ...]:
-    """Guests that are defined here and belong to another member."""
+    """Return the guests that are defined here but owned by another member."""
     return tuple(
         key
         for key in sorted(state.definitions)
@@ -187,7 +194,7 @@ def conflicts(state: DefinitionsState) -> tuple[str, ...]:
 
 
 def missing(state: DefinitionsState) -> tuple[str, ...]:
-    """Guests that belong to this node, which has no definition of them."""
+    """Return the guests that this node owns but has no definition of."""
     return tuple(
         key
         for key, claim in sorted(state.claims.items())
@@ -196,14 +203,15 @@ def missing(state: DefinitionsState) -> tuple[str, ...]:
 
 
 def source(state: DefinitionsState, key: str) -> str:
-    """The digest of this node's definition; the copy is the definition of a guest that has no
-    other, as Pacemaker starts guests from the copies.
+    """Return the digest of the local definition, or of the copy if there is none.
+
+    The copy is the only definition of a guest that Pacemaker starts.
     """
     return state.definitions.get(key) or state.copies[key]
 
 
 def _changed(state: DefinitionsState) -> Iterator[str]:
-    """Guests of this node whose definition the others do not have yet."""
+    """Yield this node's guests whose definition the other members do not have yet."""
     known = {*state.definitions, *state.claims, *state.noted}
     for key in known & {*state.definitions, *state.copies}:
         claim = state.claims.get(key)
@@ -220,8 +228,9 @@ def _changed(state: DefinitionsState) -> Iterator[str]:
 
 
 def _takes(state: DefinitionsState, key: str) -> bool:
-    """Whether a guest that belonged to another belongs to this node now: it runs here, and it is
-    the same guest; or it was defined here after its member was removed.
+    """Return whether this node takes over another node's guest.
+
+    It does if the same guest runs here, or if it was defined here after its owner was removed.
     """
     if key in state.running:
         return key not in state.definitions or key in state.same
@@ -229,15 +238,16 @@ def _takes(state: DefinitionsState, key: str) -> bool:
 
 
 def _gone(state: DefinitionsState, key: str) -> bool:
-    """Whether a guest of this node does not exist any more. A node that was installed anew has
-    not even copies: its guests are only missing.
+    """Return whether a guest of this node has been deleted.
+
+    A reinstalled node has no copies either, so its guests count as missing and not as deleted.
     """
     used = {*state.definitions, *state.active, *state.managed, *state.noted}
     return key in state.claims and key in state.copies and key not in used
 
 
 def _announced(state: DefinitionsState, key: str, digest: str) -> Claim:
-    """The claim while a definition is being sent."""
+    """Return the claim that is valid while a definition is being sent."""
     claim = state.claims.get(key)
     if claim is None:
         return Claim(state.own, (digest,), 1)

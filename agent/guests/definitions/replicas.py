@@ -1,11 +1,12 @@
-"""What the members know together of replication, as texts in the CIB.
+"""The CIB records about replication. All times are Unix times.
 
-`replica-KEY` is a guest's job, seconds and members: `900:node1,node2`. `replicated-KEY__NODE` is
-how it went to one of them: `SOURCE:TIME:BYTES:ERROR`, the time in seconds since 1970, both numbers
-of the last success. `disks-KEY` is what its source sends: `SOURCE:DATASET,DATASET`.
-`ahead-KEY__NODE` is a member that was left behind with a newer disk, when the guest started from a
-replica elsewhere: `TIME:REPLICA:DATASET,DATASET`, the times of that start and of the replica, and
-the names under which the newer disks are kept.
+Records:
+    `replica-KEY`: A guest's job, with the interval in seconds and the nodes: `900:node1,node2`.
+    `replicated-KEY__NODE`: The result for one target: `SOURCE:TIME:BYTES:ERROR`. Both numbers refer
+        to the last success.
+    `disks-KEY`: The datasets that the source sends: `SOURCE:DATASET,DATASET`.
+    `ahead-KEY__NODE`: NODE has newer disks than the replica from which the guest has started
+        elsewhere: `TIME:REPLICA:DATASET,DATASET`. The fields are those of `Ahead`.
 """
 
 from __future__ import annotations
@@ -25,8 +26,11 @@ _OUTCOME = re.compile(rf"({NODE_NAME}|):([0-9]+):([0-9]+):(.*)", re.DOTALL)
 
 @dataclass(frozen=True)
 class Job:
-    """every: seconds from one run to the next; nodes: the members that keep the disks. Replicas
-    go from the one that the guest belongs to, whichever that is, to the others.
+    """A replication job. The guest's current owner replicates to the job's other nodes.
+
+    Attributes:
+        every: The interval between runs, in seconds.
+        nodes: The members that store the disks.
     """
 
     every: int
@@ -36,14 +40,18 @@ class Job:
         return f"{self.every}:{','.join(self.nodes)}"
 
     def targets(self, source: str) -> tuple[str, ...]:
-        """Who gets replicas while the guest belongs to the source."""
+        """Return the nodes that receive replicas while `source` owns the guest."""
         return tuple(node for node in self.nodes if node != source)
 
 
 @dataclass(frozen=True)
 class Outcome:
-    """How replication to one target went. time: of the last success, seconds since 1970, 0 when
-    there was none; bytes: that it sent; error: of a later run that failed.
+    """The result of replication to one target.
+
+    Attributes:
+        time: The Unix time of the last success; 0 if there was none.
+        bytes: The amount that the last successful run sent.
+        error: The error of a later run that failed.
     """
 
     source: str
@@ -57,10 +65,12 @@ class Outcome:
 
 @dataclass(frozen=True)
 class Ahead:
-    """A member has what a guest wrote after its replica, from which it has started elsewhere.
+    """A member has newer disks than the replica from which the guest has started elsewhere.
 
-    time: of that start, replica: of the replica, seconds since 1970, 0 when nobody knows; kept:
-    what the newer disks are called now, nothing before they are set aside.
+    Attributes:
+        time: The Unix time of that start.
+        replica: The Unix time of the replica; 0 if unknown.
+        kept: The new names of the newer disks; empty until they are renamed.
     """
 
     time: int
@@ -72,12 +82,12 @@ class Ahead:
 
     @property
     def suffix(self) -> str:
-        """What the names of the newer disks end with."""
+        """The suffix of the newer disks' names."""
         return time.strftime("returned-%Y%m%dT%H%M%SZ", time.gmtime(self.time))
 
 
 def jobs(texts: Mapping[str, str]) -> dict[str, Job]:
-    """All jobs, by the guests' keys. texts: Slipway's texts in the CIB."""
+    """Return all replication jobs, by guest key, given the CIB records."""
     return {
         name.removeprefix(JOB): Job(int(match[1]), tuple(match[2].split(",")))
         for name, text in texts.items()
@@ -86,12 +96,12 @@ def jobs(texts: Mapping[str, str]) -> dict[str, Job]:
 
 
 def outcome_name(key: str, node: str) -> str:
-    """The name of a text in the CIB. No key contains two underscores."""
+    """Return the name of an outcome's CIB record. No key contains two consecutive underscores."""
     return f"{OUTCOME}{key}__{node}"
 
 
 def outcomes(texts: Mapping[str, str]) -> dict[tuple[str, str], Outcome]:
-    """All outcomes, by guest and target."""
+    """Return all outcomes, by guest key and target node."""
     return {
         place: Outcome(match[1], int(match[2]), int(match[3]), match[4])
         for place, match in _by_guest_and_member(texts, OUTCOME, _OUTCOME)
@@ -99,17 +109,17 @@ def outcomes(texts: Mapping[str, str]) -> dict[tuple[str, str], Outcome]:
 
 
 def sent_disks(texts: Mapping[str, str], key: str) -> tuple[str, ...]:
-    """The datasets that were last replicated of a guest, by whichever member."""
+    """Return the datasets of a guest's last replication, from any source."""
     return tuple(filter(None, texts.get(DISKS + key, "").partition(":")[2].split(",")))
 
 
 def ahead_name(key: str, node: str) -> str:
-    """The name of a text in the CIB."""
+    """Return the name of the CIB record for a node's newer disks."""
     return f"{AHEAD}{key}__{node}"
 
 
 def ahead(texts: Mapping[str, str]) -> dict[tuple[str, str], Ahead]:
-    """Members with newer disks, by guest and member."""
+    """Return the records of newer disks, by guest key and node."""
     return {
         place: Ahead(int(match[1]), int(match[2]), tuple(filter(None, match[3].split(","))))
         for place, match in _by_guest_and_member(texts, AHEAD, _AHEAD)
@@ -119,7 +129,7 @@ def ahead(texts: Mapping[str, str]) -> dict[tuple[str, str], Ahead]:
 def _by_guest_and_member(
     texts: Mapping[str, str], kind: str, form: re.Pattern[str]
 ) -> Iterator[tuple[tuple[str, str], re.Match[str]]]:
-    """Texts called KIND, KEY, two underscores, NODE: key and node, and what the form finds."""
+    """Yield the key, node and match of each record named KIND + KEY__NODE that matches `form`."""
     for name, text in texts.items():
         key, parted, node = name.removeprefix(kind).rpartition("__")
         if name.startswith(kind) and parted and (match := form.fullmatch(text)):
@@ -127,8 +137,9 @@ def _by_guest_and_member(
 
 
 def left_behind(texts: Mapping[str, str], key: str, own: str, now: float) -> Ahead | None:
-    """What is to be remembered when a guest of another member starts here: whether from a replica,
-    and how old that is.
+    """Return the record to write when another member's guest starts here from a replica.
+
+    Return None if this node is not in the guest's replication job.
     """
     job = jobs(texts).get(key)
     if job is None or own not in job.nodes:
@@ -138,7 +149,7 @@ def left_behind(texts: Mapping[str, str], key: str, own: str, now: float) -> Ahe
 
 
 def replicas(texts: Mapping[str, str]) -> dict[str, frozenset[str]]:
-    """The members that have a replica of each guest with a job, by the guests' keys."""
+    """Return the members that have a replica of each replicated guest, by guest key."""
     made = outcomes(texts)
     return {
         key: frozenset(node for node in job.nodes if (done := made.get((key, node))) and done.time)

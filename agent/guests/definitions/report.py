@@ -1,4 +1,4 @@
-"""What a person should know about the definitions of guests at this member."""
+"""Reports problems with the guest definitions on this member."""
 
 from __future__ import annotations
 
@@ -12,9 +12,13 @@ from agent.guests.definitions.plan import DefinitionsState
 
 
 class Guests(BaseModel):
-    """Guests of the cluster ("vm web"). known: how many there are; stale: this node has no current
-    copy, so they do not start here; elsewhere: defined here and of another member; missing: of
-    this node, which has no definition.
+    """The cluster's guests, and those with a problem on this node, named like "vm web".
+
+    Attributes:
+        known: The number of guests in the cluster.
+        stale: Guests that cannot start here, because this node has no current copy.
+        elsewhere: Guests that are defined here but owned by another member.
+        missing: Guests that this node owns but has no definition of.
     """
 
     model_config = ConfigDict(frozen=True, extra="forbid")
@@ -26,7 +30,7 @@ class Guests(BaseModel):
 
 
 def read(own: str) -> Guests:
-    """As it is now. Nothing while the cluster does not run."""
+    """Read the current report, which is empty while the cluster is not running."""
     found, copies = look.definitions(), look.copies()
     try:
         claimed = claims(Cib().texts())
@@ -39,7 +43,7 @@ def read(own: str) -> Guests:
 
 
 def compose(state: DefinitionsState) -> Guests:
-    """From what a member sees."""
+    """Build the report from a member's state."""
 
     def titles(keys: tuple[str, ...]) -> tuple[str, ...]:
         return tuple(map(title, keys))
@@ -53,7 +57,7 @@ def compose(state: DefinitionsState) -> Guests:
 
 
 def lines(found: Guests) -> list[str]:
-    """For a person."""
+    """Format the report, one line per problem."""
     said = [f"{each}: the copy here is stale, so it does not start here" for each in found.stale]
     said += [f"{each}: defined here, and belongs to another member" for each in found.elsewhere]
     said += [f"{each}: belongs to this node and is not defined here" for each in found.missing]

@@ -1,7 +1,7 @@
 """Records what HA-managed VMs change while they run: their disks and their firmware state.
 
-Pacemaker starts a VM from its copy, as a transient domain, so libvirt stores nothing of it. The
-resource agent has it recorded when it changes, libvirt's hook when the VM stops.
+Pacemaker starts a VM from its copy, as a transient domain, so libvirt stores no changes. The
+resource agent triggers recording after a change, and libvirt's hook when the VM stops.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Whether a guest may start on this member: asked by libvirt's and LXC's hooks before each start.
+"""Decides whether a guest may start on this member. libvirt's and LXC's hooks call it.
 
-A hook must not speak to libvirt, which waits for it.
+A hook must not call libvirt, because libvirt is waiting for the hook.
 """
 
 from __future__ import annotations
@@ -46,8 +46,12 @@ GIVING = Tries(first=0.1, longest=2, total=30)
 
 @dataclass(frozen=True)
 class Asked:
-    """A start on a node. claim: of the guest; definition, copy: digests of what this node has;
-    managed: Pacemaker starts the guest from the copies.
+    """A request to start a guest on the node `own`.
+
+    Attributes:
+        definition: The digest of the local definition, if there is one.
+        copy: The digest of this node's copy, if there is one.
+        managed: Whether Pacemaker starts the guest from the copies.
     """
 
     own: str
@@ -60,14 +64,14 @@ class Asked:
 
     @property
     def by_pacemaker(self) -> bool:
-        """Nobody else starts it from here."""
+        """Whether the request must be Pacemaker's, because there is no local definition."""
         return self.managed and self.definition is None
 
 
 def check(asked: Asked) -> None:
-    """Raises SlipwayError that says why a guest of another member must not start here. Pure.
+    """Raise SlipwayError if another member's guest must not start here. Pure.
 
-    Pacemaker knows where the guest runs; persons do not, as long as its member may be alive.
+    Pacemaker knows where the guest runs. A user cannot know that while the owner may be alive.
     """
     owner, what = asked.claim.node, title(asked.guest)
     if owner in asked.members and not asked.by_pacemaker:
@@ -83,19 +87,20 @@ def check(asked: Asked) -> None:
 
 
 def claims_first(asked: Asked, *, replicated: bool) -> bool:
-    """Whether the guest becomes this node's own before it starts. Pure.
+    """Return whether this node must claim the guest before it starts. Pure.
 
-    After a change of the CIB Pacemaker begins no other start until those that go on have ended, so
-    what it starts is claimed later, by agent.guests.definitions.sync. Replicas cannot wait for
-    that: they go out from the node that the guest belongs to.
+    After a CIB change, Pacemaker begins no further start until those in progress have finished. So
+    agent.guests.definitions.sync claims the guests that Pacemaker starts later. Replicated guests
+    cannot wait for that, because replicas are sent by the owner.
     """
     return replicated or not asked.by_pacemaker
 
 
 def check_container(guest: str, source: Path, managed: Collection[str]) -> None:
-    """Raises SlipwayError when somebody else than Pacemaker starts a container under HA. Pure.
+    """Raise SlipwayError if an HA-managed container is not started by Pacemaker. Pure.
 
-    source: the configuration that it is started from; Pacemaker takes the copy.
+    Args:
+        source: The configuration file that it is started from. Pacemaker uses the copy.
     """
     if guest in managed and source != copy_of(guest):
         raise SlipwayError(
@@ -105,9 +110,10 @@ def check_container(guest: str, source: Path, managed: Collection[str]) -> None:
 
 
 def may_start(kind: Kind, name: str, source: Path | None = None, shared: Texts = Cib()) -> None:
-    """Let a guest start here. Raises SlipwayError when it must not.
+    """Prepare a guest's start on this node, or raise SlipwayError if it must not start.
 
-    source: the configuration that a container is started from.
+    Args:
+        source: The configuration file that a container is started from.
     """
     if not local.configured():
         return
@@ -168,7 +174,7 @@ def _take_over(
 
 
 def give(kind: Kind, name: str, node: str, shared: Texts = Cib()) -> None:
-    """Make a guest of this node another member's, which has it already. Raises SlipwayError."""
+    """Transfer a guest's claim to another member, which already has it. Raises SlipwayError."""
     guest, own = key(kind, name), own_name()
 
     def attempt() -> None:
@@ -178,7 +184,7 @@ def give(kind: Kind, name: str, node: str, shared: Texts = Cib()) -> None:
         if claim.node == own:
             say(shared, guest, Claim(node, claim.digests, claim.generation + 1))
 
-    # A new definition of it may be told in the same moment, or the other member has been faster.
+    # A new definition may be announced at the same moment, or the other member may claim it first.
     persist(attempt, Retry, lambda _error, _wait: None, GIVING)
 
 
@@ -191,8 +197,9 @@ def say(shared: Texts, guest: str, claim: Claim) -> None:
 
 
 def _texts(shared: Texts) -> Mapping[str, str] | None:
-    """What the cluster says; None without quorum, and while Pacemaker has not started, which waits
-    for the guests that start with the node.
+    """Return the CIB records; None without quorum or before Pacemaker has started.
+
+    This must not wait, because Pacemaker's start waits for the guests that start at boot.
     """
     try:
         return shared.texts() if has_quorum(SECONDS) else None

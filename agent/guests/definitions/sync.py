@@ -1,4 +1,4 @@
-"""Brings definitions, copies and claims of this member in line. A timer and changes run it."""
+"""Synchronizes this member's definitions, copies and claims, on a timer and after changes."""
 
 from __future__ import annotations
 
@@ -46,15 +46,20 @@ from agent.guests.definitions.start import REFUSED, say
 from agent.node import hypervisor
 
 START_SECONDS = 300
-# A change of a definition takes two looks; others may ask meanwhile.
+# A changed definition takes two rounds, and other members may request copies meanwhile.
 LOOKS = 20
 log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
 class Executor:
-    """Does planned actions. folder: of the copies; refused: see agent.guests.definitions.start;
-    noted: see agent.guests.definitions.look; earlier: for definitions that are given up.
+    """Executes planned actions.
+
+    Attributes:
+        folder: The directory of the copies.
+        refused: The directory of the markers for refused starts.
+        noted: The directory of the markers for HA-managed guests.
+        earlier: The archive of replaced and deleted definitions.
     """
 
     own: str
@@ -65,7 +70,7 @@ class Executor:
     earlier: Path = history.FOLDER
 
     def do(self, action: Action) -> None:
-        """One action. Raises SlipwayError, OSError; Retry when another member was faster."""
+        """Execute one action. Raises SlipwayError, OSError, and Retry after a concurrent change."""
         match action:
             case Say(guest=name, claim=claim):
                 say(self.shared, name, claim)
@@ -122,9 +127,10 @@ class Executor:
 
 
 def sync() -> None:
-    """Look, plan, act, until nothing is left to do and nothing has changed during the last look:
-    systemd does not start the service again for what changes while it runs.
-    Raises SlipwayError, OSError; Retry while there is no quorum.
+    """Read, plan and execute until nothing is left to do and nothing changed during the last read.
+
+    This loops because systemd does not restart the service for changes made while it runs. Raises
+    SlipwayError, OSError, and Retry without quorum.
     """
     executor = Executor(own_name(), Cib())
     for _ in range(LOOKS):

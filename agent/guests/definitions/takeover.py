@@ -1,4 +1,4 @@
-"""Checks and prepares the start of an HA-managed VM. Runs in libvirt's hook, so never calls it."""
+"""Checks and prepares the start of an HA-managed VM. As part of a hook, it never calls libvirt."""
 
 from __future__ import annotations
 

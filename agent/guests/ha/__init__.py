@@ -1,1 +1,1 @@
-"""Guests under HA: Pacemaker runs each on one member, and on the next when that one fails."""
+"""HA-managed guests: Pacemaker runs each on one member, and fails it over if that member fails."""

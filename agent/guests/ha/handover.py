@@ -1,4 +1,4 @@
-"""Hands a VM's running state over: to HA, back from it, and from node to node under it."""
+"""Transfers a VM's disk list and firmware state when it enters HA, leaves HA or changes nodes."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def hand_to_ha(key: str) -> None:
 
 
 def take_from_ha(key: str) -> None:
-    """Bring a guest's copy and firmware files here up to date, before libvirt keeps them again."""
+    """Update a guest's local copy and firmware files before libvirt manages the guest again."""
     if guest(key)[0] != "vm":
         return
     state, texts = _read_state(), Cib().texts()

@@ -1,4 +1,4 @@
-"""Looking: groups and guests under HA, and a guest that is to be. Changes nothing."""
+"""Reads HA groups, HA-managed guests, and guests that are about to be added to HA."""
 
 from __future__ import annotations
 
@@ -28,17 +28,17 @@ from agent.storages.disks import disks_of
 
 
 def cib() -> Element:
-    """The cluster's configuration in the CIB. Raises CommandFailed while it does not run."""
+    """Read the cluster configuration. Raises CommandFailed if the cluster is not running."""
     return read()
 
 
 def monitor() -> Element:
-    """What Pacemaker sees, stopped resources included. Raises CommandFailed."""
+    """Read Pacemaker's status, including stopped resources. Raises CommandFailed."""
     return ElementTree.fromstring(crm_mon.query())
 
 
 def listed(own: str) -> Listed:
-    """Groups and guests for people. Raises SlipwayError on a node without a cluster."""
+    """Read the HA groups and guests for display. Raises SlipwayError on a standalone node."""
     state, view = status.read_cluster(own)
     if view is None:
         return Listed(enabled=False, why_off=state.why_off, guests=(), groups=())
@@ -52,7 +52,7 @@ def listed(own: str) -> Listed:
 
 
 def quorate(own: str) -> tuple[ClusterState, PacemakerView]:
-    """The cluster as this node sees it. Raises SlipwayError without quorum."""
+    """Read this node's view of the cluster. Raises SlipwayError without quorum."""
     state, view = status.read_cluster(own)
     if view is None or not view.quorate:
         raise SlipwayError("this node is in no cluster with quorum", hint="slipway cluster status")
@@ -60,7 +60,7 @@ def quorate(own: str) -> tuple[ClusterState, PacemakerView]:
 
 
 def ha_situation(own: str) -> HaSituation:
-    """What decides about a change. Raises SlipwayError, CommandFailed."""
+    """Read the state that HA changes are planned from. Raises SlipwayError, CommandFailed."""
     state, _ = quorate(own)
     whole, texts = cib(), Cib().texts()
     copied = replicas(texts)
@@ -80,7 +80,7 @@ def ha_situation(own: str) -> HaSituation:
 
 
 def known(name: str) -> tuple[str, Claim]:
-    """Key and claim of the guest with this name. Raises SlipwayError unless there is one."""
+    """Return the key and claim of a guest. Raises SlipwayError unless exactly one has the name."""
     claimed = claims(Cib().texts())
     found = [each for each in (key("vm", name), key("container", name)) if each in claimed]
     if not found:
@@ -96,7 +96,7 @@ def known(name: str) -> tuple[str, Claim]:
 
 
 def placement(key: str) -> Place | None:
-    """Where Pacemaker has the guest; None when it is not under HA. Raises CommandFailed."""
+    """Return a guest's node and state; None if it is not HA-managed. Raises CommandFailed."""
     resource = resources(cib()).get(key)
     if resource is None:
         return None
@@ -105,7 +105,9 @@ def placement(key: str) -> Place | None:
 
 
 def candidate(name: str) -> Candidate:
-    """A guest of this node. Raises SlipwayError when there is none of this name, Retry."""
+    """Inspect a guest that is to be added to HA. Raises SlipwayError if it is unknown, and
+    Retry.
+    """
     found, claim = known(name)
     kind, plain = guest(found)
     texts = definitions.definitions()
@@ -132,7 +134,7 @@ def candidate(name: str) -> Candidate:
 
 
 def storages() -> Mapping[str, StorageKind]:
-    """All storages of the node by the names of their pools: declared ones, and its own."""
+    """Return the node's declared and local storages, by pool name."""
     settings = config.load()
     own: dict[str, StorageKind] = {config.ZFS_POOL: settings.storage}
     return {**registry.load(), **own, **settings.data_pools}

@@ -1,7 +1,7 @@
-"""Groups and guests under HA, as the CIB and Pacemaker have them. Pure.
+"""Parses HA groups and HA-managed guests from the CIB and Pacemaker's status. Pure.
 
-A group is an attribute of its nodes, `slipway-group-NAME` with a node's priority. The attribute of
-a restricted group is called `slipway-only-NAME`.
+A group is a node attribute, `slipway-group-NAME`, whose value is the node's priority. The attribute
+of a restricted group is `slipway-only-NAME`.
 """
 
 from __future__ import annotations
@@ -20,14 +20,17 @@ from agent.guests.definitions.model import SHOWN_KINDS, ShownKind, guest
 
 OPEN, RESTRICTED = "slipway-group-", "slipway-only-"
 AGENTS = ("VirtualDomain", "lxc")
-# With a stickiness above any priority a guest stays where it is.
+# A stickiness above every priority keeps a guest on its node; 0 lets it fail back.
 STAYS, RETURNS = 1000, 0
-# Beside others for virsh: disks are copied.
+# The option of `virsh migrate` that copies the disks.
 COPY_STORAGE = "--copy-storage-all"
 
 
 class Group(Model):
-    """Nodes with their priorities; the highest comes first. restricted: never on other nodes."""
+    """An HA group: nodes and their priorities, of which the highest is preferred.
+
+    Guests of a restricted group never run on other nodes.
+    """
 
     name: str
     nodes: dict[str, int]
@@ -35,12 +38,12 @@ class Group(Model):
 
     @property
     def attribute(self) -> str:
-        """The name of the nodes' attribute."""
+        """The name of the node attribute that stores the group."""
         return (RESTRICTED if self.restricted else OPEN) + self.name
 
 
 class Guest(Model):
-    """A guest under HA. state: Pacemaker's word, or "failed"; node: where it is."""
+    """An HA-managed guest and its node. state is Pacemaker's name for the state, or "failed"."""
 
     name: str
     kind: ShownKind
@@ -52,7 +55,7 @@ class Guest(Model):
 
 
 class Listed(Model):
-    """What `slipway ha list` shows."""
+    """The output of `slipway ha list`."""
 
     enabled: bool
     why_off: str
@@ -62,7 +65,7 @@ class Listed(Model):
 
 @dataclass(frozen=True)
 class Resource:
-    """A guest in the CIB. id: of the resource; local: its disks are not shared."""
+    """A guest's Pacemaker resource. `local` means that its disks are not on shared storage."""
 
     id: str
     group: str | None
@@ -73,14 +76,14 @@ class Resource:
 
 @dataclass(frozen=True)
 class Place:
-    """What Pacemaker says of a guest: the node, None when it is off, and its word for the state."""
+    """A guest's node, which is None if it is stopped, and Pacemaker's name for its state."""
 
     node: str | None
     state: str
 
 
 def groups(cib: Element) -> dict[str, Group]:
-    """The groups by their names. cib: the whole CIB."""
+    """Return the HA groups in the CIB, by name."""
     found: dict[str, Group] = {}
     for node in cib.iterfind("configuration/nodes/node"):
         for pair in node.iter("nvpair"):
@@ -95,12 +98,12 @@ def groups(cib: Element) -> dict[str, Group]:
 
 
 def properties(cib: Element) -> dict[str, str]:
-    """The cluster's properties that were set, by their names."""
+    """Return the cluster properties that are explicitly set, by name."""
     return values(cib, "configuration/crm_config/cluster_property_set")
 
 
 def resources(cib: Element, folder: Path = COPIES) -> dict[str, Resource]:
-    """The guests under HA, by their keys: what Pacemaker starts from the copies in the folder."""
+    """Return the resources that start guests from the copies in `folder`, by guest key."""
     found = {}
     for element in cib.iterfind("configuration/resources//primitive"):
         options = values(element, "instance_attributes")
@@ -133,7 +136,7 @@ def _group_of(cib: Element, resource: str) -> str | None:
 
 
 def shown(found: Mapping[str, Resource], monitor: Element) -> tuple[Guest, ...]:
-    """The guests for people. monitor: crm_mon's XML, stopped resources included."""
+    """Combine the resources with their status in crm_mon's XML, which must include stopped ones."""
     seen = {each.id: each for each in crm_mon.resources(monitor)}
     return tuple(_shown(key, one, seen.get(one.id)) for key, one in found.items())
 

@@ -1,4 +1,4 @@
-"""What puts guests under HA and takes them out, and makes groups. Pure.
+"""Plans adding guests to HA, removing them from it, and changing HA groups. Pure.
 
 A change that cannot work raises SlipwayError with the reason.
 """
@@ -21,19 +21,19 @@ from agent.guests.ha.transaction import resource_exists, transaction
 
 NAME = re.compile(r"[a-z][a-z0-9-]{0,40}")
 LARGEST = 999
-# Where data goes that does not go through libvirt; by itself libvirt would name the node by its
-# full name, which others need not know.
+# The URI for migration data that is not tunnelled through libvirt. By default libvirt would use the
+# node's FQDN, which other nodes may be unable to resolve.
 MIGRATION = "tcp://{}"
 ORPHANS = "stop-orphan-resources"
-# Where a guest could not start it is tried again so much later: a server of its disks that starts
-# after the nodes would otherwise leave it off for good.
+# Pacemaker retries a failed start after this time. Otherwise a guest would stay stopped if its
+# storage server boots later than the nodes.
 RETRY = "failure-timeout=10min"
-# Without quorum guests go on until it is back or sbd resets the node: a switch that restarts stops
-# none. Of those that move, two do at a time, or all wait for each other.
+# Without quorum, guests keep running until quorum returns or sbd resets the node, so a switch
+# reboot stops none. Only two migrate at a time; otherwise all of them slow each other down.
 POLICY = {"no-quorum-policy": "freeze", "migration-limit": "2"}
-# A guest may take minutes to shut down or to be copied, and Pacemaker fences a node that does not
-# stop one in time, its last replica included (usr/lib/slipway/guest-agent); LXC's agent asks for
-# 10 s to start, which is too short.
+# A guest may need minutes to shut down or be copied. Pacemaker fences a node that fails to stop a
+# guest in time, and the stop includes the final replication (usr/lib/slipway/guest-agent). The LXC
+# resource agent's default start timeout of 10 s is too short.
 CONTAINER_OPERATIONS = (
     "start timeout=180s",
     "stop timeout=900s",
@@ -50,10 +50,16 @@ MACHINE_OPERATIONS = (
 
 @dataclass(frozen=True)
 class HaSituation:
-    """What a member sees. own: its name; why_off: why HA is off, empty when it is on; disks:
-    members that have a guest's, as its node or as a replica, by the guests' keys; resources:
-    guests under HA; properties: of the cluster, as somebody has set them; sent: the datasets of
-    each guest's last replication; failures: its errors, by guest and target.
+    """The state that HA changes are planned from.
+
+    Attributes:
+        own: This node's name.
+        why_off: The reason why HA is disabled; empty if it is enabled.
+        resources: The HA-managed guests, by key.
+        disks: The members that have each guest's disks, as its owner or as a replica.
+        properties: The cluster properties that are explicitly set.
+        sent: The datasets of each guest's last replication.
+        failures: The errors of the last replications, by guest key and target node.
     """
 
     own: str
@@ -69,10 +75,15 @@ class HaSituation:
 
 @dataclass(frozen=True)
 class Candidate:
-    """A guest that is to be under HA. claim: None when the cluster does not know it; local: its
-    disks that other members do not reach, copied: their names in a machine; ties: what is on this
-    node alone and cannot be copied, like snapshots; defined: libvirt has a definition, which it
-    gives up; datasets: the ZFS dataset of each local disk of a VM, empty if it has none.
+    """A guest that is to be added to HA.
+
+    Attributes:
+        claim: None if the cluster does not know the guest.
+        local: Descriptions of the disks that other members cannot reach.
+        copied: The target names of those disks in a VM, such as "vda".
+        ties: What exists only on this node and cannot be copied, such as snapshots.
+        defined: Whether libvirt has a persistent definition, which is then removed.
+        datasets: The ZFS dataset of each local disk of a VM; empty if the disk has none.
     """
 
     key: str
@@ -87,7 +98,7 @@ class Candidate:
 def add(
     candidate: Candidate, group: str | None, situation: HaSituation, *, failback: bool
 ) -> tuple[Command, ...]:
-    """Have Pacemaker run the guest. It goes on where it runs; a stopped one is started."""
+    """Plan adding a guest to HA. A running guest keeps running, and a stopped one is started."""
     if situation.why_off:
         raise SlipwayError(
             f"HA is off: {situation.why_off}",
@@ -110,20 +121,20 @@ def add(
         *_rules(candidate.key, chosen),
     ]
     kind, name = guest(candidate.key)
-    forget = command("virsh", "undefine", name, "--keep-nvram", "--keep-tpm")
-    # Pacemaker does it too, when it starts the machine here.
+    undefine = command("virsh", "undefine", name, "--keep-nvram", "--keep-tpm")
+    # Pacemaker also undefines the VM when it starts the VM here.
     gone = absent("test", "-e", LIBVIRT / f"{name}.xml", otherwise="libvirt has its definition")
-    forget = replace(forget, proofs=(resource_exists(candidate.key),), reached=gone)
-    return (*transaction(changes), *((forget,) if kind == "vm" and candidate.defined else ()))
+    undefine = replace(undefine, proofs=(resource_exists(candidate.key),), reached=gone)
+    return (*transaction(changes), *((undefine,) if kind == "vm" and candidate.defined else ()))
 
 
 def migrate_options(copied: Sequence[str]) -> tuple[str, ...]:
-    """Options of `virsh migrate --live`. copied: disks that the other node does not reach.
+    """Return the options of `virsh migrate --live`, given the disks that must be copied.
 
-    Memory goes through libvirt's own connection, which is encrypted. libvirt refuses that for
-    disks, so with any all data goes beside it. Disks that stay are on storage that the other node
-    reaches too; libvirt does not believe that of SMB, whose magic number since version 2 it does
-    not know (virFileIsSharedFS), and is told not to ask.
+    Memory is tunnelled through libvirt's encrypted connection. libvirt cannot tunnel disks, so if
+    any are copied, all data uses a separate connection. The other disks are on shared storage.
+    libvirt does not recognize SMB 2 and later as shared (virFileIsSharedFS lacks the magic number),
+    so --unsafe disables that check.
     """
     way = (COPY_STORAGE, "--migrate-disks", ",".join(copied)) if copied else ("--tunnelled",)
     return "--p2p", "--unsafe", *way
@@ -163,7 +174,7 @@ def _group(name: str, situation: HaSituation) -> Group:
 
 
 def _check_disks(key: str, which: str, group: Group | None, situation: HaSituation) -> None:
-    """Wherever Pacemaker may start a guest its disks must be. which: more words about them."""
+    """Require the guest's disks on every node where it may start. `which` is added to the error."""
     bare = sorted(places(group, situation) - situation.disks.get(key, frozenset()))
     if bare:
         name = guest(key)[1]
@@ -187,20 +198,20 @@ def _check_replica(candidate: Candidate, node: str, situation: HaSituation) -> N
 
 
 def places(group: Group | None, situation: HaSituation) -> frozenset[str]:
-    """Where Pacemaker may start guests of the group, or of none."""
+    """Return the nodes where Pacemaker may start guests of a group, or guests without a group."""
     restricted = group is not None and group.restricted
     return frozenset(group.nodes) if group and restricted else situation.members
 
 
 def _policy(properties: Mapping[str, str]) -> Iterator[tuple[str, ...]]:
-    """What nobody has decided yet."""
+    """Yield the pcs arguments that set those default properties which are not set yet."""
     missing = [f"{name}={value}" for name, value in POLICY.items() if name not in properties]
     if missing:
         yield "property", "set", *missing
 
 
 def _create(candidate: Candidate, stickiness: int) -> tuple[str, ...]:
-    """The resource."""
+    """Return the pcs arguments that create the guest's resource."""
     kind, name = guest(candidate.key)
     create = ("resource", "create", candidate.key)
     config = f"config={copy_of(candidate.key)}"
@@ -214,7 +225,7 @@ def _create(candidate: Candidate, stickiness: int) -> tuple[str, ...]:
         f"migrate_options={' '.join(migrate_options(candidate.copied))}",
         *((f"migrateuri={MIGRATION.format('%n')}",) if candidate.copied else ()),
         "start_resources=1",
-        # They would write to the CIB at every look.
+        # These options would write to the CIB at every monitor operation.
         *(f"autoset_utilization_{each}=0" for each in ("cpu", "host_memory", "hv_memory")),
     )
     machine = ("ocf:slipway:VirtualDomain", config, *options)
@@ -240,8 +251,11 @@ def _rules(key: str, group: Group | None) -> Iterator[tuple[str, ...]]:
 
 @dataclass(frozen=True)
 class Removal:
-    """begin: taken back when one fails before the last; finish: after Pacemaker has given the guest
-    up.
+    """The commands that remove a guest from HA.
+
+    Attributes:
+        begin: These are rolled back if one before the last fails.
+        finish: These run after the resource has been deleted.
     """
 
     begin: tuple[Command, ...]
@@ -249,9 +263,11 @@ class Removal:
 
 
 def remove(key: str, situation: HaSituation, *, node: str | None, copied: bool) -> Removal:
-    """Take the guest out of HA. It goes on, as a guest of this node.
+    """Plan removing a guest from HA. It keeps running, as an ordinary guest of this node.
 
-    node: where it runs, None when it does not; copied: this node has a copy of its definition.
+    Args:
+        node: The node where the guest runs; None if it is stopped.
+        copied: Whether this node has a copy of the definition.
     """
     if key not in situation.resources:
         raise SlipwayError(f"{title(key)} is not under HA", hint="see: slipway ha list")
@@ -261,18 +277,18 @@ def remove(key: str, situation: HaSituation, *, node: str | None, copied: bool) 
         raise SlipwayError(f"this node has no copy of {title(key)}", hint="try another member")
     kind, _ = guest(key)
     resource = situation.resources[key].id
-    # Else Pacemaker would stop what it finds running and has not in its configuration.
+    # By default Pacemaker stops a running resource that is missing from its configuration.
     usual = ("pcs", "property", "set", f"{ORPHANS}=")
     keep = pcs_change("property", "set", f"{ORPHANS}=false", undo=usual)
-    # From here on Pacemaker may have forgotten the guest: it would stop it after a step back.
-    give_up = replace(pcs_change("resource", "delete", "--force", resource), final=True)
+    # From here on the resource may be deleted, so a rollback would make Pacemaker stop the guest.
+    delete = replace(pcs_change("resource", "delete", "--force", resource), final=True)
     return Removal(
         begin=(
             *(define_here(key) if kind == "vm" else _restore_container(key)),
             keep,
-            give_up,
+            delete,
         ),
-        # In this order: while Pacemaker remembers the guest it would stop it.
+        # The order matters: Pacemaker would stop the guest while it still has its history.
         finish=(
             command("crm_resource", "--refresh", "--resource", resource),
             pcs_change(*usual[1:]),
@@ -281,7 +297,7 @@ def remove(key: str, situation: HaSituation, *, node: str | None, copied: bool) 
 
 
 def define_here(key: str) -> tuple[Command, ...]:
-    """Give libvirt the definition again."""
+    """Return the commands that define a VM in libvirt from its copy."""
     name = guest(key)[1]
     undo = ("virsh", "undefine", name, "--keep-nvram", "--keep-tpm")
     return (command("virsh", "define", copy_of(key), undo=undo),)
@@ -296,7 +312,7 @@ def _restore_container(key: str) -> tuple[Command, ...]:
 
 
 def set_group(group: Group, situation: HaSituation) -> tuple[Command, ...]:
-    """Make a group, or give one other nodes and priorities; its guests move if they prefer so."""
+    """Plan creating or changing a group. Its guests move if the new priorities require it."""
     _check_group(group, situation)
     before = situation.groups.get(group.name)
     users = _users(group.name, situation)
@@ -342,7 +358,7 @@ def _attributes(before: Group | None, after: Group) -> Iterator[tuple[str, ...]]
 
 
 def remove_group(name: str, situation: HaSituation) -> tuple[Command, ...]:
-    """Give a group up that has no guests."""
+    """Plan deleting a group that has no guests."""
     group = _group(name, situation)
     users = _users(name, situation)
     if users:

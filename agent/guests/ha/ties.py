@@ -1,4 +1,4 @@
-"""What ties a guest to its node: the parts that migration or failover refuses, in words."""
+"""Describes the parts of a guest that depend on its node and so prevent migration or failover."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def _phrase(part: Part) -> str:
 
 
 def parts_here(definitions: Iterable[str]) -> list[Part]:
-    """Return the parts in definitions of a VM of this node, with its images' backing files."""
+    """Return the parts in the definitions of a local VM, including its images' backing files."""
     return [
         part for xml in dict.fromkeys(definitions) if xml for part in all_parts(Vm(xml), _locate)
     ]

@@ -1,4 +1,4 @@
-"""Changes of the CIB that take effect all at once: made in a file, which pcs then pushes."""
+"""Plans atomic CIB changes: pcs edits a file, and then pushes the difference."""
 
 from __future__ import annotations
 
@@ -15,15 +15,12 @@ BEFORE, AFTER = FOLDER / f"before-{THIS_RUN}.xml", FOLDER / f"after-{THIS_RUN}.x
 
 
 def offline(words: Iterable[str], file: Path = AFTER) -> Command:
-    """A command of pcs that changes the file."""
+    """Return a pcs command that changes the file instead of the live CIB."""
     return command("pcs", "-f", file, *words)
 
 
 def transaction(changes: Iterable[Iterable[str]]) -> tuple[Command, ...]:
-    """The commands that make these changes. Pacemaker never sees one without the others.
-
-    changes: arguments of pcs.
-    """
+    """Return the commands that apply the changes atomically. Each change is pcs's arguments."""
     clean_up = ("rm", "--force", BEFORE, AFTER)
     return (
         command("install", "--directory", "--mode=0700", FOLDER, undo=clean_up),

@@ -1,1 +1,1 @@
-"""Maintenance: a node gives its guests away, or shuts them down, and gets them back."""
+"""Maintenance mode: drains a node by moving or shutting down its guests, and returns them later."""

@@ -1,8 +1,8 @@
-"""A container goes to a member with its replica: stopped, copied once more, and started there.
+"""Moves a container to a member with its replica: stops it, replicates it and starts it there.
 
-While it does, `arriving-KEY` is in the CIB: `NODE:start|off:RECORD`, with what Slipway keeps beside
-LXC's configuration. The definition is in the copies that every member has. The other member makes
-the container its own, which ends the way here: it never belongs to two.
+During the move the CIB has the record `arriving-KEY`: `NODE:start|off:RECORD`. RECORD is the
+metadata that Slipway stores beside LXC's configuration. Every member already has a copy of the
+definition. The target completes the move by claiming the container, so it never has two owners.
 """
 
 from __future__ import annotations
@@ -35,14 +35,19 @@ log = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class Arrival:
-    """A container that is to be this node's. starts: it ran; record: the text of slipway.json."""
+    """A container that is moving to this node.
+
+    Attributes:
+        starts: Whether it was running, and must be started here.
+        record: The content of its slipway.json.
+    """
 
     starts: bool
     record: str
 
 
 def arrivals(texts: Mapping[str, str], own: str) -> dict[str, Arrival]:
-    """Containers that come to this node, by their keys."""
+    """Return the containers that are moving to this node, by key."""
     found = ((name, _TEXT.fullmatch(text)) for name, text in texts.items())
     return {
         name.removeprefix(ARRIVING): Arrival(match[2] == "start", match[3])
@@ -52,20 +57,26 @@ def arrivals(texts: Mapping[str, str], own: str) -> dict[str, Arrival]:
 
 
 def catch_up(key: str, node: str, shared: Texts) -> None:
-    """Copy a container to a member while it still runs: it is stopped only when copies get there,
-    and not for all that a member has missed while it was away. Raises Retry.
+    """Replicate a container to a member while it is still running. Raises Retry.
+
+    This verifies that replication works before the container is stopped, and keeps the downtime
+    short if the member's replica is old.
     """
     if not _reaches(key, node, shared, lambda: run_job(guest(key)[1], show=False)):
         raise Retry(f"{title(key)} stays: no copy of it reaches {node}")
 
 
 def send(key: str, node: str, shared: Texts, stopped: Path) -> None:
-    """Give a container of this node to another. Raises SlipwayError; it is off then, and noted.
+    """Move a container of this node to another node.
 
-    stopped: the notes of guests that are to start again here.
+    Args:
+        stopped: The directory of markers for guests that must start again here.
+
+    Raises:
+        SlipwayError: The move failed. The container is then stopped, and has a marker.
     """
     folder = folder_of(guest(key)[1])
-    # One that came from elsewhere under HA has none.
+    # A container that HA moved here has no metadata file.
     record = (folder / RECORD).read_text() if (folder / RECORD).exists() else ""
     starts = key in shutdown.running()
     shutdown.shut_down(shutdown.limit(), stopped, only={key})
@@ -84,7 +95,7 @@ def send(key: str, node: str, shared: Texts, stopped: Path) -> None:
 
 
 def _reaches(key: str, node: str, shared: Texts, replicate: Callable[[], None]) -> bool:
-    """Whether this brings its replica up to date. That others cannot be reached does not matter."""
+    """Replicate, and return whether `node` is now up to date. Other targets may fail."""
     begin = int(time.time())
     try:
         replicate()
@@ -95,9 +106,9 @@ def _reaches(key: str, node: str, shared: Texts, replicate: Callable[[], None]) 
 
 
 def take(own: str, shared: Texts, stopped: Path) -> None:
-    """Make containers this node's own that come to it, and note those that are to start.
+    """Claim the containers that are moving to this node, and mark those that must start.
 
-    Raises Retry when another member was faster.
+    Raises Retry after a concurrent change by another member.
     """
     texts = shared.texts()
     for key, arrival in arrivals(texts, own).items():

@@ -1,4 +1,4 @@
-"""Looking: the guests that run on this node, and where each could go. Changes nothing."""
+"""Reads the guests that run on this node, and the nodes that each could move to."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ from agent.guests.migration.work import cluster, look_at, moving
 
 
 def managed_here(own: str) -> frozenset[str]:
-    """Guests that Pacemaker has on this node. Raises CommandFailed."""
+    """Return the keys of the guests that Pacemaker runs on this node. Raises CommandFailed."""
     found = resources(ha.cib())
     seen = zip(found, shown(found, ha.monitor()), strict=True)
     return frozenset(key for key, one in seen if one.node == own)
 
 
 def takers(own: str, nodes: Mapping[str, NodeState], busy: Collection[str]) -> tuple[str, ...]:
-    """Members that take guests now. Pure. busy: nodes that take none."""
+    """Return the other members that can accept guests now, except those in `busy`. Pure."""
     return tuple(
         name
         for name, seen in sorted(nodes.items())
@@ -42,13 +42,13 @@ def takers(own: str, nodes: Mapping[str, NodeState], busy: Collection[str]) -> t
 
 
 def is_at(key: str, node: str) -> bool:
-    """Whether a guest is there, by the cluster's records or, under HA, by Pacemaker."""
+    """Return whether a guest is on a node, according to Pacemaker or otherwise to its claim."""
     place = ha.placement(key)
     return ((place and place.node) or ha.known(guest(key)[1])[1].node) == node
 
 
 def table_of(own: str) -> Table:
-    """What would happen if this node were emptied now. Raises SlipwayError without quorum."""
+    """Return the plan for draining this node now. Raises SlipwayError without quorum."""
     texts, members = Cib().texts(), cluster(own)
     free = takers(own, members.nodes, away(texts))
     managed, stops, replicated = managed_here(own), stopping(texts), replicas(texts)
@@ -93,7 +93,7 @@ def _target(node: str) -> Target | Obstacle:
 def _barred(
     key: str, members: MigrationMembers, targets: Mapping[str, Target | Obstacle]
 ) -> dict[str, Obstacle]:
-    """The members to which the machine cannot move, as `slipway migrate` would say it."""
+    """Return the members that a VM cannot migrate to, with the reasons from `slipway migrate`."""
     found = {node: there for node, there in targets.items() if isinstance(there, Obstacle)}
     for node, there in targets.items():
         if isinstance(there, Target):

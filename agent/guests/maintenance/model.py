@@ -1,7 +1,9 @@
-"""What the members know together of maintenance, as texts in the CIB.
+"""The CIB records about maintenance.
 
-`maintenance-NODE` says `STATE:TIME:stay|return:WHY`. `moved-KEY` is the node that a guest goes back
-to, and `rule-KEY` is `stop` for a guest that is shut down instead of moved.
+Records:
+    `maintenance-NODE`: `STATE:TIME:stay|return:WHY`, the fields of `Maintenance`.
+    `moved-KEY`: The node that a guest returns to.
+    `rule-KEY`: `stop` for a guest that is shut down instead of moved.
 """
 
 from __future__ import annotations
@@ -25,8 +27,12 @@ Fate = Literal["moves under HA", "moves", "is shut down", "cannot move"]
 
 @dataclass(frozen=True)
 class Maintenance:
-    """A node's. time: since when, seconds since 1970; stay: guests that moved do not come back;
-    why: what keeps it from becoming empty, until somebody asks again.
+    """The maintenance state of a node.
+
+    Attributes:
+        time: The Unix time at which maintenance began.
+        stay: Whether moved guests stay on their new nodes afterwards.
+        why: The reason why draining failed. It remains until maintenance is requested again.
     """
 
     state: State
@@ -39,8 +45,12 @@ class Maintenance:
 
 
 class Row(Model):
-    """What happens to a guest. node: where it goes, empty where Pacemaker decides or it stays; why,
-    todo: about one that cannot move.
+    """What happens to one guest when its node is drained.
+
+    Attributes:
+        node: The target node; empty if Pacemaker chooses it or the guest does not move.
+        why: The reason why the guest cannot move.
+        todo: How to resolve that.
     """
 
     kind: ShownKind
@@ -52,7 +62,7 @@ class Row(Model):
 
 
 class Table(Model):
-    """All guests that run on a node, and the members that could take them."""
+    """The drain plan: all guests that run on a node, and the members that can accept them."""
 
     node: str
     takers: tuple[str, ...]
@@ -60,7 +70,7 @@ class Table(Model):
 
 
 def maintained(texts: Mapping[str, str]) -> dict[str, Maintenance]:
-    """The nodes in maintenance, by name. texts: Slipway's texts in the CIB."""
+    """Return the nodes in maintenance, by name, given the CIB records."""
     found = {}
     for name, text in texts.items():
         if name.startswith(MAINTENANCE) and (match := _STATE.fullmatch(text)):
@@ -71,12 +81,12 @@ def maintained(texts: Mapping[str, str]) -> dict[str, Maintenance]:
 
 
 def moved(texts: Mapping[str, str]) -> dict[str, str]:
-    """The nodes that guests go back to, by the guests' keys."""
+    """Return the node that each moved guest returns to, by guest key."""
     return {n.removeprefix(MOVED): node for n, node in texts.items() if n.startswith(MOVED)}
 
 
 def stopping(texts: Mapping[str, str]) -> frozenset[str]:
-    """Guests that are shut down instead of moved."""
+    """Return the keys of the guests that are shut down instead of moved."""
     return frozenset(
         name.removeprefix(RULE)
         for name, text in texts.items()

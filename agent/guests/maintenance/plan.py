@@ -1,4 +1,4 @@
-"""What happens to every guest of a node that is emptied, before the first one moves. Pure."""
+"""Plans what happens to every guest of a node that is drained, before any guest moves. Pure."""
 
 from __future__ import annotations
 
@@ -14,9 +14,13 @@ from agent.guests.maintenance.model import Row, Table
 
 @dataclass(frozen=True)
 class Resident:
-    """A guest that runs on the node. managed: Pacemaker runs it; stops: somebody has decided that
-    it is shut down; barred: members that it cannot move to, each with the reason; copied: those
-    that have its replica.
+    """A guest that runs on the node being drained.
+
+    Attributes:
+        managed: Whether it is HA-managed.
+        stops: Whether a maintenance rule says to shut it down.
+        barred: The members that it cannot move to, each with the reason.
+        copied: The members that have its replica.
     """
 
     key: str
@@ -27,7 +31,7 @@ class Resident:
 
 
 def table(node: str, residents: Sequence[Resident], takers: Sequence[str]) -> Table:
-    """takers: members that take guests now. Machines are spread over those that can have them."""
+    """Plan the drain, spreading the guests over those `takers` that can accept them."""
     given: Counter[str] = Counter()
     rows = []
     for each in sorted(residents, key=lambda one: one.key):
@@ -56,7 +60,7 @@ def _row(each: Resident, takers: Sequence[str]) -> Row:
 
 
 def check(made: Table) -> None:
-    """Raises SlipwayError when the node cannot be emptied so."""
+    """Raise SlipwayError if the plan cannot drain the node."""
     if not made.takers:
         raise SlipwayError(
             f"no other member takes guests now, so {made.node} stays as it is",
@@ -69,7 +73,7 @@ def check(made: Table) -> None:
 
 
 def text(made: Table) -> str:
-    """The table for a person."""
+    """Format the drain plan for display."""
     lines = [f"  {row.kind:9} {row.name:24} {_fate(row)}" for row in made.rows]
     return "\n".join([f"{made.node}:", *(lines or ["  no guest runs there"])])
 

@@ -1,6 +1,7 @@
-"""Maintenance is asked for at any member, and done by the node itself, also after its restart.
+"""Drains this node for maintenance, and returns guests afterwards.
 
-A node that goes down does the same by itself, as far as its time allows.
+Maintenance can be requested on any member. The node itself does the work, and continues after a
+reboot. A node that shuts down drains itself automatically, as far as time allows.
 """
 
 from __future__ import annotations
@@ -37,27 +38,27 @@ from agent.node import config
 from agent.node.guest_lock import lock_guest, lock_guests
 
 UNIT = "slipway-maintenance.service"
-# A file for each guest that was shut down, and starts again when the maintenance ends.
+# Holds a marker file for each guest that was shut down and starts again when maintenance ends.
 STOPPED = Path("/var/lib/slipway/maintenance")
 HA_SECONDS = 3600.0
-# systemd cuts the power of a node that is going down after 1800 seconds; who stays needs time too.
+# systemd forces a power-off 1800 seconds into a shutdown. The remaining guests also need time.
 DOWN_SECONDS = 1700
-# What a machine has begun to copy elsewhere is removed there.
+# The time for an aborted migration to delete its partial disks on the target.
 ABORT_SECONDS = 30.0
-# Storages of a node that has just started may come a moment later.
+# The storages of a node that has just booted may become available a little later.
 RETURNING = Tries(first=15, longest=60, total=900)
-# An attribute in the CIB, and a line for a person.
+# The reason must fit into a CIB attribute and a line of output.
 WHY_CHARACTERS = 300
 log = logging.getLogger(__name__)
 
 
 def begin(node: str, shared: Texts, *, stay: bool) -> None:
-    """Ask the node to give its guests away."""
+    """Request that a node drains itself."""
     shared.replace(MAINTENANCE + node, str(Maintenance("emptying", int(time.time()), stay)))
 
 
 def end(node: str, shared: Texts) -> None:
-    """Let the node take guests again, and have those that it gave away come back."""
+    """Return a node to service, so that its guests move back."""
     if node not in maintained(shared.texts()):
         raise SlipwayError(f"{node} is not in maintenance", hint="slipway maintenance status")
     shared.delete(MAINTENANCE + node)
@@ -65,7 +66,7 @@ def end(node: str, shared: Texts) -> None:
 
 
 def is_needed(texts: Mapping[str, str], own: str, stopped: Path = STOPPED) -> bool:
-    """Whether this node has something to do."""
+    """Return whether this node has maintenance work to do."""
     if LEAVING + own in texts:
         return True
     state = maintained(texts).get(own)
@@ -76,14 +77,14 @@ def is_needed(texts: Mapping[str, str], own: str, stopped: Path = STOPPED) -> bo
 
 
 def wake(own: str, texts: Mapping[str, str]) -> None:
-    """Have systemd run `work` when it is needed; one that runs goes on. Raises CommandFailed."""
+    """Have systemd run `work` if it is needed and not running yet. Raises CommandFailed."""
     if is_needed(texts, own):
         run(["systemctl", "start", "--no-block", UNIT])
 
 
 def work(own: str, shared: Texts = Cib()) -> None:
-    """Do what is needed. Raises SlipwayError."""
-    # It has started again.
+    """Drain this node, or accept and return guests, as the CIB requests. Raises SlipwayError."""
+    # The node has booted, so it is no longer shutting down.
     shared.delete(LEAVING + own)
     state = maintained(shared.texts()).get(own)
     if state is None:
@@ -94,7 +95,7 @@ def work(own: str, shared: Texts = Cib()) -> None:
         containers.take(own, shared, STOPPED)
         shutdown.resume_later(STOPPED)
         for one, home in _returning(shared.texts(), own).items():
-            # Members may not know yet that Pacemaker has it elsewhere; who has it sends it.
+            # The claim may lag behind Pacemaker. Only the node that has the guest sends it.
             if home != own or look.is_at(one, own):
                 _send_home(one, home, own, shared)
         return
@@ -104,14 +105,17 @@ def work(own: str, shared: Texts = Cib()) -> None:
         _empty(own, state, shared)
     except SlipwayError as error:
         why = obstacle_of(error).what[:WHY_CHARACTERS]
-        _say(own, Maintenance("emptying", state.time, state.stay, why), shared)
+        _write_state(own, Maintenance("emptying", state.time, state.stay, why), shared)
         raise
 
 
 def leave(own: str, seconds: float, shared: Texts = Cib()) -> None:
-    """Give away what can move, as the node goes down; all others are shut down with it.
+    """Move guests away while the node shuts down. Those that cannot move are shut down with it.
 
-    seconds: that guests may take to shut down. It ends in time, whatever other members do.
+    This returns in time even if other members do not respond.
+
+    Args:
+        seconds: The guests' shutdown timeout.
     """
     limit = min(seconds, DOWN_SECONDS - seconds)
     end, machines = time.monotonic() + limit, set[str]()
@@ -126,7 +130,7 @@ def leave(own: str, seconds: float, shared: Texts = Cib()) -> None:
 
 
 def _leave(own: str, end: float, machines: set[str], shared: Texts) -> None:
-    """machines: is told those that begin to move."""
+    """Move guests until `end`, and add each VM to `machines` when its migration begins."""
     try:
         shared.replace(LEAVING + own, str(int(time.time())))
         for row in look.table_of(own).rows:
@@ -143,12 +147,14 @@ def _leave(own: str, end: float, machines: set[str], shared: Texts) -> None:
 
 
 def _give(row: Row, own: str, shared: Texts, stopped: Path, *, stay: bool = False) -> None:
-    """Move a guest, or have Pacemaker do it when this node stops.
+    """Move a guest, unless Pacemaker will move it when this node stops.
 
-    stopped: notes of guests that start again here; stay: it does not come back.
+    Args:
+        stopped: The directory of markers for guests that must start again here.
+        stay: Whether the guest stays on its new node.
     """
     one = _key(row)
-    # Who is a guest here goes back to where it was first.
+    # A guest that was already moved here from another node returns to that original node.
     moves = row.fate in ("moves", "moves under HA")
     if moves and not stay and one not in moved(shared.texts()):
         shared.replace(MOVED + one, own)
@@ -175,7 +181,7 @@ def _move(one: str, node: str, own: str, shared: Texts, stopped: Path) -> None:
 def _empty(own: str, state: Maintenance, shared: Texts) -> None:
     made = look.table_of(own)
     check(made)
-    # They ran before a restart, and cannot start now.
+    # These guests were running before a reboot, and cannot start during maintenance.
     shutdown.hand_over(shutdown.RAN, STOPPED)
     stops = {_key(row) for row in made.rows if row.fate == "is shut down"}
     seconds = config.load().shutdown_seconds
@@ -194,17 +200,17 @@ def _empty(own: str, state: Maintenance, shared: Texts) -> None:
             shutdown.shut_down(seconds, STOPPED, only={_key(row)})
     pcs.keep_guests_off(own)
     if own not in maintained(shared.texts()):
-        # Who has ended it meanwhile may have been faster at Pacemaker.
+        # Maintenance was ended meanwhile, and its unstandby may have preceded this standby.
         pcs.let_guests_in(own)
         return
     what = "Pacemaker to move its guests"
     wait_until(lambda: not look.managed_here(own), HA_SECONDS, what, pause=2)
     packages.release()
-    _say(own, Maintenance("empty", state.time, state.stay), shared)
+    _write_state(own, Maintenance("empty", state.time, state.stay), shared)
 
 
-def _say(own: str, state: Maintenance, shared: Texts) -> None:
-    # Somebody may have ended it meanwhile.
+def _write_state(own: str, state: Maintenance, shared: Texts) -> None:
+    # Maintenance may have been ended meanwhile.
     if own in maintained(shared.texts()):
         shared.replace(MAINTENANCE + own, str(state))
 
@@ -215,7 +221,7 @@ def _key(row: Row) -> str:
 
 
 def _returning(texts: Mapping[str, str], own: str) -> dict[str, str]:
-    """Guests of this node that another gets back now, or that are home."""
+    """Return this node's moved guests whose original node is available, each with that node."""
     owners, busy = claims(texts), away(texts)
     return {
         one: home
@@ -225,21 +231,21 @@ def _returning(texts: Mapping[str, str], own: str) -> dict[str, str]:
 
 
 def _send_home(one: str, home: str, own: str, shared: Texts) -> None:
-    """Move a guest back; who cannot go stays."""
+    """Move a guest back to its original node. If that fails, the guest stays here."""
 
     def go() -> None:
-        # Pacemaker may have been faster.
+        # Pacemaker may already have moved the guest.
         if not look.is_at(one, home):
             _move(one, home, own, shared, STOPPED)
 
-    def tell(error: SlipwayError, wait: float) -> None:
+    def log_retry(error: SlipwayError, wait: float) -> None:
         log.info("%s does not go back yet: %s", title(one), error.message)
 
     try:
         if home != own:
-            # A container is stopped only once for it.
+            # A container is not retried after it was stopped, to avoid repeated downtime.
             passing = SlipwayError if guest(one)[0] == "vm" else Retry
-            persist(go, passing, tell, RETURNING)
+            persist(go, passing, log_retry, RETURNING)
     except SlipwayError as error:
         log.error("%s stays on %s: %s", title(one), own, error)
         shutdown.resume_later(STOPPED)

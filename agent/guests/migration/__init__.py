@@ -1,1 +1,1 @@
-"""Migration: a guest goes to another member while it runs, with its disks where they are local."""
+"""Migrates a VM to another member, together with its local disks."""

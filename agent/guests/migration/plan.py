@@ -1,4 +1,4 @@
-"""What moves a guest to another member. Pure; what cannot work raises SlipwayError."""
+"""Plans the migration of a guest. Pure. A migration that cannot work raises SlipwayError."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from agent.guests.ha.ties import HINT as TIES_HINT
 from agent.node.hypervisor import Volume
 from agent.storages.disks import Disk
 
-# Pacemaker waits as long for what it migrates.
+# This equals Pacemaker's timeout for migrate_to.
 MOVE_SECONDS = 3600
 # The time limit of a migration grows with the disks that it copies, at this rate.
 SLOWEST_BYTES_PER_SECOND = 10 * 10**6
@@ -24,10 +24,19 @@ SLOWEST_BYTES_PER_SECOND = 10 * 10**6
 
 @dataclass(frozen=True)
 class Moving:
-    """A guest that is to move. runs: it is on; autostart: with its node; disks: those with a
-    source; volumes: of local disks, by their names in the machine; ties: what cannot be copied;
-    resource: its place under HA; group: of that; state: under HA, Pacemaker's word; keeps:
-    members that keep a replica of its disks; firmware: it has UEFI variables or an emulated TPM.
+    """A guest that is to be migrated.
+
+    Attributes:
+        runs: Whether the guest is active.
+        autostart: Whether it starts at boot.
+        disks: Its disks that have a source.
+        volumes: The volumes of its local disks, by target name.
+        ties: What exists only on its node and cannot be copied.
+        resource: Its Pacemaker resource, if it is HA-managed.
+        group: The HA group of that resource.
+        state: Pacemaker's name for the state of that resource.
+        keeps: The members that keep a replica of its disks.
+        firmware: Whether it has UEFI variables or an emulated TPM.
     """
 
     key: str
@@ -46,7 +55,7 @@ class Moving:
 
 @dataclass(frozen=True)
 class MigrationMembers:
-    """own: this node; members: by configuration; nodes: as Pacemaker sees them, by name."""
+    """This node's name, the configured members, and each node's state in Pacemaker."""
 
     own: str
     members: frozenset[str]
@@ -55,8 +64,12 @@ class MigrationMembers:
 
 @dataclass(frozen=True)
 class Target:
-    """What the other node has. pools: active ones of libvirt; volumes: POOL/NAME of all in them;
-    guests: machines that it knows.
+    """The state of libvirt on the target node.
+
+    Attributes:
+        pools: The active storage pools.
+        volumes: All volumes in those pools, as POOL/NAME.
+        guests: The names of the node's VMs.
     """
 
     pools: frozenset[str] = frozenset()
@@ -66,8 +79,12 @@ class Target:
 
 @dataclass(frozen=True)
 class Move:
-    """begin: taken back when one fails, unless the guest has arrived; finish: after it has;
-    forget: removes the disks here, when no other guest needs them.
+    """The commands of a migration.
+
+    Attributes:
+        begin: These are rolled back if one fails, unless the guest has already arrived.
+        finish: These run after the guest has arrived.
+        forget: These delete the local disks, and run only if no other guest uses them.
     """
 
     begin: tuple[Command, ...]
@@ -76,7 +93,7 @@ class Move:
 
 
 def check(moving: Moving, node: str, cluster: MigrationMembers) -> None:
-    """Raises SlipwayError when the guest cannot move to this node, before it is looked at."""
+    """Raise SlipwayError if the guest cannot migrate to `node`, without querying that node."""
     kind, name = guest(moving.key)
     _check_node(node, cluster)
     if kind == "container":
@@ -157,7 +174,7 @@ def _check_ha(moving: Moving, resource: Resource, node: str, cluster: MigrationM
     better = [
         other
         for other, priority in sorted(group.nodes.items(), key=lambda each: -each[1])
-        if priority > group.nodes.get(node, 0) and _takes(other, cluster)
+        if priority > group.nodes.get(node, 0) and _accepts_guests(other, cluster)
     ]
     if resource.failback and better:
         raise SlipwayError(
@@ -166,13 +183,13 @@ def _check_ha(moving: Moving, resource: Resource, node: str, cluster: MigrationM
         )
 
 
-def _takes(node: str, cluster: MigrationMembers) -> bool:
+def _accepts_guests(node: str, cluster: MigrationMembers) -> bool:
     seen = cluster.nodes.get(node)
     return seen is not None and seen.online and not seen.standby
 
 
 def plan(moving: Moving, node: str, cluster: MigrationMembers, target: Target) -> Move:
-    """The commands. Raises SlipwayError when the other node cannot take the guest."""
+    """Plan a migration. Raises SlipwayError if the target node cannot accept the guest."""
     check(moving, node, cluster)
     if moving.resource is not None:
         return Move((by_pacemaker(moving, moving.resource, node, cluster),))
@@ -180,7 +197,7 @@ def plan(moving: Moving, node: str, cluster: MigrationMembers, target: Target) -
     _check_target(moving, node, target)
     local = _local(moving)
     new = [moving.volumes[d.target] for d in local if _label(moving, d) not in target.volumes]
-    how = _how(moving, node)
+    how = _migrate_arguments(moving, node)
     firmware = command("slipway", "guest", "send-firmware", name, node)
     return Move(
         begin=(
@@ -197,20 +214,23 @@ def plan(moving: Moving, node: str, cluster: MigrationMembers, target: Target) -
             ),
             command("virsh", "undefine", name, "--keep-nvram", "--keep-tpm"),
         ),
-        forget=_forget(moving, local, cluster.own),
+        forget=_delete_local_disks(moving, local, cluster.own),
     )
 
 
 def by_pacemaker(
     moving: Moving, resource: Resource, node: str, cluster: MigrationMembers
 ) -> Command:
-    """Move a guest under HA; a container is stopped for it. Raises SlipwayError."""
+    """Return the command that moves an HA-managed guest. Raises SlipwayError.
+
+    A container is restarted by the move.
+    """
     _check_node(node, cluster)
     _check_ha(moving, resource, node, cluster)
     return command("pcs", "resource", "move", resource.id, node, f"--wait={MOVE_SECONDS}")
 
 
-def _how(moving: Moving, node: str) -> tuple[str, ...]:
+def _migrate_arguments(moving: Moving, node: str) -> tuple[str, ...]:
     copied = [disk.target for disk in _local(moving)]
     if not moving.runs:
         return ("--offline",)
@@ -263,8 +283,8 @@ def _create(volume: Volume, node: str) -> Command:
     )
 
 
-def _forget(moving: Moving, local: Sequence[Disk], own: str) -> tuple[Command, ...]:
-    """Remove the disks here, unless this node is one that keeps a replica."""
+def _delete_local_disks(moving: Moving, local: Sequence[Disk], own: str) -> tuple[Command, ...]:
+    """Return the commands that delete the local disks, unless this node keeps a replica."""
     if own in moving.keeps:
         return ()
     volumes = [moving.volumes[disk.target] for disk in local]

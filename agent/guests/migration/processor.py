@@ -1,6 +1,6 @@
-"""The processor that all members have: a machine that gets it goes on wherever it moves to.
+"""Finds a CPU model that all members support, so that a VM can migrate to any of them.
 
-Otherwise a new machine has its node's own, and may stop after a move to a node with another one.
+By default a new VM uses its node's CPU model, and may crash on a node with a different one.
 """
 
 from __future__ import annotations
@@ -13,13 +13,13 @@ from agent.core.command import run
 from agent.guest_model.vm import Vm
 from agent.guests.definitions.model import guest
 
-# What a machine has that follows the processor of the node where it starts.
+# With these CPU modes, a VM's CPU model depends on the node where it starts.
 NODES_OWN = ("host-passthrough", "host-model", "maximum")
 SECONDS = 60
 
 
 def of_members(nodes: Iterable[str]) -> tuple[str, ...]:
-    """What libvirt offers machines on each of these members, XML. Raises CommandFailed."""
+    """Return libvirt's domain capabilities XML of each node. Raises CommandFailed."""
     argv = ["virsh", "--connect"]
     return tuple(
         run([*argv, libvirt.uri(node), "domcapabilities"], timeout=SECONDS).stdout for node in nodes
@@ -27,25 +27,26 @@ def of_members(nodes: Iterable[str]) -> tuple[str, ...]:
 
 
 def common(offers: Sequence[str]) -> str:
-    """The best processor that all of them have, as a machine's definition has it: XML.
+    """Return the best CPU model that all the capabilities support, as a <cpu> element.
 
-    Raises CommandFailed where there is none, as between different makers.
+    Raises CommandFailed if there is none, for example with CPUs from different vendors.
     """
     argv = ["virsh", "hypervisor-cpu-baseline", "--migratable", "/dev/stdin"]
     return run(argv, input="\n".join(offers), timeout=SECONDS).stdout
 
 
 def option(processor: str) -> str:
-    """The same as virt-install takes it after --cpu. Pure."""
+    """Convert a <cpu> element to the argument of `virt-install --cpu`. Pure."""
     root = ElementTree.fromstring(processor)
     features = [f"{each.get('policy')}={each.get('name')}" for each in root.iterfind("feature")]
     return ",".join([root.findtext("model", ""), *features])
 
 
 def bound(definitions: Mapping[str, str]) -> tuple[str, ...]:
-    """Names of the machines that have their node's own processor. Pure.
+    """Return the names of the VMs that use their node's CPU model. Pure.
 
-    definitions: texts, by the guests' keys.
+    Args:
+        definitions: The definitions' texts, by guest key.
     """
     found = []
     for key, text in sorted(definitions.items()):

@@ -1,4 +1,4 @@
-"""A guest is moved: looks at both nodes, plans, and runs the plan."""
+"""Migrates a guest: reads the state of both nodes, plans the migration and runs the plan."""
 
 from __future__ import annotations
 
@@ -41,14 +41,14 @@ from agent.storages.disks import Disk, disks_of
 
 
 def cluster(own: str) -> MigrationMembers:
-    """The cluster as this node sees it. Raises SlipwayError without quorum."""
+    """Read the members and their states. Raises SlipwayError without quorum."""
     state, view = ha.quorate(own)
     members = frozenset(member.name for member in state.members)
     return MigrationMembers(own, members, {node.name: node for node in view.nodes})
 
 
 def moving(name: str) -> Moving:
-    """The guest. Raises SlipwayError when the cluster knows none of this name."""
+    """Inspect a guest that is to be migrated. Raises SlipwayError if the name is unknown."""
     key, claim = ha.known(name)
     whole, job = ha.cib(), jobs(Cib().texts()).get(key)
     resource = resources(whole).get(key)
@@ -56,7 +56,7 @@ def moving(name: str) -> Moving:
     if resource is not None:
         (seen,) = shown({key: resource}, ha.monitor())
         group = groups(whole).get(resource.group or "")
-        # Pacemaker knows first that it has moved.
+        # After a move, Pacemaker's status is updated earlier than the claim.
         claim = replace(claim, node=seen.node or claim.node)
         ties = _managed_ties(key, seen.node) if seen.state == "started" and seen.node else ()
         return Moving(
@@ -112,7 +112,7 @@ def _zfs_snapshots(disks: Sequence[Disk]) -> Iterator[str]:
 
 
 def migrate(name: str, node: str, own: str, *, show: bool) -> None:
-    """Move a guest. Raises SlipwayError."""
+    """Migrate a guest, or with `show` only print the commands. Raises SlipwayError."""
     with lock_guest(name, "migration", skip=show):
         _migrate(name, node, own, show=show)
 
@@ -120,7 +120,7 @@ def migrate(name: str, node: str, own: str, *, show: bool) -> None:
 def _migrate(name: str, node: str, own: str, *, show: bool) -> None:
     here, what = cluster(own), moving(name)
     check(what, node, here)
-    # Pacemaker would start a machine anew where libvirt does not answer yet.
+    # Pacemaker would restart the VM if libvirt on the target does not respond yet.
     target = look_at(node) if guest(what.key)[0] == "vm" else Target()
     move = plan(what, node, here, target)
     if show:
@@ -130,20 +130,20 @@ def _migrate(name: str, node: str, own: str, *, show: bool) -> None:
     # Under HA the resource agent has the time limit.
     with nullcontext() if what.resource else _cancelled_after(time_limit(what), name):
         _begin(move, name, node)
-    perform(move.finish, _tell, undo=False)
+    perform(move.finish, _print_and_run, undo=False)
     _check_disks(what)
-    perform(move.forget, _tell, undo=False)
+    perform(move.forget, _print_and_run, undo=False)
 
 
 def _check_disks(what: Moving) -> None:
-    """Raises SlipwayError when another guest needs a disk that would not be here any more."""
+    """Raise SlipwayError if another guest depends on a local disk that the migration deletes."""
     for disk in what.disks:
         if not disk.shared:
             check_unneeded(path_of(disk.place), but=what.key)
 
 
 def look_at(node: str) -> Target:
-    """What another member has. Raises SlipwayError when its libvirt cannot be reached."""
+    """Read a member's pools, volumes and VMs. Raises SlipwayError if its libvirt is unreachable."""
     there = libvirt.uri(node)
     try:
         active = [pool for pool, runs in hypervisor.pools(there).items() if runs]
@@ -189,14 +189,14 @@ def _begin(move: Move, name: str, node: str) -> None:
         try:
             return name not in hypervisor.active(libvirt.uri(node))
         except Retry:
-            # Whoever asks a node that is gone cannot know it.
+            # The target is unreachable, so the VM may have arrived there.
             return False
 
-    perform(move.begin, _tell, undo=has_not_arrived)
+    perform(move.begin, _print_and_run, undo=has_not_arrived)
 
 
-def _tell(argv: Sequence[Argument], **options: object) -> Result:
-    """Say what is run, before it is: copying disks takes its time."""
+def _print_and_run(argv: Sequence[Argument], **options: object) -> Result:
+    """Print a command before running it, because copying disks takes a long time."""
     print(" ".join(map(str, argv)), file=sys.stderr, flush=True)
     return run(argv, **options)  # type: ignore[arg-type]
 
