@@ -86,12 +86,15 @@ def record_stop(stopped: Vm, own: str) -> None:
     """Record a transient VM that has just stopped, before libvirt deletes anything of it."""
     name = key("vm", stopped.name)
     (RECORDED / name).unlink(missing_ok=True)
-    if copy_of(name).exists() and Vm(copy_of(name).read_text()).uuid == stopped.uuid:
+    if copy_of(name).exists() and (stored := Vm(copy_of(name).read_text())).uuid == stopped.uuid:
         try:
             if firmware.has_state(stopped):
                 FirmwareState(stopped, own).save_stopped()
         finally:
-            _update_copy(name, stopped)
+            # A failed start ends here too. Only the owner can announce a changed copy, so on
+            # another node a needless change would make the copy stale and block the failover.
+            if follow_disks(stored, stopped) != stored:
+                _update_copy(name, stopped)
 
 
 def _update_copy(name: str, running: Vm | None) -> bool:

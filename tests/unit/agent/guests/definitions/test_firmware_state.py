@@ -175,6 +175,15 @@ def test_a_vm_that_ran_during_the_upgrade_keeps_its_tpm_at_its_first_stop(fresh,
     assert 'persistent_state="yes"' in copy.read_text() and "nas/overlay" in copy.read_text()
 
 
+def test_a_failed_start_leaves_the_copy_from_a_lost_old_node_current(fresh, monkeypatch):
+    copy = fresh.folder / "copy.xml"
+    copy.write_text(VM.xml)
+    monkeypatch.setattr(running, "copy_of", lambda _key: copy)
+    # libvirt also calls its release hook after a start that failed.
+    running.record_stop(VM, fresh["b"].name)
+    assert VM.with_persistent_tpm() != VM and copy.read_text() == VM.xml
+
+
 def test_restored_state_outranks_bundles_from_an_earlier_time_under_ha(nodes):
     nodes["c"].write("restored").state.begin(firmware_sharing.announced(nodes.cib.texts(), KEY))
     firmware_sharing.publish(KEY, "c", ["a", "b"], nodes.cib)
