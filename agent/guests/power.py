@@ -40,13 +40,13 @@ def plan(
         return (pcs_change("resource", "enable" if action == "start" else "disable", resource),)
     if resource:
         raise SlipwayError(
-            f"the {kind} {name} is under HA, which starts what is killed",
+            f"the {kind} {name} is HA-managed, so Pacemaker would restart it",
             hint=f"without --force: slipway guest stop {kind} {name}",
         )
     if name not in here:
         raise SlipwayError(
             f"there is no {kind} {name} on this node",
-            hint="do it on the node where it is; only for a guest under HA any node will do",
+            hint="run the command on the guest's node; only HA-managed guests work from any node",
         )
     if kind == "container":
         return lxc.start(name) if action == "start" else (lxc.stop(name, force=force),)

@@ -70,7 +70,7 @@ def shut_down(seconds: float, ran: Path = RAN, only: Collection[str] | None = No
     perform(map(ask, sorted(on)), undo=False)
     left = _wait(on, seconds)
     for one in sorted(left):
-        log.warning("%s still runs after %g seconds: its power is taken away", title(one), seconds)
+        log.warning("%s still runs after %g seconds: forcing it off", title(one), seconds)
         try:
             perform(_change("stop", one, force=True), undo=False)
         except CommandFailed as error:
@@ -108,7 +108,7 @@ def resume(ran: Path = RAN, tries: Tries = STARTING) -> None:
             raise Retry("; ".join(f"{title(one)}: {why}" for one, why in failed.items()))
 
     def log_retry(error: Retry, wait: float) -> None:
-        log.warning("does not start yet: %s; next try in %.0f seconds", error.message, wait)
+        log.warning("cannot start yet: %s; retrying in %.0f seconds", error.message, wait)
 
     try:
         # New markers may appear meanwhile, and systemd does not restart a running unit.

@@ -127,7 +127,7 @@ def test_a_guest_goes_where_its_group_prefers(members: Members) -> None:
 def test_other_priorities_move_it_alive(members: Members) -> None:
     first, _, third = members
     why = refused(first, "migrate", "web", "node3")
-    assert "would go back at once: its group prod prefers node2, node1" in why
+    assert "would fail back at once: its group prod prefers node2, node1" in why
     group = ["slipway", "ha", "group", "add", "prod", "node3=300", "node2=200"]
     first.run(group)
     wait_for_ha(first, "web", "node3")
@@ -171,7 +171,7 @@ def test_a_guest_without_ha_moves_with_its_disk(members: Members) -> None:
     first.run(["qemu-io", "-c", "write -P 0x5a 1M 64k", image])
     define(first, domain("mail", FILE))
     wait_for_owner(second, "mail", "node1")
-    assert "are on this node alone" in refused(first, "migrate", "mail", "node2")
+    assert "these disks are local" in refused(first, "migrate", "mail", "node2")
     first.run(["virsh", "start", "mail"])
     assert "vm mail is on node1" in refused(second, "migrate", "mail", "node2")
     second.run(["pcs", "node", "standby", "node3"])

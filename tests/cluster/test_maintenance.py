@@ -43,7 +43,7 @@ def test_what_happens_is_shown_first(members: Members) -> None:
     shown = second.run(["slipway", "maintenance", "on", "node1", "--dry-run"]).stdout
     rows = {line.split()[1]: line for line in shown.splitlines()[1:]}
     assert "moves under HA" in rows["web"]
-    assert "moves to node2 while it runs" in rows["db"]
+    assert "moves to node2 by live migration" in rows["db"]
     assert "is shut down" in rows["card"] and "is shut down" in rows["mail"]
     all_are_home(members, stops=0)
     assert said(second, "maintenance", "status")["nodes"] == {}
@@ -95,4 +95,4 @@ def test_the_last_node_that_takes_guests_is_refused(members: Members) -> None:
     third.run(["slipway", "maintenance", "on", "node3"], timeout=900)
     second.run(["slipway", "maintenance", "on", "node2"], timeout=900)
     done = second.run(["slipway", "maintenance", "on", "node1"], check=False)
-    assert done.status == 1 and "no other member takes guests now" in done.stderr
+    assert done.status == 1 and "no other member can accept guests now" in done.stderr

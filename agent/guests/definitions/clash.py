@@ -49,7 +49,7 @@ def clashes(
     for key in sorted(owners):
         names.setdefault(guest(key)[1], []).append(key)
     return tuple(
-        f"{title(key)} is there already, on {owners[known].node}"
+        f"{title(key)} already exists, on {owners[known].node}"
         for key in sorted(theirs)
         for known in names.get(guest(key)[1], ())
         if owners[known].node != node and (known != key or theirs[key] != ours.get(key, ""))

@@ -30,7 +30,7 @@ def check_unneeded(place: str | Path, *, but: str = "") -> None:
     needed = guests_on(place, but=but)
     if needed:
         raise SlipwayError(
-            f"guests need it: {', '.join(needed)}",
+            f"it is in use by these guests: {', '.join(needed)}",
             where=str(place),
             hint="move their disks, or remove the guests, first",
         )

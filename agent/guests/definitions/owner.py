@@ -19,11 +19,11 @@ def check_own(kind: Kind, name: str, shared: Texts = Cib()) -> None:
         claim = claims(shared.texts()).get(guest)
     except (CommandFailed, CommandTimeout) as error:
         raise SlipwayError(
-            f"the cluster does not tell whose {title(guest)} is now",
-            hint="try again when it runs: slipway cluster status",
+            f"cannot determine which node owns {title(guest)}",
+            hint="try again when the cluster is running: slipway cluster status",
         ) from error
     if claim and claim.node != own:
         raise SlipwayError(
-            f"{title(guest)} is on {claim.node}: what {own} has is its replica",
+            f"{title(guest)} is on {claim.node}: {own} has only its replica",
             hint=f"run the command on {claim.node}; to end replication: slipway replicate remove",
         )

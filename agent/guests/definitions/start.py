@@ -77,7 +77,7 @@ def check(asked: Asked) -> None:
     if owner in asked.members and not asked.by_pacemaker:
         raise SlipwayError(
             f"{what} belongs to {owner} and does not start on {asked.own}",
-            hint=f"start it there; when {owner} is gone for good: slipway cluster remove {owner}",
+            hint=f"start it there; if {owner} is permanently lost: slipway cluster remove {owner}",
         )
     if (asked.definition or asked.copy) not in asked.claim.digests:
         raise SlipwayError(
@@ -104,7 +104,7 @@ def check_container(guest: str, source: Path, managed: Collection[str]) -> None:
     """
     if guest in managed and source != copy_of(guest):
         raise SlipwayError(
-            f"{title(guest)} is under HA: Pacemaker starts it",
+            f"{title(guest)} is HA-managed, so only Pacemaker may start it",
             hint=f"slipway guest start {title(guest)}",
         )
 
@@ -123,7 +123,7 @@ def may_start(kind: Kind, name: str, source: Path | None = None, shared: Texts =
         write_atomically(REFUSED / guest, "")
         raise SlipwayError(
             f"{title(guest)} does not start: this node is in no cluster with quorum",
-            hint="it starts later if it starts with the node; see: slipway cluster status",
+            hint="a start at boot is retried automatically; see: slipway cluster status",
         )
     if MAINTENANCE + own in texts:
         raise SlipwayError(
@@ -191,7 +191,7 @@ def give(kind: Kind, name: str, node: str, shared: Texts = Cib()) -> None:
 def say(shared: Texts, guest: str, claim: Claim) -> None:
     """Write a claim. Raises Retry when another member has changed it since."""
     if not shared.create(claim_name(guest, claim.generation), str(claim)):
-        raise Retry(f"another member has just changed what belongs to {title(guest)}")
+        raise Retry(f"another member has just changed the claim of {title(guest)}")
     for text in claim_names(shared.texts(), guest, below=claim.generation):
         shared.delete(text)
 

@@ -83,7 +83,7 @@ class Executor:
             case Send(guests=names, nodes=nodes):
                 csync2.send(self.own, [copy_of(name, self.folder) for name in names], nodes)
             case Withdraw(guest=name):
-                log.info("%s is gone", title(name))
+                log.info("%s no longer exists", title(name))
                 for text in claim_names(self.shared.texts(), name):
                     self.shared.delete(text)
             case Forget(guest=name):
@@ -106,7 +106,7 @@ class Executor:
 
     def _hand_back(self, name: str) -> None:
         kind, plain = guest(name)
-        log.info("%s is not under HA any more, and a guest of this node again", title(name))
+        log.info("%s is no longer HA-managed, and is defined on this node again", title(name))
         if kind == "vm":
             run(["virsh", "define", copy_of(name, self.folder)])
             vm = Vm(copy_of(name, self.folder).read_text())
@@ -146,4 +146,4 @@ def sync() -> None:
             return
         for action in actions:
             executor.do(action)
-    raise Retry("definitions of guests change all the time")
+    raise Retry("guest definitions keep changing during synchronization")

@@ -85,7 +85,7 @@ def known(name: str) -> tuple[str, Claim]:
     found = [each for each in (key("vm", name), key("container", name)) if each in claimed]
     if not found:
         raise SlipwayError(
-            f"the cluster knows no guest {name}", hint="a new one is known after a minute"
+            f"the cluster knows no guest {name}", hint="a new guest is registered within a minute"
         )
     if len(found) > 1:
         raise SlipwayError(

@@ -106,9 +106,7 @@ def add(
         )
     _check_new(candidate, situation)
     if failback and group is None:
-        raise SlipwayError(
-            "only a group says where a guest goes back to", hint="name one with --group"
-        )
+        raise SlipwayError("--failback requires an HA group", hint="name one with --group")
     chosen = None if group is None else _group(group, situation)
     if candidate.local:
         _check_disks(candidate.key, f": {', '.join(candidate.local)}", chosen, situation)
@@ -144,7 +142,7 @@ def _check_new(candidate: Candidate, situation: HaSituation) -> None:
     what, claim = title(candidate.key), candidate.claim
     if candidate.key in situation.resources:
         raise SlipwayError(
-            f"{what} is under HA already",
+            f"{what} is already HA-managed",
             hint=f"to change its group: slipway ha remove {guest(candidate.key)[1]}, then add it",
         )
     if claim is None:
@@ -153,7 +151,7 @@ def _check_new(candidate: Candidate, situation: HaSituation) -> None:
         raise SlipwayError(f"{what} belongs to {claim.node}", hint="run the command there")
     if len(claim.digests) != 1:
         raise SlipwayError(
-            f"the definition of {what} is still on its way to other members",
+            f"the definition of {what} is still being sent to other members",
             hint="try again in a minute",
         )
     if candidate.ties:
@@ -270,7 +268,7 @@ def remove(key: str, situation: HaSituation, *, node: str | None, copied: bool) 
         copied: Whether this node has a copy of the definition.
     """
     if key not in situation.resources:
-        raise SlipwayError(f"{title(key)} is not under HA", hint="see: slipway ha list")
+        raise SlipwayError(f"{title(key)} is not HA-managed", hint="see: slipway ha list")
     if node is not None and node != situation.own:
         raise SlipwayError(f"{title(key)} runs on {node}", hint="run the command there")
     if not copied:
@@ -320,7 +318,7 @@ def set_group(group: Group, situation: HaSituation) -> tuple[Command, ...]:
         raise SlipwayError(
             f"the group {group.name} cannot become "
             f"{'restricted' if group.restricted else 'open'} while it has guests",
-            hint=f"take these out first, with slipway ha remove: {', '.join(users)}",
+            hint=f"remove these from HA first, with slipway ha remove: {', '.join(users)}",
         )
     for key, resource in situation.resources.items():
         if resource.group == group.name and resource.local:
@@ -334,7 +332,9 @@ def _check_group(group: Group, situation: HaSituation) -> None:
             f"a group cannot be called {group.name!r}", hint="use a-z, 0-9 and -, a letter first"
         )
     if not group.nodes:
-        raise SlipwayError("a group has nodes", hint="slipway ha group add NAME NODE=PRIORITY…")
+        raise SlipwayError(
+            "a group needs at least one node", hint="slipway ha group add NAME NODE=PRIORITY…"
+        )
     strangers = sorted(set(group.nodes) - situation.members)
     if strangers:
         raise SlipwayError(
@@ -364,7 +364,7 @@ def remove_group(name: str, situation: HaSituation) -> tuple[Command, ...]:
     if users:
         raise SlipwayError(
             f"the group {name} has guests: {', '.join(users)}",
-            hint="take them out first: slipway ha remove GUEST",
+            hint="remove them from HA first: slipway ha remove GUEST",
         )
     return transaction(
         ("node", "attribute", node, f"{group.attribute}=") for node in sorted(group.nodes)

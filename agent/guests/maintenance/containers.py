@@ -63,7 +63,7 @@ def catch_up(key: str, node: str, shared: Texts) -> None:
     short if the member's replica is old.
     """
     if not _reaches(key, node, shared, lambda: run_job(guest(key)[1], show=False)):
-        raise Retry(f"{title(key)} stays: no copy of it reaches {node}")
+        raise Retry(f"{title(key)} was not moved: replication to {node} failed")
 
 
 def send(key: str, node: str, shared: Texts, stopped: Path) -> None:
@@ -81,7 +81,7 @@ def send(key: str, node: str, shared: Texts, stopped: Path) -> None:
     starts = key in shutdown.running()
     shutdown.shut_down(shutdown.limit(), stopped, only={key})
     if not _reaches(key, node, shared, lambda: finish(key, shared)):
-        raise SlipwayError(f"{title(key)} stays: its last copy has not reached {node}")
+        raise SlipwayError(f"{title(key)} was not moved: the final replication to {node} failed")
     shared.replace(ARRIVING + key, f"{node}:{'start' if starts else 'off'}:{record}")
     try:
         what = f"{node} to take {title(key)}"
@@ -118,7 +118,7 @@ def take(own: str, shared: Texts, stopped: Path) -> None:
             continue
         text = copy.read_text() if copy.exists() else ""
         if digest(text) not in claim.digests:
-            raise Retry(f"the definition of {title(key)} is still on its way")
+            raise Retry(f"the definition of {title(key)} has not arrived yet")
         folder = folder_of(guest(key)[1])
         if arrival.record:
             write_atomically(folder / RECORD, arrival.record)

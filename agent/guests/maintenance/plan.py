@@ -63,7 +63,7 @@ def check(made: Table) -> None:
     """Raise SlipwayError if the plan cannot drain the node."""
     if not made.takers:
         raise SlipwayError(
-            f"no other member takes guests now, so {made.node} stays as it is",
+            f"no other member can accept guests now, so {made.node} cannot be drained",
             hint="see: slipway cluster status, slipway maintenance status",
         )
     stuck = [row for row in made.rows if row.fate == "cannot move"]
@@ -80,7 +80,7 @@ def text(made: Table) -> str:
 
 def _fate(row: Row) -> str:
     if row.fate == "moves":
-        how = "while it runs" if row.kind == "machine" else "with a restart"
+        how = "by live migration" if row.kind == "machine" else "with a restart"
         return f"moves to {row.node} {how}"
     if row.fate == "is shut down":
         return f"{row.fate}, and started again by: slipway maintenance off"

@@ -91,7 +91,7 @@ def work(own: str, shared: Texts = Cib()) -> None:
         try:
             packages.hold()
         except CommandFailed as error:
-            log.warning("packages are held later, apt may be at work: %s", error)
+            log.warning("cannot hold packages yet, apt may be running: %s", error)
         containers.take(own, shared, STOPPED)
         shutdown.resume_later(STOPPED)
         for one, home in _returning(shared.texts(), own).items():
@@ -123,7 +123,7 @@ def leave(own: str, seconds: float, shared: Texts = Cib()) -> None:
     mover.start()
     mover.join(limit)
     if mover.is_alive():
-        log.warning("after %g seconds the others are shut down", limit)
+        log.warning("drain timed out after %g seconds; shutting down the remaining guests", limit)
         for name in machines:
             run(["virsh", "domjobabort", name], check=False)
         mover.join(ABORT_SECONDS)
@@ -143,7 +143,7 @@ def _leave(own: str, end: float, machines: set[str], shared: Texts) -> None:
             except SlipwayError as error:
                 log.warning("%s %s is shut down: %s", row.kind, row.name, error)
     except SlipwayError as error:
-        log.warning("guests are shut down, and do not move: %s", error)
+        log.warning("cannot drain the node, so its guests are shut down: %s", error)
 
 
 def _give(row: Row, own: str, shared: Texts, stopped: Path, *, stay: bool = False) -> None:
@@ -169,7 +169,7 @@ def _move(one: str, node: str, own: str, shared: Texts, stopped: Path) -> None:
     with lock_guest(guest(one)[1], "maintenance"):
         members = cluster(own)
         if node not in look.takers(own, members.nodes, away(shared.texts())):
-            raise Retry(f"{node} takes no guests now")
+            raise Retry(f"{node} cannot accept guests now")
         containers.catch_up(one, node, shared)
         what = moving(guest(one)[1])
         if what.resource is None:
@@ -189,7 +189,7 @@ def _empty(own: str, state: Maintenance, shared: Texts) -> None:
         shutdown.shut_down(seconds, STOPPED, only=stops)
     for row in made.rows:
         if own not in maintained(shared.texts()):
-            log.info("the maintenance has ended before the node was empty")
+            log.info("maintenance was ended before the node was drained")
             return
         try:
             _give(row, own, shared, STOPPED, stay=state.stay)
@@ -239,7 +239,7 @@ def _send_home(one: str, home: str, own: str, shared: Texts) -> None:
             _move(one, home, own, shared, STOPPED)
 
     def log_retry(error: SlipwayError, wait: float) -> None:
-        log.info("%s does not go back yet: %s", title(one), error.message)
+        log.info("%s cannot move back yet: %s", title(one), error.message)
 
     try:
         if home != own:

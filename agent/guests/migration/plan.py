@@ -98,9 +98,9 @@ def check(moving: Moving, node: str, cluster: MigrationMembers) -> None:
     _check_node(node, cluster)
     if kind == "container":
         raise SlipwayError(
-            f"{title(moving.key)} cannot move while it runs: LXC has no live migration",
-            hint="slipway backup run on its node, slipway backup restore on the other, with a "
-            "storage that both reach; or ha with replicas, which starts it when its node fails",
+            f"{title(moving.key)} cannot be migrated while it runs: LXC has no live migration",
+            hint="use slipway backup run on its node and slipway backup restore on the other, "
+            "with shared storage; or use HA with replicas for failover",
         )
     if moving.resource is not None:
         _check_ha(moving, moving.resource, node, cluster)
@@ -116,8 +116,8 @@ def check(moving: Moving, node: str, cluster: MigrationMembers) -> None:
     local = _local(moving)
     if local and not moving.runs:
         raise SlipwayError(
-            f"{name} is off, and these disks are on this node alone: {', '.join(map(str, local))}",
-            hint=f"disks are copied while a machine runs: virsh start {name}",
+            f"{name} is stopped, and these disks are local: {', '.join(map(str, local))}",
+            hint=f"only live migration copies disks: virsh start {name}",
         )
 
 
@@ -147,7 +147,7 @@ def _check_node(node: str, cluster: MigrationMembers) -> None:
         raise SlipwayError(f"{node} is offline", hint="see: slipway cluster status")
     if seen.standby:
         raise SlipwayError(
-            f"{node} is in standby and takes no guests", hint=f"pcs node unstandby {node}"
+            f"{node} is in standby and accepts no guests", hint=f"pcs node unstandby {node}"
         )
 
 
@@ -168,7 +168,7 @@ def _check_ha(moving: Moving, resource: Resource, node: str, cluster: MigrationM
         return
     if group.restricted and node not in group.nodes:
         raise SlipwayError(
-            f"{what} runs on nodes of its group {group.name} alone: {', '.join(group.nodes)}",
+            f"{what} is restricted to its group {group.name}: {', '.join(group.nodes)}",
             hint=f"slipway ha group add {group.name} NODE=PRIORITY… with {node}",
         )
     better = [
@@ -178,7 +178,7 @@ def _check_ha(moving: Moving, resource: Resource, node: str, cluster: MigrationM
     ]
     if resource.failback and better:
         raise SlipwayError(
-            f"{what} would go back at once: its group {group.name} prefers {', '.join(better)}",
+            f"{what} would fail back at once: its group {group.name} prefers {', '.join(better)}",
             hint=f"change the priorities: slipway ha group add {group.name} {node}=999 …",
         )
 
@@ -242,13 +242,13 @@ def _check_target(moving: Moving, node: str, target: Target) -> None:
     name = guest(moving.key)[1]
     if name in target.guests:
         raise SlipwayError(
-            f"{node} has a machine called {name}", hint=f"on {node}: virsh undefine {name}"
+            f"{node} already has a VM named {name}", hint=f"on {node}: virsh undefine {name}"
         )
     for disk in _local(moving):
         volume = moving.volumes.get(disk.target)
         if volume is None:
             raise SlipwayError(
-                f"the disk {disk} is in no pool of libvirt, so it cannot be made on {node}",
+                f"the disk {disk} is in no pool of libvirt, so it cannot be created on {node}",
                 hint="move it into a storage: slipway storage list",
             )
         if volume.pool not in target.pools:
@@ -259,7 +259,7 @@ def _check_target(moving: Moving, node: str, target: Target) -> None:
         if _label(moving, disk) in target.volumes and node not in moving.keeps:
             raise SlipwayError(
                 f"{node} has a disk {volume.name} in {volume.pool} already",
-                hint=f"if nobody needs it, on {node}: "
+                hint=f"if it is unused, delete it on {node}: "
                 f"virsh vol-delete --pool {volume.pool} {volume.name}",
             )
 

@@ -77,5 +77,5 @@ def test_a_disk_that_a_machine_has_is_left_alone(disks, monkeypatch, capsys):
     monkeypatch.setattr(hypervisor, "guests", lambda: (web,))
     before = content(new)
     assert main(("disk", "replace", old, new, "--wipe")) == 1
-    assert f"{new}: guests need it: vm web" in capsys.readouterr().err
+    assert f"{new}: it is in use by these guests: vm web" in capsys.readouterr().err
     assert content(new) == before

@@ -105,7 +105,7 @@ def test_a_container_that_must_not_start_here_says_why_before_lxc_is_asked() -> 
 def test_a_guest_of_another_node_and_one_that_ha_would_start_again() -> None:
     with pytest.raises(SlipwayError, match="no machine web on this node"):
         power.plan("start", "machine", "web", "", [])
-    with pytest.raises(SlipwayError, match="under HA"):
+    with pytest.raises(SlipwayError, match="is HA-managed"):
         power.plan("stop", "machine", "web", "web", [], force=True)
 
 

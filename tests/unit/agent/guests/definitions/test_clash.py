@@ -20,8 +20,8 @@ OURS = {"vm-web": "one", "container-db": "two"}
 @pytest.mark.parametrize(
     ("theirs", "said"),
     [
-        ({"vm-web": "other", "vm-mail": "any"}, ("vm web is there already, on node1",)),
-        ({"vm-db": "any"}, ("vm db is there already, on node2",)),
+        ({"vm-web": "other", "vm-mail": "any"}, ("vm web already exists, on node1",)),
+        ({"vm-db": "any"}, ("vm db already exists, on node2",)),
         ({"vm-web": "one", "container-db": "two"}, ()),
     ],
 )
@@ -47,6 +47,6 @@ def test_guests_are_known_by_what_their_definitions_say(tmp_path: Path) -> None:
         (look.LXC / "db/config").write_text(CONTAINER.format("01"))
         found = clash.own()
         assert found == {"vm-web": "other", "container-db": "00:16:3e:00:00:01"}
-        assert clash.with_members("node4", found, shared) == ("vm web is there already, on node1",)
+        assert clash.with_members("node4", found, shared) == ("vm web already exists, on node1",)
         (look.LIBVIRT / "web.xml").write_text(MACHINE.format("one"))
         assert clash.with_members("node4", clash.own(), shared) == ()

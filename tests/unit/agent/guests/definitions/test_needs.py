@@ -40,7 +40,7 @@ def test_a_machine_needs_its_disk_and_what_that_is_based_on(node):
     folder, guests = node
     for name in ("web.qcow2", "base.qcow2"):
         assert needs.guests_on(folder / name) == ("vm web",)
-        with pytest.raises(SlipwayError, match="guests need it: vm web"):
+        with pytest.raises(SlipwayError, match="it is in use by these guests: vm web"):
             needs.check_unneeded(folder / name)
         needs.check_unneeded(folder / name, but="vm-web")
     guests.append(machine("twin", folder / "web.qcow2"))

@@ -42,7 +42,7 @@ def test_a_cluster_that_does_not_answer_is_no_answer(cib, monkeypatch):
         raise CommandFailed(("cibadmin",), 102, "Transport endpoint is not connected")
 
     monkeypatch.setattr(cib, "texts", texts)
-    with pytest.raises(SlipwayError, match="does not tell whose"):
+    with pytest.raises(SlipwayError, match="cannot determine which node owns"):
         owner.check_own("container", "mail", cib)
     monkeypatch.setattr(owner.local, "configured", lambda: False)
     owner.check_own("container", "mail", cib)

@@ -62,7 +62,7 @@ def test_a_container_under_ha_starts_from_its_copy_alone() -> None:
     check_container("container-db", copy, {"container-db"})
     own = Path("/var/lib/lxc/db/config")
     check_container("container-db", own, set())
-    with pytest.raises(SlipwayError, match="container db is under HA"):
+    with pytest.raises(SlipwayError, match="container db is HA-managed"):
         check_container("container-db", own, {"container-db"})
 
 
@@ -91,7 +91,7 @@ def refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def test_a_guest_that_starts_with_the_node_waits_for_pacemaker(refused: Path) -> None:
     """Which in turn waits until such guests were tried."""
-    with pytest.raises(SlipwayError, match="it starts later if it starts with the node"):
+    with pytest.raises(SlipwayError, match="a start at boot is retried automatically"):
         start.may_start("vm", "web", shared=Down())
     assert [path.name for path in refused.iterdir()] == ["vm-web"]
 

@@ -133,7 +133,7 @@ def test_it_ends_when_definitions_change_all_the_time(
     always = DefinitionsState("node1", frozenset(), frozenset(), wanting=frozenset({"node1"}))
     monkeypatch.setattr(look, "read_definitions", lambda _: always)
     monkeypatch.setattr(sync, "Cib", lambda: executor.shared)
-    with pytest.raises(Retry, match="all the time"):
+    with pytest.raises(Retry, match="keep changing"):
         sync.sync()
 
 

@@ -84,7 +84,7 @@ def test_no_ha_without_fencing() -> None:
 
 def test_what_is_under_ha_already() -> None:
     said = refusal(WEB, replace(HERE, resources={"vm-web": UNDER_HA}))
-    assert "vm web is under HA already" in said and "slipway ha remove web" in said
+    assert "vm web is already HA-managed" in said and "slipway ha remove web" in said
 
 
 def test_a_guest_that_nobody_knows_or_that_is_elsewhere() -> None:
@@ -95,7 +95,7 @@ def test_a_guest_that_nobody_knows_or_that_is_elsewhere() -> None:
 
 def test_a_definition_that_others_do_not_have_yet() -> None:
     said = refusal(replace(WEB, claim=Claim("node1", (ONE, TWO))), HERE)
-    assert "still on its way" in said
+    assert "still being sent" in said
 
 
 def test_what_ties_a_machine_to_its_node() -> None:
@@ -105,7 +105,7 @@ def test_what_ties_a_machine_to_its_node() -> None:
 
 def test_groups_must_exist_and_failback_needs_one() -> None:
     assert "there is no group test" in refusal(WEB, HERE, "test")
-    with pytest.raises(SlipwayError, match="only a group says"):
+    with pytest.raises(SlipwayError, match="--failback requires an HA group"):
         add(WEB, None, HERE, failback=True)
 
 
@@ -139,7 +139,7 @@ def test_a_guest_leaves_ha_and_goes_on() -> None:
 def test_what_is_not_taken_out_of_ha() -> None:
     there = replace(HERE, resources={"vm-web": UNDER_HA})
     for situation, node, copied, words in (
-        (HERE, "node1", True, "vm web is not under HA"),
+        (HERE, "node1", True, "vm web is not HA-managed"),
         (there, "node2", True, "vm web runs on node2"),
         (there, None, False, "has no copy"),
     ):
@@ -163,7 +163,7 @@ def test_a_group_is_an_attribute_of_its_nodes() -> None:
     ("change", "words"),
     [
         ({"name": "Prod"}, "cannot be called 'Prod'"),
-        ({"nodes": {}}, "a group has nodes"),
+        ({"nodes": {}}, "a group needs at least one node"),
         ({"nodes": {"node9": 1}}, "not a member of the cluster: node9"),
         ({"nodes": {"node1": 0}}, "the priority of node1 is 0"),
         ({"nodes": {"node1": 1000}}, "the priority of node1 is 1000"),

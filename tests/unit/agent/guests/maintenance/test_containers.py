@@ -103,6 +103,6 @@ def test_it_stays_when_its_last_copy_does_not_arrive(
     members: Members, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(containers, "finish", lambda *_: None)
-    with pytest.raises(SlipwayError, match="its last copy has not reached node2"):
+    with pytest.raises(SlipwayError, match="the final replication to node2 failed"):
         containers.send(KEY, "node2", members, tmp_path / "node1/stopped")
     assert members.folder("mail/config").exists()

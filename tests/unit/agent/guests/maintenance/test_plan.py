@@ -32,7 +32,7 @@ def test_every_kind_of_guest_has_its_row() -> None:
         "db": ("moves", "node3"),
         "web": ("moves", "node2"),
     }
-    assert "machine   db                       moves to node3 while it runs" in text(made)
+    assert "machine   db                       moves to node3 by live migration" in text(made)
 
 
 def test_machines_are_spread() -> None:
@@ -52,7 +52,7 @@ def test_who_cannot_move_is_refused_with_the_reason_and_what_helps() -> None:
 
 def test_the_last_node_that_takes_guests_is_not_emptied() -> None:
     for residents in (GUESTS, ()):
-        with pytest.raises(SlipwayError, match="no other member takes guests now"):
+        with pytest.raises(SlipwayError, match="no other member can accept guests now"):
             check(table("node1", residents, ()))
 
 

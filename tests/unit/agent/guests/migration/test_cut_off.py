@@ -58,7 +58,7 @@ class Both:
 
     def check_unneeded(self, _disk, *, but):
         if self.twin:
-            raise SlipwayError("guests need it: vm twin")
+            raise SlipwayError("it is in use by these guests: vm twin")
 
     def running(self, at):
         node = next(node for name, node in self.nodes.items() if uri(name) == at)

@@ -94,7 +94,7 @@ def test_replicas_are_written_over_and_stay_behind() -> None:
 def test_a_machine_that_is_off_moves_without_local_disks() -> None:
     move = plan(replace(WEB, runs=False), "node2", HERE, Target())
     assert "virsh migrate --offline --persistent web" in explain(move.begin)
-    assert "web is off, and these disks" in refusal(replace(BOTH, runs=False))
+    assert "web is stopped, and these disks" in refusal(replace(BOTH, runs=False))
 
 
 @pytest.mark.parametrize(
@@ -131,7 +131,7 @@ def test_what_the_other_node_lacks_or_has() -> None:
     taken = replace(READY, volumes=frozenset({"local/data.qcow2"}))
     assert "node2 has a disk data.qcow2 in local already" in refusal(BOTH, target=taken)
     assert "in no pool of libvirt" in refusal(replace(BOTH, volumes={}))
-    assert "node2 has a machine called web" in refusal(
+    assert "node2 already has a VM named web" in refusal(
         WEB, target=replace(READY, guests=frozenset({"web"}))
     )
 
@@ -146,7 +146,7 @@ def test_a_guest_under_ha_moves_through_pacemaker_from_anywhere() -> None:
 def test_ha_refuses_what_pacemaker_would_undo() -> None:
     failback = Resource("vm-web", "prod", "started", failback=True, local=False)
     moving = replace(UNDER_HA, resource=failback, group=PROD)
-    assert "would go back at once: its group prod prefers node1" in refusal(moving)
+    assert "would fail back at once: its group prod prefers node1" in refusal(moving)
     more = replace(HERE, nodes=HERE.nodes | {"node4": node("node4")})
     group = Group(name="prod", nodes={"node1": 100, "node2": 200}, restricted=False)
     with pytest.raises(SlipwayError, match="prefers node2, node1"):
@@ -154,7 +154,7 @@ def test_ha_refuses_what_pacemaker_would_undo() -> None:
     stays = replace(moving, resource=replace(failback, failback=False))
     plan(stays, "node2", HERE, Target())
     other = PROD.model_copy(update={"nodes": {"node1": 1}})
-    assert "runs on nodes of its group prod alone" in refusal(replace(stays, group=other))
+    assert "is restricted to its group prod" in refusal(replace(stays, group=other))
     assert "vm web is failed" in refusal(replace(UNDER_HA, state="failed"))
     assert "vm web is on node1 already" in refusal(UNDER_HA, "node1")
 
