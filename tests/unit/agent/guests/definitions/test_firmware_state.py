@@ -179,6 +179,7 @@ def test_a_failed_start_leaves_the_copy_from_a_lost_old_node_current(fresh, monk
     copy = fresh.folder / "copy.xml"
     copy.write_text(VM.xml)
     monkeypatch.setattr(running, "copy_of", lambda _key: copy)
+    monkeypatch.setattr(history, "set_aside", lambda _path: None)
     # libvirt also calls its release hook after a start that failed.
     running.record_stop(VM, fresh["b"].name)
     assert VM.with_persistent_tpm() != VM and copy.read_text() == VM.xml
