@@ -28,7 +28,7 @@ from tests.places import TOP
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
 PAGE = (TOP / "docs/backup.md").read_text()
-DAY = PAGE.partition("\n## The worst day\n")[2]
+DAY = PAGE.partition("\n## Disaster recovery\n")[2]
 SHARE = "/srv/share"
 IMAGES = "/var/lib/libvirt/images"
 DISK = (
@@ -150,7 +150,7 @@ def fill(lab: Laboratory, nodes: list[Node], secret: str) -> None:
 def back_up(nodes: list[Node]) -> dict[str, bytes]:
     """Back everything up; gives the files that the administrator keeps."""
     first, *others = nodes
-    (new_key,) = blocks(PAGE.partition("\n## Settings\n")[2].partition("\n## ")[0])
+    (new_key,) = blocks(PAGE.partition("\n## Back up the settings\n")[2].partition("\n## ")[0])
     type_in(first, new_key, f"{PASSPHRASE}\n" * 2)
     type_in(first, inline(DAY, "slipway backup key"))
     for node in nodes:
