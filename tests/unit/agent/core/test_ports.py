@@ -12,7 +12,7 @@ PAGE = (TOP / "docs/network.md").read_text()
 
 
 def test_the_page_lists_what_the_firewall_closes() -> None:
-    section = PAGE.partition("\nBetween members of a ")[2].partition("\n| out of a node")[0]
+    section = PAGE.partition("\nBetween members of a ")[2].partition("\nA node makes these outgoing")[0]
     told = re.findall(r"^\| (UDP|TCP) ([0-9–]+) \|", section, re.MULTILINE)
     closed = {("TCP", str(each)) for each in firewall.TCP} | {("UDP", ports.COROSYNC)}
     # chrony restricts this port to members.
