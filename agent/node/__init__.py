@@ -1,1 +1,1 @@
-"""This machine: its configuration, services, address, disks and how it starts."""
+"""The local node: its configuration, services, IP address, disks and boot loader."""

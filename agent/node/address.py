@@ -1,4 +1,4 @@
-"""The address at which others reach this node, and its web interface there."""
+"""This node's IP address, and the URL of its web interface."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ REACHABLE = ("global", "site")
 
 
 def address_of(interface: str) -> str:
-    """The address at which others reach the interface, IPv4 before IPv6; empty without one."""
+    """Return the interface's routable IP address, preferring IPv4; empty if it has none."""
     try:
         links = json.loads(run(["ip", "-j", "address", "show", "dev", interface]).stdout)
     except CommandFailed:
@@ -31,5 +31,5 @@ def address_of(interface: str) -> str:
 
 
 def web_url(address: str) -> str:
-    """Where the web interface of a node with this address is; empty for no address."""
+    """Return the URL of the web interface at this IP address; empty if the address is empty."""
     return f"https://{ports.endpoint(address, ports.WEB)}" if address else ""

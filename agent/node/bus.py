@@ -1,4 +1,4 @@
-"""The D-Bus system bus. pydbus is loaded when it is first needed: that takes its time."""
+"""The D-Bus system bus. pydbus is imported on first use, because the import is slow."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from typing import Any
 
 from agent.core.errors import Retry
 
-# pydbus is not typed: a bus, and what is reached through it, are Any.
+# pydbus has no type annotations, so a bus and its proxy objects are Any.
 GetBus = Callable[[], Any]
 
 
 def system_bus() -> Any:
-    """The system bus, as a pydbus.Bus."""
+    """Connect to the system bus, and return it as a pydbus.Bus."""
     import pydbus
 
     return pydbus.SystemBus()
@@ -21,7 +21,7 @@ def system_bus() -> Any:
 
 @contextmanager
 def calls(service: str) -> Iterator[None]:
-    """Around calls to a service: raises Retry when it cannot be reached or answers an error."""
+    """Raise Retry when a D-Bus call in this context fails or cannot reach the service."""
     from gi.repository import GLib
 
     try:

@@ -1,8 +1,9 @@
-"""Network cards: which are below a link, and which takes the place of one that was replaced.
+"""Physical NICs: those below a bridge or bond, and the adoption of a replaced NIC's profile.
 
-NetworkManager's profiles know a card by its hardware address, as its name may change with other
-hardware. So a new one has no profile, and the bridge has no port. The node remembers in which slot
-the card of each profile was: when that is gone, what sits there now gets the profile.
+NetworkManager's profiles match a NIC by its MAC address, because its name can change when other
+hardware changes. A replacement NIC therefore has no profile, and the bridge loses its port. The
+node records the slot of each profile's NIC. When that NIC is missing, the NIC in the same slot gets
+the profile.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ PATH = Path("/var/lib/slipway/cards.json")
 
 
 class Slot(Model):
-    """Where the card of a profile was. mac: the card's own hardware address."""
+    """The recorded slot of a profile's NIC. `mac` is the NIC's permanent MAC address."""
 
     place: str
     mac: str
@@ -35,7 +36,7 @@ KNOWN = TypeAdapter(dict[str, Slot])
 
 @dataclass(frozen=True)
 class Card:
-    """A network card that is there. profile: the uuid of its active profile, or empty."""
+    """A NIC that is present. `profile` is the UUID of its active profile, or empty."""
 
     name: str
     slot: Slot
@@ -44,17 +45,17 @@ class Card:
 
 @dataclass(frozen=True)
 class Takeover:
-    """A card gets the profile of one that is gone."""
+    """The assignment of a missing NIC's profile to the NIC that replaced it."""
 
     profile: str
     card: Card
 
     def __str__(self) -> str:
-        return f"{self.card.name} sits where a card was that is gone, and takes its place"
+        return f"{self.card.name} is in the slot of a missing NIC, and takes over its configuration"
 
     @property
     def commands(self) -> tuple[Command, ...]:
-        """What makes it so."""
+        """The nmcli commands that reassign the profile and activate it."""
         address = ("802-3-ethernet.mac-address", self.card.slot.mac)
         return (
             command(
@@ -66,7 +67,7 @@ class Takeover:
 
 
 def below(link: str, sys: Path = SYS) -> frozenset[str]:
-    """The cards below a link; itself when it is one."""
+    """Return the physical NICs below an interface; a physical NIC returns itself."""
     if (sys / link / "device").exists():
         return frozenset([link])
     lower = (path.name.removeprefix("lower_") for path in (sys / link).glob("lower_*"))
@@ -74,12 +75,12 @@ def below(link: str, sys: Path = SYS) -> frozenset[str]:
 
 
 def connected(link: str, sys: Path = SYS) -> bool:
-    """Whether a card below the link has a cable with something at its other end."""
+    """Return whether any NIC below the interface has a carrier."""
     return any(has_link(sys / card) for card in below(link, sys))
 
 
 def takeovers(known: Mapping[str, Slot], cards: Sequence[Card]) -> tuple[Takeover, ...]:
-    """Pure. known: by profile."""
+    """Match missing NICs with unconfigured NICs in the same slots. `known` is keyed by profile."""
     there = {card.slot.mac for card in cards}
     free = {card.slot.place: card for card in cards if not card.profile}
     return tuple(
@@ -90,16 +91,16 @@ def takeovers(known: Mapping[str, Slot], cards: Sequence[Card]) -> tuple[Takeove
 
 
 def due() -> tuple[Takeover, ...]:
-    """What there is to take over now. Raises CommandFailed."""
+    """Return the profiles that must be reassigned now. Raises CommandFailed."""
     found = takeovers(_remembered(), read()) if PATH.exists() else ()
-    # Somebody may have removed a profile since.
+    # An administrator may have deleted a recorded profile.
     argv = ["nmcli", "--terse", "--fields", "UUID", "connection", "show"]
     there = run(argv).stdout.split() if found else ()
     return tuple(each for each in found if each.profile in there)
 
 
 def remember() -> None:
-    """Note where the card of each active profile is. Raises CommandFailed, OSError."""
+    """Record the slot of each active profile's NIC. Raises CommandFailed, OSError."""
     now = {card.profile: card.slot for card in read() if card.profile}
     known = _remembered() if PATH.exists() else {}
     if known | now != known:
@@ -107,7 +108,7 @@ def remember() -> None:
 
 
 def read(sys: Path = SYS) -> tuple[Card, ...]:
-    """The cards of this node. Raises CommandFailed."""
+    """Return this node's physical NICs. Raises CommandFailed."""
     argv = ["nmcli", "--terse", "--fields", "DEVICE,UUID", "connection", "show", "--active"]
     rows = (line.partition(":") for line in run(argv).stdout.splitlines())
     profiles = {name: profile for name, _, profile in rows}
@@ -122,7 +123,7 @@ def _cards(
         if (sys / name / "device").exists():
             asked = ["udevadm", "info", "--query=property", "--property=ID_PATH", "--value"]
             path = run([*asked, f"--path={sys / name}"]).stdout.strip()
-            # Several cards of one device have the same path.
+            # The ports of a multi-port NIC have the same path.
             place = f"{path} {(sys / name / 'dev_port').read_text().strip()}"
             # A port of a bond shows the bond's address as its own.
             mac = link.get("permaddr") or link["address"]
@@ -134,9 +135,9 @@ def _remembered() -> dict[str, Slot]:
 
 
 def has_link(card: Path) -> bool:
-    """Whether a card has a cable with something at its other end. card: its folder in /sys."""
+    """Return whether a NIC has a carrier. `card` is its directory in /sys."""
     try:
         return (card / "carrier").read_text().strip() == "1"
     except OSError:
-        # The kernel tells nothing of a card that is switched off.
+        # The kernel reports no carrier state for an interface that is down.
         return False

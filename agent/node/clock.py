@@ -9,13 +9,13 @@ SERVICE = "org.freedesktop.timedate1"
 
 
 def synchronized(bus: GetBus = system_bus) -> bool:
-    """The kernel's clock is steered by a time source. Raises Retry when nobody can tell."""
+    """Return whether NTP controls the clock. Raises Retry if timedated is unreachable."""
     with calls(SERVICE):
         return bool(bus().get(SERVICE).NTPSynchronized)
 
 
 def trusted() -> bool:
-    """Whether anything may be deleted because its time is over."""
+    """Return whether the clock is reliable enough to delete data that has expired."""
     try:
         return synchronized()
     except Retry:

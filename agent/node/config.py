@@ -14,42 +14,45 @@ from agent.core.model import Model
 from agent.node.storage import GuestStorage
 
 PATH = Path("/etc/slipway/node.toml")
-# The program of the first boot; its folder is there for as long as it has not succeeded.
+# The first-boot script. Its directory exists until the script has succeeded.
 FIRST_BOOT = Path("/var/lib/slipway/first-boot/program")
 FIRST_BOOT_UNIT = "slipway-first-boot.service"
 
-# The installer's only place for secrets that a step of the first boot needs (mode 0700); erased
-# when all is done. The token of `join`, what `create` got from a kit, and whom to tell, as JSON.
+# The secrets that the installer leaves for the first boot (mode 0700), deleted when it is complete:
+# the join token, the cluster kit for `create`, and the webhook settings as JSON.
 SECRETS = Path("/var/lib/slipway/secrets")
 JOIN_TOKEN = SECRETS / "join-token"
 CLUSTER_KIT = SECRETS / "cluster-kit.json"
 WEBHOOK = SECRETS / "webhook.json"
-# Whom to tell when something is wrong, see agent.alerts.settings (mode 0600).
+# The alert recipients, see agent.alerts.settings (mode 0600).
 ALERTS = Path("/etc/slipway/alerts.json")
 
-# For guests, when the node goes down.
+# The default time that guests get to shut down with the node.
 SHUTDOWN_SECONDS = 300
 
 FirstBootOrdering = Literal["before-network", "network-online", "fully-up"]
 
 
-# libvirt's pool over the node's own dataset, where guests lie on ZFS.
+# The libvirt pool for the guests' dataset on a node with a ZFS root.
 ZFS_POOL = "local-zfs"
 
 
 class Boot(Model):
-    """Where the boot loader lives: the file system UUIDs of all ESPs, and how the kernel starts."""
+    """The boot settings: the file system UUIDs of all ESPs, and the kernel parameters."""
 
     esps: tuple[str, ...]
     kernel_parameters: tuple[str, ...]
 
 
 class ClusterConfig(Model):
-    """What the node does about a cluster.
+    """How the node creates or joins a cluster.
 
-    name: of the cluster, for create; links: for each link this node's address, a network or an
-    interface, by default the management interface; ha: fencing from the start, for create;
-    ipv4_links: the interfaces among the links whose IPv4 lease the node waits for.
+    Attributes:
+        name: The cluster's name, for "create".
+        links: This node's address, a network or an interface for each Corosync link. The default is
+            the management interface.
+        ha: Whether "create" enables fencing from the start.
+        ipv4_links: The interfaces among the links whose IPv4 lease the node waits for.
     """
 
     mode: Literal["none", "create", "join"] = "none"
@@ -60,12 +63,14 @@ class ClusterConfig(Model):
 
 
 class TemplateSource(Model):
-    """A place to fetch templates from.
+    """A source of container templates.
 
-    url: of the server (simplestreams), the index (aplinfo), or the folder with SHA256SUMS
-    (directory: an address or an absolute path); "member" is another node of the cluster, reached
-    through its tunnel, and in no file. keyring: OpenPGP keys in ASCII armor that sign
-    the index; ca: certificates in PEM that are trusted for it instead of the system's.
+    Attributes:
+        kind: "member" is another cluster node, reached through its tunnel; no file contains it.
+        url: The server (simplestreams), the index (aplinfo), or the URL or absolute path of the
+            directory with SHA256SUMS (directory).
+        keyring: The ASCII-armored OpenPGP keys that sign the index.
+        ca: PEM certificates that replace the system's trust store for this source.
     """
 
     name: str
@@ -81,9 +86,7 @@ LINUX_CONTAINERS = TemplateSource(
 
 
 class Templates(Model):
-    """fetch: names of templates that the node shall have; sources: asked in this order;
-    proxy: address of an HTTP proxy.
-    """
+    """The templates to download at the first boot, their sources in order, and an HTTP proxy."""
 
     fetch: tuple[str, ...] = ()
     sources: tuple[TemplateSource, ...] = (LINUX_CONTAINERS,)
@@ -91,10 +94,13 @@ class Templates(Model):
 
 
 class NodeConfig(Model):
-    """What this node is to become. data_pools: more places for guests, by their names;
-    first_boot: when the program of the first boot runs, None where there is none;
-    shutdown_seconds: how long guests may take to shut down with the node. systemd cuts the power
-    after half an hour, whatever runs.
+    """The configuration of this node.
+
+    Attributes:
+        data_pools: Additional guest storage pools by name.
+        first_boot: When the first-boot script runs; None if there is no script.
+        shutdown_seconds: How long guests may take to shut down with the node. systemd forces the
+            power off after half an hour in any case.
     """
 
     fqdn: str
@@ -109,7 +115,7 @@ class NodeConfig(Model):
 
     @property
     def name(self) -> str:
-        """The node's name among others: the first label of its full name."""
+        """The node's name in a cluster: the first label of its FQDN."""
         return self.fqdn.partition(".")[0]
 
 
@@ -124,7 +130,7 @@ def load(path: Path = PATH) -> NodeConfig:
 
 
 def parse(text: str, path: Path = PATH) -> NodeConfig:
-    """The configuration that a file of this text, at this path, would be. Raises SlipwayError."""
+    """Parse the text of node.toml. `path` is used in errors. Raises SlipwayError."""
     try:
         return NodeConfig.model_validate(formats.opened(tomllib.loads(text), path))
     except (tomllib.TOMLDecodeError, ValidationError) as error:

@@ -1,4 +1,4 @@
-"""libvirt: whether it answers, and its storage pools. Only this package connects to it."""
+"""Queries and storage pool operations through libvirt. Only this package connects to it."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ SYSTEM = "qemu:///system"
 
 
 def prove(uri: str) -> None:
-    """The hypervisor behind libvirt tells its version. Raises Retry."""
+    """Verify that the hypervisor behind libvirt reports its version. Raises Retry."""
     with connect(uri) as connection:
         connection.getVersion()
 
 
 def pool_missing(name: str, uri: str = SYSTEM) -> tuple[str, ...]:
-    """What keeps the pool from being active and starting with the node. Raises Retry."""
+    """Return the reasons why the pool is not active with autostart. Raises Retry."""
     with connect(uri) as connection:
         pool = _find(connection, name)
         if pool is None:
@@ -36,14 +36,14 @@ def pool_missing(name: str, uri: str = SYSTEM) -> tuple[str, ...]:
 
 
 def pools(uri: str = SYSTEM) -> dict[str, bool]:
-    """Every defined pool by its name, and whether it is active. Raises Retry."""
+    """Return whether each defined pool is active, by name. Raises Retry."""
     with connect(uri) as connection:
         return {pool.name(): bool(pool.isActive()) for pool in connection.listAllStoragePools()}
 
 
 @dataclass(frozen=True)
 class Volume:
-    """A volume of a pool. size: bytes; format: "qcow2", "raw", empty where libvirt tells none."""
+    """A volume of a pool. `size` is in bytes; `format` is "qcow2", "raw", or empty if unknown."""
 
     pool: str
     name: str
@@ -52,7 +52,7 @@ class Volume:
 
 
 def volumes(uri: str = SYSTEM) -> tuple[str, ...]:
-    """POOL/NAME of every volume in active pools. Raises Retry."""
+    """Return POOL/NAME for every volume in the active pools. Raises Retry."""
     with connect(uri) as connection:
         _refresh_local_pools(connection)
         pools = [pool for pool in connection.listAllStoragePools() if pool.isActive()]
@@ -76,7 +76,7 @@ def _refresh_local_pools(connection: Any) -> None:
 
 
 def volume(place: Path | tuple[str, str], uri: str = SYSTEM) -> Volume | None:
-    """The volume at a path, or of a pool and a name; None when there is none. Raises Retry."""
+    """Look up a volume by its path, or by pool and name; None if it is missing. Raises Retry."""
     import libvirt
 
     with connect(uri) as connection:
@@ -96,7 +96,7 @@ def volume(place: Path | tuple[str, str], uri: str = SYSTEM) -> Volume | None:
 
 
 def path_of(pool: str, volume: str, uri: str = SYSTEM) -> str:
-    """Where a volume is; nothing when there is none. Raises Retry."""
+    """Return the path of a volume; empty if it does not exist. Raises Retry."""
     import libvirt
 
     with connect(uri) as connection:
@@ -109,7 +109,7 @@ def path_of(pool: str, volume: str, uri: str = SYSTEM) -> str:
 
 @dataclass(frozen=True)
 class Guest:
-    """A virtual machine. autostart: it starts with the node; xml: its definition."""
+    """A VM with its XML definition. `autostart` is true if it starts when the node boots."""
 
     name: str
     active: bool
@@ -118,7 +118,7 @@ class Guest:
 
 
 def guests(uri: str = SYSTEM) -> tuple[Guest, ...]:
-    """Every virtual machine that is defined or runs. Raises Retry."""
+    """Return every defined or running VM with its XML definition. Raises Retry."""
     with connect(uri) as connection:
         return tuple(
             Guest(one.name(), bool(one.isActive()), _starts_with_node(one), one.XMLDesc(0))
@@ -143,7 +143,7 @@ def read_definition(name: str, uri: str = SYSTEM, *, stored: bool = False) -> st
 
 
 def active(uri: str = SYSTEM) -> dict[str, bool]:
-    """Virtual machines that are on, and whether each runs or is paused. Raises Retry."""
+    """Return the active VMs by name: True if running, False if paused. Raises Retry."""
     import libvirt
 
     on, running = libvirt.VIR_CONNECT_LIST_DOMAINS_ACTIVE, libvirt.VIR_CONNECT_LIST_DOMAINS_RUNNING
@@ -153,7 +153,7 @@ def active(uri: str = SYSTEM) -> dict[str, bool]:
 
 
 def persistent(uri: str = SYSTEM) -> frozenset[str]:
-    """Virtual machines that libvirt keeps when they are off. Raises Retry."""
+    """Return the names of the VMs that libvirt keeps when they are stopped. Raises Retry."""
     import libvirt
 
     kept = libvirt.VIR_CONNECT_LIST_DOMAINS_PERSISTENT
@@ -163,7 +163,7 @@ def persistent(uri: str = SYSTEM) -> frozenset[str]:
 
 @dataclass(frozen=True)
 class Machine:
-    """A virtual machine as it is now. autostart: it starts with the node."""
+    """The current state and size of a VM. `autostart` is true if it starts when the node boots."""
 
     name: str
     state: Literal["running", "paused", "stopped", "other"]
@@ -173,7 +173,7 @@ class Machine:
 
 
 def machines(uri: str = SYSTEM) -> tuple[Machine, ...]:
-    """Every virtual machine that is defined or runs. Raises Retry."""
+    """Return the state of every defined or running VM. Raises Retry."""
     with connect(uri) as connection:
         return tuple(map(_machine, connection.listAllDomains()))
 
@@ -201,9 +201,7 @@ def _machine(domain: Any) -> Machine:
 
 @dataclass(frozen=True)
 class Pool:
-    """A storage pool. path: where it is mounted or its files lie, empty for other kinds; bytes as
-    libvirt counted them last.
-    """
+    """A libvirt storage pool. `path` is empty unless it holds files. The sizes are cached."""
 
     name: str
     kind: str
@@ -214,7 +212,7 @@ class Pool:
 
 
 def pools_in_full(uri: str = SYSTEM) -> tuple[Pool, ...]:
-    """Every defined pool, by name. Raises Retry."""
+    """Return every defined pool, sorted by name. Raises Retry."""
     with connect(uri) as connection:
         found = [describe_pool(pool) for pool in connection.listAllStoragePools()]
     return tuple(sorted(found, key=lambda pool: pool.name))
@@ -236,7 +234,9 @@ def describe_pool(pool: Any) -> Pool:
 
 
 def ties(name: str, uri: str = SYSTEM) -> tuple[str, ...]:
-    """What libvirt keeps of a machine on this node alone, in words. Raises Retry."""
+    """Describe a VM's snapshots, checkpoints and saved memory, which exist only on this node.
+    Raises Retry.
+    """
     with connect(uri) as connection:
         domain = connection.lookupByName(name)
         said = [f"it has the snapshot {each}" for each in domain.snapshotListNames()]
@@ -246,14 +246,15 @@ def ties(name: str, uri: str = SYSTEM) -> tuple[str, ...]:
 
 
 def _starts_with_node(domain: Any) -> bool:
-    # A transient one cannot be asked.
+    # libvirt refuses to report autostart for a transient VM.
     return bool(domain.isPersistent() and domain.autostart())
 
 
 def register(name: str, storage: GuestStorage, uri: str = SYSTEM) -> None:
-    """Define a pool over the storage, activate it, now and always. A directory is made if needed.
+    """Define a libvirt pool for the storage, start it and enable autostart.
 
-    Raises WaitForOperator when a pool of that name has another place, Retry when libvirt fails.
+    A missing directory is created. Raises WaitForOperator if a pool of that name has another
+    location, and Retry if libvirt fails.
     """
     with connect(uri) as connection:
         pool = _find(connection, name)
@@ -278,7 +279,7 @@ def _check_place(pool: Any, storage: GuestStorage) -> None:
 
 
 def _place(definition: str) -> str:
-    """Where a pool is. Of a group or dataset libvirt tells its devices too."""
+    """Return a pool's location. The source of a group or dataset also lists its devices."""
     root = ElementTree.fromstring(definition)
     return root.findtext("source/name", "") or root.findtext("target/path", "")
 

@@ -1,4 +1,4 @@
-"""Second factors: a secret for each account, which its authenticator app and PAM share."""
+"""Two-factor authentication: the TOTP secret that an account's app and PAM share."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from urllib.parse import quote, urlencode
 from agent.core.command import run
 from agent.core.errors import SlipwayError
 
-# Where PAM looks, see config-templates/package/usr/share/pam-configs.
+# PAM reads the secrets here, see config-templates/package/usr/share/pam-configs.
 FOLDER = Path("/var/lib/slipway/second-factor")
 ISSUER = "Slipway"
-# A code is good once, and for a minute and a half; three tries in half a minute.
+# A code is valid once, for 90 seconds. Three attempts are allowed in 30 seconds.
 SETTINGS = (
     "--time-based",
     "--disallow-reuse",
@@ -25,26 +25,26 @@ SETTINGS = (
 
 @dataclass(frozen=True)
 class Enrolment:
-    """What a person needs. uri: otpauth://, for the app; codes: each signs in once without it."""
+    """A new second factor: the otpauth:// URI for the app, and single-use recovery codes."""
 
     uri: str
     codes: tuple[str, ...]
 
 
 def enrol(user: str, node: str, folder: Path = FOLDER) -> Enrolment:
-    """Give an account a second factor. node: its full name, shown by the app.
+    """Create a second factor for an account. `node` is the FQDN that the app shows.
 
-    Raises SlipwayError when the node does not know the account, or it has one, CommandFailed.
+    Raises SlipwayError if the account is unknown or already has one, and CommandFailed.
     """
     try:
-        # An Active Directory knows it in any case of letters, PAM as it is written here.
+        # Active Directory ignores the case of the name; PAM uses this canonical spelling.
         user = pwd.getpwnam(user).pw_name
     except KeyError:
         raise SlipwayError(f"the node knows no account {user}") from None
     secret = folder / user
     if secret.exists():
         raise SlipwayError(
-            f"{user} has a second factor", hint=f"take it away first: slipway sign-in remove {user}"
+            f"{user} has a second factor", hint=f"remove it first: slipway sign-in remove {user}"
         )
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     quiet = ["--quiet", "--force", "--no-confirm", f"--secret={secret}"]
@@ -56,7 +56,7 @@ def enrol(user: str, node: str, folder: Path = FOLDER) -> Enrolment:
 
 
 def remove(user: str, folder: Path = FOLDER) -> None:
-    """Take the second factor of an account away. Raises SlipwayError when it has none."""
+    """Delete an account's second factor. Raises SlipwayError if it has none."""
     enrolled = [path for path in folder.glob("*") if path.name == user]
     if not enrolled:
         raise SlipwayError(f"{user} has no second factor on this node")
@@ -64,5 +64,5 @@ def remove(user: str, folder: Path = FOLDER) -> None:
 
 
 def qr_code(text: str) -> str:
-    """The text as a QR code for a terminal. Raises ToolMissing, CommandFailed."""
+    """Render the text as a QR code for a terminal. Raises ToolMissing, CommandFailed."""
     return run(["qrencode", "--type=ANSIUTF8", "--output=-"], input=text).stdout

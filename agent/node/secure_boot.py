@@ -1,4 +1,4 @@
-"""Secure Boot: whether it is on, and whether the kernel takes modules that the site has signed."""
+"""The Secure Boot state, and whether the kernel trusts the site's module signing key."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from cryptography import x509
 
 # The variable's name with the UEFI specification's global vendor id; byte 5 is its value.
 VARIABLE = "firmware/efi/efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c"
-# Of the key that signs the site's modules, as firmware and mokutil(1) take it.
+# The certificate of the site's module signing key, in DER for the firmware and mokutil(1).
 CERTIFICATE = Path("/usr/share/slipway/site-modules.der")
 
 
 def is_on(sys: Path = Path("/sys")) -> bool:
-    """Whether only what is signed starts. sys: where sysfs is mounted."""
+    """Return whether Secure Boot is enabled. `sys` is the mount point of sysfs."""
     try:
         return (sys / VARIABLE).read_bytes()[4:5] == b"\1"
     except OSError:
@@ -21,8 +21,8 @@ def is_on(sys: Path = Path("/sys")) -> bool:
 
 
 def takes_modules(proc: Path = Path("/proc"), certificate: Path = CERTIFICATE) -> bool:
-    """Whether the site's certificate is among the kernel's keys: it came from the firmware's `db`,
-    or from shim. Raises OSError, ValueError.
+    """Return whether the kernel has the site's certificate, from the firmware's `db` or from shim.
+    Raises OSError, ValueError.
     """
     subject = x509.load_der_x509_certificate(certificate.read_bytes()).subject
     name = subject.rfc4514_string().removeprefix("CN=")

@@ -1,6 +1,6 @@
-"""The software of a node as data: image/stacks/*.toml in the checkout, stack.toml on the node.
+"""A node's software stack: image/stacks/*.toml in the checkout, and stack.toml on the node.
 
-The builder reads packages, firmware and kernel from it, the agent units and probes.
+The builder reads the packages, firmware and kernel from it. The agent reads the units and probes.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ PATH = Path("/usr/lib/slipway/stack.toml")
 
 
 class TcpProbe(Model):
-    """Something accepts connections."""
+    """A check that a TCP port accepts connections."""
 
     kind: Literal["tcp"]
     address: str
@@ -26,21 +26,21 @@ class TcpProbe(Model):
 
 
 class HttpsProbe(Model):
-    """A web server answers over TLS with a status below 400."""
+    """A check that a web server answers over TLS with a status below 400."""
 
     kind: Literal["https"]
     url: str = Field(pattern="^https://")
 
 
 class LibvirtProbe(Model):
-    """libvirt accepts a connection and the hypervisor behind it answers."""
+    """A check that libvirt accepts a connection and that its hypervisor answers."""
 
     kind: Literal["libvirt"]
     uri: str
 
 
 class PoolProbe(Model):
-    """A storage pool of libvirt is active and starts with the node."""
+    """A check that a libvirt storage pool is active and has autostart enabled."""
 
     kind: Literal["pool"]
     name: str
@@ -50,12 +50,14 @@ Probe = Annotated[TcpProbe | HttpsProbe | LibvirtProbe | PoolProbe, Field(discri
 
 
 class Role(Model):
-    """One thing the node does.
+    """One function of a node, such as the hypervisor or the web interface.
 
-    packages and firmware: Debian package names; units: systemd units the agent enables and
-    starts; probes: what must answer before the role counts as working; disabled, disabled_pam and
-    removed: units and profiles of pam-auth-update that the builder switches off in the image, paths
-    (with wildcards) that it removes.
+    Attributes:
+        packages, firmware: Debian package names.
+        units: The systemd units that the agent enables and starts.
+        probes: The checks that must pass before the role counts as working.
+        disabled, disabled_pam: The units and pam-auth-update profiles that the builder disables.
+        removed: The paths, with wildcards, that the builder deletes from the image.
     """
 
     name: str

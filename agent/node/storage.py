@@ -1,8 +1,8 @@
-"""Kinds of storage for guests: those that the node's own disks may have. agent.storages has more.
+"""The types of guest storage on a node's own disks. agent.storages.model defines the other types.
 
-Each kind is declared once, as a class. Its docstring says what it is. Its fields, with their
-descriptions, are the lines of a storage's file, the options of `slipway storage add`, and the keys
-of the answer file. All else says how libvirt and the node use it.
+Each type is declared once, as a class. Its docstring describes it to users. Its fields, with their
+descriptions, are the keys of the storage's file, the options of `slipway storage add`, and the keys
+of the answer file. Its methods define how libvirt and the node use it.
 """
 
 from __future__ import annotations
@@ -20,18 +20,21 @@ from pydantic import AfterValidator, Field
 from agent.core.model import Model
 from agent.core.values import check_absolute
 
-# Below it, file systems of storages have their places, by the storages' names.
+# Each storage's file system is mounted below this directory, under the storage's name.
 MOUNTS = Path("/var/lib/slipway/storages")
-# What ZFS takes as names, without a hyphen that a tool would take for an option.
+# A valid ZFS dataset name. A leading hyphen is excluded, as tools would read it as an option.
 Dataset = Annotated[str, Field(pattern=r"^[A-Za-z][A-Za-z0-9_.: -]*(/[A-Za-z0-9_.: -]+)*$")]
 
 
 @dataclass(frozen=True)
 class Secret:
-    """A password or key that a server wants of a username.
+    """The description of a password or key that a storage server requires.
 
-    key: what it is called in the answer file; usage, holder: the kind of libvirt's secret and what
-    names it there, both empty for one that libvirt does not need; plain: it is no base64.
+    Attributes:
+        key: Its key in the answer file.
+        usage, holder: The usage type of the libvirt secret, and the element that names it. Both are
+            empty if libvirt does not need the secret.
+        plain: Whether the value is plain text instead of base64.
     """
 
     key: str
@@ -42,9 +45,9 @@ class Secret:
 
 
 class StorageKind(Model):
-    """What all kinds have. As text, a storage is where it is, for people."""
+    """The base class of the storage types. str() gives the storage's location for display."""
 
-    # libvirt's type of pool; whether the storage is a file system with its place below MOUNTS.
+    # The libvirt pool type, and whether the storage is mounted below MOUNTS.
     POOL: ClassVar[str]
     MOUNTED: ClassVar[bool] = False
     SECRET: ClassVar[Secret | None] = None
@@ -52,31 +55,31 @@ class StorageKind(Model):
     kind: str
 
     def folder(self, name: str) -> Path | None:
-        """Where disks are files; None for a kind that has none. name: of the storage."""
+        """Return the directory of the named storage's disk files; None if it has no files."""
         return MOUNTS / name if self.MOUNTED else None
 
     def device_folder(self) -> str:
-        """Where volumes are devices; empty for a kind that has none."""
+        """Return the directory of the volumes' device nodes; empty if it has no devices."""
         return ""
 
     def devices(self) -> Iterable[Path]:
-        """Volumes of this node in which others may lie, of a kind without files."""
+        """Return the block devices of a storage without files, which can hold other volumes."""
         return ()
 
     def source(self, name: str, server: str) -> Iterator[Element]:
-        """What libvirt is told of the storage's place. server: the one of several that answers."""
+        """Yield the children of the libvirt pool's <source>. `server` is the reachable server."""
         yield from ()
 
     def has(self, name: str, path: str) -> bool:
-        """Whether a disk is on the storage. path: of its file or device, or PROTOCOL:PLACE where
-        QEMU itself asks the server.
+        """Return whether a disk is on the storage. `path` is its file or device, or
+        PROTOCOL:LOCATION if QEMU connects to the server itself.
         """
         folder = self.folder(name)
         return folder is not None and path.startswith(f"{folder}/")
 
 
 class Directory(StorageKind):
-    """A directory of the node, or one that is mounted there by other means."""
+    """A local directory, or one that you mount yourself."""
 
     POOL = "dir"
 
@@ -91,9 +94,9 @@ class Directory(StorageKind):
 
 
 class LvmThin(StorageKind):
-    """A volume group with a thin pool for guests. thin_pool is empty where the disk was too small.
+    """A volume group with a thin pool for guests. thin_pool is empty if the disk was too small.
 
-    libvirt's pool of the group makes thick volumes beside it.
+    The libvirt pool of the group creates thick volumes beside the thin pool.
     """
 
     POOL = "logical"
@@ -113,7 +116,7 @@ class LvmThin(StorageKind):
 
 
 class Zfs(StorageKind):
-    """A dataset that is there already. New pools: `[[disk-setup.data]]`."""
+    """An existing ZFS dataset. To create a pool, use `[[disk-setup.data]]`."""
 
     POOL = "zfs"
 
@@ -134,7 +137,7 @@ GuestStorage = Annotated[LvmThin | Zfs | Directory, Field(discriminator="kind")]
 
 
 def pool_xml(name: str, storage: StorageKind, server: str = "") -> str:
-    """libvirt's definition of a storage's pool. server: the one of several that answers."""
+    """Return the libvirt pool definition of a storage. `server` is the reachable server."""
     pool = Element("pool", type=storage.POOL)
     pool.append(element("name", name))
     # With the same UUID a pool can be defined again, with another server.
@@ -147,18 +150,18 @@ def pool_xml(name: str, storage: StorageKind, server: str = "") -> str:
 
 
 def identity(what: str, name: str) -> str:
-    """The UUID of a storage's pool or secret in libvirt, the same on every node."""
+    """Return the UUID of a storage's libvirt pool or secret. It is the same on every node."""
     return str(uuid5(NAMESPACE_URL, f"slipway:storage:{name}:{what}"))
 
 
 def element(tag: str, text: str | None = None, **attributes: str) -> Element:
-    """An element without children."""
+    """Create an XML element without children."""
     made = Element(tag, attributes)
     made.text = text
     return made
 
 
 def xml_text(root: Element) -> str:
-    """The XML as it is given to libvirt."""
+    """Serialize an element as indented XML for libvirt."""
     ElementTree.indent(root)
     return ElementTree.tostring(root, encoding="unicode") + "\n"

@@ -1,4 +1,4 @@
-"""systemd's units over D-Bus: what they are doing, enabling them, starting them together."""
+"""Query, enable and start systemd units over D-Bus."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ SERVICE = "org.freedesktop.systemd1"
 # Emulated machines take minutes for what a real one does in seconds.
 SETTLE_SECONDS = 300.0
 CALL_SECONDS = 120
-# A unit file in one of these states is not started with the machine, and can be.
+# A unit file in one of these states does not start at boot, but can be enabled.
 NOT_ENABLED = frozenset({"disabled", "linked", "linked-runtime", "enabled-runtime"})
 
 
 @dataclass(frozen=True)
 class Unit:
-    """One unit as systemd's manager lists it. busy: a job for it is queued or running."""
+    """The state of a systemd unit. `busy` is true while a job for it is queued or running."""
 
     name: str
     load_state: str
@@ -31,7 +31,7 @@ class Unit:
 
     @property
     def settled(self) -> bool:
-        """It will not change by itself."""
+        """Whether the unit is in a stable state, with no job pending."""
         return not self.busy and self.active_state in ("active", "inactive", "failed")
 
     def __str__(self) -> str:
@@ -42,14 +42,14 @@ class Systemd:
     """The system manager. Every method raises Retry when it cannot be reached over the bus."""
 
     def __init__(self, bus: GetBus = system_bus) -> None:
-        """bus: gives the bus that the manager is on."""
+        """`bus` returns the D-Bus connection to use."""
         self._bus = bus
         self._manager: Any = None
 
     def units(self, names: Sequence[str]) -> tuple[Unit, ...]:
-        """The state of these units, in this order.
+        """Return the state of these units, in the same order.
 
-        Raises Fatal for one that is not installed, WaitForOperator for one that is masked.
+        Raises Fatal if a unit is not installed, and WaitForOperator if one is masked.
         """
         with self._calls() as manager:
             rows = manager.ListUnitsByNames(list(names))
@@ -67,10 +67,7 @@ class Systemd:
         return units
 
     def settle(self, names: Sequence[str]) -> tuple[Unit, ...]:
-        """Wait until none of the units changes by itself any more, at most SETTLE_SECONDS.
-
-        Returns the units as they are then.
-        """
+        """Wait up to SETTLE_SECONDS until all units are in a stable state, and return them."""
 
         def settled(units: tuple[Unit, ...]) -> bool:
             return all(unit.settled for unit in units)
@@ -78,15 +75,15 @@ class Systemd:
         return look_until(settled, lambda: self.units(names), SETTLE_SECONDS)
 
     def missing(self, names: Sequence[str]) -> tuple[str, ...]:
-        """What keeps the units from being enabled and active, in words.
+        """Return the reasons why the units are not all enabled and active.
 
-        Units that are just being started, as at every start of the machine, are waited for.
+        It waits for units that are starting, as they are at every boot.
         """
         inactive = [str(unit) for unit in self.settle(names) if unit.active_state != "active"]
         return (*inactive, *(f"{name} is not enabled" for name in self._not_enabled(names)))
 
     def bring_up(self, names: Sequence[str]) -> None:
-        """Enable and start what is not, all starts at once; systemd puts them in order."""
+        """Enable and start the units. All jobs are queued at once, and systemd orders them."""
         disabled = self._not_enabled(names)
         idle = [unit for unit in self.units(names) if unit.active_state != "active"]
         with self._calls() as manager:
@@ -99,7 +96,7 @@ class Systemd:
                 manager.StartUnit(unit.name, "replace")
 
     def prove(self, names: Sequence[str]) -> None:
-        """Wait for the units to be active. Raises Retry that names those which are not."""
+        """Wait for the units to become active. Raises Retry, naming those that did not."""
         broken = [unit for unit in self.settle(names) if unit.active_state != "active"]
         if broken:
             raise Retry(
@@ -108,21 +105,21 @@ class Systemd:
             )
 
     def enabled(self, name: str) -> bool:
-        """Whether the unit starts with the machine, or with a unit that does."""
+        """Return whether the unit is enabled."""
         with self._calls() as manager:
             return bool(manager.GetUnitFileState(name) == "enabled")
 
     def is_active(self, name: str) -> bool:
-        """Whether the unit runs, its start behind it."""
+        """Return whether the unit is active; one that is still starting is not."""
         return self.units((name,))[0].active_state == "active"
 
     def restart(self, name: str) -> None:
-        """Start a unit anew, or for the first time, without waiting for it."""
+        """Start or restart a unit without waiting for it."""
         with self._calls() as manager:
             manager.RestartUnit(name, "replace")
 
     def ending(self, name: str) -> str:
-        """How the service's last run ended, in systemd's words: "exit-code, status 7"."""
+        """Return the result of the service's last run, such as "exit-code, status 7"."""
         with self._calls() as manager:
             unit = self._bus().get(SERVICE, manager.LoadUnit(name))
             service = unit[f"{SERVICE}.Service"]

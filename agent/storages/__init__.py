@@ -1,1 +1,1 @@
-"""Storage for guests: the file system for disks of virtual machines, and declared storages."""
+"""Guest storage: the file system for VM disk images, and the configured storages."""

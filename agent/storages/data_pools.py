@@ -1,4 +1,4 @@
-"""Extra pools: the installer makes them, the node takes them into use at its first start."""
+"""Data pools, which the installer creates and the node activates at its first boot."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ DATA_POOLS = Path("/var/lib/slipway/pools")
 
 
 def is_attached(storage: GuestStorage) -> bool:
-    """Whether the system has the pool in its hands. Raises ToolMissing."""
+    """Return whether the pool is imported or mounted. Raises ToolMissing."""
     match storage:
         case Zfs(dataset=dataset):
             return run(["zpool", "list", "-H", _pool(dataset)], check=False).status == 0
@@ -28,10 +28,10 @@ def is_attached(storage: GuestStorage) -> bool:
 
 
 def attach(storage: GuestStorage) -> None:
-    """Take the pool into use. Raises WaitForOperator when its disks do not allow it.
+    """Import or mount the pool. Raises WaitForOperator if its disks prevent that.
 
-    ZFS remembers an imported pool; a btrfs is in fstab, but systemd does not mount one that lost
-    a disk.
+    ZFS remembers an imported pool. A btrfs pool is in fstab, but systemd does not mount one that
+    has lost a disk.
     """
     try:
         match storage:
@@ -42,7 +42,7 @@ def attach(storage: GuestStorage) -> None:
                 run(["mount", path])
     except CommandFailed as error:
         raise WaitForOperator(
-            f"a pool cannot be taken into use: {error.output}",
+            f"a pool cannot be activated: {error.output}",
             hint="check the disks, then run: systemctl restart slipway-agent",
         ) from error
 

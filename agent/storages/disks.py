@@ -1,4 +1,4 @@
-"""Where the disks of a virtual machine are, and whether every node reaches them. Pure."""
+"""Locate a VM's disks, and decide whether they are on shared storage. All functions are pure."""
 
 from __future__ import annotations
 
@@ -17,8 +17,13 @@ ZVOLS = Path("/dev/zvol")
 
 @dataclass(frozen=True)
 class Disk:
-    """A disk or a medium in a drive. target: its name in the machine, "vda"; place: its path, or
-    POOL/VOLUME; shared: every node reaches it; dataset: of ZFS, where it is a volume of ZFS.
+    """A VM's disk, or a medium in one of its drives.
+
+    Attributes:
+        target: Its name in the VM, such as "vda".
+        place: Its path, or POOL/VOLUME.
+        shared: Whether every node can reach it.
+        dataset: Its ZFS dataset, if it is a zvol.
     """
 
     target: str
@@ -32,7 +37,7 @@ class Disk:
 
 
 def disks_of(xml: str, storages: Mapping[str, StorageKind]) -> tuple[Disk, ...]:
-    """All disks that have a source. storages: those of the node, by the names of their pools."""
+    """Return a VM's disks that have a source. `storages` are the node's, by pool name."""
     return tuple(
         Disk(
             target=part.name,

@@ -1,4 +1,4 @@
-"""How full the storages of this node are."""
+"""The capacity and usage of this node's storages."""
 
 from __future__ import annotations
 
@@ -16,8 +16,12 @@ from agent.storages.thin import mounted
 
 @dataclass(frozen=True)
 class StorageUsage:
-    """A storage. kind: as declared, or libvirt's; used_bytes of capacity_bytes: both 0 while it is
-    not in use. In a thin pool they are the pool's, which has metadata too.
+    """The usage of one storage.
+
+    Attributes:
+        kind: The configured type, or libvirt's pool type.
+        capacity_bytes, used_bytes: Both are 0 while the storage is inactive. For a file system in a
+            thin pool, they are the pool's values, and the metadata fields are set too.
     """
 
     name: str
@@ -31,7 +35,7 @@ class StorageUsage:
 
 
 def storage_usage() -> tuple[StorageUsage, ...]:
-    """Every pool and every declared storage, by name. Raises Retry, OSError, SlipwayError."""
+    """Read every pool and configured storage, sorted by name. Raises OSError, SlipwayError."""
     declared = registry.load()
     pools = {pool.name: pool for pool in hypervisor.pools_in_full()}
     found, in_thin_pools = [], mounted()
@@ -50,8 +54,8 @@ def storage_usage() -> tuple[StorageUsage, ...]:
 
 
 def sizes(pool: Pool) -> tuple[int, int]:
-    """Capacity and what is used of it, bytes. libvirt counts files only when it is told to look
-    anew, so their file system is asked.
+    """Return a pool's capacity and used space in bytes. libvirt's values are stale until a refresh,
+    so a pool of files is measured on its file system.
     """
     if not pool.path:
         return pool.capacity_bytes, pool.capacity_bytes - pool.available_bytes

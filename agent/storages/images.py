@@ -1,8 +1,8 @@
-"""The file system in which disks of virtual machines lie, as qcow2 files.
+"""The file system that holds VM disk images as qcow2 files.
 
-libvirt's pool of a volume group makes thick volumes only, and has no space beside a thin pool that
-fills the group. So the thin pool carries one thin volume with a file system, as large as the pool,
-and libvirt gets a directory. On ZFS the directory is a dataset. docs/architecture.md says more.
+A libvirt pool on a volume group creates only thick volumes, and has no space if a thin pool fills
+the group. The thin pool therefore holds one thin volume of its own size with a file system, and
+libvirt gets a directory pool. On ZFS the directory is a dataset.
 """
 
 from __future__ import annotations
@@ -24,15 +24,15 @@ UNFINISHED = "images.new"
 # ZFS: a record holds one cluster of qcow2, so that a small write does not copy a large record.
 RECORD_SIZE = "64K"
 UNITS = Path("/etc/systemd/system")
-# Like Debian's: anybody may pass through to a file whose name they know, as QEMU must.
+# As in Debian, any user may traverse the directory, because QEMU must.
 MODE = 0o711
 
 
 class Images:
-    """A directory for disks of virtual machines with a file system of its own.
+    """A directory for VM disk images that has its own file system.
 
-    storage: what the file system lies in; with any other than a thin pool or ZFS the directory is
-    an ordinary one.
+    `storage` backs the file system. Unless it is a thin pool or ZFS, the directory is an ordinary
+    one.
     """
 
     def __init__(self, path: Path, storage: StorageKind, *, units: Path = UNITS) -> None:
@@ -41,16 +41,16 @@ class Images:
         self._units = units
 
     def missing(self) -> tuple[str, ...]:
-        """What keeps the file system from being there, in words. Raises ToolMissing."""
+        """Return the reason why the file system is not ready, if any. Raises ToolMissing."""
         if self._own_file_system and not self.path.is_mount():
             return (f"{self.path} has no file system of its own",)
         return ()
 
     def make(self) -> None:
-        """Make and mount the file system, now and at every start.
+        """Create and mount the file system, and have it mounted at every boot.
 
-        Raises WaitForOperator when a new file system would hide files. One that has been there
-        before hides only what came while it was not mounted.
+        Raises WaitForOperator if a new file system would hide existing files. An existing one hides
+        only files that were written while it was unmounted.
         """
         if self.missing():
             if self.path.is_dir() and any(self.path.iterdir()) and not self._made():
@@ -63,7 +63,7 @@ class Images:
             self.path.chmod(MODE)
 
     def commands(self) -> tuple[Command, ...]:
-        """What `make` runs."""
+        """Return the commands that `make` runs."""
         match self.storage:
             case LvmThin(volume_group=group, thin_pool=pool) if pool and self.missing():
                 return (*_make_volume(group, pool), *self._mount(f"/dev/{group}/{VOLUME}"))
@@ -89,7 +89,7 @@ class Images:
         return False
 
     def _mount(self, device: str) -> Iterator[Command]:
-        """A unit, as systemd reads one from fstab, and not fstab, which is the administrator's."""
+        """Mount the device with a systemd unit, because fstab belongs to the administrator."""
         unit = unit_of(self.path)
         text = render("agent/etc/systemd/system/images.mount", path=self.path, device=device)
         yield Command(("tee", str(self._units / unit)), input=text)
@@ -97,21 +97,21 @@ class Images:
 
 
 def unit_of(path: Path) -> str:
-    """The name of the unit that mounts a path."""
+    """Return the name of the systemd mount unit for a path."""
     return run(["systemd-escape", "--path", "--suffix=mount", path]).stdout.strip()
 
 
 def _make_volume(group: str, pool: str) -> Iterator[Command]:
-    """A thin volume as large as its pool, with an XFS; one that is there is kept.
+    """Create an XFS thin volume as large as its pool, unless it exists.
 
-    XFS copies a disk by reference (virt-clone --reflink), and needs no check after a power cut.
+    XFS supports reflink copies (virt-clone --reflink), and needs no fsck after a power failure.
     """
     volume, unfinished = f"{group}/{VOLUME}", f"{group}/{UNFINISHED}"
     if _exists(volume):
         return
     if _exists(unfinished):
         yield Command(("lvremove", "--yes", unfinished))
-    # A percentage would be one of the group, which has no space left beside the pool.
+    # A percentage would refer to the group, which has no space left beside the pool.
     options = ["--noheadings", "--units", "k", "--nosuffix", "--options", "lv_size"]
     kib = int(float(run(["lvs", *options, f"{group}/{pool}"]).stdout))
     thin = ("--thin", "--virtualsize", f"{kib}k", "--name", UNFINISHED)
@@ -121,7 +121,7 @@ def _make_volume(group: str, pool: str) -> Iterator[Command]:
 
 
 def _make_dataset(dataset: str, path: Path) -> Command:
-    """A mounted dataset; one that is there is mounted."""
+    """Create the dataset, or mount it if it exists."""
     if _has_dataset(dataset):
         return Command(("zfs", "mount", dataset))
     properties = ("-o", f"mountpoint={path}", "-o", f"recordsize={RECORD_SIZE}")

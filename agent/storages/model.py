@@ -1,6 +1,6 @@
-"""Kinds of storage beside the node's own disks: what a file in /etc/slipway/storages may say.
+"""The storage types that a file in /etc/slipway/storages can configure.
 
-A new kind is a class here, and a member of `Storage`; agent.node.storage says what belongs to it.
+To add a type, define a class here and add it to `Storage`. agent.node.storage explains the parts.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ Hosts = Annotated[tuple[Host, ...], Field(min_length=1)]
 
 
 class Lvm(StorageKind):
-    """A volume group that is there already, with thick volumes: one on a shared LUN, say."""
+    """An existing volume group with thick volumes, for example on a shared LUN."""
 
     POOL = "logical"
 
@@ -65,7 +65,7 @@ class Lvm(StorageKind):
 
 
 class ThinPool(LvmThin):
-    """A thin pool that is there already. New ones: `[[disk-setup.data]]`."""
+    """An existing LVM thin pool. To create one, use `[[disk-setup.data]]`."""
 
     POOL = "dir"
     MOUNTED = True
@@ -78,11 +78,11 @@ class ThinPool(LvmThin):
 
 
 class Remote(StorageKind):
-    """A storage with a server, which every node reaches."""
+    """Shared storage on a server that every node can reach."""
 
     @abstractmethod
     def endpoints(self) -> Sequence[tuple[str, int]]:
-        """Host and TCP port of each server, any one of which is enough."""
+        """Return the host and TCP port of each server. One reachable server is enough."""
 
 
 class Nfs(Remote):
@@ -97,7 +97,7 @@ class Nfs(Remote):
         description="Path of the export on the server"
     )
     version: Literal["3", "4", "4.1", "4.2"] | None = Field(
-        None, description="Version of NFS; default: the newest that both know"
+        None, description="NFS version; default: the newest that client and server support"
     )
 
     def __str__(self) -> str:
@@ -115,22 +115,22 @@ class Nfs(Remote):
 
 
 class Share(Remote):
-    """A file system that libvirt cannot mount: the node does, and libvirt gets the folder."""
+    """A file system that libvirt cannot mount. The node mounts it as a directory pool."""
 
     POOL = "dir"
     MOUNTED = True
 
     @abstractmethod
     def mount(self, name: str, secret: Path) -> Command:
-        """What mounts it. secret: the file with the password."""
+        """Return the mount command. `secret` is the file with the password."""
 
 
 class Smb(Share):
     """An SMB share."""
 
     SECRET = Secret("password", "Password of the account")
-    # Disks belong to QEMU's user; SMB has no owners of its own. Locks on bytes stay in the node
-    # (nobrl): on the server a machine that moves here would find its disk locked by the other node.
+    # Disks belong to QEMU's user; SMB has no owners of its own. Byte-range locks stay local
+    # (nobrl), or a migrating VM would find its disk locked by the source node.
     OPTIONS: ClassVar[str] = (
         "uid=libvirt-qemu,gid=libvirt-qemu,forceuid,forcegid,file_mode=0660,dir_mode=0771,"
         "nosuid,nodev,noexec,hard,nobrl"
@@ -139,7 +139,7 @@ class Smb(Share):
     kind: Literal["smb"] = "smb"
     server: Host = Field(description="Address or name of the server")
     share: Word = Field(description="Name of the share")
-    username: Word | None = Field(None, description="Account; without one, as a guest")
+    username: Word | None = Field(None, description="Account name; default: guest access")
     domain: Word | None = Field(None, description="Domain or workgroup of the account")
 
     def __str__(self) -> str:
@@ -225,7 +225,7 @@ class Gluster(Remote):
     POOL = "gluster"
 
     kind: Literal["gluster"] = "gluster"
-    servers: Hosts = Field(description="Servers that know the volume; the next when one is down")
+    servers: Hosts = Field(description="Servers of the volume; the first reachable one is used")
     volume: Word = Field(description="Name of the volume")
 
     def __str__(self) -> str:
@@ -247,7 +247,7 @@ Storage = Annotated[
     Directory | Lvm | ThinPool | Zfs | Nfs | Smb | Iscsi | Rbd | Gluster,
     Field(discriminator="kind"),
 ]
-# Each kind by its name, in the order of people's choice.
+# The storage types by name, in the order in which they are shown.
 KINDS: dict[str, type[StorageKind]] = {
     each.model_fields["kind"].default: each for each in get_args(get_args(Storage)[0])
 }
@@ -255,12 +255,12 @@ _ADAPTER: TypeAdapter[Storage] = TypeAdapter(Storage)
 
 
 def parse(values: Mapping[str, object]) -> Storage:
-    """A storage from what its file or a person says. Raises ValidationError."""
+    """Validate a storage's settings from its file or the command line. Raises ValidationError."""
     return _ADAPTER.validate_python(values)
 
 
 def fields_of(kind: str) -> dict[str, FieldInfo]:
-    """What there is to say of a storage of this kind, by name."""
+    """Return the settings of this storage type by name."""
     return {name: field for name, field in KINDS[kind].model_fields.items() if name != "kind"}
 
 
@@ -270,7 +270,7 @@ def needs_secret(storage: StorageKind) -> bool:
 
 
 def where(storage: StorageKind) -> str:
-    """What the storage is, for people: "192.0.2.9:/export/guests"."""
+    """Return the storage's location for display, such as "192.0.2.9:/export/guests"."""
     return str(storage)
 
 

@@ -1,4 +1,4 @@
-"""Which storages are mounted, without asking their servers: those may be down."""
+"""Read which storages are mounted, without contacting their servers, which may be down."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ TABLE = Path("/proc/self/mounts")
 
 
 def devices(table: Path = TABLE) -> dict[Path, str]:
-    """What is mounted, by its place."""
+    """Return the source of each mount, by mount point."""
     rows = (line.split() for line in table.read_text().splitlines())
     return {Path(_plain(row[1])): _plain(row[0]) for row in rows}
 
@@ -23,10 +23,12 @@ def _plain(word: str) -> str:
 
 
 def is_mounted(name: str, table: Path = TABLE) -> bool:
-    """Whether there is a file system at the storage's folder."""
+    """Return whether a file system is mounted at the storage's mount point."""
     return str(MOUNTS / name) in (line.split()[1] for line in table.read_text().splitlines())
 
 
 def is_bare(name: str, storage: Storage | None, table: Path = TABLE) -> bool:
-    """Whether only the folder of a share is there: after a start libvirt takes it for the pool."""
+    """Return whether a share is unmounted. After a boot, libvirt mistakes its empty mount point for
+    the pool.
+    """
     return isinstance(storage, Share) and not is_mounted(name, table)

@@ -1,4 +1,4 @@
-"""Which commands take a storage into use, and which end its use."""
+"""Plan the commands that connect and disconnect a storage."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from agent.storages.secret import secret_xml
 
 @dataclass(frozen=True)
 class PoolState:
-    """What is there of a storage already. active: of its pool; mounted: its file system."""
+    """Whether a storage's libvirt pool is defined and active, and its file system is mounted."""
 
     defined: bool = False
     active: bool = False
@@ -23,7 +23,7 @@ class PoolState:
 
 
 def connect(name: str, storage: StorageKind, state: PoolState, server: str) -> Iterator[Command]:
-    """Take a storage into use, whose server answers."""
+    """Yield the commands that activate a storage whose server is reachable."""
     if secret := secret_xml(name, storage):
         yield Command(("virsh", "secret-define", "/dev/stdin"), input=secret)
         value = ("--file", str(secret_of(name)))
@@ -41,13 +41,13 @@ def connect(name: str, storage: StorageKind, state: PoolState, server: str) -> I
     yield Command(("virsh", "pool-define", "/dev/stdin"), input=xml)
     if not state.active:
         yield Command(("virsh", "pool-start", name))
-    # libvirt would wait at its own start for a server that is down, and no guest would start.
+    # With autostart, libvirtd would block on a server that is down, and no guest would start.
     if not isinstance(storage, Remote):
         yield Command(("virsh", "pool-autostart", name))
 
 
 def disconnect(name: str, storage: StorageKind, state: PoolState) -> Iterator[Command]:
-    """End the use of a storage. Nothing on it is touched."""
+    """Yield the commands that deactivate a storage. Its data is not changed."""
     if state.active:
         yield Command(("virsh", "pool-destroy", name))
     if state.defined:
@@ -55,15 +55,15 @@ def disconnect(name: str, storage: StorageKind, state: PoolState) -> Iterator[Co
     # Such a pool mounts its file system itself, and has unmounted it.
     if state.mounted and not (state.active and storage.POOL == "netfs"):
         if isinstance(storage, LvmThin):
-            yield from _forget_mount(name)
+            yield from _delete_mount_unit(name)
         else:
             yield Command(("umount", str(MOUNTS / name)))
     if secret_xml(name, storage):
         yield Command(("virsh", "secret-undefine", secret_id(name)), may_fail=True)
 
 
-def _forget_mount(name: str) -> Iterator[Command]:
-    """A thin pool's file system is mounted by a unit of its own."""
+def _delete_mount_unit(name: str) -> Iterator[Command]:
+    """Disable and delete the mount unit of a thin pool's file system."""
     unit = unit_of(MOUNTS / name)
     yield Command(("systemctl", "disable", "--now", unit))
     yield Command(("rm", str(UNITS / unit)))

@@ -1,4 +1,4 @@
-"""Whether a storage's server answers: asked before anything that would hang without it."""
+"""Check that a storage server is reachable before running commands that would hang."""
 
 from __future__ import annotations
 
@@ -7,17 +7,17 @@ import socket
 from agent.node.storage import StorageKind
 from agent.storages.model import Remote
 
-# A server in the same room that does not answer within this is down.
+# A server on the local network that does not answer within this timeout counts as down.
 SECONDS = 3.0
 
 
 def servers_of(storage: StorageKind) -> tuple[tuple[str, int], ...]:
-    """Host and TCP port of each server, any one of which is enough; none for local storage."""
+    """Return the host and TCP port of each server; none for local storage."""
     return tuple(storage.endpoints()) if isinstance(storage, Remote) else ()
 
 
 def answering(storage: StorageKind) -> str | None:
-    """The first server that answers; "" for a storage without one, None when none answers."""
+    """Return the first reachable server; "" for local storage, and None if none is reachable."""
     servers = servers_of(storage)
     return next((host for host, port in servers if _answers(host, port)), None if servers else "")
 

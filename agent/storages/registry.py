@@ -1,4 +1,4 @@
-"""The declared storages: a file and, where one is needed, a secret in /etc/slipway/storages."""
+"""The configured storages in /etc/slipway/storages: a file for each, and an optional secret."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ def path_of(name: str, folder: Path = FOLDER) -> Path:
 
 
 def secret_of(name: str, folder: Path = FOLDER) -> Path:
-    """The file that holds nothing but the password or key. Only root may read it."""
+    """Return the path of the storage's password or key. Only root can read that file."""
     return folder / f"{name}.secret"
 
 
 def load(folder: Path = FOLDER) -> dict[str, Storage]:
-    """Every declared storage by its name. Raises SlipwayError for a file that is not valid."""
+    """Read every configured storage by name. Raises SlipwayError if a file is invalid."""
     return {path.stem: _read(path) for path in sorted(folder.glob("*.toml"))}
 
 
@@ -47,19 +47,19 @@ def parse_file(text: str, path: Path = FOLDER) -> Storage:
 
 
 def text_of(storage: Storage) -> str:
-    """What the storage's file says."""
+    """Render the storage's configuration file."""
     values = storage.model_dump(mode="json", exclude_none=True)
     return render("agent/etc/slipway/storages/storage.toml", storage=values)
 
 
 def save(name: str, storage: Storage, secret: str, folder: Path = FOLDER) -> None:
-    """Declare a storage. The secret comes first: a storage never lacks its own."""
+    """Save a storage. The secret is written first, so a configured storage always has it."""
     if secret:
         write_atomically(secret_of(name, folder), secret, mode=SECRET_MODE)
     write_atomically(path_of(name, folder), text_of(storage))
 
 
 def forget(name: str, folder: Path = FOLDER) -> None:
-    """Take back what `save` did."""
+    """Delete a storage's configuration file and secret."""
     path_of(name, folder).unlink(missing_ok=True)
     secret_of(name, folder).unlink(missing_ok=True)

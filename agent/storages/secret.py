@@ -1,4 +1,4 @@
-"""libvirt's definition of the secret that it shows to a storage's server."""
+"""The libvirt secret that authenticates the node to a storage server."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from agent.storages.model import needs_secret, secret_id
 
 
 def secret_xml(name: str, storage: StorageKind) -> str:
-    """The definition; empty where there is no secret, or libvirt does not need it."""
+    """Return the secret's XML definition; empty if libvirt needs no secret for this storage."""
     about = storage.SECRET
     if about is None or not about.usage or not needs_secret(storage):
         return ""

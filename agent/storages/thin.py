@@ -1,7 +1,6 @@
-"""Thin pools of LVM: how full they are, and that they grow while their group has space.
+"""LVM thin pools: their usage, and their automatic extension while the group has free space.
 
-A volume of a thin pool is as large as it says, whatever the pool has left: the file system in it
-does not know.
+A thin volume reports its virtual size, so its file system cannot tell when the pool is full.
 """
 
 from __future__ import annotations
@@ -14,7 +13,7 @@ from typing import Any
 from agent.core.command import run
 from agent.storages.mounts import TABLE, devices
 
-# In /etc/lvm/profile: from which fill on dmeventd extends a pool.
+# The profile in /etc/lvm/profile that sets the threshold at which dmeventd extends a pool.
 PROFILE = "slipway"
 MAPPER = "/dev/mapper/"
 FIELDS = "lv_dm_path,lv_name,vg_name,pool_lv,lv_size,data_percent,lv_metadata_size,metadata_percent"
@@ -22,7 +21,7 @@ FIELDS = "lv_dm_path,lv_name,vg_name,pool_lv,lv_size,data_percent,lv_metadata_si
 
 @dataclass(frozen=True)
 class ThinUsage:
-    """Bytes of a pool's data and of its metadata; guests stop when either is full."""
+    """A thin pool's data and metadata usage in bytes. Guests stop when either is full."""
 
     data: int
     data_used: int
@@ -31,7 +30,7 @@ class ThinUsage:
 
 
 def mounted(table: Path = TABLE) -> dict[Path, ThinUsage]:
-    """The pools whose volumes are mounted, by the volumes' places."""
+    """Return the usage of the pool behind each mounted thin volume, by mount point."""
     mapped = {path: name for path, name in devices(table).items() if name.startswith(MAPPER)}
     if not mapped:
         return {}
@@ -41,7 +40,7 @@ def mounted(table: Path = TABLE) -> dict[Path, ThinUsage]:
 
 
 def usage(volumes: list[dict[str, Any]], device: str) -> ThinUsage | None:
-    """The same, from all volumes that lvs tells. Pure."""
+    """Compute the usage of the pool behind a device from the `lvs` report."""
     volume = next((one for one in volumes if one["lv_dm_path"] == device), None)
     if volume is None or not volume["pool_lv"]:
         return None
@@ -57,11 +56,11 @@ def usage(volumes: list[dict[str, Any]], device: str) -> ThinUsage | None:
 
 
 def grows(group: str, pool: str) -> bool:
-    """Whether the pool is extended before it is full. Raises CommandFailed."""
+    """Return whether the pool is extended automatically. Raises CommandFailed."""
     argv = ["lvs", "--noheadings", "--options", "lv_profile", f"{group}/{pool}"]
     return run(argv).stdout.strip() == PROFILE
 
 
 def make_grow(group: str, pool: str) -> None:
-    """Have it extended. Raises CommandFailed."""
+    """Enable automatic extension of the pool. Raises CommandFailed."""
     run(["lvchange", "--metadataprofile", PROFILE, f"{group}/{pool}"])

@@ -1,4 +1,4 @@
-"""Storages are taken into use, and given up: looks at the node, plans, and runs the plan."""
+"""Connect and disconnect storages: read the node's state, plan, and execute the plan."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ from agent.storages.users import is_used_by
 
 
 class NotThere(SlipwayError):
-    """The storage's server does not answer."""
+    """No server of the storage is reachable."""
 
 
 def connect(name: str, storage: Storage, *, explain: bool = False) -> None:
-    """Take the storage into use, and start the guests on it that start with the node.
+    """Activate the storage, and start the autostart VMs that have disks on it.
 
     Raises NotThere, SlipwayError.
     """
@@ -40,7 +40,7 @@ def connect(name: str, storage: Storage, *, explain: bool = False) -> None:
 
 
 def _starts(name: str, storage: Storage) -> list[Command]:
-    """libvirt could not start these guests with the node."""
+    """Start the autostart VMs that libvirt could not start at boot without this storage."""
     return [
         Command(("virsh", "start", guest.name), may_fail=True)
         for guest in hypervisor.guests()
@@ -49,20 +49,20 @@ def _starts(name: str, storage: Storage) -> list[Command]:
 
 
 def _retries() -> list[Command]:
-    """Pacemaker starts nothing again for ten minutes on a node where it failed: it forgets that."""
+    """Clear Pacemaker's failures on this node, which would block starts for ten minutes."""
     if not local.configured() or not Systemd().is_active("pacemaker.service"):
         return []
     return [Command(("crm_resource", "--cleanup", "--node", own_name()), may_fail=True)]
 
 
 def start_guests() -> None:
-    """Start every guest that starts with the node and does not run: libvirt could not."""
+    """Start every stopped autostart VM, because libvirt could not start it at boot."""
     waiting = [guest for guest in hypervisor.guests() if guest.autostart and not guest.active]
     execute(Command(("virsh", "start", guest.name), may_fail=True) for guest in waiting)
 
 
 def places(name: str, storage: Storage) -> tuple[Path, ...]:
-    """What guests and volume groups can lie on, of a storage that is in use."""
+    """Return the directory or devices of an active storage, which can back guests and groups."""
     folder = storage.folder(name)
     if folder is None:
         return tuple(storage.devices())
@@ -70,7 +70,7 @@ def places(name: str, storage: Storage) -> tuple[Path, ...]:
 
 
 def disconnect(name: str, storage: Storage, *, explain: bool = False) -> None:
-    """End the use of the storage. Raises SlipwayError while a guest has a disk on it."""
+    """Deactivate the storage. Raises SlipwayError if a guest has a disk on it."""
     users = [guest.name for guest in hypervisor.guests() if is_used_by(name, storage, guest.xml)]
     if users:
         raise SlipwayError(
@@ -82,12 +82,12 @@ def disconnect(name: str, storage: Storage, *, explain: bool = False) -> None:
 
 
 def take_back(name: str, storage: Storage, *, explain: bool = False) -> None:
-    """End what `connect` has begun, whoever waits for the storage."""
+    """Undo `connect`, even if guests have disks on the storage."""
     execute(plan.disconnect(name, storage, state_of(name)), explain=explain)
 
 
 def connect_all() -> dict[str, str]:
-    """Try every declared storage that is not in use: why those that still are not are not."""
+    """Try to connect every inactive storage, and return the error of each that failed."""
     waiting, failed = unused(), {}
     for name in waiting:
         try:
@@ -100,7 +100,7 @@ def connect_all() -> dict[str, str]:
 
 
 def unused() -> tuple[str, ...]:
-    """The names of declared storages that are not in use. Raises Retry."""
+    """Return the names of the configured storages that are inactive. Raises Retry."""
     declared = registry.load()
     pools = hypervisor.pools() if declared else {}
     return tuple(
@@ -109,6 +109,6 @@ def unused() -> tuple[str, ...]:
 
 
 def state_of(name: str) -> plan.PoolState:
-    """What is there of the storage. Raises Retry."""
+    """Read the state of the storage's pool and mount. Raises Retry."""
     pools = hypervisor.pools()
     return plan.PoolState(name in pools, pools.get(name, False), is_mounted(name))

@@ -1,4 +1,4 @@
-"""Which virtual machines have disks on a storage."""
+"""Decide which VMs have disks on a storage."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Thin volumes of ZFS: the mark by which udev's rule 90-slipway-zvol.rules knows them.
+"""Thin zvols: the ZFS property that the udev rule 90-slipway-zvol.rules acts on.
 
-libvirt makes a volume thin only when it is asked for a volume without allocation. virt-install
-asks so, Cockpit does not.
+libvirt creates a thin zvol only if the request has no allocation. virt-install sends such a
+request, but Cockpit does not.
 """
 
 from __future__ import annotations
@@ -12,11 +12,11 @@ PROPERTY = "slipway:thin"
 
 
 def are_thin(dataset: str) -> bool:
-    """Whether volumes below the dataset are made thin. Raises ToolMissing."""
+    """Return whether new zvols below the dataset are made thin. Raises ToolMissing."""
     asked = ["zfs", "get", "-H", "-o", "value", PROPERTY, dataset]
     return run(asked, check=False).stdout.strip() == "on"
 
 
 def make_thin(dataset: str) -> None:
-    """From now on volumes below the dataset are thin; slipway:thin=off excepts one of them."""
+    """Make new zvols below the dataset thin. Setting slipway:thin=off exempts a zvol."""
     run(["zfs", "set", f"{PROPERTY}=on", dataset])

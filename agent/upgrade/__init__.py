@@ -1,1 +1,1 @@
-"""Upgrades: one node after the other goes to another release, and comes back if that fails."""
+"""Rolling upgrades: one node at a time installs a release, and rolls back if that fails."""

@@ -1,4 +1,4 @@
-"""What must be so before nodes are upgraded: where upgrades fail, it is mostly for these. Pure."""
+"""The preflight checks of an upgrade. All functions are pure, and yield the checks that fail."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from agent.upgrade.releases import KEY_HINT, Installation, Simulation
 
 Name = Literal["members", "guests", "processor", "memory", "disks", "space", "zfs", "release"]
 NAMES: tuple[Name, ...] = get_args(Name)
-# Of these problems each keeps a node from being upgraded: copies of data that are not whole.
+# Alerts with these names block an upgrade, because data has lost redundancy.
 HARMFUL = ("pool/", "replica/")
 
 
 class Check(Tolerant):
-    """One that failed. node: empty when it concerns all."""
+    """A failed preflight check. `node` is empty if it concerns the whole cluster."""
 
     name: Name
     what: str
@@ -34,7 +34,7 @@ class Check(Tolerant):
 def of_members(
     members: Collection[str], online: Collection[str], maintained: Mapping[str, Maintenance]
 ) -> Iterator[Check]:
-    """All are there, and take guests."""
+    """Check that every member is online and not in maintenance."""
     for node in sorted(set(members) - set(online)):
         what = f"{node} is off"
         todo = f"start it, or: slipway cluster remove {node}"
@@ -45,7 +45,7 @@ def of_members(
 
 
 def of_quorum(found: Overview) -> Iterator[Check]:
-    """The others go on while one restarts."""
+    """Check that the cluster keeps its quorum while one node reboots."""
     quorum = (value(found.cluster, "cluster") or {}).get("quorum")
     if quorum and quorum["nodes"] > 1 and not quorum["may_fail"]:
         what = "the cluster may lose its quorum while a node restarts, and with HA all its guests"
@@ -54,7 +54,7 @@ def of_quorum(found: Overview) -> Iterator[Check]:
 
 
 def of_guests(table: Table) -> Iterator[Check]:
-    """Each guest has somewhere to go, or a rule that it may be stopped."""
+    """Check that each guest can be migrated, or has a rule that allows stopping it."""
     for row in table.rows:
         if row.fate == "cannot move":
             what = f"{row.kind} {row.name} cannot leave {table.node}: {row.why}"
@@ -62,8 +62,8 @@ def of_guests(table: Table) -> Iterator[Check]:
 
 
 def of_processors(offers: Sequence[str], bound: Sequence[str]) -> Iterator[Check]:
-    """Machines find the same processor everywhere. offers: what each member has; bound: machines
-    with their node's own.
+    """Check that VMs get the same CPU on every node. `offers` are the members' CPU models, and
+    `bound` are the VMs that use their host's CPU.
     """
     if len(set(offers)) > 1 and bound:
         yield Check(
@@ -74,7 +74,7 @@ def of_processors(offers: Sequence[str], bound: Sequence[str]) -> Iterator[Check
 
 
 def of_memory(health: Mapping[str, Health]) -> Iterator[Check]:
-    """The others can take the guests of each node."""
+    """Check that the other nodes have enough free memory for each node's guests."""
     free = {node: seen.memory.available for node, seen in health.items()}
     for node, seen in health.items():
         used = seen.memory.size - seen.memory.available
@@ -86,14 +86,16 @@ def of_memory(health: Mapping[str, Health]) -> Iterator[Check]:
 
 
 def of_disks(found: Overview) -> Iterator[Check]:
-    """No pool is degraded, no replica old."""
+    """Check that no pool is degraded and no replica is stale."""
     for each in found.problems:
         if each.level != "info" and any(word in each.name for word in HARMFUL):
             yield Check(name="disks", what=each.what, todo=each.todo, node=each.node)
 
 
 def of_release(own: str, release: Simulation, *, repeat: bool) -> Iterator[Check]:
-    """The release changes something, and removes nothing. repeat: it may be the installed one."""
+    """Check that the release changes something and removes no package. With `repeat`, it may
+    already be installed.
+    """
     if not release.changed and not repeat:
         what = f"the release ({release.offered}) is already installed"
         yield Check(name="release", what=what, todo="build a newer one: ./build.sh --refresh")
@@ -104,7 +106,7 @@ def of_release(own: str, release: Simulation, *, repeat: bool) -> Iterator[Check
 
 
 def of_keys(own: str, nodes: Mapping[str, Installation]) -> Iterator[Check]:
-    """All members trust the key with which this node has verified the release."""
+    """Check that all members trust the key with which this node verified the release."""
     for node, installation in sorted(nodes.items()):
         if installation.key not in ("", nodes[own].key):
             what = f"{node} trusts another site key than {own}"
@@ -112,13 +114,13 @@ def of_keys(own: str, nodes: Mapping[str, Installation]) -> Iterator[Check]:
 
 
 def unaccepted(failed: Collection[Check], accepted: Collection[str]) -> list[Check]:
-    """Those that nobody has accepted."""
+    """Return the failed checks that the administrator has not accepted."""
     return [each for each in failed if each.name not in accepted]
 
 
 def refuse(failed: Collection[Check], accepted: Collection[str]) -> None:
-    """Raises SlipwayError for checks that nobody has accepted."""
+    """Raise SlipwayError if any failed check has not been accepted."""
     left = unaccepted(failed, accepted)
     if left:
         names = " ".join(f"--accept {name}" for name in sorted({each.name for each in left}))
-        raise SlipwayError("\n".join(map(str, left)), hint=f"mend it, or start with {names}")
+        raise SlipwayError("\n".join(map(str, left)), hint=f"fix the cause, or start with {names}")

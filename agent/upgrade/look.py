@@ -1,4 +1,4 @@
-"""Looking: whether the cluster, and this node, can be upgraded now."""
+"""Read the state of the cluster and of this node, and run the preflight checks on it."""
 
 from __future__ import annotations
 
@@ -32,12 +32,14 @@ from agent.upgrade.releases import Installation
 from agent.upgrade.roots import OLD, LvmRoot, Root
 
 GIB = 1 << 30
-# Packages while they are fetched and unpacked; what changes in the root, as a copy on LVM keeps it.
+# The space for downloading and unpacking packages, and for the changes that an LVM snapshot stores.
 ROOT_BYTES, COPY_BYTES = 3 * GIB, 2 * GIB
 
 
 def of_cluster(own: str) -> Iterator[Check]:
-    """What concerns all members. Raises SlipwayError without quorum."""
+    """Yield the failed checks that concern the whole cluster. Raises SlipwayError without
+    quorum.
+    """
     found = Watch(own).once()
     yield from checks.of_disks(found)
     if not local.configured():
@@ -49,13 +51,15 @@ def of_cluster(own: str) -> Iterator[Check]:
     yield from checks.of_quorum(found)
     online = sorted(view.online)
     for node in online:
-        yield from _of_guests(node, own, view.members[node][0])
+        yield from _check_guests(node, own, view.members[node][0])
     yield from checks.of_processors(processor.of_members(online), processor.bound(definitions()))
     yield from checks.of_memory({node: _health(found, node) for node in online})
 
 
 def of_nodes(own: str) -> Iterator[Check]:
-    """What each node needs for itself. `of_cluster` tells who is silent. Raises SlipwayError."""
+    """Yield the failed checks of every node. `of_cluster` reports unreachable nodes. Raises
+    SlipwayError.
+    """
     yield from of_node(own)
     cluster = configuration.read()
     for node in cluster.nodes if cluster else ():
@@ -64,16 +68,16 @@ def of_nodes(own: str) -> Iterator[Check]:
             yield from map(Check.model_validate, said or ())
 
 
-def _of_guests(node: str, own: str, address: str) -> Iterator[Check]:
+def _check_guests(node: str, own: str, address: str) -> Iterator[Check]:
     if node == own:
         yield from checks.of_guests(table_of(own))
         return
     answer = fetch(address, "maintenance")
     part = answer.parts.get("table")
     if part is None or part.value is None:
-        why = answer.error or (part.error if part else "it has no answer")
+        why = answer.error or (part.error if part else "its answer is empty")
         todo = "install the package slipway of the new release there first, see docs/upgrade.md"
-        yield Check(name="guests", what=f"{node} does not tell: {why}", todo=todo, node=node)
+        yield Check(name="guests", what=f"{node} does not report: {why}", todo=todo, node=node)
         return
     yield from checks.of_guests(Table.model_validate(part.value))
 
@@ -84,49 +88,49 @@ def _health(found: Overview, node: str) -> Health:
 
 
 def of_node(own: str) -> Iterator[Check]:
-    """What this node needs for itself. Raises SlipwayError."""
+    """Yield the failed checks of this node. Raises SlipwayError."""
     free = shutil.disk_usage("/").free
     if free < ROOT_BYTES:
         what = f"{own} has {free / GIB:.1f} GiB free on /, an upgrade needs {ROOT_BYTES // GIB}"
         yield Check(
             name="space", what=what, todo="apt clean; journalctl --vacuum-size=200M", node=own
         )
-    yield from _of_copy(own)
-    yield from _of_esps(own)
-    yield from _of_modules(own)
+    yield from _check_snapshot(own)
+    yield from _check_esps(own)
+    yield from _check_modules(own)
 
 
-def _of_copy(own: str) -> Iterator[Check]:
-    """Without a copy of the system there is no way back."""
+def _check_snapshot(own: str) -> Iterator[Check]:
+    """Check that the root can be snapshotted, because a rollback needs the snapshot."""
     root = root_of_node()
-    what = lacks_room(root) if root else "what its root lies on has no copies"
+    what = lacks_room(root) if root else "its root file system does not support snapshots"
     if what:
-        todo = "it would go on with a new system that fails; --accept space, if a person is near"
-        yield Check(name="space", what=f"{own} has no way back: {what}", todo=todo, node=own)
+        todo = "a failed upgrade needs manual repair; use --accept space only with console access"
+        yield Check(name="space", what=f"{own} cannot be rolled back: {what}", todo=todo, node=own)
 
 
 def lacks_room(root: Root) -> str:
-    """Why there is no room for a copy of the root; empty when there is."""
+    """Return the reason why there is no space for a root snapshot; empty if there is space."""
     if isinstance(root, LvmRoot):
-        free = sum(_lvm_bytes(*words) for words in (("vgs", "vg_free", root.group), _older(root)))
+        free = sum(_lvm_bytes(*words) for words in (("vgs", "vg_free", root.group), _previous_snapshot(root)))
         if free // 2 < COPY_BYTES:
             return f"the volume group {root.group} has {free / GIB:.1f} GiB free"
     return ""
 
 
-def _older(root: LvmRoot) -> tuple[str, str, str]:
-    """The copy of an upgrade before, which goes first."""
+def _previous_snapshot(root: LvmRoot) -> tuple[str, str, str]:
+    """Return the query for the previous upgrade's snapshot, which is deleted first."""
     return "lvs", "lv_size", f"{root.group}/{OLD}"
 
 
 def _lvm_bytes(program: str, column: str, name: str) -> int:
-    """0 for what is not there."""
+    """Read a size from LVM; 0 if the object does not exist."""
     options = ["--noheadings", "--nosuffix", "--units", "b", "-o", column]
     return int(run([program, *options, name], check=False).stdout.strip() or 0)
 
 
-def _of_esps(own: str) -> Iterator[Check]:
-    """Room for the old kernel, a new one and the one that is there."""
+def _check_esps(own: str) -> Iterator[Check]:
+    """Check that each ESP has space for the fallback kernel and for a new one."""
     needed = 2 * sum(
         path.stat().st_size
         for name in ("vmlinuz", "initrd.img")
@@ -135,7 +139,7 @@ def _of_esps(own: str) -> Iterator[Check]:
     for uuid in config.load().boot.esps:
         esp = find_esp(uuid)
         if esp is None:
-            what = f"{own} lacks a disk that it starts from ({uuid})"
+            what = f"{own} is missing a boot disk ({uuid})"
             yield Check(name="disks", what=what, todo="see: slipway boot status", node=own)
             continue
         with mounted(esp) as folder:
@@ -146,9 +150,9 @@ def _of_esps(own: str) -> Iterator[Check]:
 
 
 def of_release(own: str, name: str, source: str, *, repeat: bool = False) -> Iterator[Check]:
-    """That the release fits this node. Raises SlipwayError.
+    """Yield the failed checks of the release on this node. Raises SlipwayError.
 
-    source: an address for apt; repeat: it is no obstacle that this node has the release already.
+    `source` is the release's URL for apt. With `repeat`, the release may already be installed.
     """
     release = releases.simulate(name, source, zfs=releases.has_zfs())
     releases.refuse_unsupported(release, own)
@@ -159,7 +163,7 @@ def of_release(own: str, name: str, source: str, *, repeat: bool = False) -> Ite
 
 
 def read_installations(own: str) -> dict[str, Installation]:
-    """Ask each member what it has installed. One of 0.2.0, or one that is off, reports nothing."""
+    """Ask each member what it has installed. An offline or 0.2.0 member reports nothing."""
     cluster = configuration.read()
     said = {
         node.name: value(fetch(node.addresses[0], "upgrade"), "installation")
@@ -170,8 +174,8 @@ def read_installations(own: str) -> dict[str, Installation]:
     return {own: releases.read_installation(), **others}
 
 
-def _of_modules(own: str) -> Iterator[Check]:
+def _check_modules(own: str) -> Iterator[Check]:
     if releases.has_zfs() and secure_boot.is_on() and not secure_boot.takes_modules():
-        what = f"{own}: Secure Boot is on, and the computer does not know the site's key"
-        todo = f"mokutil --import {secure_boot.CERTIFICATE}, and confirm it at the next start"
+        what = f"{own}: Secure Boot is enabled, and the site's key is not enrolled"
+        todo = f"mokutil --import {secure_boot.CERTIFICATE}, and confirm it at the next boot"
         yield Check(name="zfs", what=what, todo=todo, node=own)

@@ -1,6 +1,6 @@
-"""What the members know together of an upgrade, as texts in the CIB; a node alone has files.
+"""The shared state of an upgrade. A cluster keeps it in the CIB, and a standalone node in files.
 
-`upgrade` is what is to be done, and `upgrade-NODE` how far that node is: JSON, both.
+The record `upgrade` is the plan, and `upgrade-NODE` is that node's progress. Both are JSON.
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ from agent.core.model import Tolerant
 
 UPGRADE, NODE = "upgrade", "upgrade-"
 FOLDER = Path("/var/lib/slipway/upgrade")
-# There while the node runs its old system, since a new one has failed, and has not told yet.
+# This marker exists after a rollback, until the node has reported the rollback to the cluster.
 CAME_BACK = FOLDER / "came-back"
 
-# "waiting": for its turn; "failed": its node is as it was, or as `why` says; "returning": a person
-# wants the old system back; "skipped": the others go on without it.
+# "emptying" drains the node, and "filling" ends its maintenance. After "failed", the node is
+# unchanged or as `why` says. "returning" is a requested rollback. "skipped" nodes are left out.
 Step = Literal[
     "waiting",
     "checking",
@@ -35,9 +35,14 @@ OVER: tuple[Step, ...] = ("done", "skipped")
 
 
 class Upgrade(Tolerant):
-    """source: where the release is, an address for apt; order: the nodes, one after the other;
-    accepted: checks that may fail; pause: after one node a person is waited for; begun: seconds
-    since 1970.
+    """The plan of a rolling upgrade.
+
+    Attributes:
+        source: The release's URL for apt.
+        order: The nodes, in the order in which they are upgraded.
+        accepted: The preflight checks that may fail.
+        pause: Whether the upgrade waits for the administrator after the first node.
+        begun: The start time, in seconds since 1970.
     """
 
     release: str
@@ -49,7 +54,7 @@ class Upgrade(Tolerant):
 
 
 class Progress(Tolerant):
-    """How far a node is. time: since when, seconds since 1970; why: it failed."""
+    """A node's upgrade step, its start time in seconds since 1970, and the reason for a failure."""
 
     step: Step = "waiting"
     time: int = 0
@@ -57,26 +62,26 @@ class Progress(Tolerant):
 
 
 def upgrade(texts: Mapping[str, str]) -> Upgrade | None:
-    """What is to be done. texts: Slipway's in the CIB, or the node's own."""
+    """Parse the upgrade plan from the cluster's or the node's records; None if there is none."""
     text = texts.get(UPGRADE)
     return Upgrade.model_validate_json(text) if text else None
 
 
 def progress(texts: Mapping[str, str], node: str) -> Progress:
-    """How far a node is."""
+    """Parse a node's upgrade progress from the records."""
     text = texts.get(NODE + node)
     return Progress.model_validate_json(text) if text else Progress()
 
 
 def goes_on(texts: Mapping[str, str]) -> bool:
-    """Whether a node is at work, or about to be. If not, another release may take its place."""
+    """Return whether a node is upgrading or about to. If not, another upgrade may start."""
     what = upgrade(texts)
     steps = [progress(texts, node).step for node in what.order] if what else []
     return turn(texts) is not None or "returning" in steps
 
 
 def turn(texts: Mapping[str, str]) -> str | None:
-    """The node that goes on now; nobody after a failure, in a pause, or when all is done."""
+    """Return the node that upgrades now; None after a failure, in a pause, or at the end."""
     what = upgrade(texts)
     steps = [(node, progress(texts, node).step) for node in what.order] if what else []
     left = [(node, step) for node, step in steps if step not in OVER]

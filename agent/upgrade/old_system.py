@@ -1,5 +1,6 @@
-"""The system as it was before an upgrade: kept beside the new one, and next to start until that has
-proved itself.
+"""Rollback: a snapshot of the root from before an upgrade.
+
+The snapshot stays the default boot entry until the upgraded system has been verified.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from agent.upgrade import restore
 from agent.upgrade.model import CAME_BACK, FOLDER
 from agent.upgrade.roots import OLD, BtrfsRoot, LvmRoot, Root, ZfsRoot
 
-# When the upgrade began that it was copied for, seconds since 1970; there for as long as the copy.
+# This file exists as long as the snapshot, and holds the start time of the snapshot's upgrade.
 KEPT = FOLDER / "old-system"
 COPY = Path("/run/slipway/old-system")
 PROGRAM = Path("/var/lib/slipway-take-over")
@@ -37,12 +38,12 @@ WANTED = UNITS / "sysinit.target.wants" / UNIT
 WEEK = 7 * 86400
 # The files of the newer system that rollbacks have replaced, in one directory each.
 REPLACED = FOLDER / "newer-system"
-# What starts guests.
+# The units that start guests.
 GUEST_UNITS = ("libvirtd.service", "lxc.service", "slipway-resume.service")
 
 
 def root_of_node() -> Root | None:
-    """What the root lies on; None for one of which no copy can be made. Raises SlipwayError."""
+    """Return the root volume; None if it does not support snapshots. Raises SlipwayError."""
     asked = run(["findmnt", "--json", "--output", "SOURCE,FSTYPE,FSROOT,UUID", "/"]).stdout
     (found,) = json.loads(asked)["filesystems"]
     source, kind = found["source"], found["fstype"]
@@ -58,19 +59,22 @@ def root_of_node() -> Root | None:
 
 
 def keep(root: Root, begun: int) -> None:
-    """Copy the system for the upgrade that began then, in the place of an older copy, and have it
-    start next. Safe to repeat. Raises SlipwayError; then nothing has changed.
+    """Snapshot the root for the upgrade that started at `begun`, and select the snapshot for the
+    next boot.
+
+    It replaces an older snapshot, and is idempotent. Raises SlipwayError, and then leaves no new
+    snapshot behind.
     """
     if kept() == begun:
         return
     if KEPT.exists():
         forget(root)
     settings = config.load()
-    # A copy that is not whole, should the power fail now.
+    # 0 marks the snapshot as incomplete, in case the power fails now.
     write_atomically(KEPT, "0")
     perform(root.keep())
     try:
-        _teach(root)
+        _install_rollback_program(root)
         own = settings.boot.kernel_parameters
         for esp in _esps(settings):
             trial.offer_old(esp, platform.release(), root.parameters(own), own)
@@ -81,7 +85,7 @@ def keep(root: Root, begun: int) -> None:
 
 
 def kept() -> int:
-    """When the upgrade began that there is a copy for; 0 without one."""
+    """Return the start time of the upgrade that the snapshot belongs to; 0 without a snapshot."""
     return int(KEPT.read_text()) if KEPT.exists() else 0
 
 
@@ -93,32 +97,32 @@ def prove_kept() -> None:
     root = root_of_node()
     if root is None or not kept():
         raise SlipwayError("its old system is not there any more")
-    _teach(root)
+    _install_rollback_program(root)
 
 
 def is_old() -> bool:
-    """Whether a copy is older than a person may need it."""
+    """Return whether the snapshot is older than its retention of one week."""
     return 0 < kept() < time.time() - WEEK
 
 
 def start_next(system: trial.Next) -> None:
-    """Choose what starts next: the new system once, then the old one. Raises SlipwayError."""
+    """Select the next boot. "new" applies once, and then reverts to "old". Raises SlipwayError."""
     for esp in _esps(config.load()):
         trial.choose(esp, system)
 
 
 def trust_new() -> None:
-    """The new system starts from now on; the old one stays in the menu. Raises SlipwayError."""
+    """Make the new system the default; the old one stays in the menu. Raises SlipwayError."""
     for esp in _esps(config.load()):
         trial.trust_new(esp)
 
 
 def forget(root: Root) -> None:
-    """Remove the copy. Raises SlipwayError."""
+    """Delete the snapshot and its boot entry. Raises SlipwayError."""
     for esp in _esps(config.load()):
         trial.forget_old(esp)
     for each in root.forget():
-        # Of one that is not whole a part may be missing.
+        # A part of an incomplete snapshot may be missing.
         with suppress(NotProven):
             perform([each])
     KEPT.unlink(missing_ok=True)
@@ -133,22 +137,22 @@ def expire_replaced() -> bool:
 
 
 def forget_return() -> None:
-    """The others know that the old system is back."""
+    """Delete the rollback marker, after the rollback has been reported to the cluster."""
     CAME_BACK.unlink(missing_ok=True)
 
 
 def came_back() -> bool:
-    """Whether this is the old system, since a new one has failed."""
+    """Return whether the node has been rolled back and has not reported that yet."""
     return CAME_BACK.exists()
 
 
 def is_stuck() -> bool:
-    """Whether this is the copy, which has failed to roll the root back."""
+    """Return whether the node runs from the snapshot because its rollback failed."""
     return (WANTED.is_symlink() and not came_back()) or runs_from_copy()
 
 
 def settle() -> None:
-    """The old system is the node's own again, with its kernels in the menu. Raises SlipwayError."""
+    """Finish a rollback: restore the normal boot menu with the old kernels. Raises SlipwayError."""
     sync_boot()
     for folder in _esps(config.load()):
         trial.forget_old(folder)
@@ -199,7 +203,7 @@ def take_over(root: Root, esps: Sequence[str] = ()) -> dict[Path, str]:
     }
 
 
-def _teach(root: Root) -> None:
+def _install_rollback_program(root: Root) -> None:
     with _mounted(root):
         for path, text in take_over(root, config.load().boot.esps).items():
             write_atomically(_below(path), text)
@@ -224,10 +228,10 @@ def _mounted(root: Root) -> Iterator[None]:
 
 
 def _esps(settings: config.NodeConfig) -> Iterator[Path]:
-    """Each of the node's ESPs that is there, mounted. Raises SlipwayError when none is."""
+    """Mount and yield each ESP that is present. Raises SlipwayError if there is none."""
     found = [esp for uuid in settings.boot.esps if (esp := find_esp(uuid))]
     if not found:
-        raise SlipwayError("the node starts from no disk that Slipway knows", where="node.toml")
+        raise SlipwayError("none of the node's recorded boot disks is present", where="node.toml")
     for esp in found:
         with mounted(esp) as folder:
             yield folder

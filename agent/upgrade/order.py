@@ -1,4 +1,4 @@
-"""In which order nodes are upgraded."""
+"""The order in which nodes are upgraded."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from agent.guests.definitions.model import claims
 
 
 def of_nodes(own: str) -> tuple[str, ...]:
-    """All that are online; on a node alone, that. Raises SlipwayError."""
+    """Return the online members in upgrade order, or this standalone node. Raises SlipwayError."""
     if not local.configured():
         return (own,)
     view = read_members(own, Pcsd())
@@ -25,12 +25,12 @@ def of_nodes(own: str) -> tuple[str, ...]:
 def ordered(
     nodes: Collection[str], leader: str | None, guests: Mapping[str, int]
 ) -> tuple[str, ...]:
-    """Pure. The one with the fewest guests first; Pacemaker's leader last, as new features wait for
-    it.
+    """Sort nodes by their number of guests. Pacemaker's designated controller comes last, because
+    new features stay disabled until it has been upgraded.
     """
     return tuple(sorted(nodes, key=lambda node: (node == leader, guests.get(node, 0), node)))
 
 
 def updates_on(day: date, members: Collection[str]) -> str:
-    """The member that installs security updates by itself on this day. Pure."""
+    """Return the member that installs unattended security updates on this day."""
     return sorted(members)[day.toordinal() % len(members)]

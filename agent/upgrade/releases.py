@@ -1,6 +1,6 @@
-"""Releases: packages of a node that belong together, in a repository that its site has signed.
+"""Releases: matching sets of node packages in an apt repository that the site has signed.
 
-They come from a web server, or from a medium that one member has and shares with the others.
+A release comes from a web server, or from a medium that one member shares with the others.
 """
 
 from __future__ import annotations
@@ -30,12 +30,12 @@ from agent.upgrade.installed import is_older, read_versions, run_unlocked
 INDEX, REPOSITORY = "releases.json", "repository"
 SITE_KEY = Path("/usr/share/keyrings/slipway-site.asc")
 SOURCES = Path("/etc/apt/sources.list.d/slipway.sources")
-# Below what each member offers the others, see agent.guests.templates.members.
+# Each member serves this directory to the others, see agent.guests.templates.members.
 SHARED = Path("/var/lib/slipway/templates/.releases")
 TIMEOUT = 30.0
 # The field of a release's InRelease file that names the Debian release of its packages.
 DEBIAN_SUITE = "Debian-Suite"
-# What an upgrade brings: all that a node has, and on nodes with ZFS its modules.
+# The metapackage of a node, and the package with the ZFS modules for nodes that use ZFS.
 NODE, ZFS = "slipway-node", "slipway-zfs"
 APT = (
     "apt-get",
@@ -47,7 +47,7 @@ APT = (
     "--option=Acquire::http::Proxy=DIRECT",
     "--option=Acquire::https::Proxy=DIRECT",
 )
-# The cluster's packages are held until the node is empty.
+# The cluster's packages are held until the node is drained.
 AHEAD = ("--yes", "--ignore-hold", "--allow-change-held-packages", "dist-upgrade")
 ADDRESS = re.compile(r"^URIs: (\S+)$", re.MULTILINE)
 REMOVED = re.compile(r"^Remv (\S+)", re.MULTILINE)
@@ -56,15 +56,20 @@ SUITE = re.compile(rf"^{DEBIAN_SUITE}: (\S+)$", re.MULTILINE)
 DISABLED = "Enabled: no\n"
 UNKNOWN_KEY = re.compile("Missing key|NO_PUBKEY")
 KEY_HINT = 'See "Replacing the site\'s keys" in docs/upgrade.md.'
-# What apt says of a release's date, and sqv of its signature's.
+# The errors of apt and sqv for a release or signature that is dated in the future.
 FUTURE = re.compile("is not valid yet|Not live until")
-# A release replaces the compiler and what it needs by finished modules.
+# A release replaces DKMS and its dependencies with prebuilt modules.
 REPLACED = re.compile(r"(zfs-dkms|dkms|linux-headers-\S+|linux-kbuild-\S+)$")
 
 
 class Release(Tolerant):
-    """name: such as 0.2.0-3f9a1c; version: of Slipway; date: of its newest package, ISO 8601;
-    build: the build number in the version of its packages, 0 in releases of 0.2.0.
+    """One release in a repository's index.
+
+    Attributes:
+        name: Such as 0.2.0-3f9a1c.
+        version: The Slipway version.
+        date: The date of its newest package, in ISO 8601.
+        build: The build number in its packages' version; 0 in releases of 0.2.0.
     """
 
     name: str
@@ -102,7 +107,7 @@ _RELEASES = TypeAdapter(dict[str, tuple[Release, ...]])
 
 
 def listed(repository: str) -> tuple[Release, ...]:
-    """The releases of a web server, the oldest first. Raises SlipwayError."""
+    """Download the index of a repository, oldest release first. Raises SlipwayError."""
     address = f"{repository.rstrip('/')}/{INDEX}"
     try:
         answer = requests.get(
@@ -119,18 +124,18 @@ def listed(repository: str) -> tuple[Release, ...]:
 
 
 def last_repository() -> str:
-    """Where the last release came from. Raises SlipwayError when there was none."""
+    """Return the URL of the last release's repository. Raises SlipwayError if there is none."""
     found = ADDRESS.search(SOURCES.read_text()) if SOURCES.exists() else None
     if found is None or not found[1].startswith("http"):
         raise SlipwayError(
-            "nobody has said where releases are",
+            "no release repository has been configured",
             hint="--from https://…/repository, or an ISO or a drive with one",
         )
     return found[1].rstrip("/").rpartition("/")[0]
 
 
 def chosen(releases: Sequence[Release], name: str | None) -> Release:
-    """The release of this name, or the newest. Raises SlipwayError."""
+    """Return the release with this name, or the newest one. Raises SlipwayError."""
     if not releases:
         raise SlipwayError("the repository has no release", hint="./build.sh makes one")
     known = {each.name: each for each in releases}
@@ -143,7 +148,7 @@ def chosen(releases: Sequence[Release], name: str | None) -> Release:
 
 @contextmanager
 def medium(place: Path) -> Iterator[Path]:
-    """The repository of an ISO, drive or folder while the context lasts. Raises SlipwayError."""
+    """Mount an ISO or drive, or use a directory, and yield its repository. Raises SlipwayError."""
     if place.is_dir():
         yield place
         return
@@ -156,7 +161,7 @@ def medium(place: Path) -> Iterator[Path]:
 
 
 def on_medium(repository: Path) -> tuple[Release, ...]:
-    """The releases of a medium. Raises SlipwayError."""
+    """Read the releases of a medium. Raises SlipwayError."""
     try:
         return _parse((repository / INDEX).read_bytes())
     except (OSError, ValidationError):
@@ -166,9 +171,9 @@ def on_medium(repository: Path) -> tuple[Release, ...]:
 
 
 def share(release: Path, address: str) -> str:
-    """Copy a release from a medium to where members find it; gives their address for it.
+    """Copy a release from a medium to the directory that members download from; return its URL.
 
-    address: this node's, empty on a node alone. Raises OSError.
+    `address` is this node's IP address, or empty on a standalone node. Raises OSError.
     """
     shutil.rmtree(SHARED, ignore_errors=True)
     new = SHARED / f"{release.name}.new"
@@ -198,7 +203,7 @@ def simulate(name: str, source: str, *, zfs: bool) -> Simulation:
         offered = _read_offered(options)
         said = run([*APT, *options, *AHEAD, "--simulate", *_wanted(zfs)]).stdout
         debian = [x for path in lists.glob("*InRelease") for x in SUITE.findall(path.read_text())]
-    # What came only for other packages takes those with it that still need it, and they are named.
+    # Automatically installed packages are not listed: any package that needs them is removed too.
     gone = removed(said)
     automatic = run(["apt-mark", "showauto", *gone]).stdout.split() if gone else []
     return Simulation(
@@ -211,7 +216,7 @@ def simulate(name: str, source: str, *, zfs: bool) -> Simulation:
 
 
 def would_remove(name: str, source: str, *, zfs: bool) -> list[str]:
-    """Packages that the node would lose with a release. Changes nothing. Raises SlipwayError."""
+    """Return the packages that installing a release would remove. Raises SlipwayError."""
     return list(simulate(name, source, zfs=zfs).removed)
 
 
@@ -236,7 +241,7 @@ def list_held() -> set[str]:
 
 
 def prepare(name: str, source: str, *, zfs: bool) -> None:
-    """Have all packages here, and none installed. Raises SlipwayError."""
+    """Download all packages of a release without installing them. Raises SlipwayError."""
     write_atomically(SOURCES, _sources(name, source))
     _update(APT)
     run_unlocked([*APT, *AHEAD, "--download-only", *_wanted(zfs)])
@@ -301,7 +306,7 @@ def verify(*, zfs: bool) -> None:
 
 
 def removed(simulated: str) -> list[str]:
-    """What apt would remove, and nothing replaces. simulated: what apt told."""
+    """Parse from apt's simulation the packages that it would remove without a replacement."""
     return [name for name in REMOVED.findall(simulated) if not REPLACED.match(name)]
 
 

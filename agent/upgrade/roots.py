@@ -1,4 +1,4 @@
-"""What a root lies on, and how a copy of it is made that costs only what changes. Pure."""
+"""Plan copy-on-write snapshots of the root file system on LVM, ZFS and btrfs."""
 
 from __future__ import annotations
 
@@ -10,31 +10,31 @@ from agent.core.commands import Command, command, destroy, make
 from agent.core.proofs import proof
 
 OLD = "old-system"
-# By it a copy is known for one that an upgrade has made: a tag of LVM, a property of ZFS.
+# The LVM tag or ZFS property value that identifies a snapshot as an upgrade's.
 MARK = "slipway-old-system"
 ZFS_MARK = "slipway:made-by"
 
 
 class Root(Protocol):
-    """A root, and the copy that is or can be made of it.
+    """A root volume, and the commands for its snapshot.
 
-    mount, mount_new: what `mount` is told of the copy, and of the root as the copy sees it; settle:
-    lines of shell that remove the copy once the root has been rolled back. They can be interrupted
-    and run again.
+    `mount` returns the mount arguments of the snapshot, and `mount_new` those of the root as seen
+    from the snapshot. `settle` returns shell lines that delete the snapshot after a rollback; they
+    can be interrupted and repeated.
     """
 
     def keep(self) -> tuple[Command, ...]:
-        """Make the copy."""
+        """Return the commands that create the snapshot."""
 
     def forget(self) -> tuple[Command, ...]:
-        """Remove the copy."""
+        """Return the commands that delete the snapshot."""
 
     def mount(self) -> tuple[str, ...]: ...
 
     def mount_new(self) -> tuple[str, ...]: ...
 
     def parameters(self, own: Sequence[str]) -> tuple[str, ...]:
-        """The copy's kernel parameters. own: the root's."""
+        """Return the snapshot's kernel parameters, given those of the root."""
 
     def settle(self) -> tuple[str, ...]: ...
 
@@ -44,7 +44,7 @@ class Root(Protocol):
 
 @dataclass(frozen=True)
 class LvmRoot:
-    """A logical volume. Its copy lies in what is free of the group."""
+    """A root on a logical volume. Its snapshot uses free space of the volume group."""
 
     group: str
     volume: str
@@ -90,7 +90,7 @@ class LvmRoot:
 
 @dataclass(frozen=True)
 class ZfsRoot:
-    """A dataset. Its copy is a clone beside it."""
+    """A root on a ZFS dataset. Its snapshot is cloned to a sibling dataset."""
 
     dataset: str
 
@@ -138,9 +138,10 @@ class ZfsRoot:
 
 @dataclass(frozen=True)
 class BtrfsRoot:
-    """A subvolume. Its copy is one beside it; subvolumes in it are in no copy.
+    """A root on a btrfs subvolume. Its snapshot is a sibling, without nested subvolumes.
 
-    device: one of the file system's; inside: accepted for programs written against 0.2.0.
+    `device` is any device of the file system. `inside` is accepted for programs written against
+    0.2.0.
     """
 
     device: str
@@ -200,5 +201,5 @@ class BtrfsRoot:
 
 
 def _render_removal(root: Root) -> tuple[str, ...]:
-    """A copy that is gone already, or cannot be removed, does not keep the node from running."""
+    """Ignore failures: a snapshot that is missing or cannot be deleted must not stop the boot."""
     return tuple(f"{each} || true" for each in root.forget())

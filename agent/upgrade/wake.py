@@ -1,4 +1,4 @@
-"""Whether this node has something to do for an upgrade: it is asked at every change of the CIB."""
+"""Start this node's upgrade service when it has work. This runs at every CIB change."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ UNIT = "slipway-upgrade.service"
 
 
 def is_needed(texts: Mapping[str, str], own: str) -> bool:
-    """texts: Slipway's in the CIB, or the node's own."""
+    """Return whether it is this node's turn, or it has a rollback to perform or report."""
     back = CAME_BACK.exists() or progress(texts, own).step == "returning"
     return back or turn(texts) == own
 
 
 def wake(own: str, texts: Mapping[str, str]) -> None:
-    """Have systemd upgrade this node when it is needed; what runs goes on. Raises CommandFailed."""
+    """Start the upgrade service if it is needed and not running. Raises CommandFailed."""
     if is_needed(texts, own):
-        # It goes on after a restart.
+        # The unit is enabled so that it continues after a reboot.
         run(["systemctl", "enable", UNIT])
         run(["systemctl", "start", "--no-block", UNIT])

@@ -1,7 +1,7 @@
-"""Each node upgrades itself when it is its turn, step by step, also after restarts.
+"""The steps by which a node upgrades itself in its turn, across reboots.
 
-Nobody leads: the plan and how far each node is are in the CIB, so any member may die. Each step can
-be done again. Until the new system has proved itself, each start is one of the old system.
+There is no coordinator: the plan and each node's progress are in the CIB, so any member may fail.
+Every step is idempotent. Until the new system has been verified, a reboot starts the old system.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ OWN = OwnTexts(FOLDER / "texts")
 # slipway-trial.timer restarts a node that is not ready after half an hour.
 READY_SECONDS = 1500.0
 EMPTY_SECONDS = 7200.0
-# The node before has only just come back.
+# The previous node has only just rebooted, so checks may fail for this long.
 SETTLE_SECONDS = 180.0
 LOOK_SECONDS = 5.0
 NOTHING = Upgrade(release="", source="", order=())
@@ -41,9 +41,9 @@ INTERRUPTED = "the installation was interrupted"
 STUCK = "the rollback failed, so no guests run; see: journalctl -b -u slipway-take-over"
 WHY_BACK: Mapping[Step, str] = {
     "starting": NOT_READY,
-    "returning": "a person wanted it",
+    "returning": "the administrator requested the rollback",
 }
-# An attribute in the CIB, and a line for a person.
+# The reason must fit into a CIB attribute and a status line.
 WHY_CHARACTERS = 600
 # These are no failure of the upgrade: systemd restarts the unit, which repeats the step.
 WITHOUT_QUORUM = (NoQuorumError, OutcomeUnknownError)
@@ -51,12 +51,12 @@ log = logging.getLogger(__name__)
 
 
 def shared() -> Texts:
-    """Where the plan is."""
+    """Return the store with the upgrade records: the CIB, or files on a standalone node."""
     return Cib() if local.configured() else OWN
 
 
 def work(own: str, place: Texts) -> None:
-    """Do all that this node has to do now. Raises SlipwayError when the cluster cannot be asked."""
+    """Run this node's pending upgrade steps. Raises SlipwayError if the cluster is unreachable."""
     if old_system.is_stuck():
         say(own, "failed", place, STUCK)
         return
@@ -68,7 +68,7 @@ def work(own: str, place: Texts) -> None:
     while turn(texts := place.texts()) == own:
         after = _try(own, STEPS[progress(texts, own).step], place)
         if after is None:
-            # The node restarts.
+            # The node reboots.
             return
         if after != "failed":
             say(own, after, place)
@@ -78,7 +78,7 @@ def work(own: str, place: Texts) -> None:
 
 
 def _try(own: str, step: Callable[[str, Upgrade, Texts], Step | None], place: Texts) -> Step | None:
-    """Do a step; gives the next one, None when the node restarts."""
+    """Run a step, and return the next one; None if the node reboots."""
     try:
         return step(own, upgrade(place.texts()) or NOTHING, place)
     except WITHOUT_QUORUM:
@@ -90,14 +90,14 @@ def _try(own: str, step: Callable[[str, Upgrade, Texts], Step | None], place: Te
 
 
 def say(own: str, step: Step, place: Texts, why: str = "") -> None:
-    """Tell the others how far a node is."""
+    """Publish a node's upgrade progress to the cluster."""
     log.info("%s: %s", own, f"{step}: {why}" if why else step)
     told = Progress(step=step, time=int(time.time()), why=why[:WHY_CHARACTERS])
     place.replace(NODE + own, told.model_dump_json())
 
 
 def _fail(own: str, why: str, place: Texts) -> None:
-    """The node goes on as it is, and the others wait."""
+    """Record the failure, which stops the upgrade, and end the node's maintenance."""
     say(own, "failed", place, why)
     _take_guests(own, place)
 
@@ -110,11 +110,11 @@ def _check(own: str, what: Upgrade, place: Texts) -> Step:
     texts = place.texts()
     skipped = [node for node in what.order if progress(texts, node).step == "skipped"]
 
-    def in_the_way() -> list[checks.Check]:
+    def read_failed_checks() -> list[checks.Check]:
         failed = (*look.of_cluster(own), *look.of_node(own))
         return checks.unaccepted([x for x in failed if x.node not in skipped], what.accepted)
 
-    checks.refuse(look_until(lambda found: not found, in_the_way, SETTLE_SECONDS, LOOK_SECONDS), ())
+    checks.refuse(look_until(lambda found: not found, read_failed_checks, SETTLE_SECONDS, LOOK_SECONDS), ())
     return "fetching"
 
 
@@ -132,13 +132,13 @@ def _empty(own: str, _what: Upgrade, place: Texts) -> Step:
         maintenance.begin(own, place, stay=False)
     maintenance.wake(own, place.texts())
 
-    def look_at() -> Maintenance | None:
+    def read_maintenance() -> Maintenance | None:
         return maintained(place.texts()).get(own)
 
-    seen = look_until(_is_settled, look_at, EMPTY_SECONDS, LOOK_SECONDS)
+    seen = look_until(_is_settled, read_maintenance, EMPTY_SECONDS, LOOK_SECONDS)
     if seen is None or seen.state != "empty":
-        why = seen.why if seen else "somebody has ended its maintenance"
-        raise SlipwayError(f"{own} does not become empty: {why or 'it takes too long'}")
+        why = seen.why if seen else "its maintenance was ended"
+        raise SlipwayError(f"{own} was not drained: {why or 'the timeout expired'}")
     return "installing"
 
 
@@ -156,7 +156,7 @@ def _install(own: str, what: Upgrade, place: Texts) -> None:
 def _install_beside_copy(own: str, what: Upgrade, place: Texts) -> None:
     root = old_system.root_of_node()
     if root and look.lacks_room(root):
-        # A person has accepted that.
+        # The administrator has accepted an upgrade without a snapshot.
         old_system.forget(root)
         root = None
     if root:
@@ -173,7 +173,8 @@ def _install_beside_copy(own: str, what: Upgrade, place: Texts) -> None:
     except (SlipwayError, OSError) as error:
         if root is None:
             raise
-        # Half of it may be new: the old system is whole, and next. A full disk takes no reason.
+        # The installation may be partial, so the old system boots next. A full disk can prevent
+        # recording the reason.
         with suppress(SlipwayError, OSError):
             say(own, "installing", place, obstacle_of(error).what)
 
@@ -183,7 +184,7 @@ def _restart() -> None:
 
 
 def _start(own: str, _what: Upgrade, place: Texts) -> Step | None:
-    """The new system has started: it is ready, and a member, or the old one comes back."""
+    """Verify that the new system becomes ready, or reboot into the old one."""
     seen = look_until(
         lambda one: one.ready, lambda: status.load(status.PATH), READY_SECONDS, LOOK_SECONDS
     )
@@ -212,7 +213,7 @@ def _take_guests(own: str, place: Texts) -> None:
 
 
 def _go_back(own: str, what: Upgrade, place: Texts) -> None:
-    """A person wants the old system."""
+    """Drain the node, and reboot into the old system at the administrator's request."""
     old_system.prove_kept()
     _empty(own, what, place)
     old_system.start_next("old")
@@ -243,7 +244,7 @@ STEPS: Mapping[Step, Callable[[str, Upgrade, Texts], Step | None]] = {
 
 
 def forget() -> None:
-    """Remove what upgrades and rollbacks have kept for a week. Raises SlipwayError."""
+    """Delete the snapshots and files of upgrades after one week. Raises SlipwayError."""
     root = old_system.root_of_node()
     if old_system.is_old() and root:
         old_system.forget(root)

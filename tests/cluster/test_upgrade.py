@@ -134,7 +134,7 @@ def test_the_cluster_is_upgraded_and_its_guests_run_on(
     place = ("--from", f"/srv/{REPOSITORY}")
     checked = second.run(["slipway", "upgrade", "check", *place], check=False)
     assert checked.status == 1
-    assert all(f"{node.name} has no way back" in checked.stdout for node in members), checked
+    assert all(f"{node.name} cannot be rolled back" in checked.stdout for node in members), checked
     refused = second.run(["slipway", "upgrade", "start", *place], check=False)
     assert refused.status == 1 and "--accept space" in refused.stderr
     second.run(["slipway", "maintenance", "rule", "card", "stop"])

@@ -97,6 +97,6 @@ def refuse_data(ssh: Ssh) -> None:
     """Without --wipe the disk that carries data is refused, and keeps it."""
     refused = ssh.run(["slipway", "disk", "replace", by_id("vdb"), by_id("new1")], check=False)
     assert refused.status != 0
-    assert "carries data: " in refused.stderr and "zfs_member" in refused.stderr
+    assert "contains data: " in refused.stderr and "zfs_member" in refused.stderr
     assert "--wipe" in refused.stderr
     assert "pool: old" in ssh.output("zpool", "import")

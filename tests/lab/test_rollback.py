@@ -94,7 +94,7 @@ def test_data_survives_a_rollback(node: RunningNode, layout: str, second: Path) 
     assert shell(f"cat /{ADDED}") == "new"
     shell(f"echo written | tee {' '.join(FILES)}; truncate -s 1T /data/sparse.raw")
     end = upgrade(node, "rollback", node.ssh.output("hostname", "--short"))
-    assert end == ("failed", "the old system is back: a person wanted it")
+    assert end == ("failed", "the old system is back: the administrator requested the rollback")
     assert system(node) == before
     assert shell(f"mountpoint -q /srv; cat {' '.join(FILES)}").split() == ["written"] * len(FILES)
     assert shell("stat -c %s /data/sparse.raw") == str(1 << 40)

@@ -124,7 +124,7 @@ def test_it_is_upgraded(node: RunningNode) -> None:
 
 def test_a_person_takes_it_back(node: RunningNode) -> None:
     end = upgrade(node, "rollback", node.ssh.output("hostname", "--short"))
-    assert end == ("failed", "the old system is back: a person wanted it")
+    assert end == ("failed", "the old system is back: the administrator requested the rollback")
     assert system(node) == node.ssh.output("cat", BEFORE)
     is_whole(node)
 

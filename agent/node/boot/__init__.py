@@ -1,1 +1,1 @@
-"""Kernel, initrd and GRUB on every EFI system partition that the node may start from."""
+"""The kernels, initrds and GRUB on every EFI system partition (ESP) of the node."""

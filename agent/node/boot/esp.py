@@ -1,4 +1,4 @@
-"""Executors: look at an ESP, bring it up to date, make its disk start in BIOS and in UEFI."""
+"""Inspect and update an ESP, and make its disk bootable with BIOS and with UEFI."""
 
 from __future__ import annotations
 
@@ -39,8 +39,12 @@ PARTITIONS = Path("/dev/disk/by-partuuid")
 
 @dataclass(frozen=True)
 class Esp:
-    """One ESP. partition: its device; disk: the whole disk; number: of the partition;
-    bios: the disk has a BIOS boot partition.
+    """An EFI system partition.
+
+    Attributes:
+        partition, disk: The devices of the partition and of its whole disk.
+        number: The partition number.
+        bios: Whether the disk has a BIOS boot partition.
     """
 
     uuid: str
@@ -51,7 +55,7 @@ class Esp:
 
 
 def find_esp(uuid: str) -> Esp | None:
-    """The ESP with this file system UUID, or None when its disk is not there."""
+    """Return the ESP with this file system UUID, or None if its disk is missing."""
     link = Path("/dev/disk/by-uuid") / uuid
     if not link.exists():
         return None
@@ -70,7 +74,7 @@ def _lsblk(device: str, columns: str) -> list[dict[str, str]]:
 
 @contextmanager
 def mounted(esp: Esp) -> Iterator[Path]:
-    """The ESP's folder while the context lasts; no other program needs it mounted."""
+    """Mount the ESP for the duration of the context. No other program needs it mounted."""
     with tempfile.TemporaryDirectory(prefix="slipway-esp-", dir="/run") as folder:
         run(["mount", "-t", "vfat", "-o", "umask=0077", esp.partition, folder])
         try:
@@ -80,7 +84,7 @@ def mounted(esp: Esp) -> Iterator[Path]:
 
 
 def differences(wanted: Sequence[EspFile], folder: Path, root: Path) -> list[Copy | Remove]:
-    """What has to be done on the mounted ESP."""
+    """Return the actions that bring the mounted ESP up to date."""
     by_path = {file.path: file for file in wanted}
     same = {}
     for path in folder.rglob("*"):
@@ -101,7 +105,7 @@ def _is_same(file: EspFile, path: Path, root: Path) -> bool:
 
 
 def apply(actions: Sequence[Copy | Remove], folder: Path, root: Path) -> None:
-    """Do the actions; each file appears whole or not at all."""
+    """Apply the actions. Each file is replaced atomically."""
     for action in actions:
         match action:
             case Copy(file):
@@ -146,10 +150,10 @@ def update_esp(
     *,
     boot_sector: bool = False,
 ) -> int:
-    """Bring one ESP and its disk's boot sector up to date; gives the number of changes made.
+    """Update one ESP and its disk's boot sector, and return the number of changes.
 
-    boot_sector: write it also when GRUB's modules on the ESP are those of the node: somebody else
-    may have overwritten it.
+    With `boot_sector`, the sector is written even if GRUB's modules on the ESP are current, because
+    another installation may have overwritten it.
     """
     with mounted(esp) as folder:
         actions = differences(esp_files(kernels, parameters, esp.uuid), folder, root)
@@ -162,7 +166,7 @@ def update_esp(
 
 
 def boot_sector_is_current(esp: Esp, folder: Path, root: Path) -> bool:
-    """Whether the disk of the mounted ESP starts in BIOS with the node's GRUB, or never does."""
+    """Return whether the disk has the node's BIOS GRUB, or has no BIOS boot partition."""
     if not esp.bios:
         return True
     installed = folder / "grub/i386-pc/normal.mod"
@@ -171,17 +175,17 @@ def boot_sector_is_current(esp: Esp, folder: Path, root: Path) -> bool:
 
 
 def install_boot_sector(esp: Esp, folder: Path, root: Path) -> None:
-    """GRUB for BIOS: its core in the BIOS boot partition, its modules on the ESP."""
+    """Install GRUB for BIOS: its core in the BIOS boot partition, and its modules on the ESP."""
     where = [f"--directory={root / GRUB_MODULES}", f"--boot-directory={folder}"]
     run(["grub-install", "--target=i386-pc", "--no-floppy", *where, esp.disk])
 
 
 def add_firmware_entry(esp: Esp, *, stay_first: bool = False) -> str:
-    """Tell UEFI about this ESP, in the place of older entries for it and for ESPs that are gone.
+    """Create a UEFI boot entry for this ESP, replacing older entries for it and for missing ESPs.
 
-    stay_first: what the machine started from comes before it, as a netboot server has to be asked
-    first. Gives a warning when the firmware refuses, else nothing: the removable-media path starts
-    the node without any entry.
+    With `stay_first`, the current boot entry stays first in the order, as a netboot server must be
+    asked first. Returns a warning if the firmware refuses, and otherwise an empty string. The node
+    still boots from the removable-media path without an entry.
     """
     where = ["--disk", esp.disk, "--part", str(esp.number)]
     entry = ["--label", ENTRY_LABEL, "--loader", FIRMWARE_LOADER]

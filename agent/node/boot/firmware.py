@@ -1,4 +1,4 @@
-"""The boot entries of UEFI firmware, as efibootmgr lists them: pure functions."""
+"""Pure functions for the UEFI boot entries that efibootmgr lists."""
 
 from __future__ import annotations
 
@@ -8,14 +8,18 @@ from dataclasses import dataclass
 
 CURRENT = re.compile(r"^BootCurrent: (\w{4})$", re.MULTILINE)
 ORDER = re.compile(r"^BootOrder: ([\w,]+)$", re.MULTILINE)
-# Those that start a node: their numbers, and the GUIDs of the partitions.
+# Matches the entries that boot a node, and captures the number and the partition GUID.
 NODE = re.compile(r"(?im)^Boot(\w{4}).*\tHD\(\d+,GPT,([\da-f-]{36}),.*\\EFI\\slipway\\")
 
 
 @dataclass(frozen=True)
 class BootEntries:
-    """current: what the machine started from, empty if it has no entry; order: what it tries, one
-    after the other; nodes: the partition's GUID of each entry that starts a node.
+    """The firmware's boot entries.
+
+    Attributes:
+        current: The entry that the server booted from; empty if that entry does not exist.
+        order: The boot order.
+        nodes: The partition GUID of each entry that boots a Slipway node.
     """
 
     current: str
@@ -24,7 +28,7 @@ class BootEntries:
 
 
 def boot_entries(listed: str) -> BootEntries:
-    """Read what `efibootmgr` prints."""
+    """Parse the output of `efibootmgr`."""
     current, order = CURRENT.search(listed), ORDER.search(listed)
     is_there = current and re.search(rf"^Boot{current[1]}[* ]", listed, re.MULTILINE)
     return BootEntries(
@@ -35,13 +39,13 @@ def boot_entries(listed: str) -> BootEntries:
 
 
 def outdated(entries: BootEntries, partitions: Mapping[str, str], esp: str) -> list[str]:
-    """Entries of nodes that a new one for this ESP replaces: those for it, and for ESPs that are
-    not there any more. partitions: devices by their GUIDs.
+    """Return the Slipway entries that a new entry for this ESP replaces: those for the same ESP and
+    those for missing ESPs. `partitions` maps GUIDs to devices.
     """
     return [number for number, guid in entries.nodes.items() if partitions.get(guid) in (None, esp)]
 
 
 def current_first(entries: BootEntries) -> tuple[str, ...]:
-    """The order that begins with what the machine started from."""
+    """Return the boot order with the current entry first."""
     others = (number for number in entries.order if number != entries.current)
     return (entries.current, *others) if entries.current else entries.order

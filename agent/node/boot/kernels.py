@@ -1,4 +1,4 @@
-"""Which of the installed kernels the node may start."""
+"""Select the installed kernels that can boot the node."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ ZFS_MODULE = re.compile(r"/zfs\.ko(\.\w+)?$", re.MULTILINE)
 
 
 def installed_kernels(root: Path) -> list[str]:
-    """Versions of the kernels below root/boot that have an initrd, the newest first. After a power
-    cut either may be an empty file.
+    """Return the versions of the kernels in root/boot that have an initrd, newest first. Empty
+    files, which a power failure can leave behind, do not count.
     """
     found = [path for path in (root / "boot").glob("vmlinuz-*") if path.stat().st_size]
     versions = (path.name.removeprefix("vmlinuz-") for path in found)
@@ -22,17 +22,17 @@ def installed_kernels(root: Path) -> list[str]:
 
 
 def newest_first(versions: Sequence[str]) -> list[str]:
-    """Kernel versions in the order of the boot menu."""
-    # It moves each line with its end, so the last needs one too.
+    """Sort kernel versions in the order of the boot menu."""
+    # linux-version sorts lines with their newlines, so the last line needs one too.
     lines = "".join(f"{version}\n" for version in versions)
     return run(["linux-version", "sort", "--reverse"], input=lines).stdout.split()
 
 
 def startable_kernels(root: Path, parameters: Sequence[str]) -> list[str]:
-    """Those that can mount the node's root and its pools. parameters: the kernel's.
+    """Return the kernels that can mount the node's root and pools, given its kernel parameters.
 
-    Debian may have a kernel before the site has ZFS for it; the node goes on with those that it
-    has. Raises SlipwayError when none is left: an ESP keeps what it has then.
+    Debian can publish a kernel before the site has built ZFS for it; the node then keeps using its
+    older kernels. Raises SlipwayError if no kernel qualifies, so that the ESPs stay unchanged.
     """
     kernels = installed_kernels(root)
     if not kernels:
@@ -42,14 +42,14 @@ def startable_kernels(root: Path, parameters: Sequence[str]) -> list[str]:
             hint="apt install --reinstall linux-image-amd64, or run: update-initramfs -u -k all",
         )
     if not any(parameter.startswith("root=ZFS=") for parameter in parameters):
-        # Nodes with any pool of ZFS have its host id among the parameters.
+        # A node with any ZFS pool has the ZFS host ID among its kernel parameters.
         pools = any(parameter.startswith("spl.spl_hostid=") for parameter in parameters)
         able = select_with_zfs(root, kernels)
         return able if pools and able else kernels
     startable = [version for version in kernels if _has_zfs(_initrd(root, version))]
     if not startable:
         raise SlipwayError(
-            "no kernel has an initrd with ZFS, which the root lies on; nothing was changed",
+            "no kernel has an initrd with ZFS, which the root file system needs; nothing was changed",
             where=str(root / "boot"),
             hint="apt install --reinstall slipway-zfs, then run: update-initramfs -u -k all",
         )

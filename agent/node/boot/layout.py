@@ -1,7 +1,8 @@
-"""What belongs on an ESP, and what must be done to bring one into that state: pure functions.
+"""Plan the content of an ESP. All functions are pure.
 
-Every ESP is complete: signed shim and GRUB at the removable-media path and under a name for the
-firmware's boot entry, one grub.cfg for UEFI and BIOS, every installed kernel with its initrd.
+Every ESP is self-contained. It has the signed shim and GRUB, both at the removable-media path and
+at the path of the UEFI boot entry, one grub.cfg for UEFI and BIOS, and every kernel with its
+initrd.
 """
 
 from __future__ import annotations
@@ -15,15 +16,14 @@ from agent.core.template import render
 
 SHIM = "usr/lib/shim/shimx64.efi.signed"
 GRUB = "usr/lib/grub/x86_64-efi-signed/grubx64.efi.signed"
-# Shim starts it when there is a request to enrol a key; without it, it switches the machine off.
+# Shim runs MokManager when a key enrolment is pending, and powers off if it is missing.
 KEY_MANAGER = "usr/lib/shim/mmx64.efi.signed"
-# Folders that are ours alone: what is in them and not wanted is removed.
+# Slipway owns these directories, and deletes unknown files in them.
 OWNED = ("linux", "EFI/slipway")
 FIRMWARE_LOADER = r"\EFI\slipway\shimx64.efi"
-# What means nothing but itself in GRUB's language.
+# Words that need no quoting in grub.cfg.
 PLAIN = re.compile(r"[A-Za-z0-9_.,:=/@%+~-]+")
-# A serial line among the kernel's consoles: GRUB knows the first four. Without a speed the kernel
-# speaks at 9600 baud.
+# GRUB supports the first four serial ports. The kernel's default speed is 9600 baud.
 SERIAL_CONSOLE = re.compile(r"console=ttyS([0-3])(?:,(\d+)\w*)?")
 SERIAL_SPEED = 9600
 
@@ -39,14 +39,14 @@ class EspFile:
 
 @dataclass(frozen=True)
 class Copy:
-    """Write this file, over an old one if there is one."""
+    """An action that writes a file on the ESP, replacing an existing one."""
 
     file: EspFile
 
 
 @dataclass(frozen=True)
 class Remove:
-    """Remove a file that is not wanted any more."""
+    """An action that deletes an obsolete file from the ESP."""
 
     path: str
 
@@ -57,22 +57,22 @@ def strip_quotes(parameter: str) -> str:
 
 
 def grub_word(parameter: str) -> str:
-    """A kernel parameter in GRUB's language."""
+    """Quote a kernel parameter for grub.cfg."""
     bare = strip_quotes(parameter)
     return bare if PLAIN.fullmatch(bare) else f"'{bare}'"
 
 
 def serial_lines(parameters: Sequence[str]) -> dict[int, int]:
-    """The serial lines that the kernel speaks on: their speeds by their numbers."""
+    """Return the baud rate of each serial console in the kernel parameters, by port number."""
     found = (SERIAL_CONSOLE.fullmatch(parameter) for parameter in parameters)
     return {int(line[1]): int(line[2] or SERIAL_SPEED) for line in found if line}
 
 
 def esp_files(kernels: Sequence[str], parameters: Sequence[str], uuid: str) -> list[EspFile]:
-    """Everything that the ESP with this file system UUID must hold.
+    """Return every file that the ESP with this file system UUID must hold.
 
-    kernels: in the order of the menu, the first of which starts by itself. What starts something
-    comes after it: while the first files are written the disk does not start at all.
+    `kernels` are in menu order, and the first is the default. Each loader is listed after the files
+    that it loads, so a partly written ESP is not bootable at all.
     """
     menu = render(
         "boot/grub.cfg",
@@ -99,10 +99,10 @@ def esp_files(kernels: Sequence[str], parameters: Sequence[str], uuid: str) -> l
 
 
 def sync_actions(wanted: Sequence[EspFile], same: Mapping[str, bool]) -> list[Copy | Remove]:
-    """The actions that make an ESP hold what is wanted.
+    """Return the actions that make an ESP hold the wanted files.
 
-    same: every file on the ESP by its path, and whether its content is the wanted one. New files
-    come first and removals last, so that the ESP starts the node at every moment in between.
+    `same` tells for each existing file whether its content is the wanted one. Copies come before
+    deletions, so that the ESP stays bootable at every step.
     """
     copies: list[Copy | Remove] = [Copy(file) for file in wanted if not same.get(file.path, False)]
     names = {file.path for file in wanted}

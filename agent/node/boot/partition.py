@@ -1,4 +1,4 @@
-"""What a partition is called, and how an ESP is formatted: the same on every disk of a node."""
+"""Partition device names and ESP format options, which are the same on every disk of a node."""
 
 from __future__ import annotations
 

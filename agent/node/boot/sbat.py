@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 
-# The .sbat section is CSV text: component, generation, and words for people.
+# The .sbat section is CSV text: component, generation, and descriptive fields.
 SECTION = re.compile(rb"sbat,1,SBAT Version,[^\0]*")
 ENTRY = re.compile(rb"^([\w.-]+),(\d+),", re.MULTILINE)
 

@@ -1,8 +1,8 @@
-"""The boot menu while a new system is tried: the old one stays beside it.
+"""The fallback boot menu, which keeps the previous system bootable during an upgrade.
 
-GRUB reads OLD_MENU after its own. When CHOICE says that the new system is next, GRUB itself writes
-that the old one is next, and only then starts the new one: whatever happens to that, the next start
-is the old system, until the new one has proved itself.
+GRUB reads OLD_MENU after its own menu. If CHOICE selects the new system, GRUB first resets it to
+the old system and only then boots the new one. Every later boot therefore falls back to the old
+system until the new one has been verified.
 """
 
 from __future__ import annotations
@@ -23,10 +23,10 @@ Next = Literal["new", "old"]
 
 
 def offer_old(esp: Path, kernel: str, parameters: Sequence[str], own: Sequence[str]) -> None:
-    """Put the old system into the menu of a mounted ESP, next to start.
+    """Add the old system to the menu of a mounted ESP, and select it for the next boot.
 
-    kernel: one that the ESP has; parameters: of the old system; own: of the root. Raises OSError,
-    CommandFailed.
+    `kernel` must be on the ESP. `parameters` are the old system's kernel parameters, and `own` are
+    those of the current root. Raises OSError, CommandFailed.
     """
     (esp / OLD).mkdir(exist_ok=True)
     for name in ("vmlinuz", "initrd.img"):
@@ -39,23 +39,23 @@ def offer_old(esp: Path, kernel: str, parameters: Sequence[str], own: Sequence[s
 
 
 def old_menu(kernel: str, parameters: Sequence[str], own: Sequence[str]) -> str:
-    """What GRUB is told of the old system. Pure."""
+    """Render the GRUB menu of the old system."""
     of_copy, of_root = (" ".join(map(grub_word, words)) for words in (parameters, own))
     return render("boot/old.cfg", kernel=kernel, parameters=of_copy, own=of_root)
 
 
 def choose(esp: Path, system: Next) -> None:
-    """Say which system is next. Raises CommandFailed."""
+    """Select the system for the next boot. Raises CommandFailed."""
     run(["grub-editenv", esp / CHOICE, "set", f"next={system}"])
 
 
 def trust_new(esp: Path) -> None:
-    """The new system starts from now on. Raises CommandFailed."""
+    """Make the new system the permanent default. Raises CommandFailed."""
     run(["grub-editenv", esp / CHOICE, "unset", "next"])
 
 
 def forget_old(esp: Path) -> None:
-    """Take the old system out of the menu: what names the rest goes first."""
+    """Delete the old system's menu, and then the files that the menu refers to."""
     for path in (OLD_MENU, CHOICE):
         (esp / path).unlink(missing_ok=True)
     shutil.rmtree(esp / OLD, ignore_errors=True)

@@ -1,1 +1,1 @@
-"""Disks of a running node: which redundant sets they make, and how one takes another's place."""
+"""The disks of a running node: their RAID arrays and pools, and disk replacement."""

@@ -1,4 +1,4 @@
-"""Clearing where labels lie: both ends of a device, or of a range of it."""
+"""Wipe the metadata at both ends of a device or of a range on it."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ END_BYTES = 16 * 2**20
 
 
 def zero_ends(device: str, start_bytes: int, size_bytes: int) -> None:
-    """Zero the first and the last END_BYTES of a range of the device, or all of a short one.
+    """Zero the first and the last END_BYTES of a range on the device, or all of a short range.
 
-    libblkid's own way (wipefs) takes the signatures away that it knows, and leaves the rest of a
-    label: ZFS still reads one from that. Raises CommandFailed for a device that is in use.
+    wipefs only erases the signatures that libblkid knows, and ZFS still finds a label in what
+    remains. Raises CommandFailed if the device is in use.
     """
     if size_bytes <= 2 * END_BYTES:
         _zero(device, start_bytes, size_bytes)
@@ -23,5 +23,5 @@ def zero_ends(device: str, start_bytes: int, size_bytes: int) -> None:
 
 
 def _zero(device: str, offset: int, length: int) -> None:
-    # Opens the device exclusively: what is mounted or held by another driver is refused.
+    # blkdiscard opens the device exclusively, so it refuses one that is mounted or held.
     run(["blkdiscard", "--zeroout", f"--offset={offset}", f"--length={length}", device])

@@ -1,4 +1,4 @@
-"""Devices that udev has yet to name."""
+"""Wait for udev to create device nodes."""
 
 from __future__ import annotations
 

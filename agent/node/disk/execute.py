@@ -1,4 +1,4 @@
-"""Executors of the actions of a disk's replacement: each one or two tools."""
+"""Execute the actions of a disk replacement."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ LINKS = Path("/dev/disk/by-id")
 
 
 def execute(action: Action) -> None:
-    """Do one action. Raises SlipwayError."""
+    """Execute one action. Raises SlipwayError."""
     match action:
         case WriteTable():
             write_table(action)
@@ -52,8 +52,8 @@ def execute(action: Action) -> None:
 
 
 def write_table(action: WriteTable) -> None:
-    """Clear the disk and its partitions, and partition it; where the new partitions begin and end
-    is cleared too, so that nothing old wakes up in them.
+    """Wipe the disk and its partitions, and write the new partition table. The ends of the new
+    partitions are wiped too, so that no stale signature becomes active in them.
     """
     for device in (*action.old, action.disk):
         zero_ends(device, 0, size_of(device))
@@ -66,7 +66,7 @@ def write_table(action: WriteTable) -> None:
 
 
 def size_of(device: str) -> int:
-    """The size of a block device, in bytes."""
+    """Return the size of a block device in bytes."""
     return int(run(["lsblk", "--bytes", "--nodeps", "--noheadings", "-o", "SIZE", device]).stdout)
 
 
@@ -82,7 +82,7 @@ def table_script(slots: tuple[Slot, ...]) -> str:
 
 
 def _escaped(name: str) -> str:
-    """For sfdisk: all but plain characters as their bytes."""
+    """Escape a partition name for sfdisk."""
 
     def escape(match: re.Match[str]) -> str:
         return "".join(f"\\x{byte:02x}" for byte in match[0].encode())
@@ -91,7 +91,7 @@ def _escaped(name: str) -> str:
 
 
 def record_esps(uuids: tuple[str, ...], path: Path = config.PATH) -> None:
-    """Change the node's configuration. Raises SlipwayError when it would not be valid."""
+    """Store the ESP UUIDs in node.toml. Raises SlipwayError if the result is invalid."""
     line = f"esps = {json.dumps(list(uuids))}"
     text = re.sub(r"^esps = \[[^]]*\]", line, path.read_text(), count=1, flags=re.MULTILINE)
     if config.parse(text, path).boot.esps != uuids:
@@ -100,7 +100,7 @@ def record_esps(uuids: tuple[str, ...], path: Path = config.PATH) -> None:
 
 
 def make_bootable(uuid: str) -> None:
-    """Fill the ESP, and tell the firmware of it; a firmware that refuses is only told about."""
+    """Populate the ESP and create its UEFI boot entry. A refused entry is only a warning."""
     esp = find_esp(uuid)
     if esp is None:
         raise SlipwayError("the new EFI system partition was not found", where=uuid)
@@ -112,12 +112,12 @@ def make_bootable(uuid: str) -> None:
 
 
 def replace_member(group: DiskSet, member: Member, partition: str) -> None:
-    """Let the partition take the member's place, and wait until it has everything."""
+    """Replace the member with the partition, and wait until the rebuild is complete."""
     match group.kind:
         case "zfs":
             run(["zpool", "replace", group.name, member.key, stable_link(partition)])
             progress.follow(lambda: progress.zfs(group.name))
-            # The copy may not have begun when it was first asked for.
+            # The resilver may not have started when its progress was first read.
             run(["zpool", "wait", "-t", "replace", group.name])
         case "md":
             _replace_in_array(group.name, member, partition)
@@ -129,18 +129,18 @@ def replace_member(group: DiskSet, member: Member, partition: str) -> None:
 def _replace_in_array(array: str, member: Member, partition: str) -> None:
     run(["mdadm", "--manage", array, "--add", partition])
     if member.good:
-        # The old disk serves until the new one has everything.
+        # The old disk stays in service until the new one is in sync.
         run(["mdadm", "--manage", array, "--replace", member.path, "--with", partition])
     progress.follow(lambda: progress.md(array, partition))
     if member.disk:
-        # Nothing can be removed before the kernel's thread has ended. Status 1: it has.
+        # Removal fails while the recovery thread runs. Status 1 means that it has ended.
         run(["mdadm", "--wait", array], check=False)
         run(["mdadm", "--manage", array, "--remove", member.path])
 
 
 def _replace_in_btrfs(place: str, source: str, partition: str) -> None:
     replace = ["btrfs", "replace", "start", "-B", "-f", source, partition, place]
-    # In the background btrfs could not say when this copy begins, nor that it failed.
+    # Without -B, btrfs would report neither the start of the copy nor its failure.
     with ThreadPoolExecutor(1) as pool:
         copy = pool.submit(run, replace)
         progress.follow(lambda: progress.DONE if copy.done() else progress.btrfs(place))
@@ -148,16 +148,16 @@ def _replace_in_btrfs(place: str, source: str, partition: str) -> None:
 
 
 def _spread_again(group: DiskSet) -> None:
-    """What btrfs wrote while a disk was missing has one copy only."""
+    """Restore redundancy: data that btrfs wrote while a disk was missing has only one copy."""
     if group.profile.startswith("raid1"):
         targets = [f"-{kind}convert={group.profile},soft" for kind in "dms"]
         run(["btrfs", "balance", "start", "--force", *targets, group.name])
 
 
 def stable_link(partition: str, links: Path = LINKS) -> str:
-    """The name of the partition that best survives a new cable, or its kernel name."""
+    """Return the partition's best /dev/disk/by-id link, or its kernel name if it has none."""
     there = [link for link in links.glob("*-part*") if str(link.resolve()) == partition]
-    # Names that carry model and serial can be read by a person who holds the disk.
+    # Names with the model and serial number match the label on the physical disk.
     opaque = ("wwn-", "nvme-eui.", "nvme-nvme.", "nvme-uuid.")
     ranks = [(link.name.startswith(opaque), str(link)) for link in there]
     return min(ranks)[1] if ranks else partition

@@ -1,4 +1,4 @@
-"""Looking at whole disks: their partitions, and what is on them."""
+"""Read the partitions and signatures of whole disks."""
 
 from __future__ import annotations
 
@@ -16,21 +16,21 @@ COLUMNS = "NAME,TYPE,SIZE,LOG-SEC,PARTTYPE,UUID,MOUNTPOINTS"
 
 
 def disk_path(name: str) -> str:
-    """The kernel's path of a disk that is there: for "sdb", "/dev/sdb" and links; else the name."""
+    """Resolve "sdb", "/dev/sdb" or a link to the kernel's path; return an unknown name as it is."""
     path = Path("/dev") / name
     return str(path.resolve()) if path.exists() else name
 
 
 def sequence(path: str) -> str:
-    """The number that the kernel has given this disk, and gives to no other that takes its name;
-    empty when there is none.
+    """Return the disk's kernel sequence number, which a later disk with the same name never reuses;
+    empty if it has none.
     """
     number = Path("/sys/block", Path(path).name, "diskseq")
     return number.read_text().strip() if number.exists() else ""
 
 
 def look_at(path: str) -> Disk:
-    """The disk as it is. Raises SlipwayError when it is no whole disk."""
+    """Read a disk's size, partitions and users. Raises SlipwayError if it is not a whole disk."""
     if not Path(path).is_block_device():
         raise SlipwayError("there is no such disk", where=path)
     columns = ["--json", "--bytes", "--tree", "--paths", "--output", COLUMNS]
@@ -39,7 +39,7 @@ def look_at(path: str) -> Disk:
 
 
 def find_signatures(devices: list[str]) -> tuple[str, ...]:
-    """What libblkid knows on the devices, in words."""
+    """Describe the signatures that libblkid finds on the devices."""
     found = run(["wipefs", "--no-act", "--json", *devices]).stdout
     rows = json.loads(found)["signatures"] if found.strip() else []
     return tuple(dict.fromkeys(f"{row['type']} on {_device(row['device'])}" for row in rows))
@@ -50,7 +50,7 @@ def _device(name: str) -> str:
 
 
 def disk_of(node: dict[str, Any], contents: tuple[str, ...]) -> Disk:
-    """The disk from lsblk's record of it. Raises SlipwayError when it is no whole disk."""
+    """Convert an lsblk record to a Disk. Raises SlipwayError if it is not a whole disk."""
     if node["type"] != "disk":
         raise SlipwayError(f"is not a whole disk ({node['type']})", where=node["name"])
     partitions = _partitions(node)
@@ -71,7 +71,7 @@ def _partitions(node: dict[str, Any]) -> list[dict[str, Any]]:
 
 
 def _users(node: dict[str, Any]) -> Iterator[str]:
-    """What is mounted from the device, or lies on it without being a partition."""
+    """Yield the mount points of the device, and the devices on it that are not partitions."""
     yield from (place for place in node["mountpoints"] if place)
     for child in node.get("children", ()):
         if child["type"] != "part":
@@ -80,7 +80,7 @@ def _users(node: dict[str, Any]) -> Iterator[str]:
 
 
 def slots_of(disk: str) -> tuple[Slot, ...]:
-    """The disk's partition table. Raises CommandFailed when it has none."""
+    """Read the disk's partition table. Raises CommandFailed if it has none."""
     table = json.loads(run(["sfdisk", "--json", disk]).stdout)["partitiontable"]
     return tuple(
         Slot(

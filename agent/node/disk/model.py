@@ -1,6 +1,6 @@
-"""What is known about disks, and what replacing one does: plain data.
+"""The data model of disks, arrays and the actions of a disk replacement.
 
-Each action, as a string, says what will be done.
+str() of an action describes it to the user.
 """
 
 from __future__ import annotations
@@ -15,12 +15,15 @@ EXPENDABLE = {"l2cache": "cache", "spares": "spare"}
 
 @dataclass(frozen=True)
 class Member:
-    """One place in a set of disks.
+    """One member of a pool or array.
 
-    key: what the set's own tool calls it (ZFS: GUID, btrfs: device id, md: the device);
-    path: its partition, or where it was last seen; disk: the whole disk, empty when it is gone;
-    good: it holds all that it should; role: empty for a data disk, otherwise ZFS's class of the
-    disk ("logs", "special", "dedup", "l2cache", "spares") or md's "journal".
+    Attributes:
+        key: Its identifier: the GUID for ZFS, the device ID for btrfs, or the device for md.
+        path: Its partition, or its last known path.
+        disk: Its whole disk; empty if the disk is missing.
+        good: Whether it is online and in sync.
+        role: Empty for a data disk. Otherwise it is the ZFS class ("logs", "special", "dedup",
+            "l2cache", "spares") or md's "journal".
     """
 
     key: str
@@ -34,8 +37,9 @@ class Member:
 class DiskSet:
     """A ZFS pool, an md array, or a btrfs file system on several disks.
 
-    name: the pool's name, the array's device, or where the file system is mounted.
-    profile: how btrfs spreads its data.
+    Attributes:
+        name: The pool's name, the array's device, or the mount point.
+        profile: The btrfs RAID profile.
     """
 
     kind: Kind
@@ -45,13 +49,13 @@ class DiskSet:
 
     @property
     def lost(self) -> int:
-        """How many of its places have no disk that holds all: it is degraded with any."""
+        """The number of failed or missing members. The array is degraded if there are any."""
         return sum(not member.good for member in self.members)
 
 
 @dataclass(frozen=True)
 class Slot:
-    """One partition of a table; start and size in sectors."""
+    """One entry of a partition table. `start` and `size` are in sectors."""
 
     number: int
     start: int
@@ -62,8 +66,12 @@ class Slot:
 
 @dataclass(frozen=True)
 class Disk:
-    """A whole disk. sectors: how many, of sector_bytes each; contents: what was found on it, in
-    words; used_by: what keeps it busy; esp: the UUID of its EFI system partition, if any.
+    """A whole disk.
+
+    Attributes:
+        contents: Descriptions of the signatures on it.
+        used_by: The mount points and devices that use it.
+        esp: The UUID of its EFI system partition; empty if it has none.
     """
 
     path: str
@@ -77,9 +85,7 @@ class Disk:
 
 @dataclass(frozen=True)
 class WriteTable:
-    """Write a GPT with these partitions to the disk, over all that is on it and on `old`, its
-    partitions until now. sector_bytes: of what slots count.
-    """
+    """An action that wipes a disk and its `old` partitions, and writes a new GPT."""
 
     disk: str
     slots: tuple[Slot, ...]
@@ -92,7 +98,7 @@ class WriteTable:
 
 @dataclass(frozen=True)
 class MakeEsp:
-    """Make the partition an empty EFI system partition. uuid: "1A2B-3C4D"."""
+    """An action that formats a partition as an empty ESP, with a UUID such as "1A2B-3C4D"."""
 
     partition: str
     uuid: str
@@ -104,7 +110,7 @@ class MakeEsp:
 
 @dataclass(frozen=True)
 class RecordEsps:
-    """These are the node's EFI system partitions from now on."""
+    """An action that stores the node's new list of ESPs."""
 
     uuids: tuple[str, ...]
 
@@ -114,7 +120,7 @@ class RecordEsps:
 
 @dataclass(frozen=True)
 class MakeBootable:
-    """Put kernel and boot loader on the new EFI system partition."""
+    """An action that installs the kernels and the boot loader on the new ESP."""
 
     uuid: str
 
@@ -124,7 +130,7 @@ class MakeBootable:
 
 @dataclass(frozen=True)
 class ReplaceMember:
-    """The partition takes the member's place in the set, and gets all that belongs there."""
+    """An action that replaces a member with the partition, and rebuilds the data on it."""
 
     set: DiskSet
     member: Member

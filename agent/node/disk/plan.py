@@ -1,4 +1,4 @@
-"""Deciding how one disk takes another's place: pure functions."""
+"""Plan the replacement of a disk. All functions are pure."""
 
 from __future__ import annotations
 
@@ -20,16 +20,16 @@ from agent.node.disk.model import (
     WriteTable,
 )
 
-# Behind the last partition: 32 sectors of GPT's second table (fewer of 4096 bytes) and its header.
+# The backup GPT follows the last partition: a header and 32 sectors (fewer with 4096 bytes).
 BACKUP_SECTORS = 33
 MISSING = "missing"
 
 
 def find_place(old: str, new: str, sets: Sequence[DiskSet]) -> tuple[DiskSet, Member]:
-    """The set and the place in it that `old` means.
+    """Return the array and the member that `old` identifies.
 
-    old: a whole disk, the word "missing", or a part of the name that a missing disk had.
-    Raises SlipwayError when that is no place, or more than one, or not the one that failed.
+    `old` is a whole disk, the word "missing", or a part of a missing disk's last path. Raises
+    SlipwayError if it matches no member or several, or a healthy one while another is missing.
     """
     group, member = _match_place(old, new, sets)
     if kind := EXPENDABLE.get(member.role):
@@ -46,7 +46,7 @@ def _match_place(old: str, new: str, sets: Sequence[DiskSet]) -> tuple[DiskSet, 
     needed = [(group, member) for group, member in gone if member.role not in EXPENDABLE]
     there = [(group, m) for group in sets for m in group.members if m.disk and m.disk == old]
     if there:
-        _check_nothing_is_worse(there[0], needed)
+        _refuse_if_another_is_missing(there[0], needed)
         return there[0]
     if old in (MISSING, new):
         matches = needed or gone
@@ -72,11 +72,11 @@ def _match_place(old: str, new: str, sets: Sequence[DiskSet]) -> tuple[DiskSet, 
 
 
 def _are_named(places: Sequence[tuple[DiskSet, Member]]) -> bool:
-    """Whether there are several, and each has a name of its own to tell it by."""
+    """Return whether there are several members, each with a path that identifies it."""
     return len(places) > 1 and all(member.path for _, member in places)
 
 
-def _check_nothing_is_worse(
+def _refuse_if_another_is_missing(
     place: tuple[DiskSet, Member], gone: Sequence[tuple[DiskSet, Member]]
 ) -> None:
     group, member = place
@@ -96,7 +96,7 @@ def _describe(sets: Sequence[DiskSet]) -> str:
 
 
 def peer_of(group: DiskSet, member: Member) -> str:
-    """The disk whose partitions the new one gets. Raises SlipwayError when none is left."""
+    """Return the disk whose partition table is copied. Raises SlipwayError if none is left."""
     alike = (other for other in group.members if other.role == member.role)
     others = [other.disk for other in alike if other.disk and other is not member]
     peers = [*others, *([member.disk] if member.disk else [])]
@@ -108,14 +108,14 @@ def peer_of(group: DiskSet, member: Member) -> str:
 
 
 def check_new(new: Disk, peer: Disk, slots: Sequence[Slot], *, wipe: bool) -> None:
-    """Raise SlipwayError unless the new disk may be written to, and is large enough."""
+    """Raise SlipwayError unless the new disk is free to use and large enough."""
     if new.used_by:
         raise SlipwayError(f"the disk is in use: {', '.join(new.used_by)}", where=new.path)
     if new.contents and not wipe:
         raise SlipwayError(
-            f"the disk carries data: {', '.join(new.contents)}",
+            f"the disk contains data: {', '.join(new.contents)}",
             where=new.path,
-            hint="To give it up, add --wipe.",
+            hint="To erase it, add --wipe.",
         )
     if new.sector_bytes != peer.sector_bytes:
         raise SlipwayError(
@@ -139,10 +139,13 @@ def plan_replace(
     old_esp: str,
     new_esp: str,
 ) -> tuple[Action, ...]:
-    """The actions, in order; the node can start from the new disk before its data is complete.
+    """Return the actions in order. The new disk becomes bootable before its data is rebuilt.
 
-    slots: the peer's partitions; the last is the one for data. esps: the UUIDs that the node's
-    configuration has; old_esp: the one that goes, or nothing; new_esp: the new one's UUID.
+    Args:
+        slots: The peer's partitions; the last one holds the data.
+        esps: The ESP UUIDs in the node's configuration.
+        old_esp: The UUID of the ESP that is replaced, or empty.
+        new_esp: The UUID for the new ESP.
     """
     return (
         WriteTable(new.path, tuple(slots), new.partitions, new.sector_bytes),
@@ -158,7 +161,7 @@ def _make_bootable(
     if esp is None:
         return
     yield MakeEsp(partition_device(new.path, esp.number), new_esp, new.sector_bytes)
-    # An earlier try that was interrupted may have recorded the new disk already.
+    # An interrupted earlier attempt may have recorded the new disk already.
     kept = (uuid for uuid in esps if uuid not in (old_esp, new.esp))
     yield RecordEsps((*kept, new_esp))
     yield MakeBootable(new_esp)

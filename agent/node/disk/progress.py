@@ -1,4 +1,4 @@
-"""How far ZFS, md and btrfs are with a new disk, and a line for a person about it."""
+"""Read and print the rebuild progress of ZFS, md and btrfs."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ DONE = 100.0
 
 
 def follow(percent: Callable[[], float]) -> None:
-    """Print the percentage whenever it has grown by a whole one, until it is DONE."""
+    """Print the percentage each time it reaches a new whole number, until it is DONE."""
     shown = -1
     while True:
         now = percent()
@@ -30,13 +30,13 @@ def follow(percent: Callable[[], float]) -> None:
 
 
 def zfs(pool: str) -> float:
-    """Per cent of a pool's resilvering."""
+    """Read the progress of a pool's resilver, in percent."""
     answer = json.loads(run(["zpool", "status", "-j", "--json-int", pool]).stdout)
     return zfs_percent(answer["pools"][pool])
 
 
 def zfs_percent(pool: dict[str, Any]) -> float:
-    """The same from the pool's part of `zpool status -j --json-int`."""
+    """Compute the resilver progress from the pool's part of `zpool status -j --json-int`."""
     scan = pool.get("scan_stats", {})
     if scan.get("function") != "RESILVER" or scan.get("state") != "SCANNING":
         return DONE
@@ -44,7 +44,7 @@ def zfs_percent(pool: dict[str, Any]) -> float:
 
 
 def md(array: str, partition: str, block: Path = Path("/sys/block")) -> float:
-    """Per cent of an array that the new member holds."""
+    """Read the rebuild progress of a new md member, in percent."""
     folder = block / Path(array).name / "md"
     state = (folder / f"dev-{Path(partition).name}" / "state").read_text().strip().split(",")
     if "in_sync" in state:
@@ -57,18 +57,18 @@ def md(array: str, partition: str, block: Path = Path("/sys/block")) -> float:
 
 
 def btrfs(place: str) -> float:
-    """Per cent of a btrfs replacement that runs."""
+    """Read the progress of a running btrfs replacement, in percent."""
     return btrfs_percent(run(["btrfs", "replace", "status", "-1", place]).stdout)
 
 
 def btrfs_percent(said: str) -> float:
-    """The same from what `btrfs replace status` says. Before the copy begins, that is about an
-    earlier one, or none.
+    """Parse the progress from `btrfs replace status`. Until the copy starts, that output describes
+    an earlier replacement or none.
     """
     found = re.search(r"([\d.]+)% done", said)
     return min(float(found[1]), DONE - 1) if found else 0.0
 
 
 def _part(done: int, all: int) -> float:
-    """Never DONE: only the set itself says so."""
+    """Return a percentage below DONE, because only the array's state shows completion."""
     return min(done * 100 / all, DONE - 1) if all else 0.0

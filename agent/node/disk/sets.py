@@ -1,4 +1,4 @@
-"""Which redundant sets the node's disks make, as ZFS, md and btrfs themselves tell."""
+"""Read the node's ZFS pools, md arrays and btrfs file systems, with their members."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from agent.node.disk.model import DiskSet, Member
 
 # "devid    2 size 0 used 0 path <missing disk> MISSING"
 BTRFS_DEVICE = re.compile(r"^\s*devid\s+(\d+) size \d+ used \d+ path (.*)$", re.MULTILINE)
-# From best to least: what the file system was made with comes before what a loss left behind.
+# Most redundant first: the original profile ranks above those written while degraded.
 BTRFS_PROFILES = ("raid1c4", "raid1c3", "raid10", "raid1", "raid0", "dup", "single")
-# ZFS has one word for a person and another for a program.
+# ZFS names the same state differently in its text and JSON output.
 ZFS_GONE = ("UNAVAIL", "CANT_OPEN", "REMOVED")
 # The last two are the states of a hot spare.
 ZFS_GOOD = ("ONLINE", "AVAIL", "INUSE")
@@ -28,13 +28,13 @@ Parents = Mapping[str, str]
 
 
 def find_sets() -> tuple[DiskSet, ...]:
-    """Every ZFS pool, md array and btrfs of the node."""
+    """Return every ZFS pool, md array and btrfs file system of the node."""
     parents = disk_of_partitions()
     return (*zfs_sets(parents), *md_sets(parents), *btrfs_sets(parents))
 
 
 def degraded(sets: tuple[DiskSet, ...]) -> tuple[str, ...]:
-    """One line for each set that is not complete."""
+    """Return one message for each degraded array."""
     return tuple(
         f"{group.kind} {group.name} is degraded ({group.lost} of {len(group.members)} disks)"
         for group in sets
@@ -43,7 +43,7 @@ def degraded(sets: tuple[DiskSet, ...]) -> tuple[str, ...]:
 
 
 def disk_of_partitions() -> Parents:
-    """The whole disk of each partition, and of each disk itself."""
+    """Map each partition to its whole disk, and each disk to itself."""
     columns = ["--json", "--list", "--paths", "--output", "NAME,PKNAME,TYPE"]
     rows = json.loads(run(["lsblk", *columns]).stdout)["blockdevices"]
     return {
@@ -54,7 +54,7 @@ def disk_of_partitions() -> Parents:
 
 
 def zfs_sets(parents: Parents) -> Iterator[DiskSet]:
-    """The imported pools."""
+    """Yield the imported ZFS pools."""
     try:
         answer = run(["zpool", "status", "-j", "-P"], check=False)
     except ToolMissing:
@@ -78,7 +78,7 @@ def zfs_disks(pool: Mapping[str, Any]) -> Iterator[tuple[str, Mapping[str, Any]]
 
 
 def leaves(vdevs: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:
-    """The disks of a pool, from `zpool status`."""
+    """Yield the leaf vdevs of a tree from `zpool status`."""
     for vdev in vdevs.values():
         if "vdevs" in vdev:
             yield from leaves(vdev["vdevs"])
@@ -89,21 +89,21 @@ def leaves(vdevs: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:
 def _zfs_member(vdev: Mapping[str, Any], role: str, parents: Parents) -> Member:
     path = vdev.get("path", vdev["name"])
     good = vdev["state"] in ZFS_GOOD
-    # The name of a disk that is gone may meanwhile be another's.
+    # Another disk may now have the missing disk's name.
     gone = "not_present" in vdev or vdev["state"] in ZFS_GONE
     disk = "" if gone else parents.get(str(Path(path).resolve()), "")
     return Member(str(vdev["guid"]), path, disk, good, role)
 
 
 def md_sets(parents: Parents, block: Path = Path("/sys/block")) -> Iterator[DiskSet]:
-    """The running md arrays."""
+    """Yield the running md arrays."""
     return filter(None, (md_set(folder, parents) for folder in sorted(block.glob("md*/md"))))
 
 
 def md_set(folder: Path, parents: Parents) -> DiskSet | None:
-    """The array with this folder in sysfs; None for one that is inactive, such as a container.
+    """Read the array with this sysfs directory; None if it is inactive, as a container is.
 
-    Spares have no place in it, and neither has a failed disk once a spare has taken its place.
+    Spares are not members, and neither is a failed disk that a spare has replaced.
     """
     # During a reshape the file says "NEW (OLD)".
     count = int(md_attribute(folder, "raid_disks").partition(" ")[0] or 0)
@@ -141,12 +141,12 @@ def md_attribute(folder: Path, name: str) -> str:
 
 
 def btrfs_sets(parents: Parents, sys: Path = Path("/sys/fs/btrfs")) -> Iterator[DiskSet]:
-    """The mounted btrfs, each once."""
+    """Yield each mounted btrfs file system once."""
     columns = ["--json", "--list", "--types", "btrfs", "--output", "TARGET,UUID"]
     mounts = json.loads(run(["findmnt", *columns], check=False).stdout or "{}")
     places: dict[str, str] = {}
     for mount in mounts.get("filesystems", ()):
-        # findmnt knows no UUID when the disk that was named at the mount is gone.
+        # findmnt reports no UUID if the device that was given to mount is missing.
         uuid = mount["uuid"] or _btrfs_show(mount["target"]).rpartition("uuid: ")[2].split()[0]
         places.setdefault(uuid, mount["target"])
     for uuid, place in places.items():
@@ -159,7 +159,7 @@ def _btrfs_show(place: str) -> str:
 
 
 def btrfs_members(shown: str, parents: Parents) -> tuple[Member, ...]:
-    """The members that `btrfs filesystem show` lists."""
+    """Parse the members from the output of `btrfs filesystem show`."""
     members = []
     for key, path in BTRFS_DEVICE.findall(shown):
         gone = path.endswith("MISSING")
@@ -169,5 +169,5 @@ def btrfs_members(shown: str, parents: Parents) -> tuple[Member, ...]:
 
 
 def btrfs_profile(names: set[str]) -> str:
-    """How data is meant to be spread, of the profiles that it has."""
+    """Return the intended RAID profile among those that the file system's data has."""
     return next((name for name in BTRFS_PROFILES if name in names), "")

@@ -1,4 +1,4 @@
-"""What a file, a folder or a device lies on: everything down to whole disks."""
+"""Find the block devices below a file, directory or device, down to the whole disks."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ ZVOL = "/dev/zd"
 
 
 class Stack:
-    """The node's storage as it is now. Asks the kernel once for what many questions need."""
+    """The node's storage stack. It caches its queries, so one instance is a snapshot in time."""
 
     def __init__(self) -> None:
         """Raises CommandFailed."""
@@ -25,19 +25,19 @@ class Stack:
         self._known: dict[str, frozenset[str]] = {}
 
     def below(self, place: str | Path) -> frozenset[str]:
-        """The place itself, and all that it lies on: kernel paths of volumes, arrays, partitions
-        and disks, datasets and pools of ZFS, sources of network mounts. Raises CommandFailed.
+        """Return a path or dataset together with everything that backs it.
 
-        place: a path, or a dataset.
+        The result has the kernel paths of volumes, arrays, partitions and disks, the ZFS datasets
+        and pools, and the sources of network mounts. Raises CommandFailed.
         """
         real = real_name(place)
         if real not in self._known:
-            # What lies on itself is no more than itself.
+            # This entry ends the recursion if the stack has a cycle.
             self._known[real] = frozenset([real])
-            self._known[real] = frozenset([real]).union(*self._look(real))
+            self._known[real] = frozenset([real]).union(*self._read_layers(real))
         return self._known[real]
 
-    def _look(self, place: str) -> Iterator[frozenset[str]]:
+    def _read_layers(self, place: str) -> Iterator[frozenset[str]]:
         if not place.startswith("/"):
             return iter([self._dataset(place)])
         return self._device(place) if Path(place).is_block_device() else self._file(place)
@@ -55,7 +55,7 @@ class Stack:
         there = next(each for each in (Path(path), *Path(path).parents) if each.exists())
         found = run(["findmnt", *columns, "--target", there], check=False).stdout
         for mount in json.loads(found)["filesystems"] if found else ():
-            # Of btrfs findmnt says the subvolume too: /dev/sda3[/images].
+            # For btrfs, findmnt appends the subvolume: /dev/sda3[/images].
             source = mount["source"].partition("[")[0]
             yield frozenset([source])
             if mount["fstype"] == "zfs":
@@ -72,12 +72,12 @@ class Stack:
 
 
 def real_name(place: str | Path) -> str:
-    """The one name of a file, folder or device; a dataset's is its own."""
+    """Return the canonical path of a file, directory or device. A dataset name is unchanged."""
     return str(Path(place).resolve()) if str(place).startswith("/") else str(place)
 
 
 def _datasets_at(device: str) -> Iterator[str]:
-    """The volume of ZFS behind a device, whose kernel name says nothing."""
+    """Yield the zvol behind a /dev/zdN device."""
     for link in ZVOLS.rglob("*"):
         if link.is_symlink() and str(link.resolve()) == device:
             yield str(link.relative_to(ZVOLS))

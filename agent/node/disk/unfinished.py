@@ -1,7 +1,7 @@
-"""The mark that disks have until the installation on them is finished.
+"""The marker that disks carry until the installation on them is complete.
 
-It is the beginning of a partition's name. The installer takes a marked disk for empty, so a node
-that has started takes the mark away, should a power cut have left it there.
+It is a prefix of a partition name. The installer treats a marked disk as empty, so a booted node
+clears the marker in case a power failure left it behind.
 """
 
 from __future__ import annotations
@@ -15,12 +15,12 @@ FINISHED = "system"
 
 
 def finish() -> None:
-    """Take the mark away from all disks. Raises CommandFailed."""
+    """Clear the marker on all disks. Raises CommandFailed."""
     columns = "PARTLABEL,PARTN,PKNAME"
     listed = run(["lsblk", "--json", "--list", "--output", columns]).stdout
     for part in json.loads(listed)["blockdevices"]:
         if (part["partlabel"] or "").startswith(UNFINISHED):
             disk = f"/dev/{part['pkname']}"
-            # The disk is in use, and the kernel needs no names.
+            # The disk is in use, and the kernel does not need the new name.
             quiet = ["--quiet", "--no-reread", "--no-tell-kernel"]
             run(["sfdisk", *quiet, "--part-label", disk, str(part["partn"]), FINISHED])

@@ -234,7 +234,7 @@ def test_a_node_alone_comes_back_from_a_disk_that_takes_no_reason(
 def test_a_guest_that_cannot_move_is_the_reason(monkeypatch: pytest.MonkeyPatch) -> None:
     world = World(stuck="machine db cannot move")
     end = upgrade(world, monkeypatch)
-    assert (end.step, end.why) == ("failed", "node1 does not become empty: machine db cannot move")
+    assert (end.step, end.why) == ("failed", "node1 was not drained: machine db cannot move")
     assert (world.root, world.copy) == ("old", "")
 
 

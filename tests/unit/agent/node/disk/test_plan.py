@@ -91,7 +91,7 @@ def test_the_peer_is_another_disk_where_there_is_one() -> None:
 @pytest.mark.parametrize(
     ("change", "message"),
     [
-        ({"contents": ("ext4 on /dev/nvme0n1",)}, "carries data: ext4 on /dev/nvme0n1"),
+        ({"contents": ("ext4 on /dev/nvme0n1",)}, "contains data: ext4 on /dev/nvme0n1"),
         ({"used_by": ("/srv",)}, "in use: /srv"),
         ({"sectors": 9050656}, "9050656 sectors, 9050657 are needed"),
         ({"sector_bytes": 4096}, "sectors of 4096 bytes, /dev/sda of 512"),
