@@ -1,1 +1,1 @@
-"""The netboot server: feeds the files of out/netboot and an answer to each machine of a site."""
+"""The netboot server. It serves the boot files and an answer file to each machine of a site."""

@@ -1,4 +1,4 @@
-"""The answer of a machine: matched, rendered, checked, and put on record before it is served."""
+"""Render, validate and record a machine's answer file before it is served."""
 
 from __future__ import annotations
 
@@ -25,17 +25,17 @@ from installer.answers.problems import AnswerError
 from installer.answers.schema import Answer
 from installer.plan.validation import validate_answer
 
-# So many answers are kept of each machine.
+# The number of served answers that are kept for each machine.
 SERVED = 100
 
 
 class AnswerProblem(SlipwayError):
-    """The site file gives no valid answer for this machine. Correcting it may help."""
+    """The site file does not produce a valid answer file for this machine."""
 
 
 @dataclass(frozen=True)
 class Webhook:
-    """Where a machine is to report: the answer's table [webhook]."""
+    """The [webhook] table of an answer file, to which the machine reports its progress."""
 
     url: str
     fingerprint: str
@@ -44,7 +44,7 @@ class Webhook:
 
 @dataclass(frozen=True)
 class Rendered:
-    """An answer as it is served, JSON, and as the installer will understand it."""
+    """An answer file as the JSON that is served, and as the installer will parse it."""
 
     content: bytes
     answer: Answer
@@ -63,7 +63,7 @@ def render_answer(
     facts: Facts,
     webhook: Webhook | None,
 ) -> Rendered:
-    """The machine's answer. What counters give to it stays given. Raises AnswerProblem."""
+    """Render the machine's answer file. Allocated numbers stay allocated. Raises AnswerProblem."""
     try:
         content = content_of(db, loaded, matched, machine, facts)
     except TemplateProblem as error:
@@ -71,7 +71,7 @@ def render_answer(
     except kits.NotANode as error:
         raise AnswerProblem(error.message, where=error.where, hint=error.hint) from None
     if machines.begun_again(db, machine):
-        # What was installed meanwhile is not erased, and starts.
+        # If the interrupted installation did finish, its node is not erased, and boots.
         content |= {"wipe": "unfinished"}
         content["global"] = content.get("global", {}) | {"reboot-on-error": True}
     elif machines.disks_given_up(db, machine):
@@ -102,7 +102,7 @@ def check_rendered(text: bytes, name: str) -> Rendered:
 
 
 def _lines(loaded: LoadedSite, matched: Matched, error: AnswerError) -> list[str]:
-    """What is wrong with an answer, at its places in the site file."""
+    """Format an answer's errors with their positions in the site file."""
     tree = templates.merge(layers(loaded, matched))
     return loaded.document.lines(tuple(templates.placed(error.problems, tree, ())))
 
@@ -110,7 +110,9 @@ def _lines(loaded: LoadedSite, matched: Matched, error: AnswerError) -> list[str
 def content_of(
     db: sqlite3.Connection, loaded: LoadedSite, matched: Matched, machine: Machine, facts: Facts
 ) -> dict[str, Any]:
-    """What the site file says for the machine, unchecked. Raises TemplateProblem and NotANode."""
+    """Render the site file's tables for a machine, unvalidated. Raises TemplateProblem,
+    NotANode.
+    """
     tree = templates.merge(layers(loaded, matched))
     values = _values(db, loaded, matched, machine, facts)
     content = templates.render_tree(tree, values, allowed_in_answers())
@@ -127,7 +129,7 @@ def content_of(
 
 
 def layers(loaded: LoadedSite, matched: Matched) -> list[tuple[KeyPath, Mapping[str, Any]]]:
-    """The tables `answer` that count for a machine, with their places; the last wins."""
+    """Return the `answer` tables that apply to a machine, with their key paths. The last wins."""
     site = loaded.site
     found: list[tuple[KeyPath, Mapping[str, Any]]] = [(("answer",), site.answer)]
     if matched.group:
@@ -142,7 +144,7 @@ def layers(loaded: LoadedSite, matched: Matched) -> list[tuple[KeyPath, Mapping[
 def record(
     db: sqlite3.Connection, machine: Machine, matched: Matched, rendered: Rendered, client: str
 ) -> None:
-    """Put on record what is served. Raises AnswerProblem if another machine has that already."""
+    """Record a served answer. Raises AnswerProblem if another machine has its name or address."""
     table = matched.machine.name if matched.machine else None
     fqdn = rendered.answer.global_.fqdn
     name = fqdn if isinstance(fqdn, str) else None
@@ -154,7 +156,7 @@ def record(
             other = machines.get(db, row["id"])
             raise AnswerProblem(
                 f"{value} was given to another machine already: {', '.join(other.macs)}",
-                hint="Forget that machine on the page if it is gone for ever.",
+                hint="Forget that machine on the page if it has been retired.",
             )
     _claim_addresses(db, machine, addresses_in(rendered.answer))
     db.execute(
@@ -199,7 +201,7 @@ def _claim_addresses(db: sqlite3.Connection, machine: Machine, given: Iterable[s
 def _values(
     db: sqlite3.Connection, loaded: LoadedSite, matched: Matched, machine: Machine, facts: Facts
 ) -> dict[str, object]:
-    """What templates can use."""
+    """Return the variables and functions that templates can use."""
 
     def counter(name: str, first: int = 1) -> int:
         return numbers.counter(db, name, machine.id, first)

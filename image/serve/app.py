@@ -1,4 +1,4 @@
-"""The web application: all routes together."""
+"""The web application with all routes."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from image.serve.web import STATUS, on_error
 
 
 def application(machine_api: MachineApi, *more: BaseRoute) -> Starlette:
-    """The application, of the handlers for machines and for people."""
+    """Create the application from the machine API and the routes of the web UI."""
     routes = [*machine_api.routes(), Route("/healthz", healthz), *more]
     handlers = {error: on_error for error in (*STATUS, SlipwayError, Exception)}
     return Starlette(routes=routes, exception_handlers=handlers)
 
 
 async def healthz(_request: Request) -> Response:
-    """For load balancers: the server answers."""
+    """Answer a load balancer's health check."""
     return PlainTextResponse("ok\n")

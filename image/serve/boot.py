@@ -1,4 +1,4 @@
-"""What a machine that starts from the network is told: install, start from disk, or wait."""
+"""Decide what a machine does when it boots from the network: install, boot from disk, or wait."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ MAC_ALONE = (
     "a client asked to boot with this server's MAC address but without its UUID, and got no tokens"
 )
 RESTARTED = "restarted before it told that it is installed; its disk decides"
-# So often an installation that was cut off begins again by itself.
+# The maximum number of automatic restarts of an interrupted installation.
 MOST_AGAIN = 3
 
 
 @dataclass(frozen=True)
 class Decision:
-    """The tokens are there only where it is to install."""
+    """A boot decision. The tokens are set only if the machine is to install."""
 
     machine: Machine
     boot: Boot
@@ -38,7 +38,7 @@ class Decision:
 
 
 def decide(db: sqlite3.Connection, loaded: LoadedSite, facts: Facts, client: str) -> Decision:
-    """Note that the machine asks, and decide."""
+    """Record a machine's boot request, and return the decision."""
     machine = machines.find_or_add(db, facts, client)
     if machine.state == "installing":
         # GRUB cannot send the serial number, so either number will do.
@@ -72,7 +72,7 @@ def _plain(machine: Machine) -> Decision:
 def _new(
     db: sqlite3.Connection, site: Site, machine: Machine, facts: Facts
 ) -> tuple[Machine, Boot]:
-    """A machine that nobody has decided about."""
+    """Decide for a machine that has been neither approved nor held."""
     try:
         matched = match.matching_tables(site, facts)
         approval = approved(site, matched, facts)
@@ -85,18 +85,18 @@ def _new(
     if approval:
         machine = machines.advance(db, machine, "approve", "approved by the site file")
         return machine, machine.boot
-    # Only its installer can tell whether it is one of those that may install.
+    # If approval depends on the hardware inventory, the installer must boot to report it.
     return machine, "install" if approval is None else "hold"
 
 
 def _twin(db: sqlite3.Connection, machine: Machine) -> Machine | None:
-    """One with the same network card, whose disks may be this one's: a board may be new."""
+    """Find a machine with the same NIC. It may be this machine before a mainboard replacement."""
     others = (x for x in machines.owners(db, machine.macs) if x.id != machine.id)
     return next((x for x in others if x.state not in ("seen", "approved")), None)
 
 
 def approved(site: Site, matched: Matched, facts: Facts) -> bool | None:
-    """Whether the site file lets the machine install; None if more facts may do so."""
+    """Return whether the site file approves the machine; None if that depends on more facts."""
     policy = _policy(site, matched.group)
     if policy == "on-sight" or (policy == "listed" and matched.machine):
         return True

@@ -1,4 +1,4 @@
-"""The server's certificate: the one given, or one that it makes for itself and keeps."""
+"""The server's TLS certificate: a configured one, or a self-signed one that it keeps."""
 
 from __future__ import annotations
 
@@ -16,15 +16,15 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 
-# Machines trust it by its fingerprint; its end is only there because there must be one.
+# Machines pin the fingerprint, so the expiry date only exists because X.509 requires one.
 VALID = timedelta(days=3650)
-# The clocks of machines that were never started may be behind.
+# The clock of a new machine may be far behind.
 BEFORE = timedelta(days=365)
 
 
 @dataclass(frozen=True)
 class Certificate:
-    """Files in PEM. fingerprint: SHA-256 of the certificate, hexadecimal."""
+    """The PEM files of a certificate, and its SHA-256 fingerprint in hexadecimal."""
 
     certificate: Path
     key: Path
@@ -32,7 +32,7 @@ class Certificate:
 
 
 def read(certificate: Path, key: Path) -> Certificate:
-    """A certificate that was given. Raises SlipwayError."""
+    """Load a certificate and check that the key matches. Raises SlipwayError."""
     try:
         loaded = x509.load_pem_x509_certificate(certificate.read_bytes())
         private = serialization.load_pem_private_key(key.read_bytes(), password=None)
@@ -48,7 +48,7 @@ def read(certificate: Path, key: Path) -> Certificate:
 
 
 def own(folder: Path, address: str) -> Certificate:
-    """The server's own certificate for this address; made if there is none yet."""
+    """Load the self-signed certificate for this address, creating it on first use."""
     certificate, key = folder / f"{address}.crt.pem", folder / f"{address}.key.pem"
     if not (certificate.exists() and key.exists()):
         _make(certificate, key, address)

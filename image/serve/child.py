@@ -1,4 +1,4 @@
-"""Programs that the server starts and that live no longer than it does: nginx and dnsmasq."""
+"""Child processes that end with the server: nginx and dnsmasq."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ log = logging.getLogger(__name__)
 
 
 class Child:
-    """A program that runs until the server ends, however that happens.
+    """A program that runs until the server exits or crashes.
 
-    The kernel kills it when the thread that started it is gone, a signal that setpriv asks for. It
-    is the first process of a PID namespace, with which its own children end: an nginx that was
-    killed by itself would leave workers behind that hold the ports.
+    setpriv asks the kernel to kill it when the thread that started it ends. It is PID 1 of a PID
+    namespace, so its own children end with it; otherwise nginx workers would keep holding the
+    ports.
     """
 
     def __init__(
@@ -27,9 +27,7 @@ class Child:
         ended: Callable[[SlipwayError], None],
         privileges: Sequence[str] = (),
     ) -> None:
-        """ended: told why, when the program ends by itself, which it should not; privileges:
-        setpriv's words for those it has.
-        """
+        """`ended` is called if the program exits. `privileges` are options for setpriv."""
         self._argv = argv
         self._privileges = privileges
         self._ended = ended
@@ -38,7 +36,7 @@ class Child:
 
     def _run(self) -> None:
         name = Path(self._argv[0]).name
-        # unshare ignores SIGTERM; a change of the user takes the wish for the signal back.
+        # unshare ignores SIGTERM; changing the user clears the parent-death signal.
         bound = ("setpriv", "--pdeathsig", "KILL")
         namespace = ("unshare", "--pid", "--fork", "--")
         argv = [*bound, "--", *namespace, *bound, *self._privileges, "--", *self._argv]
@@ -53,7 +51,7 @@ class Child:
 
 
 def as_user(user: str, capabilities: Sequence[str]) -> list[str]:
-    """setpriv's words for a program that runs as this user, with these capabilities alone."""
+    """Return the setpriv options that run a program as this user with only these capabilities."""
     words = ",".join(f"+{name}" for name in capabilities)
     return [
         *("--reuid", user, "--regid", "nogroup", "--clear-groups", "--no-new-privs"),

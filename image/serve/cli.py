@@ -77,7 +77,7 @@ def _serve(options: argparse.Namespace) -> int:
 
 
 def _become_root() -> None:
-    """Begin anew as root, as build.sh does. Raises SlipwayError."""
+    """Re-execute as root through sudo, as build.sh does. Raises SlipwayError."""
     if os.geteuid() == 0:
         return
     try:

@@ -1,4 +1,6 @@
-"""What is known about a machine that asks: from its boot firmware, later from its installer."""
+"""The identifying facts of a machine, reported first by its boot loader and then by its
+installer.
+"""
 
 from __future__ import annotations
 
@@ -12,12 +14,12 @@ from agent.core.errors import SlipwayError
 
 MAC = re.compile(r"[0-9a-f]{2}(:[0-9a-f]{2}){5}")
 UUID_TEXT = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
-# How Linux calls network devices on USB. Many a board has one for its management controller, with
-# an address that all boards of its kind share.
+# The Linux names of USB NICs. Many mainboards have one for their BMC, with a MAC address that all
+# boards of the model share.
 USB_LINK = re.compile(r"enx[0-9a-f]{12}|usb\d+|en\w+u\d+(c\d+)?(i\d+)?")
-# No real value is longer; a page has to show them.
+# No real value is longer, and the web UI must be able to show them.
 MAXIMUM_CHARACTERS = 128
-# What makers of boards write where a value belongs, in lower case: it tells no machine apart.
+# Vendors' placeholder values, in lower case. They do not identify a machine.
 PLACEHOLDERS = (
     *("", "0", "none", "n/a", "not specified", "not applicable", "unknown", "123456789"),
     *("to be filled by o.e.m.", "default string", "system serial number", "0123456789"),
@@ -27,13 +29,17 @@ PLACEHOLDERS = (
 
 
 class BadFacts(SlipwayError):
-    """What a machine tells about itself cannot be."""
+    """A machine reported invalid facts about itself."""
 
 
 @dataclass(frozen=True)
 class Facts:
-    """macs: of all NICs that are known, in lower case; serial, uuid: of the system, empty where
-    they are not known; identity: what the installer posted, None before that.
+    """What a machine has reported about itself.
+
+    Attributes:
+        macs: The MAC addresses of all known NICs, in lower case.
+        serial, uuid: The system's serial number and UUID; empty if unknown.
+        identity: The document that the installer posted; None before that.
     """
 
     macs: tuple[str, ...]
@@ -43,21 +49,21 @@ class Facts:
 
     @property
     def own_macs(self) -> tuple[str, ...]:
-        """Those that tell it apart: not of USB devices, unless it has no others."""
+        """The MAC addresses that identify it. USB NICs count only if it has no others."""
         links = (self.identity or {}).get("network_interfaces", ())
         usb = {_mac(x["mac"]) for x in links if USB_LINK.fullmatch(str(x.get("link")))}
         return tuple(mac for mac in self.macs if mac not in usb) or self.macs
 
     @property
     def nodes(self) -> dict[str, str]:
-        """The finished nodes on its disks: their ids, by the names of the disks."""
+        """The IDs of the completely installed nodes on its disks, by disk name."""
         disks = _disks_with_nodes(self.identity)
         return {str(x.get("name")): str(x["node"]) for x in disks if not x.get("unfinished")}
 
 
 def nodes_in(identity: Mapping[str, Any] | None) -> frozenset[str]:
-    """The ids of all nodes that an installer has told of. Right after it has finished one, the live
-    system may not have noticed that.
+    """Return the IDs of all nodes in an installer's identity, including unfinished ones. Right
+    after an installation, the live system may still report the node as unfinished.
     """
     return frozenset(str(disk["node"]) for disk in _disks_with_nodes(identity))
 
@@ -70,14 +76,14 @@ def _disks_with_nodes(identity: Mapping[str, Any] | None) -> Iterator[Mapping[st
 
 
 def boot_facts(query: Mapping[str, str]) -> Facts:
-    """What a boot loader says in its query. Raises BadFacts without a hardware address."""
+    """Parse a boot loader's query. Raises BadFacts if it has no MAC address."""
     return Facts(
         (_mac(query.get("mac", "")),), _real(query.get("serial")), _uuid(query.get("uuid"))
     )
 
 
 def posted_facts(identity: object) -> Facts:
-    """What an installer posted. Raises BadFacts for what no installer says."""
+    """Parse the identity that an installer posted. Raises BadFacts if it is malformed."""
     if not isinstance(identity, dict):
         raise BadFacts("the identity is not a JSON object")
     nics = identity.get("network_interfaces")

@@ -1,4 +1,4 @@
-"""nginx in front of the server, and dnsmasq beside it: their configuration, and starting them."""
+"""Configure and start nginx as the reverse proxy, and dnsmasq for DHCP and TFTP."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ from image.serve.child import Child, as_user
 from image.serve.machine_api import Addresses
 from image.serve.site import Dhcp, Server
 
-# Who nginx' workers and dnsmasq are, and what they may do.
+# The users of nginx's workers and of dnsmasq, and dnsmasq's capabilities.
 WEB_USER = "www-data"
 DHCP_USER = "dnsmasq"
 DHCP_CAPABILITIES = ("net_bind_service", "net_admin", "net_raw")
 # What firmware fetches by TFTP, from the netboot files.
 TFTP_FILES = ("undionly.kpxe", "shimx64.efi", "grubx64.efi", "mmx64.efi")
 SOCKET = "server.socket"
-# There only where the kernel has IPv6.
+# This file exists only if the kernel supports IPv6.
 IPV6 = Path("/proc/net/if_inet6")
 
 Ended = Callable[[SlipwayError], None]
@@ -70,8 +70,8 @@ def _escape(path: Path) -> str:
 
 
 def listening_on(address: str) -> tuple[str, ...]:
-    """Where nginx listens: at this address, or everywhere if it is a name or of another computer,
-    which passes on what comes.
+    """Return nginx's listen addresses: this address if it is local, otherwise all addresses. A
+    name, or the address of a forwarding host, cannot be bound.
     """
     everywhere = ("*", "[::]") if IPV6.exists() else ("*",)
     try:
@@ -87,7 +87,7 @@ def listening_on(address: str) -> tuple[str, ...]:
 
 
 def web_user(netboot: Path) -> str:
-    """The user whom nginx' workers run as: root only where the files are hidden from others."""
+    """Return the user of nginx's workers. It is root only if other users cannot read the files."""
     return _user_for(netboot, WEB_USER)
 
 
@@ -110,7 +110,7 @@ def start_nginx(run_folder: Path, configuration: str, ended: Ended) -> Child:
 def dnsmasq_configuration(
     dhcp: Dhcp, address: str, http: str, tftp: Path, leases: Path, user: str = DHCP_USER
 ) -> str:
-    """The text of dnsmasq.conf. address: of this server; leases: the file; user: who it runs as."""
+    """Render dnsmasq.conf. `address` is this server's, and `leases` is the lease file."""
     values = {name: getattr(dhcp, name) for name in type(dhcp).model_fields}
     return render(
         "serve/dnsmasq.conf",
@@ -126,9 +126,9 @@ def dnsmasq_configuration(
 def start_dnsmasq(
     dhcp: Dhcp, address: str, addresses: Addresses, folders: tuple[Path, Path, Path], ended: Ended
 ) -> Child:
-    """Start dnsmasq. folders: for its configuration, its leases, and of the netboot files.
+    """Start dnsmasq. Raises SlipwayError.
 
-    Raises SlipwayError.
+    `folders` are the directories of its configuration, its leases, and the netboot files.
     """
     run_folder, leases, netboot = folders
     tftp = run_folder / "tftp"
@@ -150,7 +150,7 @@ def start_dnsmasq(
 
 
 def fill_tftp(tftp: Path, netboot: Path, http: str) -> None:
-    """What firmware and GRUB fetch by TFTP. Raises SlipwayError."""
+    """Copy the files that firmware and GRUB download by TFTP. Raises SlipwayError."""
     (tftp / "grub").mkdir(parents=True)
     for name in TFTP_FILES:
         try:

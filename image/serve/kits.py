@@ -1,4 +1,4 @@
-"""Cluster kits: made once for a group with `cluster`, and then each node's table from it."""
+"""Create a cluster kit once for each group with `cluster`, and give each node its part."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ log = logging.getLogger(__name__)
 
 
 class NotANode(SlipwayError):
-    """The machine's name is none of its group's cluster."""
+    """The machine's hostname is not a node of its group's cluster."""
 
 
 class KitExpired(NotANode):
@@ -75,14 +75,13 @@ def cluster_table(db: sqlite3.Connection, group: Group, fqdn: object) -> dict[st
 
 
 def clusters(groups: Iterable[Group]) -> dict[str, str]:
-    """The clusters of a site, by the names of their groups."""
+    """Return the names of a site's clusters, by group name."""
     return {group.name: group.cluster for group in groups if group.cluster}
 
 
 def give_up(db: sqlite3.Connection, machine: Machine, clusters: Mapping[str, str]) -> None:
-    """The node is ready: nobody needs its part any more, which may hold the authority's key.
-
-    clusters: as `clusters` gives them.
+    """Erase a ready node's part of the kit, which may hold the CA's private key. `clusters` maps
+    group names to cluster names.
     """
     row = db.execute(
         "SELECT site_group FROM served WHERE machine = ? ORDER BY id DESC LIMIT 1", (machine.id,)
@@ -127,7 +126,7 @@ def _kept(db: sqlite3.Connection, cluster: str, node: str) -> sqlite3.Row | None
 
 
 def _make(db: sqlite3.Connection, cluster: str, nodes: dict[str, str]) -> None:
-    """Make the kit, unless there is one already: a second authority would be a second cluster."""
+    """Create the kit unless it exists, because a second CA would create a second cluster."""
     if db.execute("SELECT 1 FROM kits WHERE cluster = ?", (cluster,)).fetchone():
         return
     addresses = {node: address for node, address in nodes.items() if address}

@@ -1,4 +1,4 @@
-"""Reading a site file: a checked `Site`, or all that is wrong with it, with lines."""
+"""Load and validate a site file, and report its errors with line numbers."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class SiteError(SlipwayError):
 
 @dataclass(frozen=True)
 class LoadedSite:
-    """A valid site file. document: its text, for messages about places in it."""
+    """A validated site file. `document` is its text, for errors that refer to a position in it."""
 
     site: Site
     document: Document
@@ -48,7 +48,7 @@ class LoadedSite:
         return reserved(self.site)
 
     def error(self, problem: Problem) -> SiteError:
-        """The error for a problem that shows only when a machine asks."""
+        """Create the error for a problem that appears only when a machine requests its answer."""
         return SiteError(self.document.lines([problem])[0], hint="Correct it, and restart.")
 
     def resolve(self, path: Path) -> Path:
@@ -118,7 +118,7 @@ def _check(document: Document, path: KeyPath) -> Iterator[Problem]:
 
 
 def _check_keys(value: Any, key: KeyPath, prefix: KeyPath, allowed: Allowed) -> Iterator[Problem]:
-    """Keys that no answer file has, and strings that are no templates."""
+    """Yield unknown answer file keys, and strings that are invalid templates."""
     if isinstance(value, dict):
         known = allowed.keys(key)
         for name, item in value.items():

@@ -1,4 +1,4 @@
-"""What machines ask and tell: boot decisions, answers, events and logs."""
+"""The HTTP API for machines: boot decisions, answer files, events and logs."""
 
 from __future__ import annotations
 
@@ -52,8 +52,12 @@ log = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class Addresses:
-    """Where machines find the server. http, https: without a slash at the end; static: of the
-    netboot tree; fingerprint: SHA-256 of the certificate.
+    """The URLs at which machines reach the server.
+
+    Attributes:
+        http, https: The base URLs, without a trailing slash.
+        static: The URL of the netboot tree.
+        fingerprint: The SHA-256 fingerprint of the certificate.
     """
 
     http: str
@@ -63,7 +67,7 @@ class Addresses:
 
 
 class MachineApi:
-    """The handlers for machines."""
+    """The request handlers for boot loaders, installers and agents."""
 
     def __init__(
         self, store: Store, loaded: LoadedSite, addresses: Addresses, netboot: Path
@@ -75,7 +79,7 @@ class MachineApi:
         self._clusters = kits.clusters(loaded.site.groups)
 
     def routes(self) -> list[Route]:
-        """Where the handlers are."""
+        """Return the routes of the handlers."""
         return [
             Route("/boot/ipxe", self.ipxe),
             Route("/boot/grub", self.grub),
@@ -86,7 +90,9 @@ class MachineApi:
         ]
 
     async def ipxe(self, request: Request) -> Response:
-        """The script for iPXE; without a hardware address the one that asks with it."""
+        """Serve the iPXE script. Without a query, it is one that asks again with the MAC
+        address.
+        """
         if not request.query_params:
             return PlainTextResponse(render("serve/first.ipxe", http=self._addresses.http))
         decision = await self._decide(request)
@@ -135,7 +141,7 @@ class MachineApi:
     async def _serve(
         self, known: Facts, token: str, address: str, hook: tuple[str, str]
     ) -> bytes | None:
-        """An answer with addresses that nobody else has; None for a machine whose node stays."""
+        """Render an answer whose IP addresses are unused; None if the machine keeps its node."""
 
         def give(db: Connection, others: Collection[str]) -> tuple[bytes | None, frozenset[str]]:
             numbers.give_up(db, others)
@@ -148,17 +154,17 @@ class MachineApi:
             others = await neighbours.at_others(given, known.macs)
             if not others:
                 return content
-            log.warning("somebody else has %s: the machine gets another one", ", ".join(others))
+            log.warning("%s is in use by another host; the machine gets another address", ", ".join(others))
 
     async def events(self, request: Request) -> Response:
-        """Reports of an installer or an agent."""
+        """Receive the reports of an installer or an agent."""
         token = bearer(request)
         news = reports.parse(await body(request, EVENTS_BYTES))
         await self._change(lambda db: reports.apply(db, token, news, self._clusters))
         return Response(status_code=204)
 
     async def logs(self, request: Request) -> Response:
-        """A log, as text. Its `source` says whose."""
+        """Receive a log as text. The `source` parameter names the program that wrote it."""
         token = bearer(request)
         text = (await body(request, LOG_BYTES)).decode(errors="replace")
         source = request.query_params.get("source", "installer")[:40]
@@ -183,7 +189,7 @@ class MachineApi:
             ) from None
 
     def _parameters(self, decision: Decision) -> tuple[str, ...]:
-        """The kernel parameters that lead the installer back here."""
+        """Return the kernel parameters that point the installer to this server."""
         here, fingerprint = self._addresses.https, self._addresses.fingerprint
         return (
             f"slipway.answer={here}/answer",

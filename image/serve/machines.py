@@ -1,6 +1,6 @@
-"""The records of machines: found by their hardware addresses, moved by the table of states.
+"""The machine records. They are looked up by MAC address, and change state by the state table.
 
-All functions work in the transaction of their caller.
+All functions run in their caller's transaction.
 """
 
 from __future__ import annotations
@@ -20,10 +20,10 @@ from image.serve.facts import Facts, uuid_forms
 from image.serve.news import INSTALLED
 from image.serve.states import Boot, Standing, State
 
-# Whoever reaches the server can ask for any number of hardware addresses. So many machines may be
-# new; a rack that is switched on at once is smaller.
+# Any client can invent MAC addresses, so the number of new machines is limited. The limit is far
+# above the size of a rack that is powered on at once.
 MAXIMUM_NEW = 20_000
-# So many lines are kept of each machine's history, and of one that was never approved.
+# The number of events that are kept for a machine, and for one that was never approved.
 EVENTS = 1000
 UNAPPROVED_EVENTS = 20
 # What a machine says about itself is kept up to this length.
@@ -39,7 +39,7 @@ class NoMachine(SlipwayError):
 
 @dataclass(frozen=True)
 class Machine:
-    """One record. site_machine: the table of the site file that it got its answer by."""
+    """A machine's record. `site_machine` is the [[machines]] table that produced its answer."""
 
     id: int
     state: State
@@ -59,12 +59,12 @@ class Machine:
 
     @property
     def standing(self) -> Standing:
-        """Its place in the table of states."""
+        """Its state and boot target."""
         return Standing(self.state, self.boot)
 
     @property
     def name(self) -> str:
-        """What people call it."""
+        """Its display name."""
         return self.fqdn or self.site_machine or self.macs[0]
 
     @property
@@ -74,14 +74,12 @@ class Machine:
 
     @property
     def stuck(self) -> bool:
-        """It may install, and gets no answer: the reason says what to mend in the site file."""
+        """Whether it is approved but gets no answer. `reason` names the error in the site file."""
         return self.state == "approved" and bool(self.reason)
 
     @property
     def place(self) -> str:
-        """Machines are shown in the order of these: problems first, then by their names, in which
-        numbers count as such.
-        """
+        """Its sort key: machines with problems come first, then names in natural order."""
         first = ("failed", "seen", "held")
         rank = 0 if self.stuck else first.index(self.state) if self.state in first else 3
         name = NUMBER.sub(lambda found: found[0].zfill(NUMBER_DIGITS), self.name)
@@ -110,12 +108,12 @@ def get(db: sqlite3.Connection, number: int) -> Machine:
 
 
 def all_machines(db: sqlite3.Connection) -> list[Machine]:
-    """All machines, those with a problem first, then those that wait for a person."""
+    """Return all machines: those with problems first, then those that await approval."""
     return sorted(map(_machine, db.execute(COLUMNS)), key=lambda machine: machine.place)
 
 
 def owners(db: sqlite3.Connection, macs: Iterable[str]) -> list[Machine]:
-    """All machines that have one of these hardware addresses, oldest first."""
+    """Return the machines that have any of these MAC addresses, oldest first."""
     found = {number for mac in macs for number in _owners(db, mac)}
     return [get(db, number) for number in sorted(found)]
 
@@ -125,7 +123,7 @@ def _owners(db: sqlite3.Connection, mac: str) -> list[int]:
 
 
 def is_another(machine: Machine, facts: Facts) -> bool:
-    """Whether serial number or UUID tell them apart, whatever addresses they share."""
+    """Return whether the serial number or UUID differs from the record's."""
     serials = machine.serial and facts.serial and machine.serial != facts.serial
     uuids = machine.uuid and facts.uuid and machine.uuid not in uuid_forms(facts.uuid)
     return bool(serials or uuids)
@@ -147,9 +145,10 @@ def was_approved(db: sqlite3.Connection, machine: Machine) -> bool:
 
 
 def known_as(db: sqlite3.Connection, facts: Facts) -> list[Machine]:
-    """The records that this machine may have, oldest first.
+    """Return the records that may belong to this machine, oldest first.
 
-    An address of several machines counts only for one that tells a number of its own.
+    A MAC address that several machines share counts only if a serial number or UUID is reported
+    too.
     """
     numbered = bool(facts.serial or facts.uuid)
     macs = (mac for mac in facts.own_macs if numbered or len(_owners(db, mac)) == 1)
@@ -157,7 +156,7 @@ def known_as(db: sqlite3.Connection, facts: Facts) -> list[Machine]:
 
 
 def find_or_add(db: sqlite3.Connection, facts: Facts, client: str) -> Machine:
-    """The machine that started from this network card; a new one if it was never seen."""
+    """Return the record of the machine that booted from this NIC, creating it if necessary."""
     known = known_as(db, facts)
     if known:
         keep_facts(db, known[0], facts)
@@ -176,9 +175,7 @@ def find_or_add(db: sqlite3.Connection, facts: Facts, client: str) -> Machine:
 
 
 def _make_room(db: sqlite3.Connection) -> None:
-    """Forget the oldest machine that never got an answer, where there are too many. If it is a
-    real one it asks again.
-    """
+    """Delete the oldest machine without an answer if there are too many. A real one asks again."""
     new = "FROM machines WHERE state IN ('seen', 'approved') AND attempt = 1"
     if db.execute(f"SELECT count(*) {new}").fetchone()[0] < MAXIMUM_NEW:
         return
@@ -189,7 +186,7 @@ def _make_room(db: sqlite3.Connection) -> None:
 
 
 def keep_facts(db: sqlite3.Connection, machine: Machine, facts: Facts) -> None:
-    """Keep what the machine says about itself."""
+    """Store the MAC addresses, serial number and UUID that the machine reported."""
     for mac in facts.own_macs:
         db.execute("INSERT OR IGNORE INTO macs VALUES (?, ?)", (mac, machine.id))
     # Only an installer corrects the byte order of a UUID.
@@ -202,7 +199,7 @@ def keep_facts(db: sqlite3.Connection, machine: Machine, facts: Facts) -> None:
 
 
 def identity(db: sqlite3.Connection, machine: Machine) -> Mapping[str, Any] | None:
-    """What its installer has told about it, if one has."""
+    """Return the identity that the machine's installer posted, if any."""
     row = db.execute("SELECT identity FROM machines WHERE id = ?", (machine.id,)).fetchone()
     found: Mapping[str, Any] | None = json.loads(row["identity"] or "null")
     return found
@@ -211,20 +208,20 @@ def identity(db: sqlite3.Connection, machine: Machine) -> Mapping[str, Any] | No
 def keep_identity(
     db: sqlite3.Connection, machine: Machine, posted: Mapping[str, Any] | None
 ) -> None:
-    """Keep what its installer tells. The nodes in it are known from now on: who sends the machine
-    to install again gives them up.
+    """Store the installer's identity. The nodes in it are known from now on, so a reinstallation
+    may erase them.
     """
     db.execute("UPDATE machines SET identity = ? WHERE id = ?", (json.dumps(posted), machine.id))
 
 
 def merge(db: sqlite3.Connection, machine: Machine, other: Machine) -> None:
-    """The two records are of one machine, and the other one has no history of installing."""
+    """Merge a duplicate record, which has never been installed, into the machine's record."""
     db.execute("UPDATE OR IGNORE macs SET machine = ? WHERE machine = ?", (machine.id, other.id))
     db.execute("DELETE FROM machines WHERE id = ?", (other.id,))
 
 
 def forget(db: sqlite3.Connection, machine: Machine) -> None:
-    """The machine is gone for ever: its name is free again. Raises states.Refused."""
+    """Delete the machine's record, which frees its name. Raises states.Refused."""
     if machine.state == "installing":
         raise states.Refused("a machine that is installing cannot be forgotten")
     db.execute("DELETE FROM machines WHERE id = ?", (machine.id,))
@@ -236,7 +233,7 @@ def advance(db: sqlite3.Connection, machine: Machine, what: states.Input, text: 
     if new == machine.standing:
         return machine
     attempt = machine.attempt + (what == "retry")
-    # A percentage belongs to the way it was reached on; a failure shows how far it came.
+    # A new state resets the percentage, except that a failure keeps it.
     percents = {"approved": 0, "installing": 0, "installed": INSTALLED, "ready": 100}
     percent = percents.get(new.state, machine.percent)
     reason = text if new.state == "failed" or what == "found" else ""
@@ -251,17 +248,17 @@ def advance(db: sqlite3.Connection, machine: Machine, what: states.Input, text: 
 
 
 def give_up_disks(db: sqlite3.Connection, machine: Machine, text: str) -> None:
-    """A person was asked, and has given up what is on its disks, for this attempt."""
+    """Record that the administrator confirmed erasing the machine's disks in this attempt."""
     add_event(db, machine, "erase", text)
 
 
 def disks_given_up(db: sqlite3.Connection, machine: Machine) -> bool:
-    """Whether this attempt may erase what is on the disks that it chooses."""
+    """Return whether erasing the selected disks has been confirmed for this attempt."""
     return bool(_count(db, machine, "erase"))
 
 
 def node_given_up(db: sqlite3.Connection, machine: Machine) -> bool:
-    """Whether it was a node when it was sent to be installed again, now or before."""
+    """Return whether a reinstallation was requested while the machine was a node."""
     found = db.execute(
         "SELECT 1 FROM events WHERE machine = ? AND attempt < ? AND kind IN ('installed', 'ready')",
         (machine.id, machine.attempt),
@@ -270,7 +267,7 @@ def node_given_up(db: sqlite3.Connection, machine: Machine) -> bool:
 
 
 def begun_again(db: sqlite3.Connection, machine: Machine) -> int:
-    """How often this attempt to install the machine was cut off and began again."""
+    """Return how often this attempt's installation was interrupted and restarted."""
     return _count(db, machine, "again")
 
 
@@ -283,8 +280,8 @@ def _count(db: sqlite3.Connection, machine: Machine, kind: str) -> int:
 
 
 def heard_of(db: sqlite3.Connection, machine: Machine, attempt: int) -> Machine:
-    """The machine, when news of this attempt came. An installation that a person sent to begin
-    again goes on after all, if its machine has not asked for another one since.
+    """Return the machine after a report from this attempt. If a retry was requested but the machine
+    has not booted since, the report cancels the retry and the installation continues.
     """
     if machine.state != "approved" or attempt != machine.attempt - 1:
         return machine
@@ -309,7 +306,7 @@ def heard_of(db: sqlite3.Connection, machine: Machine, attempt: int) -> Machine:
 
 
 def begin_again(db: sqlite3.Connection, machine: Machine) -> Machine:
-    """The machine restarted in the middle: the same attempt goes on from its beginning."""
+    """Restart the current attempt, because the machine rebooted during its installation."""
     add_event(db, machine, "again", "restarted in the middle of its installation; it begins again")
     db.execute(
         "UPDATE machines SET percent = 0, step = '', changed_at = ? WHERE id = ?",
@@ -319,7 +316,7 @@ def begin_again(db: sqlite3.Connection, machine: Machine) -> Machine:
 
 
 def progress(db: sqlite3.Connection, machine: Machine, step: str, percent: int) -> None:
-    """Keep how far a machine is; it never goes back within an attempt."""
+    """Store the machine's progress. The percentage never decreases within an attempt."""
     db.execute(
         "UPDATE machines SET step = ?, percent = max(percent, ?), changed_at = ? WHERE id = ?",
         (step[:TEXT_CHARACTERS], percent, time.time(), machine.id),
@@ -327,7 +324,7 @@ def progress(db: sqlite3.Connection, machine: Machine, step: str, percent: int) 
 
 
 def explain(db: sqlite3.Connection, machine: Machine, reason: str) -> None:
-    """Keep why a machine does not get what it asks for; told once, however often it asks."""
+    """Store why a request was refused. A repeated reason is logged only once."""
     if machine.reason != reason:
         db.execute(
             "UPDATE machines SET reason = ?, changed_at = ? WHERE id = ?",

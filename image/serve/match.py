@@ -1,7 +1,6 @@
-"""Which tables of the site file are for a machine: pure, most specific first, no ambiguity.
+"""Match a machine with the site file's tables. The most specific wins, and a tie is an error.
 
-Each condition of `match` holds, does not hold, or is not known yet: boot loaders tell less than
-installers do.
+Each condition is true, false or still unknown, because boot loaders report less than installers.
 """
 
 from __future__ import annotations
@@ -20,11 +19,11 @@ from image.serve.facts import Facts, uuid_forms
 from image.serve.index import Index, merge_numbers
 from image.serve.site import Group, Machine, Match, Scope, Site
 
-# Conditions of one value each, conditions on the identity, wildcards, letters beside the wildcards.
+# The numbers of exact conditions, identity conditions, wildcard conditions, and their literals.
 Specificity = tuple[int, int, int, int]
 AnyScope = TypeVar("AnyScope", bound=Scope)
 WILDCARD = re.compile(r"[*?\[]")
-# So many indexes are kept; a server needs two.
+# The number of cached indexes. A server needs two.
 INDEXED = 8
 
 
@@ -34,7 +33,7 @@ class Ambiguous(SlipwayError):
 
 @dataclass(frozen=True)
 class Matched:
-    """The tables for a machine. open: more facts may lead to others."""
+    """The tables that match a machine. `open` is true if more facts could change the result."""
 
     group: Group | None
     machine: Machine | None
@@ -110,7 +109,7 @@ def holds(match: Match, facts: Facts) -> bool | None:
 
 
 def specificity(match: Match) -> Specificity:
-    """How exactly the conditions say which machine they mean; the larger wins."""
+    """Rank how precisely the conditions identify a machine. The larger value wins."""
     exact = pointers = wild = letters = 0
     for kind, pattern in _patterns(match).items():
         if WILDCARD.search(pattern):
@@ -156,7 +155,7 @@ def _holds(kind: str, pattern: str, facts: Facts) -> bool | None:
 
 
 def _values_at(identity: Mapping[str, Any] | None, pointer: str) -> tuple[str, ...] | None:
-    """What stands at a JSON pointer (RFC 6901), as text; `*` stands for every item of a list."""
+    """Return the values at a JSON pointer (RFC 6901) as text. `*` matches every list item."""
     if identity is None:
         return None
     found: list[Any] = [identity]

@@ -1,4 +1,4 @@
-"""Who has an address already: the kernel asks the network that this computer is on."""
+"""Detect IPv4 address conflicts on the local network with ARP."""
 
 from __future__ import annotations
 
@@ -9,16 +9,16 @@ from socket import AF_INET, MSG_DONTROUTE, SOCK_DGRAM, socket
 
 from agent.core.command import run
 
-# Seconds for an answer, on a busy network.
+# The seconds to wait for ARP replies, enough for a busy network.
 PATIENCE = 1.0
-# Nothing is sent there but what makes the kernel look for the neighbour.
+# An empty datagram to the discard port triggers the ARP request.
 DISCARD = 9
 
 
 async def at_others(addresses: Collection[str], macs: Collection[str]) -> frozenset[str]:
-    """The IPv4 addresses that somebody has who is not the machine with these NICs.
+    """Return the IPv4 addresses that a host other than the machine with these NICs uses.
 
-    Those of networks that this computer is not on count as free.
+    Addresses outside this host's local networks count as free.
     """
     asked = [address for address in addresses if ":" not in address and _look_for(address)]
     if not asked:
@@ -29,7 +29,9 @@ async def at_others(addresses: Collection[str], macs: Collection[str]) -> frozen
 
 
 def _look_for(address: str) -> bool:
-    """Have the kernel ask for it; not where only a router leads."""
+    """Make the kernel send an ARP request. Return False if the address is not on a local
+    network.
+    """
     with socket(AF_INET, SOCK_DGRAM) as probe:
         try:
             probe.sendto(b"", MSG_DONTROUTE, (address, DISCARD))
@@ -39,7 +41,7 @@ def _look_for(address: str) -> bool:
 
 
 def _owners() -> dict[str, str]:
-    """Hardware addresses of neighbours, and of this computer, by their addresses."""
+    """Return the MAC addresses of the neighbours and of this host, by IP address."""
     neighbours = json.loads(run(["ip", "-json", "neighbour", "show"]).stdout)
     links = json.loads(run(["ip", "-json", "address", "show"]).stdout)
     own = {each["local"]: link["address"] for link in links for each in link["addr_info"]}

@@ -1,7 +1,7 @@
-"""What iPXE and GRUB are told to do: install, start from disk, or wait and ask again.
+"""Render the iPXE and GRUB scripts that install, boot from disk, or wait and ask again.
 
-The contract between a netboot server and the machines that it starts. All functions are pure. The
-templates are in config-templates/netboot/server.
+They are the contract between a netboot server and its machines. The templates are in
+config-templates/netboot/server.
 """
 
 from __future__ import annotations
@@ -27,17 +27,20 @@ KERNEL_PARAMETERS = (
 )
 # Digests of the images that the live system consists of, below a netboot tree.
 LIVE_SUMS = "live/SHA256SUMS"
-# Seconds until a machine that waits asks again, and until one does whose question failed.
+# The seconds until a waiting machine asks again, and until a failed request is retried.
 WAIT_SECONDS, RETRY_SECONDS = 15, 3
 TEMPLATES = "netboot/server"
-# What is no punctuation of iPXE's or GRUB's language, inside of single quotes in GRUB.
+# The characters that have no special meaning in iPXE scripts or in GRUB's single quotes.
 WORD = re.compile(r"[A-Za-z0-9_.,:;/=?&%+@~\[\]-]+")
 
 
 @dataclass(frozen=True)
 class Tree:
-    """A netboot tree, served. url: its http:// address without a slash at the end;
-    sums_sha256: SHA-256 of its live/SHA256SUMS, by which machines know the right files.
+    """A netboot tree on a web server.
+
+    Attributes:
+        url: Its http:// URL, without a trailing slash.
+        sums_sha256: The SHA-256 of its live/SHA256SUMS, with which machines verify the images.
     """
 
     url: str
@@ -49,7 +52,7 @@ class Tree:
         return self.with_parameters(())
 
     def with_parameters(self, further: Sequence[str]) -> tuple[str, ...]:
-        """The same with further ones. A serial console replaces COM1, and is the main console."""
+        """Add further kernel parameters. A serial console replaces COM1 as the main console."""
         medium = (f"slipway.medium={self.url}", f"slipway.medium-sha256={self.sums_sha256}")
         other = any(each.startswith(SERIAL_CONSOLE) for each in further)
         own = (x for x in KERNEL_PARAMETERS if not (other and x.startswith(SERIAL_CONSOLE)))
@@ -80,7 +83,7 @@ def ipxe_disk() -> str:
 
 
 def ipxe_wait(again: str, seconds: int = WAIT_SECONDS) -> str:
-    """iPXE: wait, then ask again. again: the address that this machine asks, complete."""
+    """iPXE: wait, then ask again at the complete URL `again`."""
     return render(f"{TEMPLATES}/wait.ipxe", again=_checked([again])[0], seconds=seconds)
 
 
@@ -116,7 +119,7 @@ def grub_disk() -> str:
 
 
 def grub_wait(seconds: int = WAIT_SECONDS, *, node: bool = False) -> str:
-    """GRUB: wait; then its first configuration asks again. node: start it, if one is on a disk."""
+    """GRUB: wait, then ask again. With `node`, boot an installed node if a disk has one."""
     return render(f"{TEMPLATES}/wait.cfg", seconds=seconds, node=node)
 
 

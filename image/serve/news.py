@@ -1,6 +1,6 @@
-"""What the documents say that machines post: from an installer, its webhook, or an agent. Pure.
+"""Parse the progress reports that an installer, its webhook or an agent posts.
 
-Three kinds are told apart by their fields; all are described in docs/interfaces.md.
+The three formats are distinguished by their fields. docs/interfaces.md describes them.
 """
 
 from __future__ import annotations
@@ -12,8 +12,8 @@ from typing import Any
 from agent.core.errors import SlipwayError
 from image.serve.states import Report
 
-# How far an installation is, in percent of the way to a node that is ready, when the installer
-# says these words. Between the two around an image, its bytes count.
+# The overall progress in percent at each of these installer messages. While the image is unpacked,
+# the progress follows the bytes written.
 MILESTONES = {
     "plan made": 5,
     "disks ready": 10,
@@ -21,23 +21,27 @@ MILESTONES = {
     "installed": 70,
 }
 UNPACKING = (10, 60)
-# The step around all that may change a disk.
+# The step that encloses every change to a disk.
 INSTALLATION = ["installation"]
 INSTALLED = 70
 WEBHOOK = {"start": "the installation started", "success": "installed", "failure": ""}
 
 
 class BadNews(SlipwayError):
-    """A posted document is none that a machine of ours would post."""
+    """A posted report has none of the known formats."""
 
 
 @dataclass(frozen=True)
 class News:
-    """One thing that happened on a machine.
+    """One parsed report from a machine.
 
-    text: for its history, empty for what is progress only; step, percent: how far it is; report:
-    what it means for the machine's state; started: the disks are about to be written; log: the
-    machine's log; identity: what the machine is now, with the node on its disks.
+    Attributes:
+        text: The entry for its history; empty for a mere progress update.
+        step, percent: Its progress.
+        report: The input for the state table, if any.
+        started: Whether the installer has started to write to the disks.
+        log: The machine's log.
+        identity: The machine's identity, including the newly installed node.
     """
 
     text: str = ""
@@ -50,7 +54,7 @@ class News:
 
 
 def read(document: object) -> News:
-    """What one document says. Raises BadNews."""
+    """Parse one report. Raises BadNews."""
     if not isinstance(document, dict):
         raise BadNews("a report is a JSON object")
     if "phase" in document:

@@ -1,4 +1,4 @@
-"""Counters and address pools: what a machine got once it keeps, and no other ever gets."""
+"""Counters and IP address pools. An allocation is permanent, and is never reused."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from agent.core.errors import SlipwayError
 
 # A larger number would never be reached, and looks like a mistake.
 MAXIMUM = 2**31
-# So many addresses of a network are looked at.
+# The maximum number of addresses that are searched above the next likely one.
 MAXIMUM_SEARCHED = 1 << 16
 POOLS = "counter LIKE 'address %'"
 
 
 class OutOfNumbers(SlipwayError):
-    """A counter or a network has nothing left to give."""
+    """A counter or an address pool is exhausted."""
 
 
 def counter(db: sqlite3.Connection, name: str, machine: int, first: int = 1) -> int:
@@ -67,13 +67,13 @@ def address(
 
 
 def addresses(db: sqlite3.Connection, machine: int) -> frozenset[str]:
-    """What the machine got from pools."""
+    """Return the IP addresses that the machine got from pools."""
     found = db.execute(f"SELECT value FROM numbers WHERE machine = ? AND {POOLS}", (machine,))
     return frozenset(str(row["value"]) for row in found)
 
 
 def give_up(db: sqlite3.Connection, found: Collection[str]) -> None:
-    """Somebody else has these addresses: who got them from a pool gets others, and nobody these."""
+    """Withdraw addresses that another host uses. Their machines get new ones."""
     for value in found:
         db.execute(
             "UPDATE numbers SET machine = (SELECT min(0, min(machine)) - 1 FROM numbers) "

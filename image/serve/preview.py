@@ -1,4 +1,4 @@
-"""What a machine would get: rendered on a copy of the state, so that nothing is given away."""
+"""Preview a machine's answer file on a copy of the state, so that nothing is allocated."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ NO_MAC = "00:00:00:00:00:00"
 
 
 def preview(loaded: LoadedSite, state: Path, name: str) -> tuple[Rendered, Matched]:
-    """The answer for a machine: a hardware address, the full name of a node, or the name of a
-    `[[machines]]` table. Raises SlipwayError.
+    """Render the answer for a MAC address, an FQDN or a `[[machines]]` name. Raises
+    SlipwayError.
     """
     db = _copy(state)
     db.row_factory = sqlite3.Row
@@ -35,7 +35,7 @@ def preview(loaded: LoadedSite, state: Path, name: str) -> tuple[Rendered, Match
 
 
 def remarks(loaded: LoadedSite) -> Iterator[str]:
-    """What is wrong with the answers of machines, as far as it shows without them."""
+    """Yield the errors that can be found in the answers before any machine boots."""
     yield from loaded.document.lines(problems(loaded))
 
 

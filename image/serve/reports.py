@@ -1,4 +1,4 @@
-"""Reports of machines: what they post, put on record and applied to their state."""
+"""Record the reports that machines post, and apply them to the machines' states."""
 
 from __future__ import annotations
 
@@ -15,18 +15,18 @@ from image.serve.machines import Machine
 from image.serve.news import BadNews, News
 from image.serve.serving import Denied
 
-# One post may have so many documents, one a line.
+# The maximum number of documents in one request.
 MAXIMUM_DOCUMENTS = 1000
 # Before this percentage an installer has changed nothing.
 PLANNED = news.MILESTONES["plan made"]
-# So many logs are kept of one machine.
+# The number of logs that are kept for each machine.
 LOGS = 10
 # The logs of all machines together; beyond this the oldest are deleted.
 ALL_LOGS_BYTES = 1 << 30
 
 
 def parse(body: bytes) -> list[News]:
-    """The news in a posted body: one JSON document, or one on each line. Raises BadNews."""
+    """Parse a request body with one JSON document, or one on each line. Raises BadNews."""
     try:
         documents = _documents(body.decode())
     except ValueError:
@@ -49,9 +49,9 @@ def apply(
     all_news: Sequence[News],
     clusters: Mapping[str, str] = MappingProxyType({}),
 ) -> None:
-    """Put the news on record. Those of an earlier attempt change nothing. Raises WrongToken.
+    """Record the reports. Those of an earlier attempt do not change the state. Raises WrongToken.
 
-    clusters: that the site file has, by the names of their groups.
+    `clusters` maps the site's group names to cluster names.
     """
     token = tokens.check(db, bearer, "events")
     tokens.used(db, token)
@@ -72,7 +72,7 @@ def _apply(db: sqlite3.Connection, machine: Machine, item: News) -> None:
         tokens.close(db, machine.id, machine.attempt, "answer")
     report = item.report
     if report == "failed" and machine.percent < PLANNED and machines.begun_again(db, machine):
-        # Its disks are not those of an unfinished installation: they decide.
+        # The disks hold no unfinished installation, so the machine tries to boot from them.
         report = "restarted"
     moved = machines.advance(db, machine, report, item.text) if report else machine
     if moved.has_node and nodes_in(item.identity):
@@ -94,7 +94,7 @@ def add_log(db: sqlite3.Connection, bearer: str, source: str, text: str) -> None
 
 
 def keep_log(db: sqlite3.Connection, machine: Machine, source: str, text: str) -> None:
-    """Keep a machine's log; of many, the newest."""
+    """Store a machine's log, and delete the oldest logs beyond the limits."""
     db.execute(
         "INSERT INTO logs (machine, attempt, at, source, text, bytes) VALUES (?, ?, ?, ?, ?, ?)",
         (machine.id, machine.attempt, time.time(), source, text, len(text.encode())),

@@ -1,4 +1,4 @@
-"""Addresses that the site file names: no other machine gets them from a pool."""
+"""The IP addresses that the site file mentions, which pools never allocate."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from image.serve.site import Site
 
 @dataclass(frozen=True)
 class Reserved:
-    """single: one by one; leased: the first and the last of those that DHCP gives to anybody."""
+    """Reserved IP addresses: single ones, and the first and last of the DHCP range."""
 
     single: frozenset[str]
     leased: tuple[IPv4Address, IPv4Address] | None
@@ -29,9 +29,9 @@ class Reserved:
 
 
 def reserved(site: Site) -> Reserved:
-    """Those of servers, routers and single machines, wherever they stand in the file.
+    """Collect the addresses of servers, routers and machines from anywhere in the site file.
 
-    But not those of a cluster's nodes, which may get them from a pool.
+    The addresses of a cluster's nodes are not reserved, because they may come from a pool.
     """
     named = site.model_dump(mode="json", exclude={"groups": {"__all__": {"nodes"}}})
     leased = site.dhcp.range if site.dhcp else None
@@ -49,5 +49,5 @@ def _addresses(value: Any) -> Iterator[str]:
             try:
                 yield str(ip_interface(urlsplit(word).hostname or word).ip)
             except ValueError:
-                # A name, or a template: what it gives is not known before its machine asks.
+                # It is a name, or a template whose result is unknown until its machine boots.
                 continue

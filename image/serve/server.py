@@ -1,4 +1,4 @@
-"""The server as a whole: state, certificate, application, nginx, dnsmasq, until it is stopped."""
+"""Run the netboot server: its state, certificate, web application, nginx and dnsmasq."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ log = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class Folders:
-    """state: kept for ever; run: of this run only; netboot: the files to serve."""
+    """The directories of the persistent state, of this run's files, and of the netboot files."""
 
     state: Path
     run: Path
@@ -99,10 +99,10 @@ def serve(loaded: LoadedSite) -> None:
 
 
 def end_by_signals(server: uvicorn.Server) -> None:
-    """Let Ctrl-C and SIGTERM end the server, and nothing else.
+    """Make SIGINT and SIGTERM stop the server cleanly.
 
-    While it runs it sees to them itself. Then it raises the one that came once more, and Python
-    would end before anything is cleaned up.
+    uvicorn handles them while it runs, and then raises the signal again. With the default handlers,
+    Python would exit before the cleanup.
     """
 
     def end(*_: object) -> None:
@@ -126,7 +126,7 @@ def state_folder(loaded: LoadedSite) -> Path:
 
 @contextmanager
 def locked(folder: Path) -> Iterator[Path]:
-    """A state folder for this server alone. Raises SlipwayError."""
+    """Lock a state directory for this server. Raises SlipwayError if another server uses it."""
     try:
         folder.mkdir(parents=True, exist_ok=True, mode=0o711)
         (folder / "lock").touch()
@@ -142,7 +142,7 @@ def locked(folder: Path) -> Iterator[Path]:
 
 @contextmanager
 def run_folder() -> Iterator[Path]:
-    """A folder for this run, which nginx and dnsmasq can look into."""
+    """Create a temporary directory that nginx and dnsmasq can traverse."""
     folder = Path(mkdtemp(prefix="slipway-serve-"))
     folder.chmod(0o711)
     try:
@@ -153,7 +153,7 @@ def run_folder() -> Iterator[Path]:
 
 @contextmanager
 def listening(path: Path, netboot: Path) -> Iterator[socket.socket]:
-    """The socket between nginx and the server, which only they can use."""
+    """Listen on the Unix socket that only nginx can connect to."""
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind(str(path))
         path.chmod(0o600)
@@ -165,7 +165,7 @@ def listening(path: Path, netboot: Path) -> Iterator[socket.socket]:
 
 
 def load_sessions(loaded: LoadedSite, state: Path) -> tuple[Sessions, str]:
-    """Sessions of the page, and its password if it has just been made. Raises SlipwayError."""
+    """Return the web UI's sessions, and its password if it is new. Raises SlipwayError."""
     given = loaded.site.server.password_file
     return session.load(state, loaded.resolve(given) if given else None)
 
@@ -179,7 +179,7 @@ def server_certificate(loaded: LoadedSite, state: Path) -> Certificate:
 
 
 def addresses_of(loaded: LoadedSite, trusted: Certificate) -> Addresses:
-    """Where machines find the server."""
+    """Return the URLs at which machines reach the server."""
     server = loaded.site.server
     host = server.address
     try:

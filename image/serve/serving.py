@@ -1,4 +1,4 @@
-"""Serving an answer: who asks, with which token, and whether that machine may have one now."""
+"""Authorize a request for an answer file: identify the machine, and check its token and state."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ FOUND = "there is a node on {} that this server does not know: the machine start
 
 
 class Waiting(SlipwayError):
-    """The machine may ask again: a person has not decided yet."""
+    """The machine awaits approval, and may ask again."""
 
 
 class Denied(SlipwayError):
-    """The machine gets no answer."""
+    """The machine's request is refused."""
 
 
 def serve(
@@ -31,11 +31,11 @@ def serve(
     client: str,
     hook: tuple[str, str],
 ) -> bytes | None:
-    """The answer for the installer that posted these facts, with this token; None where the machine
-    has a node that nobody has given up, and is to start from its disk.
+    """Return the answer for the installer that posted these facts with this token.
 
-    hook: address and certificate's fingerprint for its reports. Until the installation has started
-    the same machine may ask again, because answers get lost on their way. Raises WrongToken,
+    It returns None if the disks hold a node whose erasure was not confirmed; the machine then boots
+    from disk. `hook` is the URL and certificate fingerprint for its reports. A machine may ask
+    again until its installation has started, because a response can get lost. Raises WrongToken,
     Denied, Waiting, AnswerProblem, match.Ambiguous.
     """
     token = tokens.check(db, bearer, "answer")
@@ -109,8 +109,8 @@ def _check_repetition(
 
 
 def _keeps_node(db: sqlite3.Connection, machine: Machine, facts: Facts) -> bool:
-    """Whether there is a node on its disks that nobody can have given up: the server may have
-    forgotten it, or never known.
+    """Return whether the disks hold a node that this server does not know, and whose erasure
+    therefore cannot have been confirmed.
     """
     found = frozenset(facts.nodes.values())
     if machine.state not in ("seen", "approved"):
@@ -123,7 +123,7 @@ def _keeps_node(db: sqlite3.Connection, machine: Machine, facts: Facts) -> bool:
 def _admit(
     db: sqlite3.Connection, loaded: LoadedSite, machine: Machine, token: Token, facts: Facts
 ) -> Machine:
-    """The machine, if it may have an answer."""
+    """Return the machine if it may get an answer. Raises Waiting, Denied."""
     if machine.state == "seen":
         matched = match.matching_tables(loaded.site, facts)
         if boot.approved(loaded.site, matched, facts):

@@ -39,40 +39,40 @@ Seconds = Annotated[int, AfterValidator(_seconds)]
 
 
 class Server(Table):
-    """Where the server listens, and what it needs."""
+    """The netboot server's addresses, files and approval policy."""
 
     address: Host = Field(
-        description="Address or name by which computers reach this server; where it is an address "
-        "of this machine, the server listens nowhere else"
+        description="IP address or name at which machines reach this server; if it is an address "
+        "of this host, the server listens only there"
     )
     http_port: Port = Field(80, description="Port of boot scripts and netboot files")
-    https_port: Port = Field(443, description="Port of answers, events and the page")
+    https_port: Port = Field(443, description="Port of answer files, events and the web UI")
     netboot: Path | None = Field(
         None, description="Folder of the netboot files; default: `out/netboot` of the checkout"
     )
     static_url: WebAddress | None = Field(
         None,
-        description="Where computers fetch netboot files, when other servers have them; "
+        description="URL of the netboot files, if another web server hosts them; "
         "default: this server",
     )
     state: Path | None = Field(
         None, description="Folder that the server keeps its state in; default: SITE.state"
     )
     certificate: Path | None = Field(
-        None, description="Certificate (PEM) of the server; default: one that it makes for itself"
+        None, description="Certificate (PEM) of the server; default: a self-signed one"
     )
     key: Path | None = Field(None, description="Private key (PEM) of the certificate")
     password_file: Path | None = Field(
         None,
-        description="File with the password of the page; default: one is made and printed once",
+        description="File with the web UI's password; default: one is generated and printed once",
     )
     approve: Approval = Field(
         "listed",
-        description="Who may install without being approved by hand: computers that a "
-        "`[[machines]]` table matches, every computer, or none",
+        description="Which machines are approved automatically: those that a "
+        "`[[machines]]` table matches, all, or none",
     )
     answer_timeout: Seconds = Field(
-        86400, description="Seconds for which a computer that was started waits to be approved"
+        86400, description="Seconds that a booted installer waits for approval"
     )
 
     @model_validator(mode="after")
@@ -91,12 +91,12 @@ class Server(Table):
 class Dhcp(Table):
     """DHCP and TFTP by dnsmasq."""
 
-    interface: Line = Field(description="Network interface that computers are on")
+    interface: Line = Field(description="Network interface that faces the machines")
     mode: Literal["proxy", "full"] = Field(
         "proxy",
-        description="Answer beside the DHCP server that there is, or be the DHCP server",
+        description="Run as proxy DHCP beside an existing DHCP server, or as the DHCP server",
     )
-    network: IPv4Network = Field(description="The computers' network")
+    network: IPv4Network = Field(description="The machines' network")
     range: tuple[IPv4Address, IPv4Address] | None = Field(
         None, description="First and last address to lease; with `full`"
     )
@@ -119,13 +119,13 @@ class Dhcp(Table):
 
 
 class Match(Table):
-    """Which machines a table is for: all that is given must hold. `*` and `?` are wildcards."""
+    """The conditions that a machine must all meet. `*` and `?` are wildcards."""
 
-    mac: Pattern | None = Field(None, description="Hardware address of one of its NICs")
+    mac: Pattern | None = Field(None, description="MAC address of one of its NICs")
     serial: Pattern | None = Field(None, description="Serial number of the system")
     uuid: Pattern | None = Field(None, description="UUID of the system")
     identity: dict[Pointer, Pattern] = Field(
-        {}, description="JSON pointers into the posted identity, and what stands there"
+        {}, description="JSON pointers into the posted identity, and their expected values"
     )
 
     @model_validator(mode="after")
@@ -136,25 +136,25 @@ class Match(Table):
 
 
 class Scope(Table):
-    """What groups and machines have in common."""
+    """The keys that groups and machines share."""
 
-    name: Name = Field(description="Name in this file, on the page and in messages")
-    match: Match = Field(description="Which computers it is for")
+    name: Name = Field(description="Name in this file, the web UI and messages")
+    match: Match = Field(description="Which machines it applies to")
     variables: dict[str, Any] = Field({}, description="Values for templates, by name")
     answer: dict[str, Any] = Field({}, description="Keys of the answer file; strings are templates")
 
 
 class Group(Scope):
-    """Machines with something in common."""
+    """A group of machines that share settings."""
 
     approve: Approval | None = Field(None, description="As in `[server]`, for this group")
     cluster: ClusterName | None = Field(
-        None, description="Name of the cluster that the group's computers become"
+        None, description="Name of the cluster that the group's machines form"
     )
     nodes: dict[NodeName, Annotated[str, AfterValidator(_address_or_nothing)]] = Field(
         {},
-        description="The cluster's nodes: host name to address, which is empty where the name "
-        "will do; the first one creates the cluster",
+        description="The cluster's nodes: hostname to IP address, which may be empty if the name "
+        "resolves; the first one creates the cluster",
     )
 
     @model_validator(mode="after")
@@ -175,10 +175,10 @@ class Site(Table):
     dhcp: Dhcp | None = Field(None, description="DHCP and TFTP; without it neither is served")
     variables: dict[str, Any] = Field({}, description="Values for templates, by name")
     answer: dict[str, Any] = Field(
-        {}, description="Keys of every computer's answer file; strings are templates"
+        {}, description="Keys of every machine's answer file; strings are templates"
     )
-    groups: tuple[Group, ...] = Field((), description="Computers with something in common")
-    machines: tuple[Machine, ...] = Field((), description="Single computers")
+    groups: tuple[Group, ...] = Field((), description="Groups of machines that share settings")
+    machines: tuple[Machine, ...] = Field((), description="Individual machines")
 
     @model_validator(mode="after")
     def _check_address(self) -> Site:

@@ -1,8 +1,8 @@
-"""What a machine is, what happens to it, and what it is told when it starts: one pure table.
+"""The state machine of a netboot client, as one table.
 
-seen → approved → installing → installed → ready, with failed and held beside them. Reports of the
-machine are facts: one that changes nothing is recorded, none is refused. Commands of a person are
-refused where they make no sense.
+The normal path is seen → approved → installing → installed → ready; failed and held branch off it.
+A machine's reports are never refused, even if they change nothing. An administrator's command is
+refused if the table has no transition for it.
 """
 
 from __future__ import annotations
@@ -23,12 +23,12 @@ COMMANDS: tuple[Command, ...] = get_args(Command)
 
 
 class Refused(SlipwayError):
-    """The command makes no sense for a machine in this state."""
+    """The command is not allowed for a machine in this state."""
 
 
 @dataclass(frozen=True)
 class Standing:
-    """A machine's state, and what it is told to start from."""
+    """A machine's state, and its boot target."""
 
     state: State
     boot: Boot
@@ -37,7 +37,7 @@ class Standing:
 NEW = Standing("seen", "hold")
 APPROVED = Standing("approved", "install")
 HELD = Standing("held", "hold")
-# From the answer on the disks may have been written: only a person sends it to install again.
+# After the answer is served, the disks may have changed, so only Retry starts another attempt.
 INSTALLING = Standing("installing", "disk")
 INSTALLED = Standing("installed", "disk")
 READY = Standing("ready", "disk")
@@ -57,7 +57,7 @@ TABLE: dict[tuple[State, Input], Standing] = {
     ("held", "retry"): APPROVED,
     ("installing", "installed"): INSTALLED,
     ("installing", "failed"): INSTALL_FAILED,
-    # It restarted before it told its result, which may have been lost: its disk decides.
+    # It rebooted without reporting a result. The report may be lost, so it boots from disk.
     ("installing", "restarted"): NODE_FAILED,
     ("installing", "agent-failed"): NODE_FAILED,
     ("installing", "ready"): READY,
@@ -75,7 +75,7 @@ TABLE: dict[tuple[State, Input], Standing] = {
 
 
 def next_standing(standing: Standing, what: Input) -> Standing:
-    """The standing after this input. Raises Refused for a command that makes no sense."""
+    """Return the state after this input. Raises Refused if a command is not allowed."""
     new = TABLE.get((standing.state, what))
     if new is None and what in COMMANDS:
         raise Refused(
@@ -86,5 +86,5 @@ def next_standing(standing: Standing, what: Input) -> Standing:
 
 
 def commands(state: State) -> tuple[Command, ...]:
-    """The commands that make sense for a machine in this state."""
+    """Return the commands that are allowed in this state."""
     return tuple(command for command in COMMANDS if (state, command) in TABLE)

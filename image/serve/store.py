@@ -1,8 +1,8 @@
-"""The server's state: one SQLite file that survives a crash at any point.
+"""The server's state, in one crash-safe SQLite file.
 
-One thread writes. It takes all changes that wait, does them in one transaction, and answers none
-before the transaction is on the disk: so a machine is never told what the server may forget, and
-many changes cost one wait for the disk.
+One writer thread commits all queued changes in a single transaction, and completes their futures
+only after the commit. A machine is therefore never told anything that a crash could undo, and many
+changes share one fsync.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from agent.core.errors import SlipwayError
 
 SCHEMA_VERSION = 3
 SCHEMA = Path(__file__).with_name("schema.sql")
-# What makes the next version of an older one.
+# The migration from each schema version to the next.
 CHANGES = {
     1: """
     CREATE TABLE shared (
@@ -52,7 +52,7 @@ CHANGES = {
 }
 # Unauthenticated clients add to the state. Beyond this size it behaves as on a full disk.
 MAXIMUM_BYTES = 4 << 30
-# So many changes at most share a transaction.
+# The maximum number of changes in one transaction.
 BATCH = 256
 BUSY_SECONDS = 30
 
@@ -67,9 +67,7 @@ class StoreError(SlipwayError):
 
 
 class Store:
-    """The state file. Changes are functions of a connection, in which they may do anything: what
-    raises an error leaves no trace.
-    """
+    """The state file. A change is a function of a connection, and is rolled back if it raises."""
 
     def __init__(self, path: Path) -> None:
         """Open the file, or make it. Raises StoreError."""
@@ -89,7 +87,7 @@ class Store:
         return self._reader
 
     def change(self, change: Callable[[sqlite3.Connection], T]) -> Future[T]:
-        """Do this change; its result is there when it is on the disk."""
+        """Queue a change. The future completes when the change is committed."""
         future: Future[T] = Future()
         self._changes.put((change, future))
         return future
@@ -109,7 +107,7 @@ class Store:
             connection.execute("PRAGMA journal_mode = WAL")
             connection.execute("PRAGMA synchronous = FULL")
             connection.execute("PRAGMA foreign_keys = ON")
-            # Kits are secrets: nothing of them is left in the file when they are given up.
+            # Kits are secret, so deleted content must not remain in the file.
             connection.execute("PRAGMA secure_delete = ON")
             migrate(connection, self._path)
             page_bytes = connection.execute("PRAGMA page_size").fetchone()[0]
@@ -139,7 +137,7 @@ class Store:
     def _commit(
         self, connection: sqlite3.Connection, batch: list[tuple[Change, Future[Any]]]
     ) -> None:
-        """All changes in one transaction; each that fails is undone alone."""
+        """Run all changes in one transaction. A change that fails is rolled back alone."""
         results: list[tuple[Future[Any], Any, Exception | None]] = []
         try:
             connection.execute("BEGIN IMMEDIATE")
@@ -185,7 +183,7 @@ def _attempt(connection: sqlite3.Connection, change: Change) -> tuple[Any, Excep
     try:
         result, problem = change(connection), None
     except sqlite3.OperationalError:
-        # Of the file itself, such as a full disk: the transaction is lost as a whole.
+        # An error of the file itself, such as a full disk, aborts the whole transaction.
         raise
     except Exception as error:
         connection.execute("ROLLBACK TO change")

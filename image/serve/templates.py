@@ -31,7 +31,7 @@ class TemplateProblem(Exception):
 
 @dataclass(frozen=True)
 class Leaf:
-    """A value of the site file that is no table, and where it stands there."""
+    """A value in the site file that is not a table, with its key path."""
 
     path: KeyPath
     value: Any
@@ -41,7 +41,7 @@ Tree = dict[str, "Tree | Leaf"]
 
 
 def merge(layers: Sequence[tuple[KeyPath, Mapping[str, Any]]]) -> Tree:
-    """One tree of all layers, given with their places: later ones win, table by table."""
+    """Merge the layers, each given with its key path. Later layers win, table by table."""
     merged: Tree = {}
     for path, layer in layers:
         _lay(merged, layer, path)
@@ -60,9 +60,9 @@ def _lay(tree: Tree, layer: Mapping[str, Any], path: KeyPath) -> None:
 
 
 def placed(found: Iterable[Problem], tree: Tree, table: KeyPath | None) -> Iterator[Problem]:
-    """Problems of an answer as problems of the site file that it was made from.
+    """Map an answer's errors to the keys of the site file that produced them.
 
-    table: where those stand whose keys the file does not have; None leaves them out.
+    `table` is the key path for errors about keys that the site file lacks; None omits those errors.
     """
     for problem in found:
         if place := _place(tree, problem.path):
@@ -72,7 +72,7 @@ def placed(found: Iterable[Problem], tree: Tree, table: KeyPath | None) -> Itera
 
 
 def _place(tree: Tree, path: KeyPath) -> KeyPath | None:
-    """Where in the site file the value stands that an answer has at this path, if one does."""
+    """Return the site file's key path for the answer's value at this path, if it has one."""
     node: Tree | Leaf = tree
     for depth, step in enumerate(path):
         if isinstance(node, Leaf):
@@ -84,10 +84,9 @@ def _place(tree: Tree, path: KeyPath) -> KeyPath | None:
 
 
 def render_tree(tree: Tree, values: Mapping[str, object], allowed: Allowed) -> dict[str, Any]:
-    """Render every string of the tree.
+    """Render every string of the tree. Raises TemplateProblem.
 
-    Where `allowed` wants a number or a truth value, what a template gives becomes one. Raises
-    TemplateProblem.
+    A result is converted to a number or a boolean where `allowed` requires one.
     """
     return {key: _render(node, values, allowed, (key,)) for key, node in tree.items()}
 

@@ -16,17 +16,17 @@ Kind = Literal["answer", "events"]
 BYTES = 24
 # A machine that is about to start needs minutes; one that waits to be approved may need days.
 ANSWER_SECONDS = 7 * 86400
-# A machine may be switched on so often before it fetches its answer; older tokens end.
+# The number of unused tokens that are kept for a machine. Each boot issues one.
 UNUSED = 20
 
 
 class WrongToken(SlipwayError):
-    """The token is none of this server, or was used, or is too old."""
+    """The token is unknown, used or expired."""
 
 
 @dataclass(frozen=True)
 class Token:
-    """What a token is good for. used: an answer was given for it."""
+    """A valid token's machine and attempt. `used` is true once an answer was served for it."""
 
     digest: str
     machine: int
@@ -50,7 +50,7 @@ def issue(db: sqlite3.Connection, machine: Machine, kind: Kind) -> str:
 
 
 def check(db: sqlite3.Connection, token: str, kind: Kind) -> Token:
-    """What the token is good for. Raises WrongToken."""
+    """Look up and validate a token. Raises WrongToken."""
     row = db.execute(
         "SELECT digest, machine, attempt, used_at, made_at, closed FROM tokens "
         "WHERE digest = ? AND kind = ?",
@@ -66,12 +66,12 @@ def check(db: sqlite3.Connection, token: str, kind: Kind) -> Token:
 
 
 def used(db: sqlite3.Connection, token: Token) -> None:
-    """Note that something was given for the token."""
+    """Mark the token as used."""
     db.execute("UPDATE tokens SET used_at = ? WHERE digest = ?", (time.time(), token.digest))
 
 
 def close(db: sqlite3.Connection, machine: int, attempt: int, kind: Kind) -> None:
-    """All tokens of this kind, up to this attempt of the machine, are good for nothing more."""
+    """Revoke the machine's tokens of this kind, up to this attempt."""
     db.execute(
         "UPDATE tokens SET closed = 1 WHERE machine = ? AND attempt <= ? AND kind = ?",
         (machine, attempt, kind),

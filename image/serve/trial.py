@@ -1,7 +1,8 @@
-"""What is wrong with a site file, found before a machine asks: answers of made-up machines.
+"""Find errors in a site file by rendering the answers of simulated machines.
 
-One is made up for each `[[machines]]` table, one for each group, and one that only the defaults are
-for. The last two may lack keys that other tables give; what they have must be right.
+One machine is simulated for each `[[machines]]` table, one for each group, and one for the
+defaults. The last two kinds may lack keys that other tables supply, but the keys that they have
+must be valid.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ WILDCARD = re.compile(r"\[!?(.)[^]]*\]|[*?]")
 
 @dataclass(frozen=True)
 class _Trial:
-    """A made-up machine. path: of the table that it is for, empty for the defaults."""
+    """A simulated machine. `path` is its table's key path, or empty for the defaults."""
 
     path: KeyPath
     match: Match | None
@@ -39,7 +40,7 @@ class _Trial:
 
 
 def problems(loaded: LoadedSite) -> tuple[Problem, ...]:
-    """All that is wrong with the answers of this site's machines, at its place in the file."""
+    """Return every error in the site's answers, with its position in the site file."""
     found = [*_hardware_addresses(loaded)]
     trials = [
         *(_Trial(("machines", n), x.match, True) for n, x in enumerate(loaded.site.machines)),
@@ -95,7 +96,7 @@ def _try(
 
 
 def _with_all_variables(loaded: LoadedSite) -> LoadedSite:
-    """The site with the variables of every table: each gives its own machines theirs."""
+    """Return the site with every table's variables, which real machines get from their tables."""
     site = loaded.site
     variables: dict[str, Any] = {}
     for scope in (*site.machines, *site.groups):
@@ -105,7 +106,7 @@ def _with_all_variables(loaded: LoadedSite) -> LoadedSite:
 
 
 def _facts(wanted: Match | None, number: int) -> Facts:
-    """What a machine that fits these conditions would say."""
+    """Return the facts of a machine that meets these conditions."""
     mac = f"02:00:{number.to_bytes(4).hex(':')}"
     serial, uuid = f"SERIAL{number}", f"5c0de000-0000-4000-8000-{number:012x}"
     if wanted:
@@ -120,7 +121,7 @@ def _facts(wanted: Match | None, number: int) -> Facts:
 
 
 def _fitting(pattern: str | None) -> str:
-    """A text that a pattern fits."""
+    """Return a text that matches the pattern."""
     fill = {"*": "", "?": "0"}
     return WILDCARD.sub(lambda found: found[1] or fill[found[0]], pattern or "")
 

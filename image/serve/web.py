@@ -1,4 +1,4 @@
-"""What all handlers share: limits on bodies, who the client is, and errors as clear responses."""
+"""Shared request handling: body size limits, the client's address, and error responses."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from image.serve.states import Refused
 from image.serve.store import StoreError
 from image.serve.tokens import WrongToken
 
-# nginx says here who the client is; nobody else reaches the server.
+# nginx puts the client's address into this header. Only nginx can reach the server.
 CLIENT_HEADER = "x-real-ip"
 BEARER = re.compile(r"Bearer +([!-~]{1,512})", re.IGNORECASE)
 # A machine that is told 425 or 503 asks again.
@@ -34,11 +34,11 @@ class BadRequest(SlipwayError):
 
 
 class NotAllowed(SlipwayError):
-    """Who asks did not log in, or did not press a button of the page."""
+    """The client is not logged in, or its form token is invalid."""
 
 
 class TooMany(SlipwayError):
-    """The client has guessed too often."""
+    """The client has made too many failed login attempts."""
 
 
 class TooLarge(SlipwayError):
@@ -90,7 +90,7 @@ def client(request: Request) -> str:
 
 
 async def on_error(request: Request, error: Exception) -> Response:
-    """The response to an error, with a line in the log."""
+    """Log an error, and return its HTTP response."""
     who = f"{client(request)} {request.method} {quote(request.scope['path'])}"
     if not isinstance(error, SlipwayError):
         log.error("%s: a defect of the server", who, exc_info=error)

@@ -50,7 +50,7 @@ class Browser:
         assert self.driver.current_url.endswith("/login")
         self.driver.find_element(By.ID, "password").send_keys(password)
         self.driver.find_element(By.CSS_SELECTOR, ".login button").click()
-        words = "Machines" if password == PASSWORD else "This is not the password"
+        words = "Machines" if password == PASSWORD else "The password is wrong"
         WebDriverWait(self.driver, LIMIT).until(
             lambda driver: words in driver.page_source, f"{words!r} is not shown"
         )

@@ -58,7 +58,7 @@ def asks(machine: SimulatedMachine, client: httpx.Client) -> str:
 def test_machines_move(server: Serving, browser: Browser, client: httpx.Client) -> None:
     good, bad, waiting = (SimulatedMachine(number, server.http) for number in (1, 2, 3))
     browser.log_in()
-    browser.shows("No machine has asked yet")
+    browser.shows("No machine has connected yet")
     assert [asks(one, client) for one in (good, bad, waiting)] == ["wait"] * 3
     for machine in (good, bad):
         browser.wait_for_state(machine.mac, "seen")
@@ -109,7 +109,7 @@ def test_machines_move(server: Serving, browser: Browser, client: httpx.Client) 
     browser.wait_for_state(good.mac, "approved")
     assert asks(good, client) == "install"
     browser.click(By.ID, "all")
-    browser.click(By.XPATH, "//button[text() = 'Hold chosen ones']")
+    browser.click(By.XPATH, "//button[text() = 'Hold selected']")
     for machine in (good, bad, waiting):
         browser.wait_for_state(machine.mac, "held")
 

@@ -1,1 +1,1 @@
-"""The page: every machine of the site, for people and for programs."""
+"""The web UI and JSON API that list the site's machines."""

@@ -1,4 +1,4 @@
-"""The buttons of the page: their words, what is asked before they act, and what they do."""
+"""The web UI's buttons: their labels, confirmations and actions."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ LABELS: dict[Button, str] = {
     "forget": "Forget",
 }
 INSTALL_AGAIN = "Install again"
-ERASES = "The disks that its answer chooses are erased: the node, its guests and their data."
+ERASES = "The disks that its answer file selects are erased: the node, its guests and their data."
 GOES_ON = (
     "It is being installed, and begins again when it restarts. If this installation goes on or "
     "ends after all, that counts."
@@ -34,7 +34,7 @@ FORGETS = (
 
 @dataclass(frozen=True)
 class Question:
-    """What happens to a machine if a person is sure. disks: as its installer saw them."""
+    """A confirmation of an action on a machine. `disks` are as its installer reported them."""
 
     machine: Machine
     label: str
@@ -43,12 +43,12 @@ class Question:
 
 
 def label(button: Button, machine: Machine) -> str:
-    """What stands on the button."""
+    """Return the button's label for this machine."""
     return INSTALL_AGAIN if button == "retry" and machine.has_node else LABELS[button]
 
 
 def makes_sense(button: Button, machine: Machine) -> bool:
-    """Whether the button does something to a machine in this state."""
+    """Return whether the button applies to a machine in this state."""
     if button == "forget":
         return machine.state != "installing"
     return button in commands(machine.state)
@@ -57,7 +57,7 @@ def makes_sense(button: Button, machine: Machine) -> bool:
 def questions(
     db: sqlite3.Connection, button: Button, chosen: Sequence[Machine]
 ) -> tuple[Question, ...]:
-    """One for each machine, if any of them needs one."""
+    """Return a confirmation for each machine, if any of them needs one."""
     texts = [_text(button, machine) for machine in chosen]
     if not any(texts):
         return ()
@@ -68,7 +68,7 @@ def questions(
 
 
 def act(db: sqlite3.Connection, button: Button, machine: Machine, who: str) -> Machine:
-    """Do it to one machine; gives it as it is then. Raises states.Refused."""
+    """Apply the button to one machine, and return the updated record. Raises states.Refused."""
     if button == "forget":
         machines.forget(db, machine)
         return machine
@@ -76,7 +76,7 @@ def act(db: sqlite3.Connection, button: Button, machine: Machine, who: str) -> M
 
 
 def press(db: sqlite3.Connection, button: Button, chosen: Sequence[Machine], who: str) -> None:
-    """Do it to all machines that are still in the state in which they were chosen."""
+    """Apply the button to each machine whose state has not changed since it was selected."""
     for shown in chosen:
         try:
             machine = machines.get(db, shown.id)

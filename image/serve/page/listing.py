@@ -1,4 +1,4 @@
-"""Which machines the page lists, and which of them it sends again."""
+"""Filter the machine list, and select the rows that changed."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from image.serve.page.overview import STUCK, Row, rows
 from image.serve.states import STATES
 
-# In this order they are counted.
+# The order in which the counts are shown.
 SHOWN = (STUCK, *reversed(STATES))
 # What was written while the page was made is sent once more.
 OVERLAP_SECONDS = 1.0
@@ -21,8 +21,14 @@ FIRST_ROWS = 50
 
 @dataclass(frozen=True)
 class Listing:
-    """What the page shows of many machines. counts: of all, by their state; shown: how many are
-    listed; rows: those of them that are sent; gone: numbers of others that changed; now: the time.
+    """A filtered list of machines.
+
+    Attributes:
+        counts: The number of all machines in each state.
+        shown: The number of machines that match the filter.
+        rows: The matching machines that are sent.
+        gone: The IDs of changed machines that do not match.
+        now: The time of the query.
     """
 
     counts: Mapping[str, int]
@@ -32,14 +38,14 @@ class Listing:
     now: float
 
     def beginning(self) -> Listing:
-        """What a page begins with; its time says that all is to be sent still."""
+        """Return the first rows for the initial page. Its time 0 makes the script fetch all."""
         if len(self.rows) <= FIRST_ROWS:
             return self
         return replace(self, rows=self.rows[:FIRST_ROWS], now=0.0)
 
 
 def listing(db: sqlite3.Connection, state: str, words: str, since: float) -> Listing:
-    """The machines in this state with these words. since: what looked the same then is not sent."""
+    """List the machines in this state that match the words, omitting those unchanged `since`."""
     now = time.time() - OVERLAP_SECONDS
     found = rows(db)
     counts = Counter(row.shown for row in found)

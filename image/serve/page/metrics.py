@@ -1,4 +1,4 @@
-"""What Prometheus is told, in its text format 0.0.4."""
+"""Prometheus metrics, in text format 0.0.4."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ KIND = "text/plain; version=0.0.4"
 
 
 def text(db: sqlite3.Connection) -> str:
-    """All metrics."""
+    """Render all metrics."""
     states = dict.fromkeys(STATES, 0)
     for row in db.execute("SELECT state, count(*) AS number FROM machines GROUP BY state"):
         states[row["state"]] = row["number"]

@@ -1,4 +1,4 @@
-"""What the page shows of each machine: its record, its last news, and the time per stage."""
+"""The data that the web UI shows for a machine: its record, last event and time per stage."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from image.serve.page.buttons import label
 from image.serve.states import STATES, Command, State, commands
 
 STUCK = "stuck"
-# A machine that is under way and says nothing for so long needs a look, in seconds.
+# An installing machine is flagged if it does not report for this many seconds.
 SILENT_SECONDS = 900
 NO_TIME = 0.5
 UNDER_WAY = ("installing", "installed")
@@ -34,7 +34,7 @@ class Stage:
 
 @dataclass(frozen=True)
 class Entry:
-    """A machine's history, one line."""
+    """One event in a machine's history."""
 
     at: float
     kind: str
@@ -57,18 +57,18 @@ class Row:
 
     @property
     def shown(self) -> str:
-        """Its state in a word for people."""
+        """Its state for display."""
         return STUCK if self.machine.stuck else self.machine.state
 
     @property
     def details(self) -> str:
-        """What tells it apart beside its name."""
+        """Its MAC addresses and serial number, except the one that is its name."""
         known = (*self.machine.macs, self.machine.serial)
         return " ".join(text for text in known if text and text != self.machine.name)
 
     @property
     def silent(self) -> bool:
-        """Whether it should have said something since, and nothing tells why not."""
+        """Whether it has not reported for too long, without a known reason."""
         silence = time.time() - self.machine.changed_at
         under_way = self.machine.state in UNDER_WAY and not self.machine.reason
         return under_way and silence > SILENT_SECONDS
@@ -80,7 +80,7 @@ class Row:
         return max(self.machine.changed_at, heard) >= then or then <= silent_at <= time.time()
 
     def fits(self, state: str, words: str) -> bool:
-        """Whether it is in this state and has all of these words; empty ones fit."""
+        """Return whether it is in this state and matches all words. An empty filter matches."""
         said = " ".join((self.machine.name, self.details, self.machine.uuid, self.machine.reason))
         return state in ("", self.shown) and all(x in said.lower() for x in words.lower().split())
 
@@ -132,7 +132,7 @@ def history(db: sqlite3.Connection, machine: Machine, limit: int = 500) -> list[
 
 
 def document(row: Row) -> dict[str, object]:
-    """A machine as JSON for other programs; times are seconds since 1970."""
+    """Return a machine as JSON for the API. Times are seconds since 1970."""
     machine = row.machine
     return {
         "id": machine.id,
@@ -176,7 +176,7 @@ def _entry(item: sqlite3.Row) -> Entry:
 
 
 def _stages(machine: Machine, entries: Sequence[Entry], now: float) -> list[Stage]:
-    """The time from each state to the next; the last one lasts, unless it is an end."""
+    """Return the time spent in each state. The last one is still running, unless it is final."""
     ended = machine.state in ("ready", "failed")
     ends = [entry.at for entry in entries[1:]] + [now]
     spans = [

@@ -1,6 +1,6 @@
-"""Who may see the page: one password, signed cookies, and tokens that forms must carry.
+"""Authentication for the web UI: one password, signed cookies, and CSRF tokens for forms.
 
-A cookie says until when it is good, and proves it with the server's own key: nothing is kept for
+A cookie holds its expiry time and is signed with the server's key. The server stores nothing about
 it, so sessions survive a restart.
 """
 
@@ -24,21 +24,21 @@ SECONDS = 12 * 3600
 SCRYPT = {"n": 1 << 15, "r": 8, "p": 3, "maxmem": 64 << 20}
 
 
-# Of one client in a row; each further one has to wait twice as long as the last, at most so long.
+# After this many failed attempts, a client's delay doubles each time, up to the maximum in seconds.
 FREE_GUESSES, LONGEST_WAIT = 5, 300
-# More clients than that have never guessed at once; the oldest are forgotten.
+# The maximum number of tracked clients. The oldest are dropped.
 CLIENTS = 10_000
 
 
 class Guesses:
-    """Passwords that clients have tried since their last right one."""
+    """A rate limiter that counts each client's login attempts since its last successful one."""
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         self._clock = clock
         self._tried: dict[str, tuple[int, float]] = {}
 
     def wait(self, client: str) -> float:
-        """Seconds that the client has to wait for another guess; it counts when there are none."""
+        """Return the seconds until the client may try again. If it may now, count the attempt."""
         tried, free_at = self._tried.pop(client, (0, 0.0))
         left = free_at - self._clock()
         if left <= 0:
@@ -51,23 +51,23 @@ class Guesses:
         return max(left, 0.0)
 
     def right(self, client: str) -> None:
-        """The guess was right."""
+        """Reset the client's count after a successful login."""
         self._tried.pop(client, None)
 
 
 class Sessions:
-    """Sessions of those who know the password."""
+    """Password verification, and the creation and validation of session cookies."""
 
     def __init__(self, key: bytes, salt: bytes, password: bytes) -> None:
-        """password: as scrypt makes it with this salt."""
-        # Sessions end with the password.
+        """`password` is the scrypt hash with this salt."""
+        # Changing the password ends all sessions.
         self._key = hmac.new(key, password, hashlib.sha256).digest()
         self._salt = salt
         self._password = password
         self._known: bytes = b""
 
     def right(self, password: str) -> bool:
-        """Whether this is the password. Takes a moment, on purpose."""
+        """Return whether the password is correct. The check is deliberately slow."""
         return hmac.compare_digest(_derive(password, self._salt), self._password)
 
     def right_header(self, header: str) -> bool:

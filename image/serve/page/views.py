@@ -1,4 +1,4 @@
-"""The handlers for people and their programs."""
+"""The request handlers of the web UI and its JSON API."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ from image.serve.web import BadRequest, NotAllowed, TooMany, body, client
 HERE = Path(__file__).parent
 # Room for a button that is pressed for all machines.
 FORM_BYTES = 1 << 20
-# How often a page that is open learns of news, and how often a quiet line says that it lives.
+# The polling interval for changes, and the keep-alive interval of the event stream.
 LIVE_SECONDS = 1.0
 QUIET_SECONDS = 15.0
 HEADERS = {
@@ -59,7 +59,7 @@ def _row_number(request: Request) -> int:
 
 
 def for_people(handler: Handler) -> Handler:
-    """Only with a session; others are sent to the login."""
+    """Require a session, and redirect other clients to the login."""
 
     @functools.wraps(handler)
     async def guarded(page: Page, request: Request) -> Response:
@@ -71,7 +71,7 @@ def for_people(handler: Handler) -> Handler:
 
 
 class Page:
-    """The page. Reads go straight to the state, which never waits for its writer."""
+    """The web UI. Reads use their own connection, which never waits for the writer."""
 
     def __init__(self, store: Store, sessions: Sessions) -> None:
         self._store = store
@@ -86,7 +86,7 @@ class Page:
         )
 
     def routes(self) -> list[BaseRoute]:
-        """Where the handlers are."""
+        """Return the routes of the handlers."""
         return [
             Route("/", self.index),
             Route("/login", self.login_form),
@@ -103,13 +103,13 @@ class Page:
         ]
 
     def cookie(self, request: Request) -> str:
-        """The request's cookie, if it is of a session; or nothing."""
+        """Return the request's session cookie if it is valid, and otherwise an empty string."""
         cookie = request.cookies.get(COOKIE, "")
         return cookie if cookie and self._sessions.valid(cookie) else ""
 
     @for_people
     async def index(self, request: Request) -> Response:
-        """Machines, or those that are looked for; with `since`, all that have changed."""
+        """List the machines that match the filter; with `since`, only those that changed."""
         query = request.query_params
         state, words = query.get("state", ""), query.get("words", "")
         found = listing(self._store.reader, state, words, _seconds(query.get("since")))
@@ -154,7 +154,7 @@ class Page:
         return self._html(request, "login.html", wrong=False)
 
     async def login(self, request: Request) -> Response:
-        """A try to log in."""
+        """Handle a login attempt."""
         password = (await _form(request)).get("password", "")
         if not await self._guess(request, self._sessions.right, password):
             return self._html(request, "login.html", 403, wrong=True)
@@ -179,7 +179,7 @@ class Page:
 
     @for_people
     async def press(self, request: Request) -> Response:
-        """A button for one or several machines was pressed; some ask first."""
+        """Handle a button for one or more machines, asking for confirmation where needed."""
         form = await _form(request)
         self._check_form(request, form)
         button = _button(request)
@@ -194,7 +194,7 @@ class Page:
         return RedirectResponse("/", 303)
 
     def _chosen(self, button: buttons.Button, given: Collection[str]) -> list[Machine]:
-        """Machines by number and the state in which they were shown: others have moved on."""
+        """Return the selected machines, except those whose state has changed since."""
         return [
             machine
             for machine in machines.all_machines(self._store.reader)
@@ -203,7 +203,7 @@ class Page:
 
     @for_people
     async def command(self, request: Request) -> Response:
-        """A program asks for one machine, without questions."""
+        """Handle a program's command for one machine, without confirmation."""
         self._check_form(request, await _form(request))
         number, button, who = _row_number(request), _button(request), client(request)
         change = self._store.change(
@@ -249,7 +249,7 @@ class Page:
         return JSONResponse({"machines": found}, headers={"Cache-Control": "no-store"})
 
     async def _guess(self, request: Request, check: Callable[[str], bool], given: str) -> bool:
-        """The one door for passwords. Raises TooMany."""
+        """Check a password with rate limiting. Every password check uses it. Raises TooMany."""
         who = client(request)
         if seconds := self._guesses.wait(who):
             raise TooMany("too many wrong passwords", hint=f"Wait {seconds:.0f} seconds.")
@@ -282,7 +282,7 @@ async def _form(request: Request) -> ImmutableMultiDict[str, str]:
 
 
 def _button(request: Request) -> buttons.Button:
-    """The one that the address names. Raises BadRequest."""
+    """Return the button that the URL names. Raises BadRequest."""
     button: buttons.Button = request.path_params["button"]
     if button not in buttons.LABELS:
         raise BadRequest(f"there is no command {button}")

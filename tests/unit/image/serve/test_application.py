@@ -236,7 +236,7 @@ def test_only_who_knows_the_password_sees_the_page(client: TestClient) -> None:
     assert client.get("/api/machines", auth=("anyone", "wrong")).status_code == 401
     assert client.get("/api/machines", auth=("anyone", PASSWORD)).status_code == 200
     wrong = client.post("/login", data={"password": "wrong"})
-    assert wrong.status_code == 403 and "not the password" in wrong.text
+    assert wrong.status_code == 403 and "password is wrong" in wrong.text
     assert not client.cookies
     assert client.post("/machines/1/approve", data={"token": ""}).headers["location"] == "/login"
     entered = client.post("/login", data={"password": PASSWORD})
@@ -404,7 +404,7 @@ def test_what_needs_no_password(client: TestClient) -> None:
     assert client.get("/healthz").text == "ok\n"
     form = client.get("/login")
     assert form.status_code == 200
-    assert 'name="password"' in form.text and "not the password" not in form.text
+    assert 'name="password"' in form.text and "password is wrong" not in form.text
 
 
 def test_who_forgets_a_machine_is_asked_first(client: TestClient, token: str) -> None:
