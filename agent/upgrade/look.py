@@ -112,7 +112,10 @@ def _check_snapshot(own: str) -> Iterator[Check]:
 def lacks_room(root: Root) -> str:
     """Return the reason why there is no space for a root snapshot; empty if there is space."""
     if isinstance(root, LvmRoot):
-        free = sum(_lvm_bytes(*words) for words in (("vgs", "vg_free", root.group), _previous_snapshot(root)))
+        free = sum(
+            _lvm_bytes(*words)
+            for words in (("vgs", "vg_free", root.group), _previous_snapshot(root))
+        )
         if free // 2 < COPY_BYTES:
             return f"the volume group {root.group} has {free / GIB:.1f} GiB free"
     return ""

@@ -114,7 +114,9 @@ def _check(own: str, what: Upgrade, place: Texts) -> Step:
         failed = (*look.of_cluster(own), *look.of_node(own))
         return checks.unaccepted([x for x in failed if x.node not in skipped], what.accepted)
 
-    checks.refuse(look_until(lambda found: not found, read_failed_checks, SETTLE_SECONDS, LOOK_SECONDS), ())
+    checks.refuse(
+        look_until(lambda found: not found, read_failed_checks, SETTLE_SECONDS, LOOK_SECONDS), ()
+    )
     return "fetching"
 
 

@@ -154,7 +154,9 @@ class MachineApi:
             others = await neighbours.at_others(given, known.macs)
             if not others:
                 return content
-            log.warning("%s is in use by another host; the machine gets another address", ", ".join(others))
+            log.warning(
+                "%s is in use by another host; the machine gets another address", ", ".join(others)
+            )
 
     async def events(self, request: Request) -> Response:
         """Receive the reports of an installer or an agent."""

@@ -49,7 +49,7 @@ def startable_kernels(root: Path, parameters: Sequence[str]) -> list[str]:
     startable = [version for version in kernels if _has_zfs(_initrd(root, version))]
     if not startable:
         raise SlipwayError(
-            "no kernel has an initrd with ZFS, which the root file system needs; nothing was changed",
+            "no kernel has an initrd with ZFS, which the root needs; nothing was changed",
             where=str(root / "boot"),
             hint="apt install --reinstall slipway-zfs, then run: update-initramfs -u -k all",
         )
