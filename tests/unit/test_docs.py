@@ -51,7 +51,7 @@ def commands(page):
 
 def understand(words, whole):
     """Ends with a usage when no program understands the words."""
-    program, *rest = words
+    program, *rest = (word for word in words if word != "--help")
     if program == "slipway" and rest and rest[0] in administrator.BUILD:
         build(rest, whole)
     elif program == "slipway" and rest[:1] == ["init"]:
