@@ -54,6 +54,24 @@ UNPACK = (
 )
 # LXC provides /dev. Without --anchored, tar would exclude every directory of that name.
 NO_DEVICES = ("--anchored", "--exclude=./dev/*", "--exclude=dev/*")
+# Extracts the archive on standard input into the directory in its argument. All containers share
+# one id range, so only a chroot keeps symbolic links from leading into another container. After
+# the chroot nothing may load a module or a library, which would be the container's.
+WRITE_FILES_SCRIPT = """import os, sys, tarfile
+with tarfile.open(fileobj=sys.stdin.buffer, mode="r|") as archive:
+    files = {"/" + member.name: archive.extractfile(member).read() for member in archive}
+os.umask(0o022)
+try:
+    os.chroot(sys.argv[1])
+    os.chdir("/")
+    for path, content in files.items():
+        os.makedirs(os.path.realpath(os.path.dirname(path)), exist_ok=True)
+        if os.path.lexists(path):
+            os.unlink(path)
+        with open(path, "xb") as file:
+            file.write(content)
+except OSError as error:
+    sys.exit(f"cannot write the host name and network settings into the container: {error}")"""
 
 
 def unpack(template: Path, root: Path) -> tuple[Command, ...]:
@@ -85,7 +103,7 @@ def personalize(container: Container, root: Path) -> Command:
     """Write the container's own files."""
     files = own_files(container)
     about = "\n".join(line for name in files for line in (f"{name}:", *files[name].splitlines()))
-    inside = ("tar", "--extract", "--directory", str(root), "--file", "-")
+    inside = ("python3", "-I", "-S", "-c", WRITE_FILES_SCRIPT, str(root))
     return Command((*INSIDE, *inside), input=_archive(files), about_input=about)
 
 

@@ -7,6 +7,7 @@ import shutil
 import stat
 import tarfile
 from contextlib import contextmanager
+from dataclasses import replace
 
 import pytest
 
@@ -18,6 +19,7 @@ from agent.guests.backup import plan, work
 from agent.guests.containers import guest, look, lxc
 from agent.guests.containers.guest import FIRST_ID
 from agent.guests.containers.model import FOLDER, Record
+from agent.guests.containers.plan import create
 from agent.node import config, hypervisor
 from agent.node.storage import Directory
 from tests.unit.agent.guests.backup.test_containers import CONTAINER, SETTINGS
@@ -174,3 +176,35 @@ def test_an_archive_cannot_change_a_neighbouring_container(root, tmp_path, kind)
     with pytest.raises(CommandFailed):
         perform(guest.restore(tmp_path / "root.tar.zst", new))
     assert describe_tree(root) == before
+
+
+@pytest.mark.parametrize("absolute", [True, False])
+@pytest.mark.parametrize("link", ["etc", "etc/network", "etc/hostname"])
+@pytest.mark.parametrize("operation", ["clone", "create"])
+def test_symlinks_do_not_redirect_the_host_name_to_another_container(
+    root, operation, link, absolute
+):
+    other = root.with_name("container-other")
+    run(["btrfs", "subvolume", "create", other])
+    (FOLDER / "other").mkdir()
+    (other / "etc/network").mkdir(parents=True)
+    (other / "etc/hostname").write_text("other\n")
+    (root / link).parent.mkdir(exist_ok=True)
+    target = other / link
+    (root / link).symlink_to(target if absolute else os.path.relpath(target, (root / link).parent))
+    run(["chown", "--recursive", "--no-dereference", f"{FIRST_ID}:{FIRST_ID}", root, other])
+    before, new = describe_tree(other), root.with_name("container-post")
+    if operation == "clone":
+        assert main(["container", "clone", "mail", "post"]) == 0
+    else:
+        template = root.with_name("linked.tar")
+        run(["tar", "--create", "--owner=0", "--group=0", "-f", template, "-C", root, "."])
+        record = look.see("mail").record
+        volumes = look.volumes(record.storage)
+        perform(create(replace(CONTAINER, name="post"), record, volumes, template))
+    assert describe_tree(other) == before
+    # The file is where the new container will look for it.
+    inside = os.path.normpath(f"/{os.readlink(new / 'etc')}") if link == "etc" else "/etc"
+    hostname = new / inside.lstrip("/") / "hostname"
+    assert hostname.read_text() == "post\n" and not hostname.is_symlink()
+    assert (hostname.stat().st_uid, stat.S_IMODE(hostname.stat().st_mode)) == (FIRST_ID, 0o644)
