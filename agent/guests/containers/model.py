@@ -93,6 +93,11 @@ def check_snapshot(label: str) -> str:
         raise ContainerError(
             f"a snapshot cannot be called {label!r}", hint="letters, digits, - and _, up to 63"
         )
+    if label.startswith(SYNC_SNAPSHOT):
+        raise ContainerError(
+            f"snapshot names that begin with {SYNC_SNAPSHOT} are reserved for replication",
+            hint="choose another name",
+        )
     return label
 
 

@@ -283,3 +283,8 @@ def test_addresses() -> None:
     for gateway in ("198.51.100.1", "x", "192.0.2.10"):
         with pytest.raises(ContainerError, match="not in the network|no address"):
             gateways_of([gateway], own)
+
+
+def test_a_snapshot_cannot_have_a_name_that_replication_prunes() -> None:
+    with pytest.raises(ContainerError, match="reserved for replication"):
+        check_snapshot("syncoid_mine")
