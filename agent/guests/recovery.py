@@ -1,7 +1,8 @@
-"""What is needed when all nodes are lost: a cluster's settings, kept beside its backups of guests.
+"""Disaster recovery: backs up the cluster's configuration beside the backups of its guests.
 
-They hold secrets, so they are encrypted for a key that the administrator keeps elsewhere; nodes
-have its certificate alone. A backup says what to run on new nodes, and a person runs it.
+The configuration contains secrets, so it is encrypted. Nodes have only the certificate, and the
+administrator keeps the key elsewhere. From a decrypted backup, Slipway prints the commands that the
+administrator runs on new nodes.
 """
 
 from __future__ import annotations
@@ -44,10 +45,7 @@ DEFINITIONS = Path("/var/lib/slipway/definitions")
 
 
 def trust(certificate: str, shared: Texts = Cib()) -> None:
-    """Encrypt for the owner of this certificate from now on, on all members.
-
-    Raises SlipwayError.
-    """
+    """Set the encryption certificate on all members. Raises SlipwayError."""
     run(["openssl", "x509", "-noout"], input=certificate)
     if local.configured():
         shared.replace(TEXT, one_line(certificate))
@@ -55,14 +53,14 @@ def trust(certificate: str, shared: Texts = Cib()) -> None:
 
 
 def refresh(texts: Mapping[str, str]) -> None:
-    """Take the certificate over that another member was given. texts: Slipway's in the CIB."""
-    told = texts.get(TEXT, "").replace("|", "\n")
-    if told and (not CERTIFICATE.exists() or CERTIFICATE.read_text() != told):
-        write_atomically(CERTIFICATE, told)
+    """Install the certificate from the CIB records `texts`, which another member may have set."""
+    certificate = texts.get(TEXT, "").replace("|", "\n")
+    if certificate and (not CERTIFICATE.exists() or CERTIFICATE.read_text() != certificate):
+        write_atomically(CERTIFICATE, certificate)
 
 
 def save(place: Path, keep: int) -> Path:
-    """Save the settings of this node, and what it knows of its cluster. Raises SlipwayError."""
+    """Back up the configuration of this node and its cluster. Raises SlipwayError."""
     if not CERTIFICATE.exists():
         raise SlipwayError(
             "nobody has said for whom settings are encrypted",
@@ -73,7 +71,7 @@ def save(place: Path, keep: int) -> Path:
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     before = sorted(path.stem for path in folder.glob(f"*{ENDING}") if is_time(path.stem))
     made = folder / f"{name_of(datetime.now(UTC), before)}{ENDING}"
-    # Nobody can guess this name, so it is no symbolic link that openssl would write through.
+    # The name is random, so it cannot be a planted symbolic link that openssl would follow.
     partial = temporary_path(made)
     how: list[str | Path] = [
         "-binary",
@@ -92,7 +90,7 @@ def save(place: Path, keep: int) -> Path:
 
 
 def _files() -> dict[str, bytes]:
-    """The text of each file by its name in the archive."""
+    """Return the contents of each file by its name in the archive."""
     # Firmware state belongs to the backups of the guests.
     definitions = (path for path in DEFINITIONS.glob("*.*") if path.suffix in SUFFIXES.values())
     paths = [SETTINGS, template_logins.PATH, *STORAGES.glob("*"), *definitions]
@@ -115,9 +113,11 @@ def _archive(files: Mapping[str, bytes]) -> bytes:
 
 
 def commands(folder: Path, place: str) -> tuple[str, ...]:
-    """What brings the cluster back, as a person would type it. Raises SlipwayError.
+    """Return the shell commands that rebuild the cluster. Raises SlipwayError.
 
-    folder: what was in the file; place: where the guests' backups are, for the new nodes.
+    Args:
+        folder: The unpacked configuration backup.
+        place: The target with the guests' backups, as the new nodes reach it.
     """
     cib = folder / "cib.xml"
     return (
@@ -142,8 +142,9 @@ def _storages(folder: Path) -> Iterator[Sequence[str]]:
 
 
 def _storage(key: str, folder: Path) -> Sequence[str]:
-    """The option for a VM whose disks were not in the pool `local`: HA needs disks that other
-    members reach, and replication needs ZFS volumes.
+    """Return the --storage option for a VM whose disks were not in the pool `local`.
+
+    HA needs disks that other members can reach, and replication needs ZFS volumes.
     """
     definition, pools = copy_of(key, folder / DEFINITIONS.name), (*work.FILES, *work.DEVICES)
     if guest(key)[0] != "vm" or not definition.exists():
@@ -160,7 +161,7 @@ def _storage(key: str, folder: Path) -> Sequence[str]:
 
 
 def _read_data_pools(folder: Path) -> dict[str, GuestStorage]:
-    """The extra pools in the saved settings. Recovery must also work without those."""
+    """Return the data pools in the saved configuration; empty if it is unreadable."""
     try:
         return config.load(folder / SETTINGS.parent.name / SETTINGS.name).data_pools
     except SlipwayError:
@@ -168,7 +169,7 @@ def _read_data_pools(folder: Path) -> dict[str, GuestStorage]:
 
 
 def _cluster(cib: ElementTree.Element, folder: Path, place: str) -> Iterator[str]:
-    """Guests first, each on the node that had it; then what the cluster does with them."""
+    """Yield the commands that restore each guest on its node, with replication and HA."""
     texts = texts_among(properties(cib))
     owners, managed, copied = claims(texts), resources(cib), jobs(texts)
     yield "# on one node"

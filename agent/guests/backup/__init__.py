@@ -1,1 +1,1 @@
-"""Backups of virtual machines (virtnbdbackup) and containers (tar), kept in a folder."""
+"""Backups of VMs (virtnbdbackup) and containers (tar), stored in a directory."""

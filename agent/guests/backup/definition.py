@@ -20,8 +20,9 @@ TARGET = re.compile(r"[a-z]+[0-9]*")
 
 
 def disks_of(xml: str) -> dict[str, str]:
-    """For each disk or LUN, by its target ("vda"), its format. Raises SlipwayError when one
-    cannot be in a backup.
+    """Return the format of each disk and LUN by its target, such as "vda".
+
+    Raises SlipwayError if a disk cannot be backed up.
     """
     vm, found = Vm(xml), {}
     for part in vm.parts_of(*DRIVES):
@@ -39,13 +40,13 @@ def disks_of(xml: str) -> dict[str, str]:
 
 
 def variables_of(xml: str) -> str:
-    """The file with the VM's UEFI variables, empty if the definition names none."""
+    """Return the path of the VM's UEFI variables, or "" if the definition names none."""
     sources = (part.source for part in Vm(xml).parts_of(Kind.UEFI_VARIABLES))
     return next((source.path for source in sources if source), "")
 
 
 def list_unsaved(vm: Vm, media: Mapping[str, Path]) -> tuple[Part, ...]:
-    """Return the parts that a backup lacks. media: those that it has, by their targets."""
+    """Return the parts that a backup lacks. `media` has the saved media by target."""
     boot_files = restore.list_boot_files(vm)
     omitted = judge(vm.parts, Operation.BACKUP).omitted
     return (
@@ -82,7 +83,7 @@ def describe_disk(place: Path) -> Source:
 
 
 def _choose_variables(vm: Vm) -> Path:
-    """The file keeps its name only if it is in libvirt's folder."""
+    """Return the path for the UEFI variables. A path outside libvirt's directory is replaced."""
     path = Path(variables_of(vm.xml))
     own = path.parent == firmware.VARIABLES_FOLDER and path.name != ".."
     return path if own else firmware.default_variables(vm.name)

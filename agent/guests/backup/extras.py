@@ -20,7 +20,13 @@ MAX_MEDIUM_BYTES = 64 << 20
 
 @dataclass(frozen=True)
 class Extras:
-    """What a backup saves. state: UEFI variables and TPM state; media: files by their targets."""
+    """What a backup saves besides the disks.
+
+    Attributes:
+        stored: The definition for the VM's next start, with its secrets.
+        state: The UEFI variables and TPM state.
+        media: The file in each small drive, by target.
+    """
 
     stored: Vm
     state: Mapping[str, bytes] = field(default_factory=dict, repr=False)
@@ -47,10 +53,10 @@ def write_secret(path: Path, content: bytes, about: str = "") -> Command:
 def restore_extras(
     vm: Vm, state: Mapping[str, bytes], copies: Mapping[Path, Path]
 ) -> Iterator[Command]:
-    """Give a restored VM its files. copies: the backup's file for each new one."""
+    """Plan to write a restored VM's files. `copies` maps each new file to its saved file."""
     for new, saved in copies.items():
         yield make("cp", "--update=none-fail", saved, new, undo=("rm", new))
     for name, path in firmware.state_files(vm).items():
         if name in state:
-            # What a removed VM has left is newer than the restored disks, and does not match them.
+            # State that a deleted VM left behind does not match the restored disks.
             yield write_secret(path, state[name])

@@ -1,4 +1,4 @@
-"""Why the last backup of a guest has failed: nobody sits beside a schedule to read it."""
+"""Stores why each guest's last backup failed, because scheduled backups run unattended."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from pydantic import TypeAdapter, ValidationError
 from agent.core.files import write_atomically
 
 PATH = Path("/var/lib/slipway/failed-backups.json")
-# By place and guest.
+# The error message by backup target and guest.
 Failures = dict[str, dict[str, str]]
 _FAILURES = TypeAdapter(Failures)
 
 
 def load() -> Failures:
-    """All that no later backup has made good."""
+    """Return the failures that no successful backup has followed."""
     try:
         return _FAILURES.validate_json(PATH.read_bytes())
     except (OSError, ValidationError):
@@ -24,9 +24,12 @@ def load() -> Failures:
 
 
 def note(place: str, tried: Iterable[str], failed: Mapping[str, str]) -> None:
-    """Remember how backups to a place have ended. failed: why, by guest. Raises OSError."""
-    known = load()
-    before = known.get(place, {})
+    """Record the results of backups to one target. `failed` has the reason by guest.
+
+    Raises OSError.
+    """
+    stored = load()
+    before = stored.get(place, {})
     after = {name: before[name] for name in before.keys() - tried} | dict(failed)
     if after != before:
-        write_atomically(PATH, _FAILURES.dump_json(known | {place: after}))
+        write_atomically(PATH, _FAILURES.dump_json(stored | {place: after}))

@@ -1,6 +1,6 @@
 """The files of one backup, and how they are read.
 
-Others may have written them. A backup must not make the node read or write any file outside of it,
+Backups are not trusted. A backup must not make the node read or write any file outside of it,
 so links are rejected, and so are images and streams that name other files.
 """
 
@@ -31,7 +31,7 @@ DATA_FILE_BYTE, DATA_FILE_BIT = 79, 4
 
 
 class UnsafeBackup(SlipwayError):
-    """A backup has something that Slipway never writes."""
+    """A backup contains something that Slipway never writes."""
 
     def __init__(self, reason: str, path: Path) -> None:
         hint = "check who can write to the backup target, and use another backup"
@@ -50,7 +50,7 @@ def check_inside(path: Path, place: Path) -> None:
 
 
 def check_files(folder: Path, place: Path) -> None:
-    """Raise UnsafeBackup unless the backup has only regular files and folders."""
+    """Raise UnsafeBackup unless the backup has only regular files and directories."""
     check_inside(folder, place)
     for path in folder.iterdir():
         if stat.S_IFMT(path.lstat().st_mode) not in (stat.S_IFREG, stat.S_IFDIR):
@@ -63,7 +63,7 @@ def read_text(path: Path) -> str:
 
 
 def read_definitions(folder: Path) -> tuple[Vm, Vm]:
-    """Return the VM as it was running, and the definition to restore. Raises SlipwayError."""
+    """Return the VM's running definition and the definition to restore. Raises SlipwayError."""
     running = Vm(read_text(folder / DEFINITIONS["vm"]))
     if is_legacy(folder):
         return running, running

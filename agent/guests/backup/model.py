@@ -1,4 +1,4 @@
-"""A folder of backups: KIND/GUEST/TIME/, each complete once it has its name."""
+"""The layout of a backup target: KIND/GUEST/TIME/. Only complete backups have such a name."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from agent.guest_model.vm import Vm
 
 Kind = Literal["vm", "container"]
 KINDS: tuple[Kind, ...] = ("vm", "container")
-# UTC; sorts by age, and can be a file's name anywhere.
+# In UTC. It sorts by age and is a valid file name on every file system.
 TIME = "%Y%m%dT%H%M%SZ"
 COMPLETE = re.compile(r"\d{8}T\d{6}Z", re.ASCII)
 PARTIAL = ".partial"
-# The definition that a backup has.
+# The file with the guest's definition in a backup.
 DEFINITIONS: dict[Kind, str] = {"vm": "vmconfig.copy.xml", "container": "config"}
 # The limit for a definition or a record in a backup.
 MAX_TEXT_BYTES = 10 << 20
@@ -28,8 +28,12 @@ MAX_TEXT_BYTES = 10 << 20
 
 @dataclass(frozen=True)
 class Backup:
-    """One backup. path: its folder; owner: a machine's UUID, or a container's network address:
-    nodes that share a place may each have a guest of this name.
+    """One complete backup.
+
+    Attributes:
+        path: The backup's directory.
+        owner: The VM's UUID or the container's MAC address. Nodes that share a target may each have
+            a guest of this name.
     """
 
     kind: Kind
@@ -40,9 +44,9 @@ class Backup:
 
 
 def name_of(instant: datetime, before: Iterable[str] = ()) -> str:
-    """The name of a backup that was begun then; instant: in UTC.
+    """Return the name of a backup that starts at `instant` (UTC).
 
-    before: names of earlier ones. A new one comes after them, whatever the clock says.
+    The name sorts after all names in `before`, even if the clock was set back.
     """
     newest = max(before, default="")
     if newest >= instant.strftime(TIME):
@@ -51,12 +55,12 @@ def name_of(instant: datetime, before: Iterable[str] = ()) -> str:
 
 
 def folder_of(place: Path, kind: Kind, guest: str) -> Path:
-    """Where a place has the backups of a guest."""
+    """Return the directory of a guest's backups in the backup target `place`."""
     return place / kind / guest
 
 
 def backups_in(place: Path) -> tuple[Backup, ...]:
-    """Every complete backup, by guest, oldest first."""
+    """Return every complete backup in a target, sorted by guest and then oldest first."""
     return tuple(
         backup
         for kind in KINDS
@@ -66,7 +70,7 @@ def backups_in(place: Path) -> tuple[Backup, ...]:
 
 
 def list_backups(place: Path, kind: Kind, guest: str) -> tuple[Backup, ...]:
-    """The complete backups of one guest, oldest first. Other guests' folders are not read."""
+    """Return the complete backups of one guest, oldest first, without reading other guests'."""
     return tuple(
         Backup(kind, guest, path.name, path, _owner(kind, path))
         for path in sorted(folder_of(place, kind, guest).glob("*"))
@@ -75,7 +79,7 @@ def list_backups(place: Path, kind: Kind, guest: str) -> tuple[Backup, ...]:
 
 
 def is_time(name: str) -> bool:
-    """Whether this is the name of a complete backup: a real time that a later one can follow."""
+    """Return whether a complete backup can have this name: a valid time with a successor."""
     try:
         instant = datetime.strptime(name, TIME).replace(tzinfo=UTC)
     except ValueError:
@@ -95,35 +99,36 @@ def _owner(kind: Kind, folder: Path) -> str:
 
 
 def choose(backups: Sequence[Backup], guest: str, time: str | None) -> Backup:
-    """The backup of the guest from that time, or its newest. Raises SlipwayError."""
+    """Return the guest's backup from `time`, or else its newest. Raises SlipwayError."""
     own = [backup for backup in backups if backup.guest == guest]
-    fitting = [backup for backup in own if time in (None, backup.time)]
-    if not fitting:
+    matching = [backup for backup in own if time in (None, backup.time)]
+    if not matching:
         times = ", ".join(backup.time for backup in own)
         raise SlipwayError(
             f"there is no backup of {guest}" + (f" from {time}" if time else ""),
             hint=f"there are: {times or 'none'}",
         )
-    if len({backup.kind for backup in fitting}) > 1:
+    if len({backup.kind for backup in matching}) > 1:
         raise SlipwayError(
             f"both a virtual machine and a container are called {guest}",
             hint="rename the folder of one of them below vm/ or container/",
         )
-    newest = {backup.owner: backup.time for backup in fitting}
+    newest = {backup.owner: backup.time for backup in matching}
     if len(newest) > 1:
         times = ", ".join(f"{time} ({owner or 'unknown'})" for owner, time in newest.items())
         raise SlipwayError(
             f"these are backups of {len(newest)} guests called {guest}",
             hint=f"choose one with --time; the newest of each is: {times}",
         )
-    return fitting[-1]
+    return matching[-1]
 
 
 def outdated(
     backups: Sequence[Backup], kind: Kind, guest: str, keep: int, owner: str | None = None
 ) -> tuple[Backup, ...]:
-    """Those of a guest that are older than the newest `keep`. owner: of the guest, where others
-    may have its name.
+    """Apply retention: return the guest's backups other than the newest `keep`.
+
+    `owner` tells the guest from others of the same name, see `Backup`.
     """
     named = [backup for backup in backups if (backup.kind, backup.guest) == (kind, guest)]
     own = sorted((b for b in named if owner in (None, b.owner)), key=lambda each: each.time)

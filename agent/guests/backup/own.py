@@ -1,7 +1,7 @@
-"""The guests that a node backs up: in a cluster those that belong to it, whoever knows them.
+"""Finds the guests that this node backs up. In a cluster, these are the guests that it owns.
 
-Pacemaker starts machines from copies of their definitions, so libvirt has none of those that are
-off; and a container that has come from another node has left its record there.
+Pacemaker starts VMs from copies of their definitions, so libvirt does not know a stopped HA-managed
+VM. A container that came from another node has left its metadata there.
 """
 
 from __future__ import annotations
@@ -28,30 +28,30 @@ from agent.node.storage import Zfs
 
 
 def taken() -> dict[str, Kind]:
-    """Every guest whose name is taken here: those that this node has, and the other members'."""
-    made = configuration.read()
-    others = {node.name for node in made.nodes} - {own_name()} if made else set()
+    """Return the guests whose names are in use, on this node or on another member."""
+    cluster = configuration.read()
+    others = {node.name for node in cluster.nodes} - {own_name()} if cluster else set()
     elsewhere = (guest(key) for key, claim in _claims().items() if claim.node in others)
-    return _here() | {name: kind for kind, name in elsewhere}
+    return _list_local_guests() | {name: kind for kind, name in elsewhere}
 
 
 def own() -> dict[str, Kind]:
-    """Every guest that this node backs up."""
+    """Return the kind of every guest that this node backs up, by name."""
     name = own_name()
     claimed = _claims()
     elsewhere = {guest(key)[1] for key, claim in claimed.items() if claim.node != name}
     mine = (guest(key) for key, claim in claimed.items() if claim.node == name)
-    here = {each: kind for each, kind in _here().items() if each not in elsewhere}
+    here = {each: kind for each, kind in _list_local_guests().items() if each not in elsewhere}
     return here | {each: kind for kind, each in mine}
 
 
-def _here() -> dict[str, Kind]:
+def _list_local_guests() -> dict[str, Kind]:
     machines: dict[str, Kind] = {each.name: "vm" for each in hypervisor.guests()}
     return machines | {name: "container" for name in look.names()}
 
 
 def _claims() -> dict[str, Claim]:
-    """Whose guests are; nothing without a cluster, or while it does not run."""
+    """Return the owner of each guest; empty if there is no cluster or it is not running."""
     if not local.configured():
         return {}
     try:
@@ -61,13 +61,13 @@ def _claims() -> dict[str, Claim]:
 
 
 def definition(name: str) -> tuple[str, bool]:
-    """The definition of a machine, and whether libvirt knows it."""
+    """Return a VM's definition, and whether libvirt knows the VM."""
     found = hypervisor.read_definition(name)
     return (copy_of(key("vm", name)).read_text(), False) if found is None else (found, True)
 
 
 def read_stored(name: str, xml: str) -> Vm:
-    """Return the definition of the VM's next start, with secrets. xml: from `definition`."""
+    """Return the definition for the VM's next start, with secrets. `xml` is the fallback."""
     copy = copy_of(key("vm", name))
     # libvirt has only the running state of an HA-managed VM, with this node's CPU model.
     if copy.exists() and name not in hypervisor.persistent():
@@ -84,7 +84,7 @@ def list_vms() -> tuple[Vm, ...]:
 def read_activity(name: str, disks: Iterable[str]) -> object:
     """Return something that changes when a stopped VM starts on any member, however briefly.
 
-    Raises SlipwayError if Pacemaker runs the VM now, or cannot be asked.
+    Raises SlipwayError if Pacemaker runs the VM now, or cannot be query.
     """
     resource, operations = key("vm", name), []
     if local.configured():
@@ -100,13 +100,13 @@ def read_activity(name: str, disks: Iterable[str]) -> object:
 
 
 def container(name: str) -> Seen:
-    """A container of this node, wherever it was made. Raises ContainerError."""
+    """Read a container of this node, even if another node created it. Raises ContainerError."""
     if (folder_of(name) / RECORD).exists():
         return look.see(name)
     copy, storage = copy_of(key("container", name)), config.load().storage
     if not copy.exists() or not isinstance(storage, Zfs):
         return look.see(name)
-    asked = ["zfs", "get", "-H", "-p", "-o", "value", "refquota", volumes_of(storage).disk(name)]
-    record = Record(storage=storage, disk_bytes=int(run(asked).stdout), template="")
-    # LXC knows it only while it runs, and a backup is made either way.
+    query = ["zfs", "get", "-H", "-p", "-o", "value", "refquota", volumes_of(storage).disk(name)]
+    record = Record(storage=storage, disk_bytes=int(run(query).stdout), template="")
+    # LXC knows this container only while it runs. The backup does not depend on its state.
     return Seen(name, record, copy.read_text(), state="")

@@ -1,8 +1,8 @@
-"""Raw disks in backups of version 0.1.0, which had virtnbdbackup compress them.
+"""Reads raw disks from backups of version 0.1.0, which let virtnbdbackup compress them.
 
-Their images hold pieces of the disk, each an LZ4 frame that begins where its data belong. Data that
-cannot be compressed make a frame that is a little longer than they are. When the next piece follows
-at once, the frame has lost its end: 4 KiB of 32 MiB at most.
+Such an image holds the disk as LZ4 frames, each starting at the offset of its data. The frame of
+incompressible data is slightly longer than the data. If the next frame follows directly, it has
+overwritten the end of this one: at most 4 KiB in 32 MiB.
 """
 
 from __future__ import annotations
@@ -19,18 +19,24 @@ from agent.core.commands import Command
 
 # A frame's magic number, and the options of those that virtnbdbackup makes.
 BEGIN = re.compile(rb"\x04\x22\x4d\x18[\x5c\x7c]\x40")
-# Before the size of the data, all of it, and behind the last block.
+# A frame's bytes before the size field, in the whole header, and after the last block.
 OPTIONS, HEADER, TRAILER = 6, 15, 8
 BLOCK, CHECKSUM = 64 << 10, 4
-# A block's length has this bit when its data are as they were.
+# This bit is set in the length of an uncompressed block.
 PLAIN = 1 << 31
 SECTOR = 512
 
 
 @dataclass(frozen=True)
 class Piece:
-    """start, end: where its data belong; whole: where the frame's last whole block ends; plain: how
-    many bytes of the next block can be taken as they are; lost: how many are missing then.
+    """One LZ4 frame of an image.
+
+    Attributes:
+        start: The disk offset where the frame's data begin.
+        end: The disk offset where they end.
+        whole: The image offset where the last complete block ends.
+        plain: The number of uncompressed bytes that can be saved from the next block.
+        lost: The number of bytes that are still missing.
     """
 
     start: int
@@ -41,7 +47,7 @@ class Piece:
 
 
 def is_compressed(path: Path) -> bool:
-    """Whether the image begins with such a piece, and not with a disk's own data."""
+    """Return whether the image begins with an LZ4 frame instead of disk data."""
     with path.open("rb") as image:
         while content := image.read(BLOCK):
             if data := content.lstrip(b"\0"):
@@ -50,57 +56,57 @@ def is_compressed(path: Path) -> bool:
 
 
 def lost(path: Path) -> int:
-    """How many bytes of the disk are not in the image."""
+    """Return the number of bytes of the disk that the image lacks."""
     with path.open("rb", buffering=0) as image:
         return sum(piece.lost for piece in _pieces(image))
 
 
 def unpack(source: Path, target: Path) -> Command:
-    """Make an image of the disk."""
+    """Plan to decompress the image `source` into the raw image `target`."""
     argv = ("python3", "-P", "-m", __name__, str(source), str(target))
     return Command(argv, env={"PYTHONPATH": str(Path(__file__).parents[3])})
 
 
 def _pieces(image: BinaryIO) -> Iterator[Piece]:
-    start = _next(image, 0)
+    start = _find_frame(image, 0)
     while start is not None:
         image.seek(start + OPTIONS)
         end = start + int.from_bytes(image.read(8), "little")
-        following = _next(image, end)
+        following = _find_frame(image, end)
         yield _piece(image, start, end, following or image.seek(0, os.SEEK_END))
         start = following
 
 
-def _next(image: BinaryIO, place: int) -> int | None:
-    """Where the next piece begins, from this sector on."""
+def _find_frame(image: BinaryIO, offset: int) -> int | None:
+    """Return the offset of the first frame at or after the sector at `offset`."""
     while True:
         try:
-            place += (os.lseek(image.fileno(), place, os.SEEK_DATA) - place) // SECTOR * SECTOR
+            offset += (os.lseek(image.fileno(), offset, os.SEEK_DATA) - offset) // SECTOR * SECTOR
         except OSError:
             return None
-        image.seek(place)
+        image.seek(offset)
         for found in BEGIN.finditer(image.read(BLOCK)):
             if found.start() % SECTOR == 0:
-                return place + found.start()
-        place += BLOCK
+                return offset + found.start()
+        offset += BLOCK
 
 
 def _piece(image: BinaryIO, start: int, end: int, limit: int) -> Piece:
-    """limit: from there on the image has something else."""
-    place, left = start + HEADER, end - start
+    """Parse one frame. At `limit`, the next frame begins or the image ends."""
+    offset, left = start + HEADER, end - start
     while left > 0:
-        image.seek(place)
-        length = int.from_bytes(image.read(4), "little") if place + 4 <= limit else 0
-        behind = place + 4 + length % PLAIN + CHECKSUM
+        image.seek(offset)
+        length = int.from_bytes(image.read(4), "little") if offset + 4 <= limit else 0
+        behind = offset + 4 + length % PLAIN + CHECKSUM
         if not length or behind > limit:
-            plain = min(left, BLOCK, limit - place - 4) if length >= PLAIN else 0
-            return Piece(start, end, place, plain, left - plain)
-        place, left = behind, left - BLOCK
-    return Piece(start, end, place)
+            plain = min(left, BLOCK, limit - offset - 4) if length >= PLAIN else 0
+            return Piece(start, end, offset, plain, left - plain)
+        offset, left = behind, left - BLOCK
+    return Piece(start, end, offset)
 
 
 def _write(source: Path, target: Path) -> None:
-    # Only the node has it, and only who restores such a disk needs it.
+    # Only nodes have lz4, and only this kind of restore needs it.
     import lz4.frame
 
     with source.open("rb") as image, target.open("wb") as disk:
@@ -109,7 +115,7 @@ def _write(source: Path, target: Path) -> None:
             image.seek(piece.start)
             disk.seek(piece.start)
             blocks = image.read(piece.whole - piece.start)
-            # Of a frame without its end, no more would come than fits into a first buffer.
+            # Without the size, a truncated frame would yield only the first buffer of data.
             data = lz4.frame.LZ4FrameDecompressor().decompress(blocks, piece.end - piece.start)
             disk.write(data)
             image.seek(piece.whole + 4)

@@ -1,4 +1,4 @@
-"""Plans for backups: pure, from what was seen to commands."""
+"""Plans the commands of backups and restores. Pure."""
 
 from __future__ import annotations
 
@@ -34,16 +34,16 @@ from agent.guests.containers.model import folder_of as container_folder
 from agent.guests.containers.plan import RECORD, Seen, begin, bring_back
 from agent.guests.containers.volumes import Volumes
 
-# On the file system of the disks: what guests overwrite during their backup is kept here. AppArmor
+# Holds the blocks that a VM overwrites during its backup, on the file system of the disks. AppArmor
 # lets QEMU use it (config-templates/package/etc/apparmor.d/local/abstractions/libvirt-qemu).
 SCRATCH = Path("/var/lib/libvirt/images/.backup")
 QEMU_USER = "libvirt-qemu"
-# In the place of a disk's format: the backup has an image of it, or pieces.
+# Used instead of a disk's format when the backup has a qcow2 image, or the LZ4 frames of 0.1.0.
 IMAGE, PIECES = "image", "pieces"
 ARCHIVE = "root.tar.zst"
-# The cluster knows a restored guest before the next command, which may put it under HA.
+# The cluster must know a restored guest before the next command, which may add it to HA.
 TELL = Command(("systemctl", "start", "slipway-guests.service"), may_fail=True)
-# Owners as the node knows them, not their names; capabilities and access lists too.
+# Owners are saved as the node's numeric ids. Capabilities and ACLs are saved too.
 TAR = ("--numeric-owner", "--xattrs", "--xattrs-include=*", "--acls", "--zstd", "--sparse")
 # Programs create their sockets again.
 QUIET = "--warning=no-file-ignored"
@@ -58,13 +58,15 @@ def backup_vm(
     disks: Iterable[str] = (),
     extras: Extras | None = None,
 ) -> tuple[Command, ...]:
-    """A copy of all disks of a virtual machine, as they are in one moment, running or not.
+    """Plan a point-in-time backup of all disks of a VM, running or stopped.
 
-    raw: those with this format. virtnbdbackup keeps them as images, into which it would write
-    compressed blocks, and all that is zero on a volume. disks: all that the backup must have.
+    Args:
+        raw: The targets of raw disks. virtnbdbackup stores these as images. It would write
+            compressed blocks into them, and it writes out all zeros of a volume.
+        disks: The targets of all disks that the backup must contain.
     """
-    begin, end = _frame(place, "vm", guest, time)
-    partial = Path(_partial(end))
+    begin, end = _begin_and_commit(place, "vm", guest, time)
+    partial = Path(_partial_path(end))
     compress = () if raw else ("--compress",)
     options = ("--level", "copy", "--raw", *compress, "--noprogress", "--nocolor")
     thin = (command("fallocate", "--dig-holes", data_of(partial, disk)) for disk in raw)
@@ -79,9 +81,9 @@ def backup_vm(
         *begin,
         *(save_extras(extras, partial) if extras else ()),
         replace(copy, guard=functools.partial(show_warnings, guest)),
-        # Not every file system can.
+        # Not every file system can punch holes.
         *(replace(each, may_fail=True) for each in thin),
-        _on_disk(end),
+        _flush(end),
         replace(end, proofs=saved),
     )
 
@@ -95,13 +97,13 @@ def backup_off_vm(
     *,
     extras: Extras | None = None,
 ) -> tuple[Command, ...]:
-    """A copy of a machine that libvirt does not know, as Pacemaker alone starts it.
+    """Plan the backup of a stopped HA-managed VM, which libvirt does not know.
 
-    disks: format and path of each, by its name in the machine. It may start meanwhile: then nothing
-    is kept. The files have the names that virtnbdbackup would give them.
+    The backup is discarded if the VM starts meanwhile. Its files are named as virtnbdbackup would
+    name them. `disks` has the format and path of each disk, by target.
     """
-    begin, end = _frame(place, "vm", guest, time)
-    partial = Path(_partial(end))
+    begin, end = _begin_and_commit(place, "vm", guest, time)
+    partial = Path(_partial_path(end))
     # A lock on the images would make a start fail, and the VM is more important than its backup.
     read = ("qemu-img", "convert", "--force-share", "-c", "-O", "qcow2")
     off = absent("virsh", "domid", guest, otherwise=f"{guest} has started meanwhile")
@@ -118,35 +120,35 @@ def backup_off_vm(
             replace(command("cp", file, partial), may_fail=True, warnings=EVERY_LINE)
             for file in files
         ),
-        _on_disk(end),
+        _flush(end),
         replace(end, proofs=(off,)),
     )
 
 
 def image_of(folder: Path, disk: str) -> Path:
-    """What a backup has of a disk that was copied by itself."""
+    """Return the path of a disk that qemu-img saved. `disk` is its target."""
     return folder / f"{disk}.qcow2"
 
 
 def data_of(folder: Path, disk: str) -> Path:
-    """What a backup of a virtual machine has of a disk; disk: its name in the machine."""
+    """Return the path of a disk that virtnbdbackup saved. `disk` is its target."""
     return folder / f"{disk}.copy.data"
 
 
 def copy_of(container: str) -> str:
-    """What the copy is called that a container is archived from: as no container can be."""
+    """Return the name of the temporary clone that is archived. No container can have it."""
     return f"{container}_backup"
 
 
 def backup_container(
     place: Path, seen: Seen, volumes: Volumes, time: str, *, leftover: bool = False
 ) -> tuple[Command, ...]:
-    """An archive of a container's files, as they are in one moment where storage can do that.
+    """Plan to archive a container's files, from a snapshot if the storage supports that.
 
-    leftover: the copy of a backup that was interrupted is still there.
+    `leftover` says that the temporary clone of an interrupted backup still exists.
     """
-    begin, end = _frame(place, "container", seen.name, time)
-    partial = _partial(end)
+    begin, end = _begin_and_commit(place, "container", seen.name, time)
+    partial = _partial_path(end)
     copy = copy_of(seen.name)
     live = volumes.copies_live
     source = copy if live else seen.name
@@ -158,35 +160,36 @@ def backup_container(
         write_file(Path(partial, CONFIGURATION), seen.configuration),
         write_file(Path(partial, RECORD), seen.record.model_dump_json(indent=2) + "\n"),
         *bring_back(seen, volumes),
-        *(_forget_copy(copy, volumes) if leftover else ()),
-        # Nobody else's: no container can have this name.
+        *(_delete_clone(copy, volumes) if leftover else ()),
+        # This is safe to delete, because no container can have this name.
         destroy(*remove_tree(own), proofs=()),
-        *map(_surely_own, (make_folder(own), *cloning)),
+        *map(_always_undo, (make_folder(own), *cloning)),
         *volumes.open(source),
         replace(command("tar", "--create", *TAR, QUIET, *files), warnings=EVERY_LINE),
         *volumes.close(source),
         *(volumes.remove(copy, (), ()) if live else ()),
         destroy(*remove_tree(own), proofs=()),
-        _on_disk(end),
+        _flush(end),
         end,
     )
 
 
-def _surely_own(each: Command) -> Command:
-    """What it makes has a name that nobody else uses: it goes even if nobody heard it end."""
+def _always_undo(each: Command) -> Command:
+    """Undo the command even if it did not finish. Nothing else uses the name that it creates."""
     return replace(each, makes=False)
 
 
-def _forget_copy(copy: str, volumes: Volumes) -> Iterator[Command]:
-    """Remove a copy, mounted or not."""
+def _delete_clone(copy: str, volumes: Volumes) -> Iterator[Command]:
+    """Delete the temporary clone, mounted or not."""
     for each in volumes.close(copy):
         yield replace(each, may_fail=True)
     yield from volumes.remove(copy, (), ())
 
 
-def _frame(place: Path, kind: Kind, guest: str, time: str) -> tuple[tuple[Command, ...], Command]:
-    """A backup has another name until it is complete; what this node left of others goes first:
-    another node may be at work beside it.
+def _begin_and_commit(place: Path, kind: Kind, guest: str, time: str) -> tuple[tuple[Command, ...], Command]:
+    """Return the first commands of a backup, and the last one, which gives it its final name.
+
+    Only this node's partial backups are deleted first, because another node may be writing one.
     """
     folder, own = folder_of(place, kind, guest), f".{own_name()}{PARTIAL}"
     partial, complete = folder / f"{time}{own}", folder / time
@@ -194,28 +197,28 @@ def _frame(place: Path, kind: Kind, guest: str, time: str) -> tuple[tuple[Comman
     begin = (
         command("install", "--directory", "--mode=0700", folder),
         command("find", folder, *old),
-        _surely_own(make_folder(partial, "0700")),
+        _always_undo(make_folder(partial, "0700")),
     )
     return begin, command("mv", "--no-target-directory", partial, complete)
 
 
-def _partial(end: Command) -> str:
+def _partial_path(end: Command) -> str:
     return end.argv[-2]
 
 
-def _on_disk(end: Command) -> Command:
-    """Older backups go when this one has its name, so it must be there after a power cut."""
-    return command("sync", "--file-system", _partial(end))
+def _flush(end: Command) -> Command:
+    """Flush the backup. Older backups are pruned next, so this one must survive a power cut."""
+    return command("sync", "--file-system", _partial_path(end))
 
 
 def forget(backups: Sequence[Backup]) -> tuple[Command, ...]:
-    """Remove backups."""
+    """Plan to delete backups."""
     return tuple(destroy(*remove_tree(backup.path), proofs=()) for backup in backups)
 
 
 @dataclass(frozen=True)
 class Volume:
-    """A volume that a disk is restored to. pool: libvirt's; size: in bytes."""
+    """A volume to restore a disk to. `pool` is a libvirt pool, and `size` is in bytes."""
 
     pool: str
     name: str
@@ -234,27 +237,29 @@ def restore_vm(
     copies: Mapping[Path, Path] | None = None,
     autostart: bool = False,
 ) -> tuple[Command, ...]:
-    """A virtual machine as it was, under this name; its disks become qcow2 files among the images,
-    or volumes of a pool.
+    """Plan to restore a VM as `name`. Its disks become qcow2 files, or volumes of a pool.
 
-    xml: its new definition; disks: their formats, by their names in the machine; volumes: the same
-    with the new volumes, which are devices in the folder `images` of their pool. state: UEFI
-    variables and TPM state, by default those in the backup; copies: the backup's file for each new
-    medium or boot file.
+    Args:
+        xml: The new definition.
+        disks: The format of each saved disk, by target.
+        images: The directory of the new files, or of the devices of the new volumes.
+        volumes: The new volumes, by target.
+        state: The UEFI variables and TPM state; by default, those in the backup.
+        copies: The saved file for each new medium or boot file.
     """
     vm = Vm(xml)
     state = read_state(backup.path, vm) if state is None else state
     new = volumes or {}
     folder = (SCRATCH if volumes else images) / f".restore-{name}"
-    # Nobody else's: one restore of a name goes on at a time, and no guest's disk lies in it.
+    # This is safe to delete: only one restore per name runs at a time, and it holds no VM's disk.
     remove = destroy(*remove_tree(folder), proofs=())
     free = absent("virsh", "domid", name, otherwise=f"there is a machine {name} already")
     places = {target: disk_place(images, name, target, new.get(target)) for target in disks}
-    # It has a disk that this run has made.
+    # The VM is from this run if it has a disk that this run created.
     mine = [proof("virsh", "domblklist", name, says=str(place)) for place in places.values()]
     defined = make(
         *("virsh", "define", "/dev/stdin"),
-        # The firmware state is taken back separately: there may have been some before.
+        # The firmware state is undone separately, because older state may have existed.
         undo=("virsh", "undefine", name, "--keep-nvram", "--keep-tpm"),
         mine=next(iter(mine), None),
     )
@@ -276,9 +281,9 @@ def restore_vm(
 def _restore_disk(
     backup: Backup, target: str, form: str, folder: Path, disk: Path, volume: Volume | None
 ) -> Iterator[Command]:
-    """The disk gets its name when it is complete, and never one that another disk has.
+    """Restore one disk. It gets its name only when complete, and never replaces another.
 
-    What a backup holds as zeros would fill the disk; converting leaves it out.
+    The conversion drops zeros, which would otherwise fill the storage.
     """
     data, whole = data_of(backup.path, target), folder / f"{disk.name}.complete"
     if form == IMAGE:
@@ -290,8 +295,8 @@ def _restore_disk(
         yield from _restore_stream(backup.guest, data, folder)
         data = folder / target
     if volume:
-        made = ("vol-create-as", volume.pool, volume.name, f"{volume.size}B", "--allocation", "0")
-        yield make("virsh", *made, undo=("virsh", "vol-delete", "--pool", volume.pool, volume.name))
+        create = ("vol-create-as", volume.pool, volume.name, f"{volume.size}B", "--allocation", "0")
+        yield make("virsh", *create, undo=("virsh", "vol-delete", "--pool", volume.pool, volume.name))
         yield command("qemu-img", "convert", "-n", "-f", form, "-O", RAW, data, disk)
         return
     yield command("qemu-img", "convert", "-f", form, "-O", "qcow2", data, whole)
@@ -312,16 +317,16 @@ def _restore_stream(guest: str, data: Path, folder: Path) -> Iterator[Command]:
 
 
 def disk_place(images: Path, name: str, target: str, volume: Volume | None = None) -> Path:
-    """Where the disk of a restored machine lies; target: its name in the machine."""
+    """Return the path of a restored VM's disk. `target` is its name in the VM."""
     return images / (volume.name if volume else f"{name}-{target}.qcow2")
 
 
 def restore_container(
     backup: Backup, record: Record, volumes: Volumes, configuration: str = ""
 ) -> tuple[Command, ...]:
-    """A container as it was. It is listed by LXC once it is complete.
+    """Plan to restore a container. LXC lists it only when it is complete.
 
-    configuration: without one, what may be taken over of the backup's.
+    The default for `configuration` is the safe part of the saved configuration.
     """
     name, folder = backup.guest, container_folder(backup.guest)
     if not configuration:

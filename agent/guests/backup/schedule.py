@@ -1,7 +1,7 @@
-"""Scheduled backups: a service and a timer of systemd for each schedule.
+"""Scheduled backups: one systemd service and timer per schedule.
 
-In a cluster a schedule is a text in the CIB, and every member has its units: each backs up the
-guests that belong to it then, so a schedule follows its guests.
+In a cluster, a schedule is a record in the CIB, and every member has its units. Each member backs
+up the guests that it owns at the time, so a schedule follows its guests.
 """
 
 from __future__ import annotations
@@ -25,20 +25,27 @@ log = logging.getLogger(__name__)
 
 UNITS = Path("/etc/systemd/system")
 NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,40}")
-# Units take "%" and "$" for more than themselves, and split words at blanks.
+# systemd expands "%" and "$" in units, and splits words at spaces.
 PLAIN = re.compile(r"[A-Za-z0-9_./:+-]+")
 
 
 _WORDS = re.compile(r"backup run (.*) --to (\S+) --keep (\d+)")
 _RECORD = re.compile(r"([0-9]{1,9})\|([^|]*)\|([^|]*)\|(.*)")
 _CALENDAR = re.compile(r"^OnCalendar=(.*)$", re.MULTILINE)
-# The name of a text in the CIB, and the option that only schedules of a cluster have.
+# The prefix of the CIB records, and the option that marks the units of a cluster schedule.
 TEXT, SHARED = "schedule-", "--here"
 
 
 @dataclass(frozen=True)
 class Schedule:
-    """guests: none for all."""
+    """A backup schedule.
+
+    Attributes:
+        keep: The retention: how many backups of each guest to keep.
+        place: The backup target.
+        guests: The guests to back up; empty for all.
+        calendar: A systemd calendar expression.
+    """
 
     keep: int
     place: str
@@ -50,7 +57,7 @@ class Schedule:
 
 
 def schedules(texts: Mapping[str, str]) -> dict[str, Schedule]:
-    """Those of a cluster, by name, without malformed records. texts: Slipway's in the CIB."""
+    """Return the schedules among the CIB records `texts` by name, skipping malformed ones."""
     found = {}
     for name, text in texts.items():
         if name.startswith(TEXT) and (record := _RECORD.fullmatch(text)):
@@ -61,7 +68,7 @@ def schedules(texts: Mapping[str, str]) -> dict[str, Schedule]:
 
 
 def check_calendar(calendar: str) -> None:
-    """Raises SlipwayError unless systemd understands it, and it occurs in the future."""
+    """Raise SlipwayError unless the calendar expression is valid and occurs in the future."""
     hint = 'write "daily" or "Mon..Fri 22:30"'
     if not calendar.isprintable():
         raise SlipwayError(f"this is no time: {calendar!r}", hint=hint)
@@ -75,7 +82,7 @@ def check_calendar(calendar: str) -> None:
 def add(
     name: str, guests: Sequence[str], place: str, keep: int, calendar: str
 ) -> tuple[Command, ...]:
-    """The commands that begin a schedule of this node, or change it. No guests: all.
+    """Plan to add or change a schedule of this node. Empty `guests` means all guests.
 
     Raises SlipwayError.
     """
@@ -83,7 +90,7 @@ def add(
 
 
 def units(name: str, made: Schedule, *, shared: bool = False) -> tuple[Command, ...]:
-    """The commands that begin a schedule on this node, or change it. shared: every member has it.
+    """Plan to install a schedule's units on this node. `shared` marks a cluster schedule.
 
     Raises SlipwayError.
     """
@@ -95,13 +102,13 @@ def units(name: str, made: Schedule, *, shared: bool = False) -> tuple[Command, 
         ),
         command("systemctl", "daemon-reload"),
         command("systemctl", "enable", f"{unit}.timer"),
-        # A timer that runs keeps its old time until it starts again.
+        # An active timer keeps its old time until it is restarted.
         command("systemctl", "restart", f"{unit}.timer"),
     )
 
 
 def texts(name: str, made: Schedule, *, shared: bool) -> dict[str, str]:
-    """What the units say, by their names. Raises SlipwayError."""
+    """Return the contents of a schedule's units by file name. Raises SlipwayError."""
     place = made.place
     if not PLAIN.fullmatch(place):
         raise SlipwayError(
@@ -117,25 +124,25 @@ def texts(name: str, made: Schedule, *, shared: bool) -> dict[str, str]:
 
 
 def tell(name: str, made: Schedule, *, show: bool, shared: Texts = Cib()) -> None:
-    """Tell all members of a schedule. Raises SlipwayError for an invalid one, before any write."""
+    """Store a schedule in the CIB. Raises SlipwayError for an invalid one, before any write."""
     texts(name, made, shared=True)
     if not show:
         shared.replace(TEXT + name, str(made))
 
 
 def forget(name: str, *, show: bool, shared: Texts = Cib()) -> None:
-    """End a schedule of all members, where there is a cluster. Raises CommandFailed."""
+    """Delete a schedule from the CIB, if there is a cluster. Raises CommandFailed."""
     if local.configured() and not show:
         shared.delete(TEXT + name)
 
 
 def is_shared(name: str, shared: Texts = Cib()) -> bool:
-    """Whether the cluster has a record of this schedule, valid or not. Raises CommandFailed."""
+    """Return whether the CIB has this schedule, valid or not. Raises CommandFailed."""
     return local.configured() and TEXT + name in shared.texts()
 
 
 def refresh(told: Mapping[str, str]) -> None:
-    """Bring the units of this node to the schedules that the cluster has now. told: its texts.
+    """Update this node's units to match the schedules in the CIB records `told`.
 
     An invalid record is logged and skipped; units from its last valid version stay.
     """
@@ -155,7 +162,7 @@ def refresh(told: Mapping[str, str]) -> None:
 
 
 def _plan_update(name: str, made: Schedule | None) -> tuple[Command, ...]:
-    """No commands when the units are current. Raises SlipwayError for an invalid schedule."""
+    """Return no commands if the units are current. Raises SlipwayError for a bad schedule."""
     if made is None:
         raise SlipwayError("its record is malformed")
     if all(_read(path) == text for path, text in texts(name, made, shared=True).items()):
@@ -165,7 +172,7 @@ def _plan_update(name: str, made: Schedule | None) -> tuple[Command, ...]:
 
 
 def of_node() -> dict[str, Schedule]:
-    """The schedules that this node has units for."""
+    """Return the schedules that this node has units for, by name."""
     found = {}
     for name, path in _services().items():
         words, timer = _WORDS.search(path.read_text()), path.with_suffix(".timer")
@@ -177,7 +184,7 @@ def of_node() -> dict[str, Schedule]:
 
 
 def _services() -> dict[str, Path]:
-    """The service of each schedule that this node has, by the schedule's name."""
+    """Return the service file of each of this node's schedules, by the schedule's name."""
     paths = sorted(UNITS.glob("slipway-backup-*.service"))
     return {path.stem.removeprefix("slipway-backup-"): path for path in paths}
 
@@ -187,21 +194,21 @@ def _read(path: str) -> str:
 
 
 def has_units(name: str) -> bool:
-    """Whether this node has the schedule's timer. Raises SlipwayError for an invalid name."""
+    """Return whether this node has the schedule's timer. Raises SlipwayError for a bad name."""
     return (UNITS / f"{unit_of(name)}.timer").exists()
 
 
 def remove(name: str) -> tuple[Command, ...]:
-    """The commands that end a schedule, and a backup of it that runs.
+    """Plan to remove a schedule and stop its running backup.
 
-    Raises SlipwayError when there is none.
+    Raises SlipwayError if the schedule does not exist.
     """
     unit = unit_of(name)
     if not has_units(name):
         raise SlipwayError(f"there is no schedule {name}", hint="see: systemctl list-timers")
     return (
         command("systemctl", "disable", "--now", f"{unit}.timer"),
-        # Without its file a service that runs would be killed at its end, and clean nothing up.
+        # Without its unit file, a running service would be killed and could not clean up.
         command("systemctl", "stop", f"{unit}.service"),
         command("rm", UNITS / f"{unit}.timer", UNITS / f"{unit}.service"),
         command("systemctl", "daemon-reload"),
@@ -209,7 +216,7 @@ def remove(name: str) -> tuple[Command, ...]:
 
 
 def unit_of(name: str) -> str:
-    """The name of the units, without what follows the dot. Raises SlipwayError."""
+    """Return the name of the schedule's units, without a suffix. Raises SlipwayError."""
     if not NAME.fullmatch(name):
         raise SlipwayError(f"a schedule cannot be called {name!r}", hint="use a-z, 0-9 and -")
     return f"slipway-backup-{name}"

@@ -1,4 +1,4 @@
-"""How old the newest backup of each guest is, where schedules put them."""
+"""The age of each guest's newest backup in the targets of its schedules."""
 
 from __future__ import annotations
 
@@ -16,19 +16,25 @@ from agent.guests.backup.model import TIME, Backup, Kind, backups_in
 from agent.guests.backup.schedule import Schedule
 from agent.guests.definitions.model import SHOWN_KINDS, ShownKind
 
-# A guest may miss one turn of its schedule.
+# A guest may miss one run of its schedule.
 LATE = 2
-# After so many without a backup a person is needed.
+# After this many intervals without a backup, an administrator must act.
 VERY_LATE = 3
-# Enough to see a week's longest pause between two.
+# This many runs include the longest interval of a week.
 ITERATIONS = 8
 _TIME = re.compile(r"(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d) UTC")
 
 
 class GuestBackups(Model):
-    """schedules: those that back the guest up; age: of its newest backup there, in seconds, None
-    without any; late: it should have a newer one; very_late: for long already; error: why nobody
-    can tell; failure: why its last backup has failed.
+    """The backup status of one guest.
+
+    Attributes:
+        schedules: The schedules that back up the guest.
+        age: The age of its newest backup in seconds; null if it has none.
+        late: A backup is overdue.
+        very_late: A backup is long overdue.
+        error: Why a backup target could not be read.
+        failure: Why the last backup failed.
     """
 
     guest: str
@@ -42,13 +48,12 @@ class GuestBackups(Model):
 
 
 class BackupStatus(Model):
-    """What `slipway backup status` shows: of the guests that belong to this node."""
+    """The output of `slipway backup status`, for the guests that this node owns."""
 
     guests: tuple[GuestBackups, ...]
 
 
 def read() -> BackupStatus:
-    """As it is now."""
     own, known = work.guests(), schedule.of_node()
     found: dict[str, tuple[Backup, ...]] = {}
     errors: dict[str, str] = {}
@@ -70,8 +75,14 @@ def compose(
     now: datetime,
     failed: failures.Failures,
 ) -> BackupStatus:
-    """From what was seen. found, errors: by place; pauses: the longest of each schedule, in
-    seconds.
+    """Build the status. Pure.
+
+    Args:
+        own: This node's guests.
+        known: The schedules by name.
+        found: The backups by target.
+        errors: The read errors by target.
+        pauses: The longest interval of each schedule, in seconds.
     """
     rows = []
     by_guest: defaultdict[tuple[str, str], list[Backup]] = defaultdict(list)
@@ -106,13 +117,13 @@ def _age(backup: Backup, now: datetime) -> int:
 
 
 def _pause(calendar: str) -> float:
-    """The longest time between two turns of a schedule, in seconds."""
+    """Return the longest interval between two runs of a schedule, in seconds."""
     argv = ["systemd-analyze", "calendar", f"--iterations={ITERATIONS}", calendar]
-    times = [datetime.fromisoformat(each) for each in _TIME.findall(_said(argv))]
+    times = [datetime.fromisoformat(each) for each in _TIME.findall(_run_in_utc(argv))]
     return max(_differences(times), default=float("inf"))
 
 
-def _said(argv: Iterable[str]) -> str:
+def _run_in_utc(argv: Iterable[str]) -> str:
     return run([*argv], env={"TZ": "UTC"}).stdout
 
 

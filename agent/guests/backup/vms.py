@@ -60,8 +60,11 @@ def plan_restore(
 ) -> tuple[Command, ...]:
     """Plan a restore, and warn about what the restored VM will lack. Raises SlipwayError.
 
-    images, files: the folders for its disks and for its other files. pool: if given, the disks
-    become volumes of it. show: the plan will be printed, so it must have no passwords.
+    Args:
+        images: The directory for the disks.
+        files: The directory for the VM's other files.
+        pool: If given, the disks become volumes of this pool.
+        show: The plan will be printed, so it must contain no passwords.
     """
     running, stored = folder.read_definitions(backup.path)
     disks = _find_disks(backup, running)
@@ -132,7 +135,7 @@ def _check_identity(vm: Vm, name: str) -> None:
     """Raise SlipwayError if the restore would overwrite another VM's firmware state."""
     files = set(firmware.state_files(vm).values())
     for other in own.list_vms() if files else ():
-        # A copy of this name is what a lost or removed VM has left.
+        # A definition of the same name is a leftover of the lost or deleted VM.
         if other.name != name and files & set(firmware.state_files(other).values()):
             raise SlipwayError(
                 f"the VM {other.name} has the same UUID or the same file of UEFI variables",
@@ -153,7 +156,7 @@ def _describe_changes(
 
 
 def _read_size(backup: Backup, target: str, form: str) -> int:
-    """The bytes of a volume that holds the disk, in whole megabytes. Raises SlipwayError."""
+    """Return the size of a volume for the disk: bytes, in whole MiB. Raises SlipwayError."""
     path = plan.data_of(backup.path, target)
     size: int | None
     if form == plan.IMAGE:

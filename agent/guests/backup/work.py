@@ -1,4 +1,4 @@
-"""Backups are made and restored: looks at the node, plans, and runs the plan."""
+"""Backs up and restores guests: reads the node's state, plans, and runs the plan."""
 
 from __future__ import annotations
 
@@ -38,15 +38,15 @@ from agent.node.storage import Directory
 from agent.storages import registry
 from agent.storages.images import POOL_PATH
 
-# The folder of backups on a storage, beside the disks.
+# The backup directory on a storage, beside the disks.
 FOLDER = "backup"
 LOCK = Path("/run/slipway-backup.lock")
-# libvirt's kinds of pools by what their volumes are.
+# The types of libvirt pools whose volumes are files, and those whose volumes are block devices.
 FILES, DEVICES = ("dir", "fs", "netfs"), ("zfs", "logical")
 
 
 def place_of(word: str) -> Path:
-    """The folder that a path or a storage's name stands for. Raises SlipwayError."""
+    """Return the directory of a backup target: a path or a storage name. Raises SlipwayError."""
     if word.startswith("/"):
         if not Path(word).is_dir():
             raise SlipwayError("there is no such folder", where=word)
@@ -64,11 +64,11 @@ def place_of(word: str) -> Path:
 
 
 def guests() -> dict[str, Kind]:
-    """Every guest that this node backs up."""
+    """Return the kind of every guest that this node backs up, by name."""
     return own.own()
 
 
-def _say_busy() -> None:
+def _report_busy() -> None:
     # Two schedules may come due at once.
     print("another backup runs; this one begins after it", file=sys.stderr, flush=True)
 
@@ -76,11 +76,11 @@ def _say_busy() -> None:
 def run_backups(
     names: Sequence[str], place: Path, keep: int, *, show: bool, lock: Path = LOCK
 ) -> tuple[str, ...]:
-    """Back the guests up, one after the other; a line for each that failed.
+    """Back up the guests one after the other, and return a message for each failure.
 
-    keep: how many backups of each guest stay. Older ones go after a new one is complete.
+    `keep` is the retention per guest. Older backups are deleted after the new one is complete.
     """
-    with nullcontext() if show else locked(lock, _say_busy):
+    with nullcontext() if show else locked(lock, _report_busy):
         return _run_backups(names, place, keep, show=show)
 
 
@@ -100,7 +100,7 @@ def _run_backups(names: Sequence[str], place: Path, keep: int, *, show: bool) ->
 
 
 def _outdated(name: str, kind: Kind, place: Path, keep: int) -> tuple[Backup, ...]:
-    """Earlier backups of the guest whose backup is the newest one."""
+    """Return the expired backups of the guest that owns the newest backup of this name."""
     own = list_backups(place, kind, name)
     return outdated(own, kind, name, keep, own[-1].owner) if own else ()
 
@@ -131,9 +131,9 @@ def restore(
     *,
     show: bool,
 ) -> None:
-    """Bring a guest back under this name. Raises SlipwayError when there is one.
+    """Restore `guest` as `name`. Raises SlipwayError if that name is in use.
 
-    storage: for its disks, by the name of its pool; by default where this node has its guests.
+    `storage` is the pool for its disks; the default is the node's guest storage.
     """
     found = [each for kind in KINDS for each in list_backups(place, kind, check_name(guest))]
     backup = choose(found, guest, time)
@@ -167,7 +167,7 @@ def _restore_vm(
 
 
 def _pool(name: str) -> tuple[Path, bool]:
-    """Where libvirt's pool has its volumes, and whether they are devices. Raises SlipwayError."""
+    """Return a pool's directory, and whether its volumes are devices. Raises SlipwayError."""
     pool = ElementTree.fromstring(run(["virsh", "pool-dumpxml", name]).stdout)
     kind, path = pool.get("type"), pool.findtext("target/path")
     if path is None or kind not in (*FILES, *DEVICES):
@@ -180,7 +180,7 @@ def _pool(name: str) -> tuple[Path, bool]:
 
 
 def _images() -> Path:
-    """Where disks of new machines lie: the place of libvirt's pool `local`."""
+    """Return the directory of libvirt's pool `local`, which holds the disks of new VMs."""
     storage = config.load().storage
     return storage.path if isinstance(storage, Directory) else POOL_PATH
 
@@ -195,7 +195,7 @@ def _restore_container(backup: Backup, name: str, storage: str | None) -> tuple[
         raise SlipwayError("the container's folder exists", where=str(container_folder(name)))
     record = look.record_in(backup.path)
     settings = config.load()
-    # A backup's word alone opens no place of the node.
+    # A backup is not trusted, so it may name only storage that this node has configured.
     if storage or record.storage not in (settings.storage, *settings.data_pools.values()):
         own = look.choose_storage(settings, storage)
         record = record.model_copy(update={"storage": own})

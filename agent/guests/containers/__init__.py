@@ -1,5 +1,5 @@
 """Unprivileged LXC containers on the node's thin pool, ZFS dataset or btrfs.
 
-Plans are lists of commands (`commands.Command`): `plan` makes them, `commands.perform` runs them
-or takes back what was done, and `--explain` prints them. LXC starts and stops what they made.
+Plans are lists of `agent.core.commands.Command`. They are run, and undone after a failure, or
+printed by `--explain`. LXC starts and stops the containers.
 """

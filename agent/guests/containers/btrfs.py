@@ -1,4 +1,4 @@
-"""Containers' disks as btrfs subvolumes, their size limited by quota."""
+"""Container disks as btrfs subvolumes, limited by a quota."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from agent.node.storage import Directory
 
 @dataclass(frozen=True)
 class BtrfsVolumes:
-    """Subvolumes container-NAME and container-NAME.SNAPSHOT of a directory.
+    """The subvolumes container-NAME and container-NAME.SNAPSHOT in a directory.
 
-    quota: whether the file system counts already what each subvolume takes.
+    `quota` says whether quotas are already enabled on the file system.
     """
 
     storage: Directory
@@ -24,47 +24,47 @@ class BtrfsVolumes:
     copies_live = True
 
     def rootfs(self, name: str) -> str:
-        """A folder, for LXC."""
+        """Return the value for lxc.rootfs.path."""
         return f"dir:{self.path(name)}"
 
     def path(self, name: str) -> Path:
-        """Where the files are."""
+        """Return the subvolume's directory."""
         return self.storage.path / f"container-{name}"
 
     def disk(self, name: str) -> str:
-        """Its subvolume."""
+        """Return the subvolume's path."""
         return str(self.path(name))
 
     def create(self, name: str, size: int) -> tuple[Command, ...]:
-        """A new subvolume of at most so many bytes."""
+        """Create a subvolume with a limit of `size` bytes."""
         path = self.path(name)
         made = make("btrfs", "subvolume", "create", path, undo=_delete(path))
         return (made, *self._limit(name, size))
 
     def limit(self, _name: str, _size: int) -> tuple[Command, ...]:
-        """The subvolume was made with its limit."""
+        """Do nothing: `create` has set the limit."""
         return ()
 
     def open(self, _name: str) -> tuple[Command, ...]:
-        """The files are where they always are."""
+        """Do nothing: the files are always accessible."""
         return ()
 
     def close(self, _name: str) -> tuple[Command, ...]:
-        """Nothing was mounted."""
+        """Do nothing: nothing was mounted."""
         return ()
 
     def snapshot(self, name: str, label: str) -> tuple[Command, ...]:
-        """A snapshot that cannot be written to."""
+        """Take a read-only snapshot."""
         return (_snapshot(self.path(name), self.path(f"{name}.{label}"), "-r"),)
 
     def remove_snapshot(self, name: str, label: str) -> tuple[Command, ...]:
-        """Remove a snapshot."""
+        """Delete a snapshot."""
         return (command(*_delete(self.path(f"{name}.{label}"))),)
 
     def rollback(
         self, name: str, label: str, _newer: tuple[str, ...], size: int
     ) -> tuple[Command, ...]:
-        """A snapshot of the snapshot takes the subvolume's place; all snapshots stay."""
+        """Replace the subvolume with a snapshot of the snapshot. All snapshots are kept."""
         path, aside = self.path(name), self.path(f"{name}+old")
         return (
             make(*_rename(path, aside), undo=_rename(aside, path)),
@@ -74,43 +74,43 @@ class BtrfsVolumes:
         )
 
     def bring_back(self, name: str) -> tuple[Command, ...]:
-        """Give the subvolume the name that an interrupted rollback took from it."""
+        """Restore the disk that an interrupted rollback has renamed."""
         return (command(*_rename(self.path(f"{name}+old"), self.path(name))),)
 
     def forget_aside(self, name: str) -> tuple[Command, ...]:
-        """Remove what a rollback has replaced."""
+        """Delete the disk that a rollback has replaced, if the new disk exists."""
         there = proof(*self.question(name), says="", otherwise="the new disk is not there")
         gone = destroy(*_delete(self.path(f"{name}+old")), proofs=[there])
         return (replace(gone, final=True),)
 
     def question(self, name: str) -> tuple[str, ...]:
-        """What btrfs knows of the subvolume; its UUID is among it."""
+        """Return the command line that describes the subvolume, including its UUID."""
         return ("btrfs", "subvolume", "show", str(self.path(name)))
 
     def linked_clone(self, source: str, name: str, size: int) -> tuple[Command, ...]:
-        """A snapshot that can be written to; it does not depend on the source."""
+        """Take a writable snapshot, which does not depend on the source."""
         return (_snapshot(self.path(source), self.path(name)), *self._limit(name, size))
 
     def full_clone(self, source: str, name: str, size: int) -> tuple[Command, ...]:
-        """A copy of all files of a moment."""
-        moment = self.path(moment_of(source, name))
+        """Copy all files from a temporary snapshot."""
+        temporary = self.path(moment_of(source, name))
         return (
-            replace(destroy(*_delete(moment), proofs=()), may_fail=True),
-            _snapshot(self.path(source), moment, "-r"),
+            replace(destroy(*_delete(temporary), proofs=()), may_fail=True),
+            _snapshot(self.path(source), temporary, "-r"),
             *self.create(name, size),
-            command("cp", "--archive", "--reflink=never", f"{moment}/.", self.path(name)),
-            destroy(*_delete(moment), proofs=[proof(*self.question(name), says="")]),
+            command("cp", "--archive", "--reflink=never", f"{temporary}/.", self.path(name)),
+            destroy(*_delete(temporary), proofs=[proof(*self.question(name), says="")]),
         )
 
     def remove(
         self, name: str, snapshots: tuple[str, ...], proofs: Sequence[Proof]
     ) -> tuple[Command, ...]:
-        """Remove the subvolume and its snapshots."""
+        """Delete the disk and its snapshots. `proofs` verify that it is the right disk."""
         paths = [self.path(name)] + [self.path(f"{name}.{label}") for label in snapshots]
         return (destroy("btrfs", "subvolume", "delete", *paths, proofs=proofs),)
 
     def _limit(self, name: str, size: int) -> tuple[Command, ...]:
-        # Simple quotas cost next to nothing; what is shared counts for who wrote it first.
+        # Simple quotas are cheap. They charge shared data to the subvolume that wrote it first.
         enable = command("btrfs", "quota", "enable", "--simple", self.storage.path)
         limit = command("btrfs", "qgroup", "limit", str(size), self.path(name))
         return (limit,) if self.quota else (enable, limit)
@@ -118,13 +118,13 @@ class BtrfsVolumes:
 
 def _snapshot(source: Path, target: Path, *options: str) -> Command:
     argv = ("btrfs", "subvolume", "snapshot", *options)
-    # Onto a folder that is there btrfs puts the snapshot into it.
+    # If the target is an existing directory, btrfs would create the snapshot inside it.
     free = absent("stat", target, otherwise="there is a disk of this name")
     return replace(make(*argv, source, target, undo=_delete(target)), proofs=(free,))
 
 
 def _rename(old: Path, new: Path) -> tuple[str, ...]:
-    # Fails where the new name is taken, and never moves into what has it.
+    # This fails if the new name exists, instead of moving into that directory.
     return ("mv", "--no-target-directory", str(old), str(new))
 
 

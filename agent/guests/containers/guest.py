@@ -1,7 +1,7 @@
-"""What a container finds inside: its name and network, written the way its root may write.
+"""Writes a container's root file system: templates, backups, host name and network settings.
 
-Everything inside belongs to the container, links that lead out of it as well. So files are
-unpacked by a user of the container's range, who can change nothing of the node.
+The container controls its files, including symbolic links that point outside. Files are therefore
+written by a user of the container's id range, who cannot change the node's files.
 """
 
 from __future__ import annotations
@@ -16,16 +16,17 @@ from agent.core.commands import EVERY_LINE, Command, command
 from agent.core.template import render
 from agent.guests.containers.model import Container
 
-# Root of every container and 65535 more, above what the node's accounts get; /etc/subuid has it.
+# The id range of all containers, starting with their root. It is above the node's accounts, and
+# /etc/subuid lists it.
 FIRST_ID, IDS = 1_000_000_000, 65536
-# Root of the container. Not lxc-usernsexec: it ends well when a signal has ended its program.
+# Runs a program as the container's root. lxc-usernsexec would exit with 0 after a fatal signal.
 INSIDE = (
     "unshare",
     f"--map-users=0:{FIRST_ID}:{IDS}",
     f"--map-groups=0:{FIRST_ID}:{IDS}",
     *("--setuid=0", "--setgid=0", "--"),
 )
-# The same range with the numbers that the node gives it, as in backups. Root is mapped to the id
+# `AS_SEEN` maps the same range with the node's ids, as backups store them. Root is mapped to the id
 # after the range, which no account has.
 SPARE_ID = FIRST_ID + IDS
 AS_SEEN = (
@@ -75,7 +76,7 @@ except OSError as error:
 
 
 def unpack(template: Path, root: Path) -> tuple[Command, ...]:
-    """Fill the root from a template's archive."""
+    """Plan to extract a template into the root file system."""
     inside = (*UNPACK, *NO_DEVICES, "--directory", root, "--file", template)
     return (
         command("chown", f"{FIRST_ID}:{FIRST_ID}", root),
@@ -84,8 +85,9 @@ def unpack(template: Path, root: Path) -> tuple[Command, ...]:
 
 
 def restore(archive: Path, root: Path) -> tuple[Command, ...]:
-    """Fill the root from a backup's archive, which only root can read. Whatever it says, the files
-    belong to users of the container: those of the node's root go to its last user and group.
+    """Plan to extract a backup's archive, which only root can read, into the root file system.
+
+    All files get owners in the container's id range. Files of the node's root get its last id.
     """
     whole = (*AS_SEEN, *UNPACK, "--zstd", "--file", "-")
     enter = 'archive=$1 && cd "$2" && shift 2 && exec "$@" <"$archive"'
@@ -100,7 +102,7 @@ def restore(archive: Path, root: Path) -> tuple[Command, ...]:
 
 
 def personalize(container: Container, root: Path) -> Command:
-    """Write the container's own files."""
+    """Plan to write the container's host name, machine id and network settings."""
     files = own_files(container)
     about = "\n".join(line for name in files for line in (f"{name}:", *files[name].splitlines()))
     inside = ("python3", "-I", "-S", "-c", WRITE_FILES_SCRIPT, str(root))
@@ -108,7 +110,7 @@ def personalize(container: Container, root: Path) -> Command:
 
 
 def own_files(container: Container) -> Mapping[str, str]:
-    """Text by path: for systemd-networkd, and for ifupdown of Debian and Alpine."""
+    """Return file contents by path, for systemd-networkd and for Debian's and Alpine's ifupdown."""
     names = ["etc/hostname", "etc/hosts", "etc/machine-id"]
     names += ["etc/network/interfaces", "etc/systemd/network/05-slipway.network"]
     if container.network.name_servers:

@@ -1,4 +1,4 @@
-"""Looking: which containers there are, what they do, and what the node offers them."""
+"""Queries the node's containers, and the storage and network that it offers them."""
 
 from __future__ import annotations
 
@@ -32,17 +32,17 @@ INTERFACES = Path("/sys/class/net")
 RESOLVER = Path("/etc/resolv.conf")
 MAX_RECORD_BYTES = 1 << 20
 _OBJECT = TypeAdapter(dict[str, object])
-# The block of addresses that LXC's own tools take network cards from.
+# LXC's own tools use this prefix for MAC addresses.
 MAC_PREFIX = "00:16:3e"
 
 
 def names() -> tuple[str, ...]:
-    """Every container of the node that Slipway made."""
+    """Return the names of the containers that Slipway created on this node."""
     return tuple(sorted(path.parent.name for path in FOLDER.glob(f"*/{RECORD}")))
 
 
 def see(name: str) -> Seen:
-    """One container. Raises ContainerError when there is none, or others made it."""
+    """Read a container. Raises ContainerError if it is missing or Slipway did not create it."""
     folder = folder_of(name)
     if not (folder / RECORD).exists():
         what = "was not made by Slipway" if folder.exists() else "does not exist"
@@ -65,25 +65,25 @@ def see(name: str) -> Seen:
 
 
 def state(name: str) -> str:
-    """LXC's word for what the container does: RUNNING, STOPPED, FROZEN …"""
+    """Return the container's LXC state, such as RUNNING, STOPPED or FROZEN."""
     return run(["lxc-info", "--name", name, "--state", "--no-humanize"]).stdout.strip()
 
 
 def doing() -> dict[str, tuple[str, tuple[str, ...]]]:
-    """LXC's word for what each container does, and its addresses: one program for all of them."""
-    said = run(["lxc-ls", "--fancy", "--fancy-format", "NAME,STATE,IPV4,IPV6"]).stdout
-    rows = (line.replace(",", " ").split() for line in said.splitlines()[1:])
+    """Return the LXC state and IP addresses of all containers, with a single command."""
+    output = run(["lxc-ls", "--fancy", "--fancy-format", "NAME,STATE,IPV4,IPV6"]).stdout
+    rows = (line.replace(",", " ").split() for line in output.splitlines()[1:])
     return {row[0]: (row[1], tuple(word for word in row[2:] if word != "-")) for row in rows}
 
 
 def addresses(name: str) -> tuple[str, ...]:
-    """The addresses that a running container has."""
-    said = run(["lxc-info", "--name", name, "--ips", "--no-humanize"], check=False)
-    return tuple(said.stdout.split())
+    """Return the IP addresses of a running container."""
+    output = run(["lxc-info", "--name", name, "--ips", "--no-humanize"], check=False)
+    return tuple(output.stdout.split())
 
 
 def check_new(name: str) -> None:
-    """Raises ContainerError when the name is taken."""
+    """Raise ContainerError if the name is in use."""
     if is_taken(name):
         raise ContainerError(
             f"there is a container {name} already",
@@ -92,13 +92,13 @@ def check_new(name: str) -> None:
 
 
 def is_taken(name: str) -> bool:
-    """Whether a container, or a part of one, has the name."""
+    """Return whether a container, even an incomplete one, has this name."""
     folder = folder_of(name)
     return folder.exists() and any(folder.iterdir())
 
 
 def check_bridge(bridge: str) -> None:
-    """Raises ContainerError unless containers can be plugged in there."""
+    """Raise ContainerError unless this node has a bridge of this name."""
     if not (INTERFACES / bridge / "bridge").is_dir():
         bridges = sorted(path.parent.name for path in INTERFACES.glob("*/bridge"))
         raise ContainerError(
@@ -108,7 +108,7 @@ def check_bridge(bridge: str) -> None:
 
 
 def choose_storage(config: NodeConfig, pool: str | None) -> GuestStorage:
-    """Where guests live, or the extra pool of that name. Raises ContainerError."""
+    """Return the named data pool, or else the node's guest storage. Raises ContainerError."""
     if pool is None:
         return config.storage
     if pool not in config.data_pools:
@@ -119,7 +119,7 @@ def choose_storage(config: NodeConfig, pool: str | None) -> GuestStorage:
 
 
 def volumes(storage: GuestStorage) -> Volumes:
-    """The volumes of a storage as it is now."""
+    """Return the backend for a storage, after checking whether btrfs quotas are enabled."""
     quota = False
     if isinstance(storage, Directory):
         quota = run(["btrfs", "qgroup", "show", storage.path], check=False).status == 0
@@ -127,23 +127,23 @@ def volumes(storage: GuestStorage) -> Volumes:
 
 
 def snapshots(name: str, storage: GuestStorage) -> tuple[str, ...]:
-    """The names of the container's snapshots, oldest first."""
+    """Return the names of the container's snapshots, oldest first."""
     match storage:
         case LvmThin(volume_group=group):
-            return _after(f"container-{name}.", _lvm_names(group))
+            return _strip_prefix(f"container-{name}.", _lvm_names(group))
         case Zfs(dataset=dataset):
-            labels = _after(f"{dataset}/container-{name}@", _zfs_snapshots(dataset, name))
+            labels = _strip_prefix(f"{dataset}/container-{name}@", _zfs_snapshots(dataset, name))
             internal = (OWN_SNAPSHOT, SYNC_SNAPSHOT)
             return tuple(label for label in labels if not label.startswith(internal))
         case Directory(path=path):
             paths = sorted(path.glob(f"container-{name}.*"), key=lambda each: each.stat().st_ctime)
-            return _after(f"container-{name}.", [each.name for each in paths])
+            return _strip_prefix(f"container-{name}.", [each.name for each in paths])
         case _:
             assert_never(storage)
 
 
 def has_disk(name: str, storage: GuestStorage) -> bool:
-    """Whether the container's disk is there."""
+    """Return whether the container's disk exists."""
     match storage:
         case LvmThin(volume_group=group):
             return f"container-{name}" in _lvm_names(group)
@@ -168,27 +168,27 @@ def list_nested_subvolumes(name: str, storage: GuestStorage) -> tuple[str, ...]:
 
 
 def disk_of(name: str, storage: GuestStorage) -> str:
-    """What the storage calls the container's disk, and never calls another."""
-    said = " ".join(run(volumes_of(storage).question(name)).stdout.split())
-    # btrfs tells much that changes with each write; the name is followed by the UUID.
-    own = re.search(r"Name: \S+ UUID: \S+", said)
-    return own[0] if own else said
+    """Return the unique id of the container's disk."""
+    output = " ".join(run(volumes_of(storage).question(name)).stdout.split())
+    # Most of the output of btrfs changes with each write. Only the name and UUID are stable.
+    own = re.search(r"Name: \S+ UUID: \S+", output)
+    return own[0] if own else output
 
 
 def new_mac() -> str:
-    """An address for a network card that no other has."""
+    """Return a random MAC address."""
     return ":".join([MAC_PREFIX, *(f"{byte:02x}" for byte in secrets.token_bytes(3))])
 
 
 def name_servers() -> tuple[str, ...]:
-    """The node's name servers, as far as a container can reach them."""
+    """Return the node's DNS servers, except loopback addresses, which a container cannot reach."""
     words = [line.split() for line in RESOLVER.read_text().splitlines()]
     servers = [word[1] for word in words if len(word) > 1 and word[0] == "nameserver"]
     return tuple(server for server in servers if not server.startswith(("127.", "::1")))
 
 
 def record_in(folder: Path) -> Record:
-    """The record of a container, or of its backup. Raises SlipwayError."""
+    """Read the metadata in the directory of a container or its backup. Raises SlipwayError."""
     path = folder / RECORD
     try:
         data = _OBJECT.validate_json(read_bounded(path, MAX_RECORD_BYTES))
@@ -199,7 +199,7 @@ def record_in(folder: Path) -> Record:
         )
 
 
-def _after(prefix: str, found: Sequence[str]) -> tuple[str, ...]:
+def _strip_prefix(prefix: str, found: Sequence[str]) -> tuple[str, ...]:
     return tuple(each.removeprefix(prefix) for each in found if each.startswith(prefix))
 
 

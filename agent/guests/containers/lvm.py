@@ -1,4 +1,4 @@
-"""Containers' disks as logical volumes; snapshots and clones need a thin pool."""
+"""Container disks as logical volumes. Snapshots and linked clones need a thin pool."""
 
 from __future__ import annotations
 
@@ -11,30 +11,30 @@ from agent.core.proofs import Proof, proof
 from agent.guests.containers.model import ContainerError, moment_of, rootfs_of
 from agent.node.storage import LvmThin
 
-# A thin snapshot is not activated by itself unless told so.
+# By default, LVM does not activate a thin snapshot automatically.
 ACTIVE = ("--setactivationskip", "n")
 
 
 @dataclass(frozen=True)
 class LvmVolumes:
-    """Volumes of a group: container-NAME, and container-NAME.SNAPSHOT beside it."""
+    """The volumes container-NAME and container-NAME.SNAPSHOT in a volume group."""
 
     storage: LvmThin
 
     def rootfs(self, name: str) -> str:
-        """LXC mounts the volume itself."""
+        """Return the value for lxc.rootfs.path. LXC mounts the volume itself."""
         return f"lvm:{self._device(name)}"
 
     def path(self, name: str) -> Path:
-        """Where the files are, while it is open."""
+        """Return the directory of the files while the disk is open."""
         return rootfs_of(name)
 
     def disk(self, name: str) -> str:
-        """Its device."""
+        """Return the volume's device."""
         return str(self._device(name))
 
     def create(self, name: str, size: int) -> tuple[Command, ...]:
-        """A new volume of so many bytes with ext4, mounted."""
+        """Create a volume of `size` bytes with ext4, and mount it."""
         device = self._device(name)
         return (
             self._new_volume(name, size),
@@ -43,11 +43,11 @@ class LvmVolumes:
         )
 
     def limit(self, _name: str, _size: int) -> tuple[Command, ...]:
-        """A volume has its size."""
+        """Do nothing: a volume has a fixed size."""
         return ()
 
     def open(self, name: str) -> tuple[Command, ...]:
-        """Mount it."""
+        """Mount the volume."""
         path = rootfs_of(name)
         return (
             command("install", "--directory", path),
@@ -55,23 +55,23 @@ class LvmVolumes:
         )
 
     def close(self, name: str) -> tuple[Command, ...]:
-        """Unmount it."""
+        """Unmount the volume."""
         return (command("umount", rootfs_of(name)),)
 
     def snapshot(self, name: str, label: str) -> tuple[Command, ...]:
-        """A thin snapshot; LVM freezes the file system for the moment."""
-        self._need_thin_pool("snapshots")
+        """Take a thin snapshot. LVM freezes the file system briefly."""
+        self._require_thin_pool("snapshots")
         origin = self._volume(name)
         return (command("lvcreate", "--snapshot", "--name", f"{_lv(name)}.{label}", origin),)
 
     def remove_snapshot(self, name: str, label: str) -> tuple[Command, ...]:
-        """Remove a snapshot."""
+        """Delete a snapshot."""
         return (command("lvremove", "--yes", f"{self._volume(name)}.{label}"),)
 
     def rollback(
         self, name: str, label: str, _newer: tuple[str, ...], _size: int
     ) -> tuple[Command, ...]:
-        """A snapshot of the snapshot takes the volume's place; all snapshots stay."""
+        """Replace the volume with a snapshot of the snapshot. All snapshots are kept."""
         group, volume = self.storage.volume_group, _lv(name)
         aside = f"{volume}+old"
         return (
@@ -81,26 +81,26 @@ class LvmVolumes:
         )
 
     def bring_back(self, name: str) -> tuple[Command, ...]:
-        """Give the volume the name that an interrupted rollback took from it."""
+        """Restore the disk that an interrupted rollback has renamed."""
         return (command("lvrename", self.storage.volume_group, f"{_lv(name)}+old", _lv(name)),)
 
     def forget_aside(self, name: str) -> tuple[Command, ...]:
-        """Remove what a rollback has replaced."""
+        """Delete the disk that a rollback has replaced, if the new disk exists."""
         there = proof(*self.question(name), says="", otherwise="the new disk is not there")
         gone = destroy("lvremove", "--yes", f"{self._volume(name)}+old", proofs=[there])
         return (replace(gone, final=True),)
 
     def question(self, name: str) -> tuple[str, ...]:
-        """LVM's own name of the volume, which no other ever gets."""
+        """Return the command line that prints the volume's UUID."""
         return ("lvs", "--noheadings", "--options", "lv_uuid", self._volume(name))
 
     def linked_clone(self, source: str, name: str, _size: int) -> tuple[Command, ...]:
-        """A thin snapshot as a volume of its own; it does not depend on the source."""
-        self._need_thin_pool("linked clones")
+        """Take a writable thin snapshot, which does not depend on the source."""
+        self._require_thin_pool("linked clones")
         return (self._clone(_lv(name), _lv(source)),)
 
     def full_clone(self, source: str, name: str, size: int) -> tuple[Command, ...]:
-        """A copy of every block that is in use."""
+        """Copy every block that is in use."""
         origin = source
         before: tuple[Command, ...] = ()
         after: tuple[Command, ...] = ()
@@ -111,8 +111,8 @@ class LvmVolumes:
                 replace(destroy("lvremove", "--yes", moment, proofs=()), may_fail=True),
                 self._clone(_lv(origin), _lv(source)),
             )
-            after = (destroy("lvremove", "--yes", moment, proofs=[_made_now(moment)]),)
-        # Where nothing is written, a volume that is not thin has what an earlier one has left.
+            after = (destroy("lvremove", "--yes", moment, proofs=[_created_this_run(moment)]),)
+        # A thick volume would show an earlier volume's data in the blocks that dd skips.
         sparse = "sparse," if self.storage.thin_pool else ""
         return (
             *before,
@@ -129,13 +129,13 @@ class LvmVolumes:
     def remove(
         self, name: str, snapshots: tuple[str, ...], proofs: Sequence[Proof]
     ) -> tuple[Command, ...]:
-        """Remove the volume and its snapshots."""
+        """Delete the disk and its snapshots. `proofs` verify that it is the right disk."""
         volumes = [self._volume(name), *(f"{self._volume(name)}.{label}" for label in snapshots)]
         return (destroy("lvremove", "--yes", *volumes, proofs=proofs),)
 
     @property
     def copies_live(self) -> bool:
-        """Whether a full clone of a running container is of one moment."""
+        """Whether a full clone of a running container is a point-in-time copy."""
         return bool(self.storage.thin_pool)
 
     def _new_volume(self, name: str, size: int) -> Command:
@@ -154,10 +154,10 @@ class LvmVolumes:
         return make(
             *("lvcreate", "--name", volume, "--addtag", THIS_RUN, *options),
             undo=("lvremove", "--yes", made),
-            mine=_made_now(made),
+            mine=_created_this_run(made),
         )
 
-    def _need_thin_pool(self, what: str) -> None:
+    def _require_thin_pool(self, what: str) -> None:
         if not self.storage.thin_pool:
             raise ContainerError(
                 f"{what} need a thin pool, and the group {self.storage.volume_group} has none"
@@ -170,7 +170,7 @@ class LvmVolumes:
         return Path("/dev", self._volume(name))
 
 
-def _made_now(volume: str) -> Proof:
+def _created_this_run(volume: str) -> Proof:
     return proof("lvs", "--noheadings", "--options", "lv_tags", volume, says=THIS_RUN)
 
 

@@ -1,4 +1,4 @@
-"""LXC's configuration of a container, and LXC's own tools."""
+"""A container's LXC configuration, and the commands of LXC's tools."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from agent.guests.containers.guest import FIRST_ID, IDS
 from agent.guests.containers.model import CONFIGURATION, UNITS, Container, Network, folder_of
 
 LOGS = Path("/var/log/lxc")
-# What a backup's configuration may say: limits, whether it starts with the node, network cards.
+# The keys that are accepted from a backup: limits, autostart and NICs.
 TAKEN = re.compile(
     r"lxc\.(cgroup2\.(memory|cpu|cpuset|io|pids)\.[a-z.]+|start\.[a-z]+"
     r"|net\.\d+\.(type|name|flags|link|hwaddr|mtu|veth\.vlan\.[a-z.]+|ipv[46]\.(address|gateway)))"
@@ -23,25 +23,25 @@ TAKEN = re.compile(
 PLAIN = re.compile(r"[A-Za-z0-9_.:/ -]*")
 # Seconds that a container has to shut down before it is killed.
 STOP_SECONDS = 60
-# The kernel's, in microseconds, where a limit of processor time names none.
+# The kernel's default period for a CPU limit, in microseconds.
 CPU_PERIOD = 100_000
 
 
 def configuration(container: Container, rootfs: str) -> str:
-    """The text of the container's configuration. rootfs: LXC's lxc.rootfs.path."""
+    """Render the container's configuration. `rootfs` is the value for lxc.rootfs.path."""
     return render(
         "agent/container/config", container=container, rootfs=rootfs, first_id=FIRST_ID, ids=IDS
     )
 
 
 def values(text: str) -> dict[str, tuple[str, ...]]:
-    """The values of each key of a configuration."""
+    """Return the values of each key of a configuration."""
     return dict(ContainerConfig(text).values)
 
 
 @dataclass(frozen=True)
 class Settings:
-    """What a configuration gives a container. cores, memory_bytes: 0 without a limit."""
+    """A container's limits and autostart setting. A limit of 0 means unlimited."""
 
     cores: float
     memory_bytes: int
@@ -49,12 +49,13 @@ class Settings:
 
 
 def settings(found: Mapping[str, tuple[str, ...]]) -> Settings:
-    """From the values of a configuration. LXC hands limits to the kernel as they are written, see
-    cpu.max and memory.max in the kernel's cgroup-v2.rst.
+    """Parse the values of a configuration.
+
+    LXC passes limits to the kernel unchanged; see cpu.max and memory.max in cgroup-v2.rst.
     """
 
     def last(key: str, default: str) -> str:
-        # An empty value takes back what was said before.
+        # An empty value clears the earlier values.
         return found.get(key, ("",))[-1] or default
 
     time, *period = last("lxc.cgroup2.cpu.max", "max").split()
@@ -68,8 +69,9 @@ def settings(found: Mapping[str, tuple[str, ...]]) -> Settings:
 
 
 def restored(text: str, name: str, rootfs: str) -> tuple[str, tuple[str, ...]]:
-    """A configuration of our own with the limits and network cards of a backup's, and the lines of
-    that which were left out: others could have the node run programs, or open its files.
+    """Return a new configuration with a backup's limits and NICs, and the lines left out.
+
+    Other lines could make the node run programs or expose its files.
     """
     made = configuration(Container(name, Network("", ""), memory_bytes=0, cores=0), rootfs)
     own = values(made)
@@ -77,7 +79,7 @@ def restored(text: str, name: str, rootfs: str) -> tuple[str, tuple[str, ...]]:
         key: found
         for key, found in values(text).items()
         if TAKEN.fullmatch(key) and all(map(PLAIN.fullmatch, found))
-        # Other kinds take cards of the node away.
+        # Other types would take a NIC away from the node.
         and (not key.endswith(".type") or set(found) == {"veth"})
     }
     mine: dict[str, tuple[str, ...]] = {key: () for key in own if TAKEN.fullmatch(key)}
@@ -92,7 +94,7 @@ def restored(text: str, name: str, rootfs: str) -> tuple[str, tuple[str, ...]]:
 
 
 def cloned(text: str, name: str, rootfs: str, network: Network) -> str:
-    """The configuration of a clone: as its source's, but for what only one may have."""
+    """Return a clone's configuration: the source's, with a new name, disk and addresses."""
     source = ContainerConfig(text)
     new: dict[str, Sequence[str]] = {
         # LXC generates addresses for further network interfaces.
@@ -110,9 +112,9 @@ def cloned(text: str, name: str, rootfs: str, network: Network) -> str:
 
 
 def start(name: str) -> tuple[Command, ...]:
-    """Start the container and return when its init runs.
+    """Plan to start the container. The plan ends when its init is running.
 
-    What LXC's hook would say of a container that must not start here, LXC keeps to itself.
+    The check of the start hook runs first, because LXC would not show the hook's error message.
     """
     configuration = folder_of(name) / CONFIGURATION
     ask = command("slipway", "guest", "may-start", "container", name, "--from", configuration)
@@ -121,6 +123,6 @@ def start(name: str) -> tuple[Command, ...]:
 
 
 def stop(name: str, *, force: bool) -> Command:
-    """Shut the container down; kill it when it takes too long, or at once."""
+    """Plan to shut down the container. It is killed after a timeout, or at once with `force`."""
     how = ("--kill",) if force else ("--timeout", str(STOP_SECONDS))
     return command("lxc-stop", "--name", name, *how)

@@ -1,4 +1,4 @@
-"""What a container is: its name, limits, network and disk."""
+"""A container's name, limits, network and disk, and the parsers for them."""
 
 from __future__ import annotations
 
@@ -20,19 +20,19 @@ SIZE = re.compile(r"(\d+(?:\.\d+)?)\s*([KMGT])i?B?", re.IGNORECASE)
 UNITS = {"K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40}
 SMALLEST_MEMORY = 16 << 20
 SMALLEST_DISK = 64 << 20
-# Snapshots that a clone needs for itself begin with this.
+# The prefix of the snapshots that Slipway takes for clones.
 OWN_SNAPSHOT = "slipway-clone-"
-# The start of the names of replication snapshots.
+# The prefix of replication snapshots.
 SYNC_SNAPSHOT = "syncoid_"
 
 
 class ContainerError(SlipwayError):
-    """A container cannot be what was asked for."""
+    """A container operation is invalid or impossible."""
 
 
 @dataclass(frozen=True)
 class Network:
-    """The one network card. addresses: none for DHCP; gateways and servers: addresses."""
+    """A container's only NIC. Without `addresses`, it uses DHCP."""
 
     bridge: str
     mac: str
@@ -43,7 +43,7 @@ class Network:
 
 @dataclass(frozen=True)
 class Container:
-    """A container as it is to be made. cores: processors' worth of time, such as 1.5."""
+    """The settings of a new container. `cores` is a CPU time quota, such as 1.5."""
 
     name: str
     network: Network
@@ -53,7 +53,7 @@ class Container:
 
 
 class Record(Model):
-    """What LXC's configuration does not tell: kept beside it in slipway.json."""
+    """What LXC's configuration does not hold. It is stored beside it, in slipway.json."""
 
     storage: GuestStorage
     disk_bytes: int
@@ -61,24 +61,26 @@ class Record(Model):
 
 
 def folder_of(name: str) -> Path:
-    """Where LXC has the container."""
+    """Return the container's LXC directory."""
     return FOLDER / name
 
 
 def rootfs_of(name: str) -> Path:
-    """Where the container's root is mounted while it is filled, and with ZFS always."""
+    """Return where the container's disk is mounted: while it is filled, or always on ZFS."""
     return FOLDER / name / "rootfs"
 
 
 def moment_of(source: str, name: str) -> str:
-    """What a clone is copied from is called, until it is complete: as no disk of a container, nor
-    one that a rollback has set aside (+old). So one that is there was left by a power cut.
+    """Return the name of the temporary snapshot that a full clone is copied from.
+
+    No container's disk has such a name, nor one that a rollback has renamed (+old). An existing one
+    is therefore a leftover of a power cut.
     """
     return f"{source}+for-{name}"
 
 
 def check_name(name: str) -> str:
-    """The name. Raises ContainerError unless it can be a host name."""
+    """Return the name. Raises ContainerError unless it is a valid host name."""
     if not re.fullmatch(NODE_NAME, name):
         raise ContainerError(
             f"a container cannot be called {name!r}",
@@ -88,7 +90,7 @@ def check_name(name: str) -> str:
 
 
 def check_snapshot(label: str) -> str:
-    """The snapshot's name. Raises ContainerError."""
+    """Return the name for a new snapshot. Raises ContainerError if it is invalid or reserved."""
     if not SNAPSHOT.fullmatch(label) or label.startswith(OWN_SNAPSHOT):
         raise ContainerError(
             f"a snapshot cannot be called {label!r}", hint="letters, digits, - and _, up to 63"
@@ -102,7 +104,7 @@ def check_snapshot(label: str) -> str:
 
 
 def bytes_of(text: str, smallest: int) -> int:
-    """The bytes of a size like 512M or 1.5G (powers of 1024). Raises ContainerError."""
+    """Parse a size such as 512M or 1.5G (powers of 1024) into bytes. Raises ContainerError."""
     match = SIZE.fullmatch(text.strip())
     if not match:
         raise ContainerError(f"this is no size: {text!r}", hint="write it like 512M or 1.5G")
@@ -114,7 +116,7 @@ def bytes_of(text: str, smallest: int) -> int:
 
 
 def cores_of(text: str) -> float:
-    """Processors' worth of time. Raises ContainerError."""
+    """Parse a CPU time quota. Raises ContainerError."""
     try:
         cores = float(text)
     except ValueError:
@@ -125,7 +127,7 @@ def cores_of(text: str) -> float:
 
 
 def addresses_of(texts: Sequence[str]) -> tuple[IPv4Interface | IPv6Interface, ...]:
-    """Addresses with their prefix; none for "dhcp". Raises ContainerError."""
+    """Parse IP addresses with prefix lengths; "dhcp" gives none. Raises ContainerError."""
     found = []
     for text in (text for text in texts if text != "dhcp"):
         try:
@@ -148,7 +150,7 @@ def addresses_of(texts: Sequence[str]) -> tuple[IPv4Interface | IPv6Interface, .
 def gateways_of(
     texts: Sequence[str], addresses: Sequence[IPv4Interface | IPv6Interface]
 ) -> tuple[str, ...]:
-    """Gateways, each within reach of an address. Raises ContainerError."""
+    """Return the gateways. Raises ContainerError unless each is on-link for an address."""
     for text in texts:
         try:
             gateway = ip_address(text)

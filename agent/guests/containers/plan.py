@@ -1,4 +1,4 @@
-"""Plans for containers: pure, from what is wanted and what was seen to commands."""
+"""Plans the commands of container operations. Pure."""
 
 from __future__ import annotations
 
@@ -26,9 +26,15 @@ INCOMPLETE = "INCOMPLETE"
 
 @dataclass(frozen=True)
 class Seen:
-    """A container of the node. state: LXC's word; configuration: its text, empty when its making
-    was interrupted; snapshots: oldest first; has_disk: the making came that far; disk: the name
-    that no other disk has; aside: an interrupted rollback has set a disk aside.
+    """The current state of a container on this node.
+
+    Attributes:
+        configuration: Its LXC configuration; empty if its creation was interrupted.
+        state: Its LXC state, or `INCOMPLETE`.
+        snapshots: Their names, oldest first.
+        has_disk: Whether its disk exists.
+        disk: The disk's unique id.
+        aside: Whether an interrupted rollback has left a renamed disk.
     """
 
     name: str
@@ -44,7 +50,7 @@ class Seen:
 def create(
     container: Container, record: Record, volumes: Volumes, template: Path
 ) -> tuple[Command, ...]:
-    """A new container from a template's archive. It is listed once it is complete."""
+    """Plan to create a container from a template. LXC lists it only when it is complete."""
     root = volumes.path(container.name)
     return (
         *begin(container.name, record, volumes),
@@ -60,9 +66,9 @@ def create(
 def clone(
     source: Seen, container: Container, volumes: Volumes, *, linked: bool
 ) -> tuple[Command, ...]:
-    """A new container from another one. Of `container` name and network count.
+    """Plan to clone a container. Only the name and network of `container` are used.
 
-    Raises ContainerError where the storage cannot do it.
+    Raises ContainerError if the storage or a part of the source does not allow it.
     """
     name, size = container.name, source.record.disk_bytes
     if not linked and source.state == RUNNING and not volumes.copies_live:
@@ -88,56 +94,56 @@ def clone(
 
 
 def start(seen: Seen, volumes: Volumes) -> tuple[Command, ...]:
-    """Start a container and return when its init runs."""
+    """Plan to start a container. The plan ends when its init is running."""
     return (*bring_back(seen, volumes), *lxc.start(seen.name))
 
 
 def bring_back(seen: Seen, volumes: Volumes) -> tuple[Command, ...]:
-    """The disk as it was, where a rollback was interrupted before there was a new one."""
+    """Plan to restore the old disk if a rollback was interrupted before the new one existed."""
     return volumes.bring_back(seen.name) if seen.aside and not seen.has_disk else ()
 
 
 def remove(seen: Seen, volumes: Volumes) -> tuple[Command, ...]:
-    """Remove a container with its disk. Raises ContainerError unless it is stopped."""
+    """Plan to delete a container and its disk. Raises ContainerError unless it is stopped."""
     _check_stopped(seen)
-    stopped = _proofs(seen)
-    same = _is_its_disk(seen, volumes)
+    stopped = _require_stopped(seen)
+    same = _require_same_disk(seen, volumes)
     has_disk = seen.has_disk or seen.aside
     return (
-        *_mend(seen, volumes),
+        *_clean_up_rollback(seen, volumes),
         *(volumes.remove(seen.name, seen.snapshots, (*stopped, same)) if has_disk else ()),
         destroy(*remove_tree(folder_of(seen.name)), proofs=stopped),
     )
 
 
 def snapshot(seen: Seen, label: str, volumes: Volumes) -> tuple[Command, ...]:
-    """Keep the container's disk as it is now. Raises ContainerError."""
+    """Plan a snapshot. Raises ContainerError if the name is in use."""
     if label in seen.snapshots:
         raise ContainerError(f"{seen.name} has a snapshot {label} already")
     return (*bring_back(seen, volumes), *volumes.snapshot(seen.name, label))
 
 
 def remove_snapshot(seen: Seen, label: str, volumes: Volumes) -> tuple[Command, ...]:
-    """Give a snapshot up. Raises ContainerError when there is none."""
+    """Plan to delete a snapshot. Raises ContainerError if it does not exist."""
     _check_snapshot(seen, label)
     return volumes.remove_snapshot(seen.name, label)
 
 
 def rollback(seen: Seen, label: str, volumes: Volumes) -> tuple[Command, ...]:
-    """Make the disk what it was. Raises ContainerError unless the container is stopped."""
+    """Plan a rollback to a snapshot. Raises ContainerError unless the container is stopped."""
     _check_snapshot(seen, label)
     _check_stopped(seen)
     newer = seen.snapshots[seen.snapshots.index(label) + 1 :]
     first, *others = (
-        *_mend(seen, volumes),
+        *_clean_up_rollback(seen, volumes),
         *volumes.rollback(seen.name, label, newer, seen.record.disk_bytes),
     )
-    same = (_is_its_disk(seen, volumes),) if seen.has_disk else ()
-    return (replace(first, proofs=(*_proofs(seen), *same, *first.proofs)), *others)
+    same = (_require_same_disk(seen, volumes),) if seen.has_disk else ()
+    return (replace(first, proofs=(*_require_stopped(seen), *same, *first.proofs)), *others)
 
 
-def _mend(seen: Seen, volumes: Volumes) -> tuple[Command, ...]:
-    """End a rollback that was interrupted: the old disk goes where the new one is complete."""
+def _clean_up_rollback(seen: Seen, volumes: Volumes) -> tuple[Command, ...]:
+    """Clean up an interrupted rollback: delete the old disk if the new one exists."""
     return (
         volumes.forget_aside(seen.name)
         if seen.aside and seen.has_disk
@@ -146,13 +152,14 @@ def _mend(seen: Seen, volumes: Volumes) -> tuple[Command, ...]:
 
 
 def begin(name: str, record: Record, volumes: Volumes) -> tuple[Command, ...]:
-    """From here on `remove` knows what belongs to the container. So there must be no disk of this
-    name: it would be another one's.
+    """Plan to create the container's directory and metadata.
+
+    Afterwards, `remove` treats a disk of this name as the container's. So none may exist yet.
     """
     folder = folder_of(name)
     free = absent(*volumes.question(name), otherwise=f"there is a disk of a container {name}")
     return (
-        # An empty one was made right before a power cut.
+        # A power cut may have left an empty directory.
         Command(("rmdir", str(folder)), may_fail=True, proofs=(free,)),
         make_folder(folder, "0711"),
         write_file(folder / RECORD, record.model_dump_json(indent=2) + "\n"),
@@ -160,11 +167,12 @@ def begin(name: str, record: Record, volumes: Volumes) -> tuple[Command, ...]:
 
 
 def _configure(name: str, text: str) -> tuple[Command, ...]:
-    """In a cluster every member gets the definition; systemd sees new folders, not what is written
-    in them.
+    """Write the configuration, and distribute it to the cluster's members.
+
+    The service is started explicitly, because systemd notices new directories but not their files.
     """
-    tell = Command(("systemctl", "--no-block", "start", "slipway-guests.service"), may_fail=True)
-    return write_file(folder_of(name) / CONFIGURATION, text), tell
+    sync = Command(("systemctl", "--no-block", "start", "slipway-guests.service"), may_fail=True)
+    return write_file(folder_of(name) / CONFIGURATION, text), sync
 
 
 def _check_stopped(seen: Seen) -> None:
@@ -175,15 +183,15 @@ def _check_stopped(seen: Seen) -> None:
         )
 
 
-def _proofs(seen: Seen) -> tuple[Proof, ...]:
-    """It is stopped still; LXC does not know one whose making was interrupted."""
-    asked = ("lxc-info", "--name", seen.name, "--state", "--no-humanize")
-    stopped = proof(*asked, says=STOPPED, otherwise=f"the container {seen.name} is in use")
+def _require_stopped(seen: Seen) -> tuple[Proof, ...]:
+    """Require that the container is still stopped. LXC does not know an incomplete one."""
+    query = ("lxc-info", "--name", seen.name, "--state", "--no-humanize")
+    stopped = proof(*query, says=STOPPED, otherwise=f"the container {seen.name} is in use")
     return () if seen.state == INCOMPLETE else (stopped,)
 
 
-def _is_its_disk(seen: Seen, volumes: Volumes) -> Proof:
-    """No other disk has taken the place of the one that was planned with."""
+def _require_same_disk(seen: Seen, volumes: Volumes) -> Proof:
+    """Require that the disk has not been replaced since the plan was made."""
     return proof(*volumes.question(seen.name), says=seen.disk, otherwise="this is another disk")
 
 

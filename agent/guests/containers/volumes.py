@@ -1,4 +1,4 @@
-"""What every kind of storage can do for containers."""
+"""The operations that every kind of storage offers for container disks."""
 
 from __future__ import annotations
 
@@ -15,67 +15,67 @@ from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 
 
 class Volumes(Protocol):
-    """Plans for the disk of a container, by the container's name. Sizes are in bytes."""
+    """Plans commands for a container's disk, given the container's name. Sizes are in bytes."""
 
     @property
     def copies_live(self) -> bool:
-        """Whether a full clone of a running container is of one moment."""
+        """Whether a full clone of a running container is a point-in-time copy."""
 
     def rootfs(self, name: str) -> str:
-        """LXC's lxc.rootfs.path."""
+        """Return the value for lxc.rootfs.path."""
 
     def path(self, name: str) -> Path:
-        """Where the files are while the disk is open."""
+        """Return the directory of the files while the disk is open."""
 
     def disk(self, name: str) -> str:
-        """The disk itself: a device, a folder or a dataset."""
+        """Return the disk's device, directory or dataset."""
 
     def create(self, name: str, size: int) -> tuple[Command, ...]:
-        """A new, open, empty disk."""
+        """Create an empty disk and open it."""
 
     def limit(self, name: str, size: int) -> tuple[Command, ...]:
-        """Hold a new disk, which has its files now, to its size."""
+        """Limit a new disk to its size, after it was filled."""
 
     def open(self, name: str) -> tuple[Command, ...]:
-        """Make the files of a disk visible."""
+        """Make the disk's files accessible at `path`."""
 
     def close(self, name: str) -> tuple[Command, ...]:
-        """Leave the disk to LXC."""
+        """Release the disk for LXC."""
 
     def snapshot(self, name: str, label: str) -> tuple[Command, ...]:
-        """Keep the disk as it is now."""
+        """Take a snapshot."""
 
     def remove_snapshot(self, name: str, label: str) -> tuple[Command, ...]:
-        """Give a snapshot up."""
+        """Delete a snapshot."""
 
     def rollback(
         self, name: str, label: str, newer: tuple[str, ...], size: int
     ) -> tuple[Command, ...]:
-        """Make the disk what it was. newer: snapshots since then."""
+        """Roll back to a snapshot. `newer` lists the snapshots taken after it."""
 
     def linked_clone(self, source: str, name: str, size: int) -> tuple[Command, ...]:
-        """A new disk that shares with the source what both have; not open."""
+        """Create a disk that shares unchanged data with the source. It is not opened."""
 
     def full_clone(self, source: str, name: str, size: int) -> tuple[Command, ...]:
-        """A new disk with a copy of all; not open."""
+        """Create an independent copy of the source's disk. It is not opened."""
 
     def bring_back(self, name: str) -> tuple[Command, ...]:
-        """Bring a disk back that an interrupted rollback has set aside."""
+        """Restore the disk that an interrupted rollback has renamed."""
 
     def forget_aside(self, name: str) -> tuple[Command, ...]:
-        """Remove what a rollback has replaced, once the new disk is there."""
+        """Delete the disk that a rollback has replaced, if the new disk exists."""
 
     def question(self, name: str) -> tuple[str, ...]:
-        """Asks who the disk is: the answer has a name that no other disk ever gets."""
+        """Return the command line that prints the disk's unique id."""
 
     def remove(
         self, name: str, snapshots: tuple[str, ...], proofs: Sequence[Proof]
     ) -> tuple[Command, ...]:
-        """Give the disk and its snapshots up. proofs: that it is the right one."""
+        """Delete the disk and its snapshots. `proofs` verify that it is the right disk."""
 
 
 def volumes_of(storage: GuestStorage, *, quota: bool = False) -> Volumes:
-    """The volumes of a storage. quota: see BtrfsVolumes."""
+    """Return the backend for a storage. For `quota`, see `BtrfsVolumes`."""
     match storage:
         case LvmThin():
             return LvmVolumes(storage)

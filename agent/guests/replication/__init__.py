@@ -1,1 +1,1 @@
-"""Replication: disks of guests on ZFS are copied to other members again and again, by syncoid."""
+"""Replication: syncoid periodically copies guests' ZFS disks to other members."""

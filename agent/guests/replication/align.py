@@ -1,4 +1,4 @@
-"""Before a VM starts from its replica, all of its disks go back to the same instant.
+"""Rolls all disks of a VM back to the same point in time before it starts from a replica.
 
 Disks are sent one after the other, so a node that fails in between leaves some of them newer.
 """
@@ -21,7 +21,7 @@ log = logging.getLogger(__name__)
 def find_instant(disks: Mapping[str, SeenDataset]) -> str | None:
     """Return the newest replication snapshot that all disks have. Pure.
 
-    Return None where going back would lose data: the guest has written to a disk, or version 0.2.0
+    Return None if a rollback would lose data: the guest has written to a disk, or version 0.2.0
     has replicated since, which takes the disks' snapshots at different times.
     """
     if not disks or any(disk.written for disk in disks.values()):

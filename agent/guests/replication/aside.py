@@ -1,7 +1,8 @@
-"""A disk that is newer than what its guest runs from is kept before replicas are received over it.
+"""Preserves a diverged disk before replication overwrites it.
 
-Its guest has started elsewhere, from a replica. The disk gets another name, and the replica goes on
-from the newest snapshot that both nodes have: the two share all that is older.
+After a failover to a replica, the old node's disk may hold newer data. That disk is renamed, and
+replication continues from the newest snapshot that both nodes have. The two datasets share all
+older data.
 """
 
 from __future__ import annotations
@@ -18,8 +19,12 @@ OFF = "canmount"
 
 @dataclass(frozen=True)
 class SeenDataset:
-    """A dataset. snapshots: their names and GUIDs, newest first; written: bytes since the newest;
-    properties: those that were set on it.
+    """The state of a dataset.
+
+    Attributes:
+        snapshots: Their names and GUIDs, newest first.
+        written: The bytes written since the newest snapshot.
+        properties: The locally set properties.
     """
 
     snapshots: tuple[tuple[str, str], ...]
@@ -31,13 +36,14 @@ class SeenDataset:
 def plan(
     dataset: str, kept: str, seen: Mapping[str, SeenDataset], known: Collection[str]
 ) -> tuple[Command, ...]:
-    """What keeps the newer disk under the name `kept`; nothing when there is nothing newer.
+    """Plan to rename a diverged disk to `kept`. The plan is empty if it has not diverged.
 
-    seen: of the two what there is, as an earlier run may have been interrupted; known: GUIDs of
-    snapshots that the guest's node has.
+    Args:
+        seen: Those of the two datasets that exist; an earlier run may have been interrupted.
+        known: The GUIDs of the snapshots on the guest's current node.
     """
     if kept in seen and dataset in seen:
-        # It says no when that was done.
+        # zfs promote fails if the dataset is already promoted.
         return (command("zfs", "promote", dataset),) if not seen[dataset].snapshots else ()
     disk = seen.get(kept) or seen.get(dataset)
     if disk is None:
@@ -48,15 +54,15 @@ def plan(
         return ()
     return (
         *(() if kept in seen else _rename(dataset, kept, disk)),
-        # Without a common one all of the disk is sent again.
-        *(_go_on(dataset, f"{kept}@{common}", disk) if common else ()),
+        # Without a common snapshot, the whole disk is sent again.
+        *(_clone_from(dataset, f"{kept}@{common}", disk) if common else ()),
     )
 
 
 def _rename(dataset: str, kept: str, disk: SeenDataset) -> tuple[Command, ...]:
     mounted = (
         replace(command("zfs", "unmount", dataset), may_fail=True),
-        # It would lie over the place of the other.
+        # Otherwise it would be mounted over the new replica.
         command("zfs", "set", f"{OFF}=noauto", dataset),
     )
     return (
@@ -65,7 +71,7 @@ def _rename(dataset: str, kept: str, disk: SeenDataset) -> tuple[Command, ...]:
     )
 
 
-def _go_on(dataset: str, snapshot: str, disk: SeenDataset) -> tuple[Command, ...]:
+def _clone_from(dataset: str, snapshot: str, disk: SeenDataset) -> tuple[Command, ...]:
     options = [
         word
         for name, value in disk.properties.items()
@@ -79,11 +85,11 @@ def _go_on(dataset: str, snapshot: str, disk: SeenDataset) -> tuple[Command, ...
 
 
 def look(dataset: str) -> SeenDataset | None:
-    """What ZFS says of a dataset; None when there is none. Raises CommandFailed."""
-    asked = run(["zfs", "get", "-H", "-p", "-o", "value", "type,written", dataset], check=False)
-    if asked.status != 0:
+    """Read a dataset's state; None if it does not exist. Raises CommandFailed."""
+    result = run(["zfs", "get", "-H", "-p", "-o", "value", "type,written", dataset], check=False)
+    if result.status != 0:
         return None
-    kind, written = asked.stdout.split()
+    kind, written = result.stdout.split()
     local = run(["zfs", "get", "-H", "-p", "-s", "local", "-o", "property,value", "all", dataset])
     return SeenDataset(
         snapshots=snapshots_of(dataset),
@@ -94,7 +100,7 @@ def look(dataset: str) -> SeenDataset | None:
 
 
 def snapshots_of(dataset: str) -> tuple[tuple[str, str], ...]:
-    """Names and GUIDs of a dataset's snapshots, newest first. Raises CommandFailed."""
+    """Return the names and GUIDs of a dataset's snapshots, newest first. Raises CommandFailed."""
     listing = ["zfs", "list", "-H", "-d", "1", "-t", "snapshot", "-S", "createtxg"]
     rows = run([*listing, "-o", "name,guid", dataset]).stdout.splitlines()
     parted = (row.split("\t") for row in rows)
@@ -102,7 +108,7 @@ def snapshots_of(dataset: str) -> tuple[tuple[str, str], ...]:
 
 
 def set_aside(dataset: str, suffix: str, known: Collection[str]) -> str:
-    """Keep the disk if it is newer. Gives the name that it has now, or nothing. Safe to repeat."""
+    """Rename the disk if it has diverged, and return its new name or "". Safe to repeat."""
     kept = f"{dataset}.{suffix}"
     seen = {name: found for name in (dataset, kept) if (found := look(name))}
     commands = plan(dataset, kept, seen, known)

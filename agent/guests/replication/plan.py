@@ -1,4 +1,4 @@
-"""What replicates a guest's disks, now and by schedule. Pure; refuses what cannot work."""
+"""Plans replication jobs and runs, and rejects those that cannot work. Pure."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ KEY, KNOWN_HOSTS = FOLDER / "id_ed25519", FOLDER / "known_hosts"
 UNITS = Path("/etc/systemd/system")
 UNIT = "slipway-replicate-"
 SHORTEST = 60
-# The end of the name of a snapshot that was taken of all disks of a guest at once.
+# The suffix of a snapshot that was taken of all disks of a guest at once.
 INSTANT = ".instant"
-# Names that pass the other node's guard (usr/lib/slipway/replication-target) as they are.
+# The names that the target's forced command (usr/lib/slipway/replication-target) accepts.
 DATASET = re.compile(r"[A-Za-z0-9_.:/-]+")
 _SENT = re.compile(r"\(~ ([0-9.]+) (KB|MB|GB)\b")
-# What syncoid says itself; its errors repeat the whole pipe of commands.
+# The prefixes of syncoid's own lines. Its errors repeat the whole pipeline.
 _SYNCOID = ("CRITICAL ERROR", "WARN", "INFO", "NEWEST SNAPSHOT", "Sending", "Resuming", "mbuffer:")
 SSH = {
     "BatchMode": "yes",
@@ -42,8 +42,14 @@ _UNIT_BYTES = {"KB": 1 << 10, "MB": 1 << 20, "GB": 1 << 30}
 
 @dataclass(frozen=True)
 class Disks:
-    """A guest's disks. claim: to whom it belongs; datasets: those of ZFS; others: disks of this
-    node that are none; refused: parts that prevent a new job; omitted: parts that a replica lacks.
+    """A guest's disks, as replication sees them.
+
+    Attributes:
+        claim: The guest's owner.
+        datasets: Its ZFS datasets.
+        others: Its local disks that are not on ZFS.
+        refused: The parts that prevent a new job.
+        omitted: The parts that a replica lacks.
     """
 
     key: str
@@ -56,8 +62,12 @@ class Disks:
 
 @dataclass(frozen=True)
 class ReplicationMembers:
-    """own: this member; jobs: by the guests' keys; needed: members on which a guest under HA with
-    local disks may start, by the guests' keys.
+    """The cluster state that replication depends on.
+
+    Attributes:
+        own: This member's name.
+        jobs: The jobs by guest key.
+        needed: The members that an HA-managed guest with local disks may start on, by guest key.
     """
 
     own: str
@@ -67,7 +77,7 @@ class ReplicationMembers:
 
 
 def disks(key: str, claim: Claim, found: Sequence[Disk]) -> Disks:
-    """Those of a virtual machine. Media in drives are not replicated."""
+    """Sort a VM's local disks into ZFS datasets and others. Media are not replicated."""
     local = [disk for disk in found if disk.disk and not disk.shared]
     return Disks(
         key=key,
@@ -93,7 +103,7 @@ def judge_parts(what: Disks, parts: Iterable[Part], storages: Mapping[str, Stora
 
 
 def job(what: Disks, nodes: Sequence[str], every: int, cluster: ReplicationMembers) -> Job:
-    """The job that gives these members replicas. every: seconds. Raises SlipwayError."""
+    """Return a job that replicates to `nodes` every `every` seconds. Raises SlipwayError."""
     _check_here(what, cluster.own)
     check_name(guest(what.key)[1])
     check_disks(what)
@@ -112,7 +122,7 @@ def job(what: Disks, nodes: Sequence[str], every: int, cluster: ReplicationMembe
 
 
 def check_disks(what: Disks) -> None:
-    """Raises SlipwayError unless all disks of the guest can be replicated."""
+    """Raise SlipwayError unless all disks of the guest can be replicated."""
     if what.others:
         raise SlipwayError(
             f"{title(what.key)} has disks that are not on ZFS: {', '.join(what.others)}",
@@ -136,10 +146,10 @@ def _check_here(what: Disks, own: str) -> None:
 
 
 def _check_nodes(nodes: Sequence[str], cluster: ReplicationMembers) -> None:
-    strangers = sorted(set(nodes) - cluster.members)
-    if strangers:
+    unknown = sorted(set(nodes) - cluster.members)
+    if unknown:
         raise SlipwayError(
-            f"not a member of the cluster: {', '.join(strangers)}",
+            f"not a member of the cluster: {', '.join(unknown)}",
             hint=f"members are: {', '.join(sorted(cluster.members))}",
         )
     if not set(nodes) - {cluster.own}:
@@ -147,16 +157,16 @@ def _check_nodes(nodes: Sequence[str], cluster: ReplicationMembers) -> None:
 
 
 def _check_needed(key: str, nodes: Sequence[str], cluster: ReplicationMembers) -> None:
-    bare = sorted(cluster.needed.get(key, frozenset()) - set(nodes))
-    if bare:
+    without_replica = sorted(cluster.needed.get(key, frozenset()) - set(nodes))
+    if without_replica:
         raise SlipwayError(
-            f"{title(key)} is under HA, and may start on {', '.join(bare)} from a replica",
+            f"{title(key)} is under HA, and may start on {', '.join(without_replica)} from a replica",
             hint=f"slipway ha remove {guest(key)[1]} first, or change its group",
         )
 
 
 def check_removal(key: str, cluster: ReplicationMembers) -> Job:
-    """The job that is to end. Raises SlipwayError when there is none, or HA needs it."""
+    """Return the job to remove. Raises SlipwayError if there is none, or HA needs it."""
     found = cluster.jobs.get(key)
     if found is None:
         raise SlipwayError(f"{title(key)} is not replicated", hint="see: slipway replicate list")
@@ -165,9 +175,10 @@ def check_removal(key: str, cluster: ReplicationMembers) -> Job:
 
 
 def check_run(what: Disks, cluster: ReplicationMembers, place: Place | None = None) -> Job:
-    """The job that is to run. Raises SlipwayError when it cannot run here.
+    """Return the job to run. Raises SlipwayError if it cannot run on this node.
 
-    place: what Pacemaker says of a guest under HA, None without. It knows first that one moves.
+    `place` is Pacemaker's state of an HA-managed guest, which shows a migration before the claim
+    does.
     """
     found = cluster.jobs.get(what.key)
     if found is None:
@@ -199,7 +210,7 @@ def group_by_pool(what: Disks) -> dict[str, list[str]]:
 def take_snapshots(what: Disks, name: str, *, pause: bool = False) -> tuple[Command, ...]:
     """Snapshot all disks. One command is atomic, but covers only one pool.
 
-    pause: suspend the VM meanwhile, which a running VM with disks in several pools needs.
+    `pause` suspends the VM meanwhile, which a running VM with disks in several pools needs.
     """
     commands = tuple(
         command("zfs", "snapshot", *(f"{dataset}@{name}" for dataset in datasets))
@@ -233,29 +244,29 @@ def send(what: Disks, node: str) -> tuple[Command, ...]:
 
 
 def keep_newer(node: str, dataset: str, suffix: str, guids: Sequence[str]) -> Command:
-    """Have a member keep its disk under another name, if it is newer than the snapshots here."""
+    """Plan to have a member rename its disk if it has diverged from the snapshots `guids`."""
     return on_target(node, f"set-aside '{dataset}' {suffix} {','.join(guids)}")
 
 
 def on_target(node: str, asked: str) -> Command:
-    """Have a member do what its guard lets through."""
+    """Return the SSH command that runs `asked` on a member, subject to its forced command."""
     options = [word for name, value in SSH.items() for word in ("-o", f"{name}={value}")]
     return command("ssh", "-i", KEY, *options, f"root@{node}", asked)
 
 
 def sent(said: str) -> int:
-    """How many bytes syncoid said it was about to send; it rounds."""
+    """Return the rounded number of bytes that syncoid's output announces."""
     return sum(int(float(size) * _UNIT_BYTES[unit]) for size, unit in _SENT.findall(said))
 
 
 def reason(said: str) -> str:
-    """Why a run of syncoid failed, from all that it said: the first line of a program it ran."""
+    """Return why syncoid failed: the first line of output from a program that it ran."""
     lines = [line.strip() for line in said.splitlines() if line.strip()]
     return next((line for line in lines if not line.startswith(_SYNCOID)), " ".join(lines))
 
 
 def units(jobs: Mapping[str, Job], claims: Mapping[str, Claim], own: str) -> dict[str, str]:
-    """The texts of all units that this member needs, for its own guests, by the units' names."""
+    """Return the contents of the units for the guests that this member owns, by file name."""
     found = {}
     for key, each in jobs.items():
         claim = claims.get(key)
@@ -268,7 +279,7 @@ def units(jobs: Mapping[str, Job], claims: Mapping[str, Claim], own: str) -> dic
 
 
 def bring_units(before: Mapping[str, str], after: Mapping[str, str]) -> tuple[Command, ...]:
-    """The commands that make, change and end timers. Nothing when they are as they should be."""
+    """Plan to create, change and remove timers. The plan is empty if they are current."""
     gone = sorted(before.keys() - after.keys())
     new = sorted(name for name, text in after.items() if before.get(name) != text)
     if not gone and not new:
@@ -279,7 +290,7 @@ def bring_units(before: Mapping[str, str], after: Mapping[str, str]) -> tuple[Co
         *(write_file(UNITS / name, after[name], "0644") for name in new),
         command("systemctl", "daemon-reload"),
         *(command("systemctl", "enable", name) for name in _timers(new)),
-        # A timer that runs keeps its old time until it starts again.
+        # An active timer keeps its old time until it is restarted.
         *(command("systemctl", "restart", name) for name in _timers(new)),
     )
 

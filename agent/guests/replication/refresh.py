@@ -1,6 +1,6 @@
-"""Timers and keys of this member follow the jobs in the CIB and the guests, which may move.
+"""Keeps this member's replication timers and SSH keys in line with the jobs and guests.
 
-systemd runs it with the synchronization of definitions, whenever the CIB changes.
+systemd runs this with the synchronization of definitions, whenever the CIB changes.
 """
 
 from __future__ import annotations
@@ -17,19 +17,19 @@ from agent.guests.replication.plan import UNIT, UNITS, bring_units, units
 
 
 def refresh(shared: Texts = Cib()) -> None:
-    """Do what is needed. Raises SlipwayError, OSError."""
+    """Update the SSH keys, records of diverged disks, and timers. Raises SlipwayError, OSError."""
     own, texts = own_name(), shared.texts()
-    made, all_jobs = configuration.read(), jobs(texts)
-    if made is None:
+    cluster, all_jobs = configuration.read(), jobs(texts)
+    if cluster is None:
         return
     if any(own in job.nodes for job in all_jobs.values()):
-        told = trust.own_keys()
-        if texts.get(trust.TRUST + own) != told:
-            shared.replace(trust.TRUST + own, told)
-        members = {node.name: node.addresses for node in made.nodes}
+        public_keys = trust.own_keys()
+        if texts.get(trust.TRUST + own) != public_keys:
+            shared.replace(trust.TRUST + own, public_keys)
+        members = {node.name: node.addresses for node in cluster.nodes}
         trust.write(trust.files(trust.keys(texts), members, own))
     for (key, node), left in ahead(texts).items():
-        # Whoever removes the newer disks has seen them.
+        # An administrator who deletes the diverged disks has acknowledged them.
         if node == own and left.kept and not any(map(aside.look, left.kept)):
             shared.delete(ahead_name(key, node))
     before = {path.name: path.read_text() for path in UNITS.glob(f"{UNIT}*")}

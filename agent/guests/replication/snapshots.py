@@ -16,28 +16,31 @@ from agent.guests.containers.model import SYNC_SNAPSHOT
 from agent.guests.replication.aside import snapshots_of
 from agent.guests.replication.plan import on_target
 
-# More make a command longer than a program may be given.
+# More snapshots per command would exceed the limit on the length of an argument.
 AT_ONCE = 100
 # The exit status of zfs for a missing dataset, and of the guard for a command that it rejects.
 MISSING, REJECTED = 1, 126
 
 
 def unneeded(there: Sequence[str], here: Collection[str]) -> tuple[str, ...]:
-    """Replication snapshots of a replica that its source does not have any more."""
+    """Return a replica's replication snapshots (`there`) that the source (`here`) has deleted."""
     return tuple(name for name in there if name.startswith(SYNC_SNAPSHOT) and name not in here)
 
 
 def left(here: Sequence[str], targets: Sequence[str]) -> tuple[str, ...]:
-    """Snapshots of a source that no target needs, when all of them have just been brought up to
-    date from here: each needs its newest. here: newest first.
+    """Return the source snapshots that no target needs, after all targets were updated.
+
+    Each target needs only its newest snapshot. `here` is sorted newest first.
     """
     needed = {name for target in targets for name in _made_for(target, here)[:1]}
     return tuple(name for name in here if name.startswith(SYNC_SNAPSHOT) and name not in needed)
 
 
 def superseded(here: Sequence[str], reached: Collection[str]) -> tuple[str, ...]:
-    """Snapshots that can go while a target is missing. Of those made for a reached target, that
-    target needs the newest, and the missing target may have only the oldest. here: newest first.
+    """Return the source snapshots that can be deleted while a target is unreachable.
+
+    Of the snapshots taken for a reached target, that target needs the newest, and the unreachable
+    target may have only the oldest. `here` is sorted newest first.
     """
     return tuple(name for target in sorted(reached) for name in _made_for(target, here)[1:-1])
 
@@ -75,7 +78,7 @@ def remove_conflicts(node: str, dataset: str) -> None:
 
 
 def prune(dataset: str, targets: Sequence[str], reached: Collection[str]) -> None:
-    """Remove what is left over, here and at the targets that were reached. Raises CommandFailed."""
+    """Delete unneeded snapshots here and on the targets that were reached. Raises CommandFailed."""
     here = dict(snapshots_of(dataset))
     complete = set(targets) == set(reached)
     gone = left(list(here), targets) if complete else superseded(list(here), reached)
@@ -89,7 +92,7 @@ def _prune_replica(node: str, dataset: str, here: Collection[str]) -> None:
     there = list_replica(node, dataset)
     gone = unneeded(list(there), here)
     for first in range(0, len(gone), AT_ONCE):
-        # One that a newer disk was set aside from goes with that disk.
+        # With -d, the origin of a diverged disk is deleted only together with that disk.
         each = [f"zfs destroy -d '{dataset}'@{name}" for name in gone[first : first + AT_ONCE]]
         run(on_target(node, "; ".join(each)).argv)
     others = (name for name in there if name not in here and not name.startswith(SYNC_SNAPSHOT))

@@ -1,4 +1,4 @@
-"""Sends one instant of a guest's disks to one member, and verifies that it has arrived."""
+"""Sends a point-in-time snapshot of a guest's disks to one member, and verifies its arrival."""
 
 from __future__ import annotations
 

@@ -1,9 +1,8 @@
-"""SSH between members, for replication alone.
+"""SSH keys between members, used only for replication.
 
-A member with a job has a key of its own and tells its public part, and the host key of its SSH
-server, to all members in the CIB: `ssh-NODE` is `KEY HOSTKEY`. The key opens nothing but
-/usr/lib/slipway/replication-target, which lets syncoid's commands through, on disks
-that `disks-KEY` names.
+A member with a job publishes its public key and its SSH host key in the CIB: the record `ssh-NODE`
+is `KEY HOSTKEY`. The key may run only /usr/lib/slipway/replication-target, which allows syncoid's
+commands on the disks that the record `disks-KEY` names.
 """
 
 from __future__ import annotations
@@ -26,7 +25,7 @@ _TEXT = re.compile(r"([A-Za-z0-9+/=]+) ([A-Za-z0-9+/=]+)")
 
 
 def keys(texts: Mapping[str, str]) -> dict[str, tuple[str, str]]:
-    """Key and host key of every member that told them, in base64."""
+    """Return the base64 public key and host key of every member that has published them."""
     found = {}
     for name, text in texts.items():
         if name.startswith(TRUST) and (match := _TEXT.fullmatch(text)):
@@ -37,9 +36,9 @@ def keys(texts: Mapping[str, str]) -> dict[str, tuple[str, str]]:
 def files(
     known: Mapping[str, tuple[str, str]], members: Mapping[str, tuple[str, ...]], own: str
 ) -> dict[Path, str]:
-    """What SSH reads: who may come, from where, and what the others' servers are.
+    """Return the contents of authorized_keys and known_hosts by path.
 
-    members: their addresses. Who is no member any more is left out.
+    `members` has each member's IP addresses. Keys of former members are left out.
     """
     allowed, hosts = [], []
     for node, (key, host) in sorted(known.items()):
@@ -59,7 +58,7 @@ def write(texts: Mapping[Path, str]) -> None:
 
 
 def own_keys(key: Path = KEY, host: Path = HOST_KEY) -> str:
-    """This node's text for the others; the key is made when there is none. Raises CommandFailed,
+    """Return this node's key record, generating the key if needed. Raises CommandFailed,
     OSError.
     """
     if not key.exists():

@@ -1,4 +1,4 @@
-"""Replication is set up, run and shown: looks, plans, and runs the plan."""
+"""Adds, removes, runs and lists replication jobs."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ from agent.node.guest_lock import lock_guest
 from agent.node.storage import Zfs
 from agent.storages.disks import disks_of
 
-# An attribute in the CIB, and a line for a person.
+# An error must fit into a CIB attribute and a line of output.
 ERROR_CHARACTERS = 300
 # One transfer of a guest at a time. `finish` takes only this lock: Pacemaker calls it, possibly
 # for an operation that holds the guest's lock and waits for Pacemaker.
@@ -60,7 +60,10 @@ log = logging.getLogger(__name__)
 
 
 class Row(BaseModel):
-    """One replica. every, age: seconds; last: of the last success, ISO 8601 in UTC."""
+    """The status of one replica.
+
+    `every` and `age` are in seconds. `last` is the time of the last success, ISO 8601 in UTC.
+    """
 
     model_config = ConfigDict(frozen=True, extra="forbid")
 
@@ -75,10 +78,13 @@ class Row(BaseModel):
 
 
 class Newer(BaseModel):
-    """A guest has started from a replica, and a member has what it wrote after that.
+    """A guest has started from a replica, and a member still has its newer data.
 
-    node: that member; started: ISO 8601 in UTC; lost: seconds from the replica to that start, None
-    when nobody knows; kept: what the newer disks are called, none before replication reaches them.
+    Attributes:
+        node: The member with the newer data.
+        started: When the guest started, ISO 8601 in UTC.
+        lost: The seconds between the replica and that start; null if unknown.
+        kept: The new names of the diverged disks; empty until replication reaches the member.
     """
 
     model_config = ConfigDict(frozen=True, extra="forbid")
@@ -91,7 +97,7 @@ class Newer(BaseModel):
 
 
 class Listed(BaseModel):
-    """What `slipway replicate list` shows."""
+    """The output of `slipway replicate list`."""
 
     model_config = ConfigDict(frozen=True, extra="forbid")
 
@@ -100,7 +106,7 @@ class Listed(BaseModel):
 
 
 def cluster(own: str) -> ReplicationMembers:
-    """What decides about jobs. Raises SlipwayError without quorum."""
+    """Read the cluster state that jobs depend on. Raises SlipwayError without quorum."""
     seen = ha.ha_situation(own)
     return ReplicationMembers(
         own=own,
@@ -115,7 +121,7 @@ def cluster(own: str) -> ReplicationMembers:
 
 
 def disks(name: str) -> Disks:
-    """The disks of a guest. Raises SlipwayError when the cluster knows none of this name."""
+    """Read a guest's disks. Raises SlipwayError if the cluster has no guest of this name."""
     key, claim = ha.known(name)
     kind = guest(key)[0]
     if claim.node != own_name():
@@ -131,7 +137,7 @@ def disks(name: str) -> Disks:
 
 def _container_disks(key: str, claim: Claim) -> Disks:
     plain = guest(key)[1]
-    # Under HA its record stays where it was made; on another node its disk is the replica.
+    # An HA-managed container's metadata stays on its first node. Elsewhere its disk is the replica.
     made_here = (folder_of(plain) / RECORD).exists()
     if not made_here and (replica := sent_disks(Cib().texts(), key)):
         return Disks(key, claim, replica)
@@ -142,7 +148,7 @@ def _container_disks(key: str, claim: Claim) -> Disks:
 
 
 def add(name: str, nodes: Sequence[str], every: int, *, show: bool, shared: Texts = Cib()) -> None:
-    """Begin or change a job. Raises SlipwayError."""
+    """Add or change a job. Raises SlipwayError."""
     own = own_name()
     here, what = cluster(own), disks(name)
     made = plan.job(what, nodes, every, here)
@@ -152,12 +158,12 @@ def add(name: str, nodes: Sequence[str], every: int, *, show: bool, shared: Text
         print(explain((*plan.bring_units({}, units), *_copies(what, made, own))))
         return
     shared.replace(JOB + what.key, str(made))
-    _forget(what.key, here.jobs.get(what.key), made, shared)
+    _delete_records(what.key, here.jobs.get(what.key), made, shared)
     refresh()
 
 
 def remove(name: str, *, show: bool, shared: Texts = Cib()) -> None:
-    """End a job. Replicas stay where they are. Raises SlipwayError."""
+    """Remove a job. Its replicas are not deleted. Raises SlipwayError."""
     own = own_name()
     key, claim = ha.known(name)
     here = cluster(own)
@@ -167,7 +173,7 @@ def remove(name: str, *, show: bool, shared: Texts = Cib()) -> None:
         return
     shared.delete(JOB + key)
     shared.delete(DISKS + key)
-    _forget(key, job, None, shared)
+    _delete_records(key, job, None, shared)
     refresh()
 
 
@@ -176,8 +182,8 @@ def _warn_of_omissions(what: Disks) -> None:
         log.warning("the replicas of %s do not include: %s", title(what.key), "; ".join(parts))
 
 
-def _forget(key: str, before: Job | None, after: Job | None, shared: Texts) -> None:
-    """Delete what is known of replicas that are not kept up any more."""
+def _delete_records(key: str, before: Job | None, after: Job | None, shared: Texts) -> None:
+    """Delete the records of replicas that are no longer updated."""
     kept = after.nodes if after else ()
     for node in before.nodes if before else ():
         if node not in kept:
@@ -186,7 +192,7 @@ def _forget(key: str, before: Job | None, after: Job | None, shared: Texts) -> N
 
 
 def run_job(name: str, *, show: bool) -> None:
-    """Replicate now, to every target. Raises SlipwayError that names those that failed."""
+    """Replicate to every target now. Raises SlipwayError, naming the targets that failed."""
     with lock_guest(name, "replication", skip=show):
         _run_job(name, show=show)
 
@@ -210,17 +216,17 @@ def _copies(what: Disks, job: Job, own: str) -> list[Command]:
 
 
 def _run(what: Disks, job: Job, own: str, shared: Texts) -> list[str]:
-    """Replicate to every target that is not in maintenance; a line for each that failed."""
+    """Replicate to every target that is not in maintenance; return a message per failure."""
     _warn_of_omissions(what)
     _announce_disks(what, own, shared)
-    # It runs here, from this disk.
+    # The guest runs from this node's disk, so that disk has not diverged.
     shared.delete(ahead_name(what.key, own))
     targets = job.targets(own)
-    awake = set(targets) - away(shared.texts())
-    failed = {node: line for node in sorted(awake) if (line := _replicate(what, node, own, shared))}
+    available = set(targets) - away(shared.texts())
+    failed = {node: line for node in sorted(available) if (line := _replicate(what, node, own, shared))}
     try:
         for dataset in what.datasets:
-            snapshots.prune(dataset, targets, awake - failed.keys())
+            snapshots.prune(dataset, targets, available - failed.keys())
     except CommandFailed as error:
         log.warning("snapshots of %s stay until the next run: %s", title(what.key), error)
     return list(failed.values())
@@ -228,20 +234,20 @@ def _run(what: Disks, job: Job, own: str, shared: Texts) -> list[str]:
 
 def _announce_disks(what: Disks, own: str, shared: Texts) -> None:
     """Record the disks that this member sends. After a disk was added, no replica is complete."""
-    texts, told = shared.texts(), f"{own}:{','.join(what.datasets)}"
-    if texts.get(DISKS + what.key) == told:
+    texts, record = shared.texts(), f"{own}:{','.join(what.datasets)}"
+    if texts.get(DISKS + what.key) == record:
         return
     if not set(what.datasets) <= set(sent_disks(texts, what.key)):
         for key, node in outcomes(texts):
             if key == what.key:
                 shared.delete(outcome_name(key, node))
-    shared.replace(DISKS + what.key, told)
+    shared.replace(DISKS + what.key, record)
 
 
 def finish(key: str, shared: Texts = Cib()) -> None:
-    """Replicate a guest that has just been stopped, before it starts elsewhere.
+    """Replicate a guest that has just stopped, before it starts on another node.
 
-    Pacemaker waits for it, and knows of no place where the guest runs. Raises SlipwayError.
+    Pacemaker waits for this, and meanwhile shows the guest on no node. Raises SlipwayError.
     """
     if key not in jobs(shared.texts()):
         return
@@ -270,7 +276,7 @@ def _mark_unfinished(key: str, own: str, shared: Texts) -> None:
 
 
 def _keep_newer(what: Disks, node: str, shared: Texts) -> None:
-    """Have a member keep what the guest wrote there after the replica that it started from."""
+    """Have a member preserve the data that the guest wrote there after its last replication."""
     left = ahead(shared.texts()).get((what.key, node))
     if left is None or left.kept:
         return
@@ -288,11 +294,11 @@ def _keep_newer(what: Disks, node: str, shared: Texts) -> None:
 
 
 def _replicate(what: Disks, node: str, own: str, shared: Texts) -> str:
-    """Replicate to one target and keep how it went; gives a line when it failed."""
+    """Replicate to one target and record the result. Return a message if it failed."""
     last = outcomes(shared.texts()).get((what.key, node), Outcome(own))
     begin = int(time.time())
     try:
-        # A disk that is not replicated any more makes the others useless.
+        # If one disk can no longer be replicated, the replicas of the others are useless.
         plan.check_disks(what)
         _keep_newer(what, node, shared)
         sent = transfer(what, node)
@@ -302,13 +308,13 @@ def _replicate(what: Disks, node: str, own: str, shared: Texts) -> str:
         ]
         shared.replace(outcome_name(what.key, node), str(replace(last, source=own, error=text)))
         return f"{guest(what.key)[1]}: not replicated to {node}: {text}"
-    # What was written since the run began may be in no replica.
+    # The start time is recorded, because later writes may be missing from the replica.
     shared.replace(outcome_name(what.key, node), str(Outcome(own, begin, sent)))
     return ""
 
 
 def listed(shared: Texts = Cib()) -> Listed:
-    """Every replica of the cluster."""
+    """Return the status of every replica in the cluster."""
     texts = shared.texts()
     owners, known = claims(texts), outcomes(texts)
     return Listed(

@@ -1,5 +1,5 @@
-"""Templates of containers: catalogues, the fetcher, and the node's own store.
+"""Container templates: catalogues, downloads, and the node's template store.
 
-Every kind of source gives the same records (`catalogue.Template`); the fetcher turns one of them
-into a verified file of the store (`store.Store`), which is itself a folder with SHA256SUMS.
+Every kind of source yields the same records. The fetcher turns a record into a verified file in the
+store, which is itself a directory source with SHA256SUMS.
 """

@@ -26,12 +26,12 @@ RELEASE = re.compile(r"(?P<distribution>.+?)-(?P<release>[0-9][0-9.]*|current)(?
 
 
 def signature_address(index: str) -> str:
-    """Where the signature of the index at this address is."""
+    """Return the URL of the signature for the index at this URL."""
     return f"{index.removesuffix('.gz')}.asc"
 
 
 def plain_text(data: bytes, limit_bytes: int, where: str) -> bytes:
-    """The index without its compression, if it has one. Raises TemplateError."""
+    """Decompress the index if it is compressed. Raises TemplateError."""
     if not data.startswith(b"\x1f\x8b"):
         return data
     try:
@@ -45,7 +45,7 @@ def plain_text(data: bytes, limit_bytes: int, where: str) -> bytes:
 
 
 def templates(document: bytes, index: str) -> tuple[Template, ...]:
-    """The container templates of the index at this address. Raises TemplateError."""
+    """Parse the container templates of the index from the URL `index`. Raises TemplateError."""
     try:
         text = document.decode()
     except UnicodeDecodeError as error:
@@ -80,7 +80,7 @@ def _templates(stanza: Message, index: str) -> Iterator[Template]:
 
 
 def _resolve(index: str, location: str) -> str:
-    """Return the template's web address, or "": an index must not name a file of the node."""
+    """Return the template's URL, or "". An index must not name a file on the node."""
     try:
         address = urljoin(index, location)
         parts = urlsplit(address)
@@ -91,7 +91,7 @@ def _resolve(index: str, location: str) -> str:
 
 def _give_names_to_newest(found: Sequence[Template]) -> tuple[Template, ...]:
     """Leave a name that several templates share, such as alpine/amd64, to the newest of them."""
-    owners = {name: each for each in sorted(found, key=_age) for name in each.names}
+    owners = {name: each for each in sorted(found, key=_version_key) for name in each.names}
     named = (
         replace(each, names=tuple(name for name in each.names if owners[name] is each))
         for each in found
@@ -99,7 +99,7 @@ def _give_names_to_newest(found: Sequence[Template]) -> tuple[Template, ...]:
     return tuple(each for each in named if each.names)
 
 
-def _age(template: Template) -> tuple[list[int], list[int]]:
+def _version_key(template: Template) -> tuple[list[int], list[int]]:
     """Sort by release, then by version. The numbers count as numbers: 10 is newer than 9."""
     match = RELEASE.match(template.names[0].partition("/")[0])
     return _numbers(match["release"] if match else ""), _numbers(template.version)

@@ -1,4 +1,4 @@
-"""What a catalogue says about a template, and how the one that is asked for is found."""
+"""Catalogue entries for templates, and their lookup by name."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from agent.core.errors import SlipwayError
 from agent.core.values import TEMPLATE_NAME
 
-# What tar unpacks on a node.
+# The archive formats that tar can extract on a node.
 SUFFIXES = (".tar.xz", ".tar.zst", ".tar.gz", ".tar")
 ARCHITECTURE = "amd64"
 NAME_CHARACTERS = 200
@@ -19,16 +19,19 @@ DIGEST_DIGITS = {"sha256": 64, "sha512": 128}
 
 
 class TemplateError(SlipwayError):
-    """A template, or a source of templates, is not what it should be."""
+    """A template or template source is missing, invalid or unreachable."""
 
 
 @dataclass(frozen=True)
 class Template:
-    """One template of a source.
+    """One template in a source's catalogue.
 
-    names: all it goes by; the node keeps it under the first. location: an http or https address,
-    or an absolute path. digests: of the file, in hexadecimal, by algorithm ("sha256", "sha512").
-    size_bytes: None where the catalogue does not say. version: as the source writes it.
+    Attributes:
+        names: All of its names; the first is the main one.
+        location: An HTTP or HTTPS URL, or an absolute path.
+        digests: Pairs of algorithm ("sha256", "sha512") and hexadecimal digest.
+        size_bytes: None if the catalogue has no size.
+        version: The version as the source writes it.
     """
 
     names: tuple[str, ...]
@@ -39,22 +42,22 @@ class Template:
 
     @property
     def suffix(self) -> str:
-        """How the file's name ends, of SUFFIXES."""
+        """The archive's suffix, one of `SUFFIXES`."""
         return suffix_of(self.location)
 
 
 def suffix_of(path: str) -> str:
-    """The end of the path that is in SUFFIXES, else nothing."""
+    """Return the one of `SUFFIXES` that the path ends with, or ""."""
     return next((suffix for suffix in SUFFIXES if path.endswith(suffix)), "")
 
 
 def is_name(text: str) -> bool:
-    """Whether the text can be a template's name, and so a path inside the store."""
+    """Return whether the text is a valid template name, and thus a path inside the store."""
     return len(text) <= NAME_CHARACTERS and bool(re.fullmatch(TEMPLATE_NAME, text))
 
 
 def is_digest(algorithm: str, text: str) -> bool:
-    """Whether the text is a digest of this algorithm in hexadecimal."""
+    """Return whether the text is a hexadecimal digest of this algorithm."""
     return len(text) == DIGEST_DIGITS.get(algorithm) and bool(re.fullmatch("[0-9a-fA-F]+", text))
 
 
@@ -79,7 +82,7 @@ def keep_valid(templates: Iterable[Template]) -> Iterator[Template]:
 
 
 def check_name(name: str) -> None:
-    """Raises TemplateError for a text that cannot be a template's name."""
+    """Raise TemplateError unless the name is a valid template name."""
     if not is_name(name):
         raise TemplateError(
             f"this cannot be the name of a template: {name!r}",
@@ -88,12 +91,12 @@ def check_name(name: str) -> None:
 
 
 def spellings(name: str) -> tuple[str, ...]:
-    """The name, and the same with the architecture that it may leave out. Raises TemplateError."""
+    """Return the name as given and with the default architecture. Raises TemplateError."""
     check_name(name)
     return (name, f"{name}/{ARCHITECTURE}")
 
 
 def find(templates: Iterable[Template], name: str) -> Template | None:
-    """The template of that name; its architecture may be left out. Raises TemplateError."""
+    """Return the template of this name, whose architecture is optional. Raises TemplateError."""
     by_name = {known: template for template in templates for known in reversed(template.names)}
     return next((by_name[wanted] for wanted in spellings(name) if wanted in by_name), None)

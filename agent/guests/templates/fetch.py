@@ -1,4 +1,4 @@
-"""From a name to a verified file of the store: sources are asked in their order."""
+"""Fetches templates by name into the store, trying the sources in order."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from agent.node.config import TemplateSource
 
 AT_ONCE = 3
 
-# name, bytes done, bytes in all where that is known
+# The arguments are the name, the bytes received, and the total size if it is known.
 Progress = Callable[[str, int, int | None], None]
 
 
@@ -44,12 +44,12 @@ class Fetcher:
         self._reading = threading.Lock()
 
     def fetch_all(self, names: Iterable[str]) -> dict[str, Entry | TemplateError]:
-        """Fetch templates, a few at once: what became of each, by name."""
+        """Fetch templates in parallel. Return the entry or the error for each name."""
         with ThreadPoolExecutor(AT_ONCE) as pool:
             return dict(pool.map(self._outcome, dict.fromkeys(names)))
 
     def fetch(self, name: str) -> Entry:
-        """Fetch a template unless it is there. Raises TemplateError, which names every source."""
+        """Fetch a template unless it is stored. Raises TemplateError with each source's reason."""
         if entry := self.store.find(name):
             return entry
         reasons = []
@@ -66,7 +66,7 @@ class Fetcher:
         )
 
     def available(self, source: TemplateSource) -> tuple[Template, ...]:
-        """The source's catalogue, read once. Raises TemplateError."""
+        """Return the source's catalogue, which is cached. Raises TemplateError."""
         with self._reading:
             if source.name not in self._catalogues:
                 self._catalogues[source.name] = catalogue(source, self._web(source))
@@ -85,7 +85,7 @@ class Fetcher:
         except NoRoom:
             raise
         except TemplateError:
-            # The source may have a newer version by now, and the file of its old list no more.
+            # The source may have replaced the file with a newer version since it was listed.
             with self._reading:
                 self._catalogues.pop(source.name, None)
             newer = self._find(source, name)
@@ -102,7 +102,7 @@ class Fetcher:
     def _obtain(self, source: TemplateSource, template: Template, wanted: str) -> Entry:
         name = _kept_name(template, wanted)
         with self.store.partial(template.digests[0][1]) as partial:
-            # While the lock was waited for, another process may have fetched it.
+            # Another process may have fetched it while this one waited for the lock.
             if entry := self.store.find(name) or self._same_content(template, name):
                 return entry
             self._transfer(source, template, partial, name)
@@ -135,13 +135,13 @@ class Fetcher:
 
     def _web(self, source: TemplateSource) -> Web:
         if source.kind == "member":
-            # One that is off is no reason to wait.
+            # Do not wait for a member that is offline.
             return Web(patience=Patience(tries=1))
         return Web(source.ca, self.proxy, self.patience)
 
 
 def verify(partial: Path, template: Template) -> None:
-    """Compare every digest. Raises TemplateError, and then the file is gone."""
+    """Verify every digest. On a mismatch, delete the file and raise TemplateError."""
     for algorithm, wanted in template.digests:
         with partial.open("rb") as stream:
             digest = hashlib.file_digest(stream, algorithm).hexdigest()
@@ -154,7 +154,7 @@ def verify(partial: Path, template: Template) -> None:
 
 
 def copy(source: Path, target: Path) -> None:
-    """Copy a template of a directory. Raises TemplateError, NoRoom, OSError."""
+    """Copy a template from a local directory. Raises TemplateError, NoRoom, OSError."""
     try:
         size = source.stat().st_size
     except OSError as error:
@@ -165,5 +165,5 @@ def copy(source: Path, target: Path) -> None:
 
 
 def _kept_name(template: Template, wanted: str) -> str:
-    """The name that was asked for, as the catalogue has it: with its architecture."""
+    """Return the requested name as the catalogue has it, with its architecture."""
     return next(name for name in spellings(wanted) if name in template.names)

@@ -1,7 +1,7 @@
-"""Other members of the cluster as sources: what one node has fetched, the others get from it.
+"""Other cluster members as template sources, so that a template is downloaded only once.
 
-Each member offers its store inside the cluster's tunnel, which lets in members only and proves to
-each side who the other one is.
+Each member serves its store through the cluster's tunnel, which admits only members and
+authenticates both sides.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ def member_sources(
     read: Callable[[], configuration.Configuration | None] = configuration.read,
     own: str | None = None,
 ) -> tuple[TemplateSource, ...]:
-    """Every other member; none on a node that belongs to no cluster. own: this node's name.
+    """Return a source for every other member; none on a standalone node.
 
-    Raises SlipwayError when the cluster's configuration cannot be read.
+    `own` is this node's name. Raises SlipwayError if the cluster's configuration is unreadable.
     """
     cluster = read()
     own = own or own_name()

@@ -11,9 +11,9 @@ from agent.guests.templates.catalogue import TemplateError
 
 
 def check(data: bytes, signature: bytes, keyring: str, where: str) -> None:
-    """Raises TemplateError unless a key of the keyring (ASCII armor) signed the data.
+    """Raise TemplateError unless a key in the ASCII-armored keyring signed the data.
 
-    where: what the data is, for people.
+    `where` names the data in the error message.
     """
     with TemporaryDirectory(prefix="slipway-") as folder:
         paths = [Path(folder, name) for name in ("keyring.asc", "signature", "data")]

@@ -1,4 +1,4 @@
-"""Room on the disk for a file, before a byte of it is written."""
+"""Reserves disk space for a file before it is written."""
 
 from __future__ import annotations
 
@@ -9,20 +9,24 @@ from agent.core.command import run
 from agent.core.errors import CommandFailed
 from agent.guests.templates.catalogue import TemplateError
 
-# What a node needs to go on working.
+# The free space that a node needs to keep running.
 RESERVE_BYTES = 256 << 20
 SPACE_GONE = "No space left on device"
 
 
 class NoRoom(TemplateError):
-    """The disk is too full, and no other source helps."""
+    """The disk is too full, so trying another source would not help."""
 
 
 def make_room(path: Path, have: int, size: int | None, reserve: int = RESERVE_BYTES) -> None:
-    """Set aside what the file at `path` still lacks. Raises NoRoom.
+    """Allocate the space that the file at `path` still needs. Raises NoRoom.
 
-    have, size: bytes written and in all; reserve: what must stay free. The kernel holds the blocks
-    for the file, so two downloads cannot count on the same ones.
+    The kernel reserves the blocks, so two downloads cannot count on the same space.
+
+    Args:
+        have: The bytes already written.
+        size: The final size, if known.
+        reserve: The bytes that must stay free.
     """
     missing = (size or have) - have
     status = os.statvfs(path.parent)
@@ -34,7 +38,7 @@ def make_room(path: Path, have: int, size: int | None, reserve: int = RESERVE_BY
         try:
             run(["fallocate", *words, path])
         except CommandFailed as error:
-            # ZFS sets nothing aside; what it has was counted above.
+            # ZFS cannot preallocate. Its free space was checked above.
             if SPACE_GONE in error.output:
                 raise _no_room(path, missing, free) from error
 

@@ -1,7 +1,8 @@
 """Simplestreams, as linuxcontainers.org and other image servers publish it.
 
 streams/v1/index.json names lists of products; each product has versions, and each version files
-with SHA-256 and size. Nothing is signed: TLS vouches for the lists, and they for the files.
+with SHA-256 and size. Nothing is signed: TLS authenticates the lists, and their digests
+authenticate the files.
 """
 
 from __future__ import annotations
@@ -21,18 +22,18 @@ from agent.guests.templates.catalogue import (
 
 INDEX = "streams/v1/index.json"
 DATA_TYPE = "image-downloads"
-# A root file system as an archive; others are squashfs images, disks of machines, and deltas.
+# A root file system as an archive; others are squashfs images, VM disks, and deltas.
 ROOT = "root.tar"
 
 
 class Model(BaseModel):
-    """Part of a document that has more than is used here."""
+    """A part of a simplestreams document. Unknown fields are ignored."""
 
     model_config = ConfigDict(frozen=True, extra="ignore")
 
 
 class IndexEntry(Model):
-    """One list of products; path is below the server's address."""
+    """One product list. `path` is relative to the server's URL."""
 
     path: str
     datatype: str = ""
@@ -45,7 +46,7 @@ class Index(Model):
 
 
 class Item(Model):
-    """One file of a version; path is below the server's address."""
+    """One file of a version. `path` is relative to the server's URL."""
 
     ftype: str = ""
     path: str = ""
@@ -54,7 +55,7 @@ class Item(Model):
 
 
 class Version(Model):
-    """The files of one version, by names that carry no meaning."""
+    """The files of one version. Their keys have no meaning."""
 
     items: dict[str, Item]
 
@@ -77,7 +78,7 @@ class Products(Model):
 
 
 def product_lists(document: bytes, where: str) -> tuple[str, ...]:
-    """Paths of the lists of images that the index names. Raises TemplateError."""
+    """Return the paths of the image lists in the index. Raises TemplateError."""
     try:
         index = Index.model_validate_json(document).index
     except ValidationError as error:
@@ -86,9 +87,9 @@ def product_lists(document: bytes, where: str) -> tuple[str, ...]:
 
 
 def templates(document: bytes, base: str, where: str) -> tuple[Template, ...]:
-    """The newest version of each product that has a root archive. Raises TemplateError.
+    """Return the newest version of each product with a root archive. Raises TemplateError.
 
-    base: the server's address, which paths are relative to.
+    `base` is the server's URL, which paths are relative to.
     """
     try:
         products = Products.model_validate_json(document).products

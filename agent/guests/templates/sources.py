@@ -1,4 +1,4 @@
-"""Reading a source's catalogue, with the proof that it offers."""
+"""Reads a source's catalogue and verifies its authenticity."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ PRODUCT_LISTS = 16
 
 
 def catalogue(source: TemplateSource, web: Web) -> tuple[Template, ...]:
-    """All templates of the source. Raises TemplateError when it is not reached or not proved."""
+    """Return the source's templates. Raises TemplateError if it is unreachable or unverified."""
     check(source)
     match source.kind:
         case "simplestreams":
@@ -28,9 +28,9 @@ def catalogue(source: TemplateSource, web: Web) -> tuple[Template, ...]:
 
 
 def check(source: TemplateSource) -> None:
-    """Raises TemplateError where nothing would vouch for the catalogue."""
+    """Raise TemplateError unless TLS or a signature authenticates the source's catalogue."""
     if source.kind == "member":
-        # The tunnel of the cluster proves both sides.
+        # The cluster's tunnel authenticates both sides.
         return
     signed = source.kind != "simplestreams" and bool(source.keyring)
     if source.kind == "aplinfo" and not signed:
@@ -74,13 +74,13 @@ def _directory(source: TemplateSource, web: Web) -> tuple[Template, ...]:
     if source.keyring:
         signature = _read(f"{file}.asc", web, SIGNATURE_LIMIT_BYTES)
         openpgp.check(data, signature, source.keyring, file)
-    return sums.templates(data.decode(errors="replace"), source.url)
+    return sums.templates(data.decode(errors="relocation"), source.url)
 
 
-def _read(place: str, web: Web, limit_bytes: int) -> bytes:
-    if "://" in place:
-        return web.read(place, limit_bytes)
+def _read(location: str, web: Web, limit_bytes: int) -> bytes:
+    if "://" in location:
+        return web.read(location, limit_bytes)
     try:
-        return Path(place).read_bytes()
+        return Path(location).read_bytes()
     except OSError as error:
-        raise TemplateError(f"cannot be read: {error.strerror}", where=place) from error
+        raise TemplateError(f"cannot be read: {error.strerror}", where=location) from error

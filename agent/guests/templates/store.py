@@ -1,7 +1,7 @@
-"""The node's templates: a folder of archives with SHA256SUMS, as any other folder of templates.
+"""The node's template store: a directory of archives with SHA256SUMS, like a directory source.
 
-A file is complete and verified when SHA256SUMS names it and it is there. What is being fetched
-lies in a hidden folder beside, by its digest: it is gone on with only for the same content.
+A file is complete and verified if it exists and SHA256SUMS lists it. Partial downloads are in a
+hidden directory, named by digest, so that only the same content is resumed.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ PARTIAL = ".partial"
 
 @dataclass(frozen=True)
 class Entry:
-    """A template of the node. sha256: in hexadecimal; fetched: when it came."""
+    """A stored template. `sha256` is hexadecimal, and `fetched` is the time of its download."""
 
     name: str
     path: Path
@@ -36,13 +36,13 @@ class Entry:
 
 
 class Store:
-    """The templates of a folder. More than one process may use it at once."""
+    """The templates in a directory. Several processes may use it at once."""
 
     def __init__(self, folder: Path = FOLDER) -> None:
         self.folder = folder
 
     def entries(self) -> tuple[Entry, ...]:
-        """All templates, by name. Raises TemplateError when SHA256SUMS is damaged."""
+        """Return all templates, sorted by name. Raises TemplateError if SHA256SUMS is damaged."""
         return tuple(
             Entry(
                 sums.name_of(path),
@@ -56,12 +56,12 @@ class Store:
         )
 
     def find(self, name: str) -> Entry | None:
-        """The template of that name; its architecture may be left out. Raises TemplateError."""
+        """Return the named template or None; the architecture is optional. Raises TemplateError."""
         known = {entry.name: entry for entry in self.entries()}
         return next((known[spelling] for spelling in spellings(name) if spelling in known), None)
 
     def get(self, name: str) -> Entry:
-        """Like find. Raises TemplateError when the template is not there."""
+        """Return the named template. Raises TemplateError if it is not stored."""
         entry = self.find(name)
         if entry is None:
             raise TemplateError(
@@ -71,7 +71,7 @@ class Store:
 
     @contextmanager
     def partial(self, key: str) -> Iterator[Path]:
-        """Where the content of this digest is put together; one process at a time has it.
+        """Lock and yield the path for the partial download with the digest `key`.
 
         Raises TemplateError for a key that is not a plain file name.
         """
@@ -83,7 +83,7 @@ class Store:
             yield folder / key
 
     def keep(self, name: str, suffix: str, file: Path) -> Entry:
-        """Take the verified file, of the same file system, into the store under this name.
+        """Move a verified file from the same file system into the store under this name.
 
         Raises TemplateError for a name that would lead out of the store.
         """
@@ -94,26 +94,26 @@ class Store:
         path = self.folder / f"{name}{suffix}"
         path.parent.mkdir(parents=True, exist_ok=True)
         with self._change() as digests:
-            # After a crash in between the name has no file yet, and so is not there.
+            # After a crash before the rename, the name has no file and counts as missing.
             path.unlink(missing_ok=True)
             digests[f"{name}{suffix}"] = digest
         os.replace(file, path)
         return self.get(name)
 
     def remove(self, name: str) -> None:
-        """Remove a template. Raises TemplateError when it is not there."""
+        """Delete a template. Raises TemplateError if it is not stored."""
         entry = self.get(name)
         with self._change() as digests:
-            # First: a file without a digest would be seen by nobody.
+            # The file goes first, because a file without a digest would never be listed.
             entry.path.unlink()
             del digests[str(entry.path.relative_to(self.folder))]
 
     def with_digest(self, sha256: str) -> Entry | None:
-        """A template of this content, under whatever name."""
+        """Return a template with this content, whatever its name."""
         return next((entry for entry in self.entries() if entry.sha256 == sha256), None)
 
     def also_call(self, entry: Entry, name: str) -> Entry:
-        """Give a template one more name, without another copy."""
+        """Give a template another name, as a hard link."""
         link = temporary_path(self.folder / PARTIAL / entry.sha256)
         os.link(entry.path, link)
         try:

@@ -1,6 +1,7 @@
-"""SHA256SUMS, the file of digests as sha256sum(1) writes it, over a folder of templates.
+"""The SHA256SUMS file of a template directory, in the format of sha256sum(1).
 
-A template's name is its path in the folder without the ending: debian/13/amd64.tar.zst.
+A template's name is its relative path without the suffix: debian/13/amd64 for
+debian/13/amd64.tar.zst.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ LINE = re.compile(r"(?P<digest>[0-9a-f]{64}) [ *](?:\./)?(?P<path>.+)")
 
 
 def parse(text: str, where: str) -> dict[str, str]:
-    """Digest by path, of the files that can be templates. Raises TemplateError."""
+    """Return the digests by path, for the files that can be templates. Raises TemplateError."""
     found = {}
     for line in text.splitlines():
         match = LINE.fullmatch(line)
@@ -29,12 +30,12 @@ def parse(text: str, where: str) -> dict[str, str]:
 
 
 def text_of(digests: Mapping[str, str]) -> str:
-    """The file's text for digests by path, sorted by path."""
+    """Format digests as a SHA256SUMS file, sorted by path."""
     return "".join(f"{digest}  {path}\n" for path, digest in sorted(digests.items()))
 
 
 def templates(text: str, folder: str) -> tuple[Template, ...]:
-    """The templates of a folder, which is an address or an absolute path. Raises TemplateError."""
+    """Parse the templates of `folder`, a URL or an absolute path. Raises TemplateError."""
     escape = quote if "://" in folder else str
     found = (
         Template(
@@ -48,5 +49,5 @@ def templates(text: str, folder: str) -> tuple[Template, ...]:
 
 
 def name_of(path: str) -> str:
-    """The name of the template at this path of a folder."""
+    """Return the name of the template at this relative path."""
     return path.removesuffix(suffix_of(path))

@@ -22,7 +22,7 @@ TIMEOUT_SECONDS = (10, 30)
 OK, PARTIAL, RANGE_REFUSED = 200, 206, 416
 # Request timeout, too early, too many requests; and all errors of the server.
 PASSING = (408, 425, 429, *range(500, 600))
-# Compressed on the way, a file would have another length.
+# Compression in transit would change the file's length.
 PLAIN = {"Accept-Encoding": "identity"}
 
 Progress = Callable[[int, int | None], None]
@@ -30,12 +30,17 @@ T = TypeVar("T")
 
 
 class CutOff(Exception):
-    """The transfer stopped; going on from there may help."""
+    """The transfer was interrupted, and resuming it may succeed."""
 
 
 @dataclass(frozen=True)
 class Patience:
-    """tries: how often in a row nothing may come; pause: seconds before the second, doubling."""
+    """The retry policy for downloads.
+
+    Attributes:
+        tries: The number of consecutive attempts that may bring no data.
+        pause: The seconds before the second attempt; it doubles each time.
+    """
 
     tries: int = 5
     pause: float = 1.0
@@ -43,16 +48,16 @@ class Patience:
 
 @dataclass(frozen=True)
 class Web:
-    """How servers are spoken to. ca: whom to trust instead of the system's authorities, PEM."""
+    """An HTTP client. `ca` is a PEM certificate to trust instead of the system's CAs."""
 
     ca: str = ""
     proxy: str = ""
     patience: Patience = Patience()
 
     def read(self, url: str, limit_bytes: int) -> bytes:
-        """A small document. Raises TemplateError.
+        """Return a small document. Raises TemplateError.
 
-        One that was asked for over TLS must not come from a place without it, nor by way of one.
+        A request over TLS must not be redirected to, or through, a URL without TLS.
         """
 
         def attempt() -> bytes:
@@ -67,12 +72,12 @@ class Web:
                         raise TemplateError(f"is larger than {limit_bytes} bytes", where=url)
                 return bytes(content)
 
-        return self._persist(attempt, url, lambda: 0)
+        return self._retry(attempt, url, lambda: 0)
 
     def download(self, url: str, target: Path, size: int | None, progress: Progress) -> None:
-        """Fetch the file, going on from what `target` has already. Raises TemplateError.
+        """Download a file, resuming from what `target` already has. Raises TemplateError.
 
-        size: in bytes, what it must have; None where nobody knows.
+        `size` is the expected size in bytes, or None if it is unknown.
         """
 
         def attempt() -> None:
@@ -80,20 +85,20 @@ class Web:
             if have and have == size:
                 return
             if size is not None and have > size:
-                have = _forget(target)
+                have = _discard(target)
             header = {"Range": f"bytes={have}-"} if have else {}
             with self._get(url, header) as response:
                 if response.status_code == RANGE_REFUSED:
-                    _forget(target)
+                    _discard(target)
                     raise CutOff("the server does not go on from there")
                 if response.status_code != PARTIAL:
-                    have = _forget(target)
+                    have = _discard(target)
                 _receive(response, target, have, size, progress)
 
-        self._persist(attempt, url, lambda: _size(target))
+        self._retry(attempt, url, lambda: _size(target))
 
-    def _persist(self, attempt: Callable[[], T], where: str, measure: Callable[[], int]) -> T:
-        """Try until it succeeds. measure: how much there is; tries that bring more are free."""
+    def _retry(self, attempt: Callable[[], T], where: str, measure: Callable[[], int]) -> T:
+        """Retry the attempt. One that increases `measure`, the bytes received, is not counted."""
         failures, most, pause = 0, measure(), self.patience.pause
         while True:
             try:
@@ -144,7 +149,7 @@ class Web:
 def _receive(
     response: requests.Response, target: Path, have: int, size: int | None, progress: Progress
 ) -> None:
-    """Append what comes. Raises TemplateError, and CutOff when it ends early."""
+    """Append the response body. Raises TemplateError, or CutOff if the body ends early."""
     length = response.headers.get("Content-Length", "")
     total = have + int(length) if re.fullmatch("[0-9]{1,19}", length) else None
     if None not in (size, total) and size != total:
@@ -167,7 +172,7 @@ def _receive(
 
 
 def _chunks(response: requests.Response) -> Iterator[bytes]:
-    """All that comes, also the last bytes before a cut. Raises CutOff."""
+    """Yield the body, including the last bytes before an interruption. Raises CutOff."""
     try:
         while chunk := response.raw.read1(CHUNK_BYTES):
             yield chunk
@@ -179,13 +184,13 @@ def _size(path: Path) -> int:
     return path.stat().st_size if path.exists() else 0
 
 
-def _forget(target: Path) -> int:
+def _discard(target: Path) -> int:
     target.unlink(missing_ok=True)
     return 0
 
 
 def _reason(error: Exception) -> str:
-    """The innermost reason, without the objects that requests and urllib3 print around it."""
+    """Return the innermost reason, without the objects that requests and urllib3 wrap it in."""
     inner = error.args[0] if error.args else error
     inner = getattr(inner, "reason", inner)
     return printable(str(inner).rpartition(">: ")[2]) or type(error).__name__
