@@ -63,8 +63,8 @@ def save(place: Path, keep: int) -> Path:
     """Back up the configuration of this node and its cluster. Raises SlipwayError."""
     if not CERTIFICATE.exists():
         raise SlipwayError(
-            "nobody has said for whom settings are encrypted",
-            hint="make a key and keep it elsewhere: see docs/backup.md; slipway backup key FILE",
+            "no backup encryption certificate is configured",
+            hint="create a key pair (see docs/backup.md), then run: slipway backup key CERTIFICATE",
         )
     folder = place / "cluster" / own_name()
     check_inside(folder, place)

@@ -67,7 +67,7 @@ def _check_snapshots(host: Host, kind: str, containers: Containers) -> None:
         containers.slipway("snapshot", "one", "before")
     containers.inside("one", "rm", "/root/kept")
     refused = containers.slipway("rollback", "one", "before", check=False)
-    assert refused.status == 1 and "the container one runs" in refused.stderr
+    assert refused.status == 1 and "the container one is running" in refused.stderr
     with host.timed(f"{kind}: stop"):
         containers.slipway("stop", "one")
     with host.timed(f"{kind}: rollback"):

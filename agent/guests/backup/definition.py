@@ -32,7 +32,7 @@ def disks_of(xml: str) -> dict[str, str]:
     for part in vm.parts_of(Kind.DISK, Kind.LUN, Kind.NETWORK_DISK):
         if part in refused or part.source is None or part.source.protocol:
             raise SlipwayError(
-                f"the disk {part.name} cannot be in a backup: network disks are not supported",
+                f"the disk {part.name} cannot be backed up: network disks are not supported",
                 hint="back it up with the tools of its storage",
             )
         found[part.name] = part.source.format or RAW

@@ -106,18 +106,18 @@ def choose(backups: Sequence[Backup], guest: str, time: str | None) -> Backup:
         times = ", ".join(backup.time for backup in own)
         raise SlipwayError(
             f"there is no backup of {guest}" + (f" from {time}" if time else ""),
-            hint=f"there are: {times or 'none'}",
+            hint=f"available backups: {times or 'none'}",
         )
     if len({backup.kind for backup in matching}) > 1:
         raise SlipwayError(
-            f"both a virtual machine and a container are called {guest}",
-            hint="rename the folder of one of them below vm/ or container/",
+            f"both a VM and a container are named {guest}",
+            hint="rename the directory of one of them in vm/ or container/",
         )
     newest = {backup.owner: backup.time for backup in matching}
     if len(newest) > 1:
         times = ", ".join(f"{time} ({owner or 'unknown'})" for owner, time in newest.items())
         raise SlipwayError(
-            f"these are backups of {len(newest)} guests called {guest}",
+            f"these are backups of {len(newest)} guests named {guest}",
             hint=f"choose one with --time; the newest of each is: {times}",
         )
     return matching[-1]

@@ -106,7 +106,7 @@ def backup_off_vm(
     partial = Path(_partial_path(end))
     # A lock on the images would make a start fail, and the VM is more important than its backup.
     read = ("qemu-img", "convert", "--force-share", "-c", "-O", "qcow2")
-    off = absent("virsh", "domid", guest, otherwise=f"{guest} has started meanwhile")
+    off = absent("virsh", "domid", guest, otherwise=f"{guest} has started during the backup")
     files = filter(None, [variables_of(xml), *map(str, list_boot_files(Vm(xml)).values())])
     return (
         *begin,
@@ -186,7 +186,9 @@ def _delete_clone(copy: str, volumes: Volumes) -> Iterator[Command]:
     yield from volumes.remove(copy, (), ())
 
 
-def _begin_and_commit(place: Path, kind: Kind, guest: str, time: str) -> tuple[tuple[Command, ...], Command]:
+def _begin_and_commit(
+    place: Path, kind: Kind, guest: str, time: str
+) -> tuple[tuple[Command, ...], Command]:
     """Return the first commands of a backup, and the last one, which gives it its final name.
 
     Only this node's partial backups are deleted first, because another node may be writing one.
@@ -253,7 +255,7 @@ def restore_vm(
     folder = (SCRATCH if volumes else images) / f".restore-{name}"
     # This is safe to delete: only one restore per name runs at a time, and it holds no VM's disk.
     remove = destroy(*remove_tree(folder), proofs=())
-    free = absent("virsh", "domid", name, otherwise=f"there is a machine {name} already")
+    free = absent("virsh", "domid", name, otherwise=f"a VM named {name} already exists")
     places = {target: disk_place(images, name, target, new.get(target)) for target in disks}
     # The VM is from this run if it has a disk that this run created.
     mine = [proof("virsh", "domblklist", name, says=str(place)) for place in places.values()]
@@ -296,7 +298,9 @@ def _restore_disk(
         data = folder / target
     if volume:
         create = ("vol-create-as", volume.pool, volume.name, f"{volume.size}B", "--allocation", "0")
-        yield make("virsh", *create, undo=("virsh", "vol-delete", "--pool", volume.pool, volume.name))
+        yield make(
+            "virsh", *create, undo=("virsh", "vol-delete", "--pool", volume.pool, volume.name)
+        )
         yield command("qemu-img", "convert", "-n", "-f", form, "-O", RAW, data, disk)
         return
     yield command("qemu-img", "convert", "-f", form, "-O", "qcow2", data, whole)

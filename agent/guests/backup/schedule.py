@@ -71,10 +71,10 @@ def check_calendar(calendar: str) -> None:
     """Raise SlipwayError unless the calendar expression is valid and occurs in the future."""
     hint = 'write "daily" or "Mon..Fri 22:30"'
     if not calendar.isprintable():
-        raise SlipwayError(f"this is no time: {calendar!r}", hint=hint)
+        raise SlipwayError(f"invalid calendar expression: {calendar!r}", hint=hint)
     result = run(["systemd-analyze", "calendar", "--", calendar], check=False)
     if result.status != 0:
-        raise SlipwayError(f"this is no time: {calendar!r}", hint=hint)
+        raise SlipwayError(f"invalid calendar expression: {calendar!r}", hint=hint)
     if "Next elapse: never" in result.stdout:
         raise SlipwayError(f"the schedule would never run: {calendar!r} is in the past", hint=hint)
 
@@ -112,7 +112,7 @@ def texts(name: str, made: Schedule, *, shared: bool) -> dict[str, str]:
     place = made.place
     if not PLAIN.fullmatch(place):
         raise SlipwayError(
-            "a schedule's folder has letters, digits and . _ / : + - only", where=place
+            "a schedule's target may contain only letters, digits and . _ / : + -", where=place
         )
     words = [*(check_name(guest) for guest in made.guests)] or ["--all"]
     words += [SHARED] if shared else []
@@ -218,5 +218,5 @@ def remove(name: str) -> tuple[Command, ...]:
 def unit_of(name: str) -> str:
     """Return the name of the schedule's units, without a suffix. Raises SlipwayError."""
     if not NAME.fullmatch(name):
-        raise SlipwayError(f"a schedule cannot be called {name!r}", hint="use a-z, 0-9 and -")
+        raise SlipwayError(f"invalid schedule name: {name!r}", hint="use a-z, 0-9 and -")
     return f"slipway-backup-{name}"

@@ -39,7 +39,7 @@ def plan_backup(name: str, place: Path, time: str) -> tuple[Command, ...]:
 
     def unless_started(call: Callable[[], object]) -> object:
         if own.read_activity(name, paths.values()) != before:
-            raise SlipwayError(f"{name} has started meanwhile", hint="run the backup again")
+            raise SlipwayError(f"{name} has started during the backup", hint="run the backup again")
         return call()
 
     *commands, end = plan.backup_off_vm(place, name, time, xml, disks, extras=extras)
@@ -86,7 +86,9 @@ def plan_restore(
             new = files / f"{name}-{role}"
             copies[new], boot_files[role] = saved, new
     if taken := [str(path) for path in (*places.values(), *copies) if path.exists()]:
-        raise SlipwayError(f"there are files already: {', '.join(taken)}", hint="move them away")
+        raise SlipwayError(
+            f"these files already exist: {', '.join(taken)}", hint="move or rename them"
+        )
     vm, omitted = definition.adapt(stored, name, str(uuid4()), sources, boot_files)
     _check_identity(vm, name)
     state = folder.read_state(backup.path, running)
@@ -166,5 +168,5 @@ def _read_size(backup: Backup, target: str, form: str) -> int:
     else:
         size = folder.read_stream_size(path, target)
     if size is None:
-        raise SlipwayError("the backup does not say how large the disk is", where=str(path))
+        raise SlipwayError("the backup does not record the disk's size", where=str(path))
     return -(-size // MEGABYTE) * MEGABYTE

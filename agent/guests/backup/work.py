@@ -49,16 +49,16 @@ def place_of(word: str) -> Path:
     """Return the directory of a backup target: a path or a storage name. Raises SlipwayError."""
     if word.startswith("/"):
         if not Path(word).is_dir():
-            raise SlipwayError("there is no such folder", where=word)
+            raise SlipwayError("the backup directory does not exist", where=word)
         return Path(word)
     storage = registry.load().get(word)
     if storage is None:
         raise SlipwayError(f"there is no storage {word}", hint="see: slipway storage list")
     root = storage.folder(word)
     if root is None:
-        raise SlipwayError("backups are files, and the storage has none", where=f"storage {word}")
+        raise SlipwayError("this storage cannot hold backup files", where=f"storage {word}")
     if storage.MOUNTED and not root.is_mount():
-        raise SlipwayError("the storage is not in use", where=f"storage {word}")
+        raise SlipwayError("the storage is not mounted", where=f"storage {word}")
     folder.check_inside(root / FOLDER, root)
     return root / FOLDER
 
@@ -70,7 +70,7 @@ def guests() -> dict[str, Kind]:
 
 def _report_busy() -> None:
     # Two schedules may come due at once.
-    print("another backup runs; this one begins after it", file=sys.stderr, flush=True)
+    print("another backup is running; waiting for it to finish", file=sys.stderr, flush=True)
 
 
 def run_backups(
@@ -147,7 +147,7 @@ def restore(
 def _restore(backup: Backup, name: str, storage: str | None, *, show: bool) -> None:
     if name in own.taken():
         raise SlipwayError(
-            f"there is a guest {name}", hint="remove it first, or restore under another name: --as"
+            f"a guest named {name} already exists", hint="delete it first, or use --as NEW_NAME"
         )
     if backup.kind == "vm":
         commands = _restore_vm(backup, name, storage, show=show)
@@ -172,9 +172,9 @@ def _pool(name: str) -> tuple[Path, bool]:
     kind, path = pool.get("type"), pool.findtext("target/path")
     if path is None or kind not in (*FILES, *DEVICES):
         raise SlipwayError(
-            f"disks cannot be restored to a pool of the kind {kind}",
+            f"disks cannot be restored to a pool of type {kind}",
             where=f"storage {name}",
-            hint="restore them to another one, and copy them with the means of the storage",
+            hint="restore them to another pool, then copy them with this storage's own tools",
         )
     return Path(path), kind in DEVICES
 
@@ -188,11 +188,13 @@ def _images() -> Path:
 def _restore_container(backup: Backup, name: str, storage: str | None) -> tuple[Command, ...]:
     if name != backup.guest:
         raise SlipwayError(
-            "--as is not supported for containers: a container comes back under its own name",
-            hint=f"omit --as, then run: slipway container clone {backup.guest} {name}",
+            "--as is not supported for containers",
+            hint=f"restore it without --as, then run: slipway container clone {backup.guest} {name}",
         )
     if look.is_taken(name):
-        raise SlipwayError("the container's folder exists", where=str(container_folder(name)))
+        raise SlipwayError(
+            "the container's directory already exists", where=str(container_folder(name))
+        )
     record = look.record_in(backup.path)
     settings = config.load()
     # A backup is not trusted, so it may name only storage that this node has configured.
@@ -204,7 +206,9 @@ def _restore_container(backup: Backup, name: str, storage: str | None) -> tuple[
     text, left = lxc.restored(saved, name, volumes.rootfs(name))
     if left:
         lines = "\n".join(f"  {line}" for line in left)
-        print(f"left out of its configuration, look at them first:\n{lines}", file=sys.stderr)
+        print(
+            f"these configuration lines were not restored; review them:\n{lines}", file=sys.stderr
+        )
     return plan.restore_container(backup, record, volumes, text)
 
 

@@ -79,7 +79,7 @@ class BtrfsVolumes:
 
     def forget_aside(self, name: str) -> tuple[Command, ...]:
         """Delete the disk that a rollback has replaced, if the new disk exists."""
-        there = proof(*self.question(name), says="", otherwise="the new disk is not there")
+        there = proof(*self.question(name), says="", otherwise="the new disk does not exist")
         gone = destroy(*_delete(self.path(f"{name}+old")), proofs=[there])
         return (replace(gone, final=True),)
 
@@ -119,7 +119,7 @@ class BtrfsVolumes:
 def _snapshot(source: Path, target: Path, *options: str) -> Command:
     argv = ("btrfs", "subvolume", "snapshot", *options)
     # If the target is an existing directory, btrfs would create the snapshot inside it.
-    free = absent("stat", target, otherwise="there is a disk of this name")
+    free = absent("stat", target, otherwise="a disk of this name already exists")
     return replace(make(*argv, source, target, undo=_delete(target)), proofs=(free,))
 
 

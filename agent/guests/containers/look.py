@@ -45,7 +45,7 @@ def see(name: str) -> Seen:
     """Read a container. Raises ContainerError if it is missing or Slipway did not create it."""
     folder = folder_of(name)
     if not (folder / RECORD).exists():
-        what = "was not made by Slipway" if folder.exists() else "does not exist"
+        what = "was not created by Slipway" if folder.exists() else "does not exist"
         raise ContainerError(
             f"the container {name} {what}", hint="see: slipway container list, lxc-ls --fancy"
         )
@@ -86,7 +86,7 @@ def check_new(name: str) -> None:
     """Raise ContainerError if the name is in use."""
     if is_taken(name):
         raise ContainerError(
-            f"there is a container {name} already",
+            f"a container named {name} already exists",
             hint=f"choose another name, or run: slipway container remove {name}",
         )
 
@@ -103,7 +103,7 @@ def check_bridge(bridge: str) -> None:
         bridges = sorted(path.parent.name for path in INTERFACES.glob("*/bridge"))
         raise ContainerError(
             f"{bridge} is not a bridge of this node",
-            hint=f"there are: {', '.join(bridges) or 'none'}",
+            hint=f"available bridges: {', '.join(bridges) or 'none'}",
         )
 
 
@@ -113,7 +113,8 @@ def choose_storage(config: NodeConfig, pool: str | None) -> GuestStorage:
         return config.storage
     if pool not in config.data_pools:
         raise ContainerError(
-            f"there is no pool {pool}", hint=f"there are: {', '.join(config.data_pools) or 'none'}"
+            f"there is no pool {pool}",
+            hint=f"available pools: {', '.join(config.data_pools) or 'none'}",
         )
     return config.data_pools[pool]
 

@@ -86,7 +86,7 @@ class LvmVolumes:
 
     def forget_aside(self, name: str) -> tuple[Command, ...]:
         """Delete the disk that a rollback has replaced, if the new disk exists."""
-        there = proof(*self.question(name), says="", otherwise="the new disk is not there")
+        there = proof(*self.question(name), says="", otherwise="the new disk does not exist")
         gone = destroy("lvremove", "--yes", f"{self._volume(name)}+old", proofs=[there])
         return (replace(gone, final=True),)
 
@@ -160,7 +160,7 @@ class LvmVolumes:
     def _require_thin_pool(self, what: str) -> None:
         if not self.storage.thin_pool:
             raise ContainerError(
-                f"{what} need a thin pool, and the group {self.storage.volume_group} has none"
+                f"{what} need a thin pool, but volume group {self.storage.volume_group} has none"
             )
 
     def _volume(self, name: str) -> str:

@@ -83,8 +83,8 @@ def check_name(name: str) -> str:
     """Return the name. Raises ContainerError unless it is a valid host name."""
     if not re.fullmatch(NODE_NAME, name):
         raise ContainerError(
-            f"a container cannot be called {name!r}",
-            hint="up to 63 of a-z, 0-9 and -, not - at the ends: it is the host name too",
+            f"invalid container name: {name!r}",
+            hint="it is also the host name: use up to 63 of a-z, 0-9 and -, with no - at the ends",
         )
     return name
 
@@ -93,7 +93,7 @@ def check_snapshot(label: str) -> str:
     """Return the name for a new snapshot. Raises ContainerError if it is invalid or reserved."""
     if not SNAPSHOT.fullmatch(label) or label.startswith(OWN_SNAPSHOT):
         raise ContainerError(
-            f"a snapshot cannot be called {label!r}", hint="letters, digits, - and _, up to 63"
+            f"invalid snapshot name: {label!r}", hint="use up to 63 letters, digits, - and _"
         )
     if label.startswith(SYNC_SNAPSHOT):
         raise ContainerError(
@@ -107,7 +107,7 @@ def bytes_of(text: str, smallest: int) -> int:
     """Parse a size such as 512M or 1.5G (powers of 1024) into bytes. Raises ContainerError."""
     match = SIZE.fullmatch(text.strip())
     if not match:
-        raise ContainerError(f"this is no size: {text!r}", hint="write it like 512M or 1.5G")
+        raise ContainerError(f"invalid size: {text!r}", hint="write it like 512M or 1.5G")
     size = int(float(match[1]) * UNITS[match[2].upper()])
     if not smallest <= size < 1 << 60:
         raise ContainerError(f"{text} is too {'small' if size < smallest else 'large'}")
@@ -122,7 +122,9 @@ def cores_of(text: str) -> float:
     except ValueError:
         cores = 0
     if not 0.01 <= cores <= 4096:
-        raise ContainerError(f"this is no number of cores: {text!r}", hint="such as 2 or 0.5")
+        raise ContainerError(
+            f"invalid number of cores: {text!r}", hint="use a number such as 2 or 0.5"
+        )
     return cores
 
 
@@ -133,15 +135,15 @@ def addresses_of(texts: Sequence[str]) -> tuple[IPv4Interface | IPv6Interface, .
         try:
             interface = ip_interface(text)
         except ValueError as error:
-            raise ContainerError(f"this is no address: {error}") from error
+            raise ContainerError(f"invalid IP address: {error}") from error
         if "/" not in text or interface.is_multicast or interface.is_unspecified:
             raise ContainerError(
-                f"this cannot be the address of a container: {text}",
-                hint="write address and prefix, like 192.0.2.10/24",
+                f"invalid IP address for a container: {text}",
+                hint="give the address with its prefix length, such as 192.0.2.10/24",
             )
         found.append(interface)
     if found and "dhcp" in texts:
-        raise ContainerError("dhcp and fixed addresses do not go together")
+        raise ContainerError("dhcp cannot be combined with static IP addresses")
     if len({interface.version for interface in found}) != len(found):
         raise ContainerError("give one IPv4 and one IPv6 address at most")
     return tuple(found)
@@ -155,11 +157,11 @@ def gateways_of(
         try:
             gateway = ip_address(text)
         except ValueError as error:
-            raise ContainerError(f"this is no address: {error}") from error
+            raise ContainerError(f"invalid IP address: {error}") from error
         near = any(
             gateway.version == own.version and gateway in own.network and gateway != own.ip
             for own in addresses
         )
         if not near and not gateway.is_link_local:
-            raise ContainerError(f"the gateway {text} is not in the network of the address")
+            raise ContainerError(f"the gateway {text} is not in the container's subnet")
     return tuple(texts)

@@ -73,12 +73,12 @@ def clone(
     name, size = container.name, source.record.disk_bytes
     if not linked and source.state == RUNNING and not volumes.copies_live:
         raise ContainerError(
-            f"{source.name} runs, and its storage cannot copy a disk that is in use",
+            f"{source.name} is running, and its storage cannot copy a disk that is in use",
             hint=f"run: slipway container stop {source.name}",
         )
     if refused := judge(ContainerConfig(source.configuration).parts, Operation.CLONE).refused:
         raise ContainerError(
-            f"{source.name} cannot be cloned with these: {', '.join(map(str, refused))}",
+            f"{source.name} cannot be cloned with these parts: {', '.join(map(str, refused))}",
             hint=f"remove them from {folder_of(source.name) / CONFIGURATION} first",
         )
     copy = volumes.linked_clone if linked else volumes.full_clone
@@ -119,7 +119,7 @@ def remove(seen: Seen, volumes: Volumes) -> tuple[Command, ...]:
 def snapshot(seen: Seen, label: str, volumes: Volumes) -> tuple[Command, ...]:
     """Plan a snapshot. Raises ContainerError if the name is in use."""
     if label in seen.snapshots:
-        raise ContainerError(f"{seen.name} has a snapshot {label} already")
+        raise ContainerError(f"{seen.name} already has a snapshot {label}")
     return (*bring_back(seen, volumes), *volumes.snapshot(seen.name, label))
 
 
@@ -157,7 +157,7 @@ def begin(name: str, record: Record, volumes: Volumes) -> tuple[Command, ...]:
     Afterwards, `remove` treats a disk of this name as the container's. So none may exist yet.
     """
     folder = folder_of(name)
-    free = absent(*volumes.question(name), otherwise=f"there is a disk of a container {name}")
+    free = absent(*volumes.question(name), otherwise=f"a disk for container {name} already exists")
     return (
         # A power cut may have left an empty directory.
         Command(("rmdir", str(folder)), may_fail=True, proofs=(free,)),
@@ -177,7 +177,7 @@ def _configure(name: str, text: str) -> tuple[Command, ...]:
 
 def _check_stopped(seen: Seen) -> None:
     if seen.state not in (STOPPED, INCOMPLETE):
-        does = "runs" if seen.state == RUNNING else f"is not stopped but {seen.state}"
+        does = "is running" if seen.state == RUNNING else f"is not stopped but {seen.state}"
         raise ContainerError(
             f"the container {seen.name} {does}", hint=f"run: slipway container stop {seen.name}"
         )
@@ -192,12 +192,12 @@ def _require_stopped(seen: Seen) -> tuple[Proof, ...]:
 
 def _require_same_disk(seen: Seen, volumes: Volumes) -> Proof:
     """Require that the disk has not been replaced since the plan was made."""
-    return proof(*volumes.question(seen.name), says=seen.disk, otherwise="this is another disk")
+    return proof(*volumes.question(seen.name), says=seen.disk, otherwise="the disk was replaced")
 
 
 def _check_snapshot(seen: Seen, label: str) -> None:
     if label not in seen.snapshots:
         raise ContainerError(
             f"{seen.name} has no snapshot {label}",
-            hint=f"there are: {', '.join(seen.snapshots) or 'none'}",
+            hint=f"available snapshots: {', '.join(seen.snapshots) or 'none'}",
         )

@@ -69,8 +69,8 @@ class ZfsVolumes:
         """Roll back to a snapshot. Raises ContainerError if that would delete newer ones."""
         if newer:
             raise ContainerError(
-                f"ZFS goes back to the newest snapshot only; newer are: {', '.join(newer)}",
-                hint=f"remove them first: slipway container snapshot {name} {newer[-1]} --remove",
+                f"ZFS can roll back only to the newest snapshot; newer are: {', '.join(newer)}",
+                hint=f"delete them first: slipway container snapshot {name} {newer[-1]} --remove",
             )
         # -r removes the newer replication snapshots; replication continues from this snapshot.
         return (command("zfs", "rollback", "-r", f"{self._dataset(name)}@{label}"),)

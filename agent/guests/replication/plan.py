@@ -114,7 +114,7 @@ def job(what: Disks, nodes: Sequence[str], every: int, cluster: ReplicationMembe
             hint="remove them from the guest, or move them to shared storage: slipway storage list",
         )
     if every < SHORTEST:
-        raise SlipwayError("replication runs once a minute at most", hint="--every 15m")
+        raise SlipwayError("the minimum replication interval is one minute", hint="use --every 15m")
     _check_nodes(nodes, cluster)
     made = Job(every, tuple(sorted({*nodes, cluster.own})))
     _check_needed(what.key, made.nodes, cluster)
@@ -126,16 +126,19 @@ def check_disks(what: Disks) -> None:
     if what.others:
         raise SlipwayError(
             f"{title(what.key)} has disks that are not on ZFS: {', '.join(what.others)}",
-            hint="volumes of ZFS can be replicated: make the disks in local-zfs",
+            hint="only ZFS volumes can be replicated; create the disks in local-zfs",
         )
     if not what.datasets:
         raise SlipwayError(
-            f"{title(what.key)} has no disk on this node alone",
+            f"{title(what.key)} has no local disks",
             hint="there is nothing to replicate",
         )
     for dataset in what.datasets:
         if not DATASET.fullmatch(dataset):
-            raise SlipwayError(f"the dataset {dataset!r} has an unusual name", hint="rename it")
+            raise SlipwayError(
+                f"the dataset {dataset!r} has an unsupported name",
+                hint="rename it with: zfs rename",
+            )
 
 
 def _check_here(what: Disks, own: str) -> None:
@@ -153,15 +156,15 @@ def _check_nodes(nodes: Sequence[str], cluster: ReplicationMembers) -> None:
             hint=f"members are: {', '.join(sorted(cluster.members))}",
         )
     if not set(nodes) - {cluster.own}:
-        raise SlipwayError("a replica is on another node", hint="name others than this one")
+        raise SlipwayError("a replica must be on another node", hint="name at least one other node")
 
 
 def _check_needed(key: str, nodes: Sequence[str], cluster: ReplicationMembers) -> None:
     without_replica = sorted(cluster.needed.get(key, frozenset()) - set(nodes))
     if without_replica:
         raise SlipwayError(
-            f"{title(key)} is under HA, and may start on {', '.join(without_replica)} from a replica",
-            hint=f"slipway ha remove {guest(key)[1]} first, or change its group",
+            f"{title(key)} is HA-managed and may start on {', '.join(without_replica)} from a replica",
+            hint=f"change its HA group, or first run: slipway ha remove {guest(key)[1]}",
         )
 
 
@@ -189,7 +192,8 @@ def check_run(what: Disks, cluster: ReplicationMembers, place: Place | None = No
     _check_here(what, cluster.own)
     if place and place.node is not None and (place.node, place.state) != (cluster.own, "started"):
         raise SlipwayError(
-            f"{title(what.key)} is {place.state} on {place.node}", hint="the next run may do it"
+            f"{title(what.key)} is {place.state} on {place.node}",
+            hint="the next scheduled run will retry",
         )
     return found
 

@@ -223,7 +223,9 @@ def _run(what: Disks, job: Job, own: str, shared: Texts) -> list[str]:
     shared.delete(ahead_name(what.key, own))
     targets = job.targets(own)
     available = set(targets) - away(shared.texts())
-    failed = {node: line for node in sorted(available) if (line := _replicate(what, node, own, shared))}
+    failed = {
+        node: line for node in sorted(available) if (line := _replicate(what, node, own, shared))
+    }
     try:
         for dataset in what.datasets:
             snapshots.prune(dataset, targets, available - failed.keys())

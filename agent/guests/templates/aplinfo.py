@@ -53,7 +53,7 @@ def templates(document: bytes, index: str) -> tuple[Template, ...]:
     stanzas = (HeaderParser().parsestr(part) for part in re.split(r"\n\s*\n", text.strip()))
     found = list(keep_valid(each for stanza in stanzas for each in _templates(stanza, index)))
     if not found:
-        raise TemplateError("this is no index of container templates", where=index)
+        raise TemplateError("the index lists no container templates", where=index)
     return _give_names_to_newest(found)
 
 

@@ -85,7 +85,7 @@ def check_name(name: str) -> None:
     """Raise TemplateError unless the name is a valid template name."""
     if not is_name(name):
         raise TemplateError(
-            f"this cannot be the name of a template: {name!r}",
+            f"invalid template name: {name!r}",
             hint="names look like debian/13/amd64; see: slipway template list --available",
         )
 

@@ -23,7 +23,7 @@ def check(data: bytes, signature: bytes, keyring: str, where: str) -> None:
             run(["sqv", "--keyring", *paths])
         except CommandFailed as error:
             raise TemplateError(
-                f"the signature is not good: {error.output}",
+                f"signature verification failed: {error.output}",
                 where=where,
-                hint="no key of the source's keyring made it, or the index was changed on the way",
+                hint="the signing key is not in the source's keyring, or the index was modified",
             ) from error

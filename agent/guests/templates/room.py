@@ -45,8 +45,8 @@ def make_room(path: Path, have: int, size: int | None, reserve: int = RESERVE_BY
 
 def _no_room(path: Path, missing: int, free: int) -> NoRoom:
     return NoRoom(
-        f"there is not enough room: {missing / 1e6:.1f} MB are needed, and "
+        f"not enough disk space: {missing / 1e6:.1f} MB are needed, and "
         f"{free / 1e6:.1f} MB are free",
         where=str(path.parent),
-        hint="make room, for example with: slipway template remove NAME",
+        hint="free some space, for example with: slipway template remove NAME",
     )

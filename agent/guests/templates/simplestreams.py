@@ -128,4 +128,4 @@ def _shortest(name: str) -> tuple[int, str]:
 
 
 def _not_valid(error: ValidationError, where: str) -> TemplateError:
-    return TemplateError(f"this is no simplestreams index: {error.errors()[0]['msg']}", where=where)
+    return TemplateError(f"invalid simplestreams index: {error.errors()[0]['msg']}", where=where)

@@ -40,9 +40,9 @@ def check(source: TemplateSource) -> None:
         )
     if source.url.startswith("http:") and not signed:
         raise TemplateError(
-            f"nothing vouches for the catalogue of the source {source.name}",
+            f"the catalogue of the source {source.name} cannot be authenticated",
             where=source.url,
-            hint="use an https address, or a directory or aplinfo source with a keyring",
+            hint="use an https URL, or a directory or aplinfo source with a keyring",
         )
 
 

@@ -76,7 +76,7 @@ class Store:
         Raises TemplateError for a key that is not a plain file name.
         """
         if not re.fullmatch("[0-9A-Za-z]{1,128}", key):
-            raise TemplateError(f"this cannot be the digest of a template: {key[:200]!r}")
+            raise TemplateError(f"invalid template digest: {key[:200]!r}")
         folder = self.folder / PARTIAL
         folder.mkdir(parents=True, exist_ok=True)
         with locked(folder / f"{key}.lock"):

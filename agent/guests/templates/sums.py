@@ -23,7 +23,7 @@ def parse(text: str, where: str) -> dict[str, str]:
     for line in text.splitlines():
         match = LINE.fullmatch(line)
         if not match:
-            raise TemplateError(f"this is no line of SHA256SUMS: {line[:100]!r}", where=where)
+            raise TemplateError(f"invalid line in SHA256SUMS: {line[:100]!r}", where=where)
         if suffix_of(match["path"]) and re.fullmatch(TEMPLATE_NAME, match["path"]):
             found[match["path"]] = match["digest"]
     return found

@@ -64,7 +64,7 @@ class Web:
             with self._get(url, {}) as response:
                 passed = [place.url for place in (*response.history, response)]
                 if url.startswith("https:") and any(not x.startswith("https:") for x in passed):
-                    raise TemplateError("the server leads to an address without TLS", where=url)
+                    raise TemplateError("the server redirects to a URL without TLS", where=url)
                 content = bytearray()
                 for chunk in _chunks(response):
                     content += chunk
@@ -90,7 +90,7 @@ class Web:
             with self._get(url, header) as response:
                 if response.status_code == RANGE_REFUSED:
                     _discard(target)
-                    raise CutOff("the server does not go on from there")
+                    raise CutOff("the server cannot resume the download")
                 if response.status_code != PARTIAL:
                     have = _discard(target)
                 _receive(response, target, have, size, progress)
@@ -112,7 +112,7 @@ class Web:
                 continue
             failures += 1
             if failures >= self.patience.tries:
-                raise TemplateError(f"no success after {failures} tries: {reason}", where=where)
+                raise TemplateError(f"failed after {failures} attempts: {reason}", where=where)
             time.sleep(pause)
             pause *= 2
 
@@ -128,7 +128,7 @@ class Web:
                 verify=verify,
                 proxies={"http": self.proxy, "https": self.proxy} if self.proxy else {},
             )
-            status = printable(f"the server says {response.status_code} {response.reason}")
+            status = printable(f"the server returned {response.status_code} {response.reason}")
             if response.status_code in PASSING:
                 raise CutOff(status)
             if response.status_code not in (OK, PARTIAL, RANGE_REFUSED):
@@ -164,11 +164,11 @@ def _receive(
             if expected is None:
                 make_room(target, have, None)
             elif have > expected:
-                raise TemplateError(f"more than {expected} bytes came", where=response.url)
+                raise TemplateError(f"received more than {expected} bytes", where=response.url)
             file.write(chunk)
             progress(have, expected)
     if expected is not None and have < expected:
-        raise CutOff(f"{have} of {expected} bytes came")
+        raise CutOff(f"received only {have} of {expected} bytes")
 
 
 def _chunks(response: requests.Response) -> Iterator[bytes]:

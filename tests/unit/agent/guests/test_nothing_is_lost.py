@@ -86,7 +86,9 @@ def started(containers, monkeypatch):
 
 
 @pytest.mark.parametrize("words", [("remove", "web"), ("rollback", "web", "before")])
-@pytest.mark.parametrize(("change", "why"), [(taken, "another disk"), (started, "is in use")])
+@pytest.mark.parametrize(
+    ("change", "why"), [(taken, "the disk was replaced"), (started, "is in use")]
+)
 def test_what_changed_after_the_plan_is_left_alone(node, monkeypatch, capsys, words, change, why):
     containers = Containers(node, Directory(path=DISKS))
     assert main(("container", "snapshot", "web", "before")) == 0

@@ -65,7 +65,7 @@ def key(tmp_path: Path) -> Iterator[Path]:
         registry.save("files", Smb(server="nas", share="x", username="anna"), "top secret")
         recovery.DEFINITIONS.mkdir(parents=True)
         (recovery.DEFINITIONS / "vm-web.xml").write_text(WEB)
-        with pytest.raises(SlipwayError, match="nobody has said for whom"):
+        with pytest.raises(SlipwayError, match="no backup encryption certificate"):
             recovery.save(tmp_path, 1)
         recovery.trust(certificate.read_text())
         configuration.PATH.write_text("a cluster")

@@ -209,11 +209,11 @@ def test_nothing_is_restored_over_a_container(mail: Path, tmp_path: Path) -> Non
     assert work.run_backups(["mail"], tmp_path, 1, show=False) == ()
     (mail / "letter").write_text("newer than the backup")
     before = files(mail)
-    with pytest.raises(SlipwayError, match="there is a guest mail"):
+    with pytest.raises(SlipwayError, match="a guest named mail already exists"):
         work.restore("mail", tmp_path, None, "mail", show=False)
     # A container that others made.
     (FOLDER / "mail/slipway.json").unlink()
-    with pytest.raises(SlipwayError, match="the container's folder exists"):
+    with pytest.raises(SlipwayError, match="the container's directory already exists"):
         work.restore("mail", tmp_path, None, "mail", show=False)
     # Only the disk is left, as where it was replicated to.
     shutil.rmtree(FOLDER / "mail")
@@ -253,7 +253,7 @@ def test_a_backup_that_others_changed_makes_nobody_root(
 
 def test_a_container_keeps_its_name(mail: Path, tmp_path: Path) -> None:
     assert work.run_backups(["mail"], tmp_path, 1, show=False) == ()
-    with pytest.raises(SlipwayError, match="comes back under its own name"):
+    with pytest.raises(SlipwayError, match="--as is not supported for containers"):
         work.restore("mail", tmp_path, None, "post", show=False)
 
 

@@ -170,13 +170,13 @@ def test_a_machine_under_ha_that_is_off_is_backed_up_from_its_copy(
 
 def test_a_machine_that_is_there_is_not_restored_over(lost: Path) -> None:
     define("web")
-    with pytest.raises(SlipwayError, match="there is a guest web"):
+    with pytest.raises(SlipwayError, match="a guest named web already exists"):
         work.restore("web", lost, None, "web", show=False)
     # Only its disk is left, under the name that a restored one would get.
     run(["virsh", "undefine", "web"])
     left = IMAGES / "web-vdb.qcow2"
     left.write_text("the only copy")
-    with pytest.raises(SlipwayError, match="there are files already: .*/web-vdb.qcow2"):
+    with pytest.raises(SlipwayError, match="these files already exist: .*/web-vdb.qcow2"):
         work.restore("web", lost, None, "web", show=False)
     assert left.read_text() == "the only copy"
     assert machines() == []
@@ -187,7 +187,7 @@ def test_a_disk_that_would_be_left_out_is_told(tmp_path: Path) -> None:
     <source protocol='rbd' name='pool/web'/><target dev='vdd'/></disk>"""
     define("web", DEVICES + far)
     (problem,) = work.run_backups(["web"], tmp_path, 1, show=False)
-    assert "the disk vdd cannot be in a backup" in problem
+    assert "the disk vdd cannot be backed up" in problem
     assert list(tmp_path.iterdir()) == []
 
 

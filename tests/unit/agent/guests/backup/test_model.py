@@ -41,11 +41,11 @@ def test_the_newest_or_the_one_of_a_time_is_chosen() -> None:
     assert choose(backups(*TIMES), "web", TIMES[0]).time == TIMES[0]
     with pytest.raises(SlipwayError, match="no backup of web from never") as told:
         choose(backups(*TIMES), "web", "never")
-    assert f"there are: {', '.join(TIMES)}" in str(told.value)
+    assert f"available backups: {', '.join(TIMES)}" in str(told.value)
     with pytest.raises(SlipwayError, match="no backup of mail"):
         choose(backups(*TIMES), "mail", None)
     both = (*backups(*TIMES), *backups(TIMES[0], kind="container"))
-    with pytest.raises(SlipwayError, match="both a virtual machine and a container"):
+    with pytest.raises(SlipwayError, match="both a VM and a container"):
         choose(both, "web", None)
 
 
@@ -63,6 +63,6 @@ def test_backups_of_two_guests_with_one_name_are_told_apart(tmp_path: Path) -> N
     for time in TIMES[:2]:
         (tmp_path / "vm/web" / time).mkdir(parents=True)
     (tmp_path / "vm/web" / TIMES[0] / "vmconfig.copy.xml").write_text("<uuid>3b6f</uuid>")
-    with pytest.raises(SlipwayError, match="backups of 2 guests called web") as told:
+    with pytest.raises(SlipwayError, match="backups of 2 guests named web") as told:
         choose(backups_in(tmp_path), "web", None)
     assert told.value.hint.endswith(f"{TIMES[0]} (3b6f), {TIMES[1]} (unknown)")

@@ -65,7 +65,10 @@ def test_a_backup_is_on_disk_before_it_is_complete() -> None:
 def test_a_machine_that_has_started_meanwhile_has_no_backup_from_its_files() -> None:
     *_, end = plan.backup_off_vm(Path("/b"), "web", TIME, "<domain/>", {})
     (proof,) = end.proofs
-    assert (proof.argv, proof.otherwise) == (("virsh", "domid", "web"), "web has started meanwhile")
+    assert (proof.argv, proof.otherwise) == (
+        ("virsh", "domid", "web"),
+        "web has started during the backup",
+    )
 
 
 def test_a_restore_that_fails_keeps_the_variables_of_the_firmware() -> None:

@@ -79,7 +79,7 @@ def test_a_backup_that_fails_is_a_problem_until_one_works(
     back_up("--all", "--to", "/mistyped")
     assert dangers() == []
     back_up("--all", "--to", str(place))
-    assert ["there is no such folder" in what for what in dangers()] == [True, True]
+    assert ["directory does not exist" in what for what in dangers()] == [True, True]
     place.mkdir()
     back_up("--all", "--to", str(place), failed=("db: write: no space left",))
     back_up("web", "--to", str(place))
@@ -154,7 +154,7 @@ def test_every_member_has_the_schedules_of_its_cluster() -> None:
 
 def test_times_are_systemds() -> None:
     schedule.check_calendar("Mon..Fri 22:30")
-    with pytest.raises(SlipwayError, match="no time"):
+    with pytest.raises(SlipwayError, match="invalid calendar expression"):
         schedule.check_calendar("whenever")
 
 
@@ -177,7 +177,7 @@ def test_a_schedule_of_the_cluster_ends_for_all_and_is_begun_once() -> None:
 
 def test_no_member_is_told_of_a_schedule_that_none_can_have() -> None:
     shared = Memory()
-    with pytest.raises(SlipwayError, match="cannot be called 'a b'"):
+    with pytest.raises(SlipwayError, match="invalid schedule name: 'a b'"):
         schedule.tell("a b", Schedule(3, "nas", (), "daily"), show=False, shared=shared)
     assert not shared.texts()
 
@@ -192,7 +192,7 @@ def test_units_of_the_clusters_schedule_stay_when_its_timer_does_not_start() -> 
 
 @pytest.mark.parametrize("calendar", ["--help", "1970-01-01", "*-02-30", "daily\n"])
 def test_a_schedule_that_would_never_run_is_rejected(calendar: str) -> None:
-    with pytest.raises(SlipwayError, match="no time|never run"):
+    with pytest.raises(SlipwayError, match="invalid calendar expression|never run"):
         schedule.check_calendar(calendar)
 
 

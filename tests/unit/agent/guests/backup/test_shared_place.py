@@ -32,7 +32,7 @@ def test_another_nodes_guest_of_the_same_name_keeps_its_backups(tmp_path, kind):
     found = backups_in(tmp_path)
     assert names(outdated(found, kind, "web", 2, "one")) == ["20260101T000000Z"]
     assert outdated(found, kind, "web", 2, "two") == ()
-    with pytest.raises(SlipwayError, match="backups of 2 guests called web") as caught:
+    with pytest.raises(SlipwayError, match="backups of 2 guests named web") as caught:
         choose(found, "web", None)
     assert "20260104T000000Z (two)" in str(caught.value)
     assert choose(found, "web", "20260104T000000Z").owner == "two"

@@ -34,7 +34,7 @@ def test_a_guest_may_miss_one_turn(days: float, age: int, late: bool) -> None:
 def test_guests_that_nobody_backs_up_are_told() -> None:
     known = {"mail": Schedule(7, "nas", ("mail",), "daily")}
     own = {"web": "vm", "mail": "container"}
-    errors = {"nas": "the storage is not in use"}
+    errors = {"nas": "the storage is not mounted"}
     found = status.compose(own, known, {}, errors, {"mail": DAY}, NOW, {})
     mail, web = found.guests
     assert web.schedules == () and not web.late
@@ -42,7 +42,7 @@ def test_guests_that_nobody_backs_up_are_told() -> None:
         mail.late
         and not mail.very_late
         and mail.age is None
-        and mail.error == "the storage is not in use"
+        and mail.error == "the storage is not mounted"
     )
 
 
@@ -69,7 +69,8 @@ def test_ages_are_those_in_the_places_of_the_schedules(tmp_path: Path, monkeypat
     monkeypatch.setattr(status.work, "guests", lambda: {"web": "vm"})
     monkeypatch.setattr(status.schedule, "of_node", lambda: known)
     (row,) = status.read().guests
-    assert (row.age // DAY, row.very_late, row.error) == (9, True, "/gone: there is no such folder")
+    assert (row.age // DAY, row.very_late) == (9, True)
+    assert row.error == "/gone: the backup directory does not exist"
 
 
 def test_a_schedule_that_does_not_come_again_has_nobody_late() -> None:

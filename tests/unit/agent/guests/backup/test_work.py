@@ -39,7 +39,7 @@ def test_backups_wait_for_each_other(
     threads = [threading.Thread(target=back_up) for _ in range(2)]
     for thread in threads:
         thread.start()
-    said = "another backup runs"
+    said = "another backup is running"
     until(lambda: said in capsys.readouterr().err or None, 30, said, where="the second")
     until(lambda: begun or None, 30, "that the first begins", where="the first")
     assert len(begun) == 1
@@ -67,10 +67,10 @@ def test_a_place_is_a_folder_or_a_storage_that_is_in_use(mounts: Path) -> None:
     registry.save("plain", Directory(path=mounts / "plain"), "")
     assert work.place_of("plain") == mounts / "plain/backup"
     for word, problem in (
-        (f"{mounts}/missing", "no such folder"),
+        (f"{mounts}/missing", "directory does not exist"),
         ("missing", "no storage missing"),
         # Its folder is there, on the disk of the node, which a backup would fill.
-        ("away", "the storage is not in use"),
+        ("away", "the storage is not mounted"),
     ):
         with pytest.raises(SlipwayError, match=problem):
             work.place_of(word)
@@ -81,7 +81,7 @@ def test_every_storage_with_files_takes_backups(mounts: Path) -> None:
         registry.save("there", storage, "")
         assert work.place_of("there") == mounts / "there/backup"
     registry.save("there", Zfs(dataset="tank"), "")
-    with pytest.raises(SlipwayError, match="the storage has none"):
+    with pytest.raises(SlipwayError, match="cannot hold backup files"):
         work.place_of("there")
 
 
@@ -94,5 +94,5 @@ def test_pools_that_disks_are_restored_to(tmp_path: Path, kind: str, devices: bo
     with own_folders(tmp_path):
         stand_in("virsh", f'[ "$1" = pool-dumpxml ] && echo "{pool}"')
         assert work._pool(kind) == (Path("/place"), devices)
-        with pytest.raises(SlipwayError, match="to a pool of the kind iscsi"):
+        with pytest.raises(SlipwayError, match="to a pool of type iscsi"):
             work._pool("iscsi")

@@ -135,9 +135,9 @@ def test_a_group_without_a_thin_pool() -> None:
 def test_what_runs_is_not_taken_away(storage: GuestStorage) -> None:
     volumes: Volumes = volumes_of(storage)
     running = seen(storage, state="RUNNING")
-    with pytest.raises(ContainerError, match="the container web runs"):
+    with pytest.raises(ContainerError, match="the container web is running"):
         plan.remove(running, volumes)
-    with pytest.raises(ContainerError, match="the container web runs"):
+    with pytest.raises(ContainerError, match="the container web is running"):
         plan.rollback(running, "new", volumes)
     for state in ("FROZEN", "STARTING", "ABORTING"):
         with pytest.raises(ContainerError, match=f"is not stopped but {state}"):
@@ -145,7 +145,7 @@ def test_what_runs_is_not_taken_away(storage: GuestStorage) -> None:
     with pytest.raises(ContainerError, match="has no snapshot other") as caught:
         plan.rollback(running, "other", volumes)
     assert "old, new" in str(caught.value)
-    with pytest.raises(ContainerError, match="has a snapshot new already"):
+    with pytest.raises(ContainerError, match="already has a snapshot new"):
         plan.snapshot(running, "new", volumes)
     assert plan.snapshot(running, "newest", volumes)
 
@@ -237,7 +237,7 @@ def test_explain_can_be_read() -> None:
 
 @pytest.mark.parametrize("name", ["", "-a", "a-", "A", "a_b", "a.b", "../x", "x" * 64, "a b"])
 def test_names_that_are_refused(name: str) -> None:
-    with pytest.raises(ContainerError, match="cannot be called"):
+    with pytest.raises(ContainerError, match="invalid (container|snapshot) name"):
         check_name(name)
 
 
@@ -245,7 +245,7 @@ def test_names() -> None:
     assert check_name("web-1") == "web-1"
     assert check_snapshot("before_update") == "before_update"
     for label in ("", "a.b", "a@b", "a/b", "slipway-clone-x"):
-        with pytest.raises(ContainerError, match="cannot be called"):
+        with pytest.raises(ContainerError, match="invalid (container|snapshot) name"):
             check_snapshot(label)
 
 
@@ -253,7 +253,7 @@ def test_sizes() -> None:
     assert bytes_of("512M", 1) == bytes_of("0.5g", 1) == 512 << 20
     assert bytes_of("1.0001K", 1) % 512 == 0
     for text in ("512", "M", "-1G", "1X", "1e3G", "", "nanG"):
-        with pytest.raises(ContainerError, match="no size"):
+        with pytest.raises(ContainerError, match="invalid size"):
             bytes_of(text, 1)
     with pytest.raises(ContainerError, match="too small"):
         bytes_of("1M", 16 << 20)
@@ -261,7 +261,7 @@ def test_sizes() -> None:
         bytes_of("9999999T", 1)
     assert cores_of("1.5") == 1.5
     for text in ("0", "-1", "nan", "x", "inf"):
-        with pytest.raises(ContainerError, match="no number of cores"):
+        with pytest.raises(ContainerError, match="invalid number of cores"):
             cores_of(text)
 
 
@@ -271,17 +271,19 @@ def test_addresses() -> None:
     assert addresses_of([]) == addresses_of(["dhcp"]) == ()
     assert gateways_of(["192.0.2.1", "fe80::1"], own) == ("192.0.2.1", "fe80::1")
     for texts, problem in (
-        (["192.0.2.10"], "address and prefix"),
-        (["192.0.2.300/24"], "no address"),
-        (["192.0.2.10/24", "dhcp"], "do not go together"),
+        (["192.0.2.10"], "address with its prefix"),
+        (["192.0.2.300/24"], "invalid IP address:"),
+        (["192.0.2.10/24", "dhcp"], "cannot be combined"),
         (["192.0.2.10/24", "192.0.2.11/24"], "at most"),
-        (["224.0.0.1/24"], "cannot be the address"),
+        (["224.0.0.1/24"], "invalid IP address for a container"),
     ):
         with pytest.raises(ContainerError) as caught:
             addresses_of(texts)
         assert problem in str(caught.value)
     for gateway in ("198.51.100.1", "x", "192.0.2.10"):
-        with pytest.raises(ContainerError, match="not in the network|no address"):
+        with pytest.raises(
+            ContainerError, match="not in the container's subnet|invalid IP address"
+        ):
             gateways_of([gateway], own)
 
 

@@ -49,7 +49,7 @@ def test_disks_that_cannot_be_replicated() -> None:
     assert found.datasets == ("rpool/guests/web",)
     assert "not on ZFS: vdb (/var/lib/libvirt/images/web.qcow2)" in refusal(found, "node2")
     assert "nothing to replicate" in refusal(replace(WEB, datasets=()), "node2")
-    assert "unusual name" in refusal(replace(WEB, datasets=("rpool/a b",)), "node2")
+    assert "unsupported name" in refusal(replace(WEB, datasets=("rpool/a b",)), "node2")
 
 
 def test_jobs_that_cannot_work() -> None:
@@ -59,8 +59,8 @@ def test_jobs_that_cannot_work() -> None:
     assert "not a member of the cluster: node7, node8, node9" in refusal(
         WEB, "node9", "node2", "node7", "node8"
     )
-    assert "a replica is on another node" in refusal(WEB, "node1")
-    assert "once a minute at most" in refusal(WEB, "node2", every=30)
+    assert "a replica must be on another node" in refusal(WEB, "node1")
+    assert "interval is one minute" in refusal(WEB, "node2", every=30)
     assert "nor replicated" in refusal(replace(WEB, key="vm-a_20b"), "node2")
 
 
@@ -68,7 +68,7 @@ def test_what_ha_needs_stays() -> None:
     needing = replace(HERE, jobs={"vm-web": JOB}, needed={"vm-web": frozenset({"node1", "node3"})})
     assert "may start on node3 from a replica" in refusal(WEB, "node2", cluster=needing)
     plan.job(WEB, ("node3",), 900, needing)
-    with pytest.raises(SlipwayError, match="is under HA, and may start on node3"):
+    with pytest.raises(SlipwayError, match="is HA-managed and may start on node3"):
         plan.check_removal("vm-web", needing)
 
 

@@ -83,9 +83,9 @@ def test_a_digest_is_never_a_path(streams, server, store, tmp_path, relative):
     with pytest.raises(TemplateError):
         Fetcher(store, [streams], patience=QUICK).fetch("debian/13")
     assert outside.read_text() == "precious"
-    with pytest.raises(TemplateError, match="cannot be the digest"), store.partial(digest):
+    with pytest.raises(TemplateError, match="invalid template digest"), store.partial(digest):
         pass
-    with pytest.raises(TemplateError, match="cannot be the name"):
+    with pytest.raises(TemplateError, match="invalid template name"):
         store.keep("../kept", ".tar", outside)
 
 

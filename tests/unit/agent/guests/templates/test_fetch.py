@@ -131,11 +131,11 @@ def test_a_catalogue_that_came_without_tls_on_its_way_is_refused(
     with serving() as plain:
         plain.content = server.content
         server.moved = {"t/SHA256SUMS": f"{plain.address}/t/SHA256SUMS"}
-        with pytest.raises(TemplateError, match="an address without TLS"):
+        with pytest.raises(TemplateError, match="a URL without TLS"):
             fetcher.fetch(NAME)
         server.content["other"] = server.content["t/SHA256SUMS"]
         plain.moved = {"t/SHA256SUMS": f"{server.address}/other"}
-        with pytest.raises(TemplateError, match="an address without TLS"):
+        with pytest.raises(TemplateError, match="a URL without TLS"):
             fetcher.fetch(NAME)
     server.moved = {"t/SHA256SUMS": f"{server.address}/other"}
     assert fetcher.fetch(NAME).path.read_bytes() == server.content[FILE]
@@ -147,7 +147,7 @@ def test_an_error_names_every_source(store: Store, source: TemplateSource, offer
     with pytest.raises(TemplateError) as caught:
         Fetcher(store, [source, gone], patience=QUICK).fetch(NAME)
     assert "own: has no such template" in str(caught.value)
-    assert "gone: https://localhost:1/t/SHA256SUMS: no success after 2 tries" in str(caught.value)
+    assert "gone: https://localhost:1/t/SHA256SUMS: failed after 2 attempts" in str(caught.value)
 
 
 def test_a_replaced_index_is_read_again(fetcher: Fetcher, server: Files, offer: Offer) -> None:
@@ -223,7 +223,7 @@ def test_a_full_disk_is_refused_before_anything_is_written(
     run(["mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", small])
     try:
         store = Store(small / "store")
-        with pytest.raises(NoRoom, match="not enough room"):
+        with pytest.raises(NoRoom, match="not enough disk space"):
             Fetcher(store, [source], patience=QUICK).fetch(NAME)
         assert sum(path.stat().st_size for path in store.folder.rglob("*") if path.is_file()) == 0
     finally:

@@ -99,14 +99,14 @@ def test_simplestreams_know_that_a_file_is_cut_without_its_length(
 
 
 def test_simplestreams_needs_a_trusted_server(streams: TemplateSource) -> None:
-    with pytest.raises(TemplateError, match="no success|cannot be fetched"):
+    with pytest.raises(TemplateError, match="failed after|cannot be fetched"):
         catalogue(streams, Web(patience=QUICK))
 
 
 @pytest.mark.parametrize("document", [b"", b"{}", b"<html>", b'{"index": {"a": 1}}'])
 def test_what_is_no_index(streams: TemplateSource, server: Files, document: bytes) -> None:
     server.content["streams/v1/index.json"] = document
-    with pytest.raises(TemplateError, match="no simplestreams index"):
+    with pytest.raises(TemplateError, match="invalid simplestreams index"):
         catalogue(streams, Web(streams.ca))
 
 
@@ -161,7 +161,7 @@ def test_somebody_elses_signature(
 ) -> None:
     files, source = appliances
     files.content["images/aplinfo.dat.asc"] = signature("aplinfo.dat", "other")
-    with pytest.raises(TemplateError, match="the signature is not good"):
+    with pytest.raises(TemplateError, match="signature verification failed"):
         catalogue(source, Web())
 
 
@@ -169,7 +169,7 @@ def test_a_replaced_index_is_refused(appliances: tuple[Files, TemplateSource]) -
     files, source = appliances
     changed = APLINFO.replace(b"13.1-2", b"13.1-3")
     files.content["images/aplinfo.dat.gz"] = gzip.compress(changed)
-    with pytest.raises(TemplateError, match="the signature is not good"):
+    with pytest.raises(TemplateError, match="signature verification failed"):
         catalogue(source, Web())
 
 
@@ -190,14 +190,14 @@ def test_a_signed_folder_without_tls(store: Store) -> None:
         )
         assert Fetcher(store, [own]).fetch("debian/13").path.read_bytes() == ROOT
         other = own.model_copy(update={"keyring": OTHER_KEY})
-        with pytest.raises(TemplateError, match="the signature is not good"):
+        with pytest.raises(TemplateError, match="signature verification failed"):
             catalogue(other, Web())
 
 
 @pytest.mark.parametrize("kind", ["simplestreams", "directory", "aplinfo"])
 def test_nothing_is_believed_without_a_proof(kind: Any) -> None:
     source = TemplateSource(name="own", kind=kind, url="http://localhost:1/")
-    with pytest.raises(TemplateError, match="vouches|no keyring"):
+    with pytest.raises(TemplateError, match="cannot be authenticated|no keyring"):
         catalogue(source, Web(patience=QUICK))
 
 
@@ -214,7 +214,7 @@ def test_sums_that_lead_out_of_the_folder() -> None:
         )
     )
     assert sums.parse(lines, "x") == {"ok/x.tar": DIGEST}
-    with pytest.raises(TemplateError, match="no line of SHA256SUMS"):
+    with pytest.raises(TemplateError, match="invalid line in SHA256SUMS"):
         sums.parse("<html>\n", "x")
 
 
@@ -223,5 +223,5 @@ def test_names() -> None:
     assert find(templates, "debian/13") == find(templates, "debian/13/amd64") == templates[0]
     assert find(templates, "debian/1") is None
     for name in ("", "../x", "/x", "a//b", ".x", "a b", "x" * 300):
-        with pytest.raises(TemplateError, match="cannot be the name"):
+        with pytest.raises(TemplateError, match="invalid template name"):
             find(templates, name)
