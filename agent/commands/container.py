@@ -117,16 +117,16 @@ def _add_create(actions: Subcommands) -> None:
         "--storage", metavar="POOL", help="data pool for the disk; default: the node's own"
     )
     parser.add_argument("--start-at-boot", action="store_true", help="start it when the node boots")
-    _add_network(parser)
+    _add_network(parser, "vmbr0")
     set_handler(parser, create, report="Created container {name}.")
 
 
-def _add_network(parser: argparse.ArgumentParser) -> None:
+def _add_network(parser: argparse.ArgumentParser, bridge: str | None) -> None:
     parser.add_argument(
         "--bridge",
-        default="vmbr0",
+        default=bridge,
         metavar="BRIDGE",
-        help="bridge for its NIC; default: %(default)s",
+        help=f"bridge for its NIC; default: {bridge or 'that of the source container'}",
     )
     parser.add_argument(
         "--ip",
@@ -157,7 +157,7 @@ def _add_clone(actions: Subcommands) -> None:
     parser.add_argument(
         "--linked", action="store_true", help="share unchanged data instead of copying it"
     )
-    _add_network(parser)
+    _add_network(parser, None)
     set_handler(parser, clone, report="Cloned container {name} to {new}.")
 
 
@@ -324,10 +324,11 @@ def _row(name: str) -> dict[str, Any]:
 
 
 def _network(options: argparse.Namespace) -> Network:
-    look.check_bridge(options.bridge)
+    if options.bridge is not None:
+        look.check_bridge(options.bridge)
     addresses = model.addresses_of(options.ip)
     return Network(
-        bridge=options.bridge,
+        bridge=options.bridge or "",
         mac=look.new_mac(),
         addresses=addresses,
         gateways=model.gateways_of(options.gateway, addresses),

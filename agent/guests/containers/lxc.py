@@ -103,6 +103,8 @@ def cloned(text: str, name: str, rootfs: str, network: Network) -> str:
         "lxc.rootfs.path": (rootfs,),
         "lxc.net.0.hwaddr": (network.mac,),
     }
+    if network.bridge:
+        new["lxc.net.0.link"] = (network.bridge,)
     for version in (4, 6):
         own = [str(address) for address in network.addresses if address.version == version]
         gateways = [each for each in network.gateways if (":" in each) == (version == 6)]

@@ -208,3 +208,12 @@ def test_symlinks_do_not_redirect_the_host_name_to_another_container(
     hostname = new / inside.lstrip("/") / "hostname"
     assert hostname.read_text() == "post\n" and not hostname.is_symlink()
     assert (hostname.stat().st_uid, stat.S_IMODE(hostname.stat().st_mode)) == (FIRST_ID, 0o644)
+
+
+@pytest.mark.parametrize(("options", "bridge"), [([], "vmbr7"), (["--bridge", "vmbr0"], "vmbr0")])
+def test_a_clone_uses_the_given_bridge_or_that_of_its_source(root, options, bridge):
+    os.chown(root, FIRST_ID, FIRST_ID)
+    source = replace(CONTAINER, network=replace(CONTAINER.network, bridge="vmbr7"))
+    (FOLDER / "mail/config").write_text(lxc.configuration(source, f"dir:{root}"))
+    assert main(["container", "clone", "mail", "post", *options]) == 0
+    assert lxc.values((FOLDER / "post/config").read_text())["lxc.net.0.link"] == (bridge,)
