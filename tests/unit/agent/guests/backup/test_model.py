@@ -62,7 +62,8 @@ def test_backups_of_two_guests_with_one_name_are_told_apart(tmp_path: Path) -> N
     """Its definition may be missing; nodes that share a place have left them."""
     for time in TIMES[:2]:
         (tmp_path / "vm/web" / time).mkdir(parents=True)
-    (tmp_path / "vm/web" / TIMES[0] / "vmconfig.copy.xml").write_text("<uuid>3b6f</uuid>")
+    xml = "<domain><name>web</name><uuid>3b6f</uuid></domain>"
+    (tmp_path / "vm/web" / TIMES[0] / "vmconfig.copy.xml").write_text(xml)
     with pytest.raises(SlipwayError, match="backups of 2 guests named web") as told:
         choose(backups_in(tmp_path), "web", None)
     assert told.value.hint.endswith(f"{TIMES[0]} (3b6f), {TIMES[1]} (unknown)")
