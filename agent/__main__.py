@@ -123,6 +123,6 @@ def _complete(parser: argparse.ArgumentParser) -> None:
 
 
 if __name__ == "__main__":
-    from agent.core.program import run_program
+    from agent.core.entry_point import run_program
 
     sys.exit(run_program("python3 -m agent", main))

@@ -14,8 +14,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from agent import __version__
+from agent.core.entry_point import run_program
 from agent.core.errors import SlipwayError
-from agent.core.program import run_program
 from image.admin.parser import add_build_parser
 from image.tryout import cli as tryout
 
@@ -29,22 +29,22 @@ NEW_KEY = """Created a new site key, {path}. Back up its directory.
 def build(options: argparse.Namespace) -> int:
     """Build the ISO image, the netboot files and the packages into the output directory."""
     from agent.node import stack
-    from image.core.cache import Cache
-    from image.core.progress import Progress
+    from image.core.cache import StepCache
+    from image.core.progress import BuildProgress
     from image.core.site_keys import SiteKeys
     from image.pipeline import refresh
-    from image.pipeline.build import Build, release_epoch
-    from image.pipeline.steps import Steps
-    from image.serve.out import OUT
+    from image.pipeline.build import Build, read_release_epoch
+    from image.pipeline.steps import BuildSteps
+    from image.serve.paths import OUT
 
     cache = Path(os.environ["SLIPWAY_CACHE"])
     stack_file = TOP / "image/stacks/kvm-ha.toml"
-    epoch = release_epoch(TOP / "CHANGELOG.md")
+    epoch = read_release_epoch(TOP / "CHANGELOG.md")
     keys = SiteKeys(Path(os.environ["SLIPWAY_KEYS"]))
     for path in keys.make():
         print(NEW_KEY.format(path=path))
-    steps = Steps(TOP, cache / "apt", keys, stack_file, stack.load(stack_file), epoch)
-    results = Cache(cache / "steps")
+    steps = BuildSteps(TOP, cache / "apt", keys, stack_file, stack.load(stack_file), epoch)
+    results = StepCache(cache / "steps")
     built = results.find(replace(steps, refreshed=refresh.read_digest(results)).packages())
     # A tree that is not in the cache is built from the newest packages anyway.
     if options.refresh and built:
@@ -52,7 +52,7 @@ def build(options: argparse.Namespace) -> int:
         changed = refresh.refresh_packages(results, built / "root", steps.apt, names)
         print(f"Packages that Debian has updated: {', '.join(changed) or 'none'}")
     steps = replace(steps, refreshed=refresh.read_digest(results))
-    progress = Progress(OUT / "logs", options.verbose)
+    progress = BuildProgress(OUT / "logs", options.verbose)
     Build(steps, results, progress, OUT).run()
     return 0
 

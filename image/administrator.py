@@ -10,8 +10,8 @@ from pathlib import Path
 
 from agent import __version__
 from agent.__main__ import COMMANDS as NODE_COMMANDS
+from agent.core.entry_point import COULD_NOT_RUN, run_program
 from agent.core.errors import SlipwayError
-from agent.core.program import COULD_NOT_RUN, run_program
 from image.admin.init import run_init
 from image.admin.parser import BUILD, IMAGE, INSTALLER, USAGE, make_parser
 from image.tryout.cli import check_options

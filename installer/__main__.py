@@ -17,12 +17,12 @@ from typing import TYPE_CHECKING
 from agent import __version__
 from agent.core.bounded import read_bounded
 from agent.core.cli_help import add_command
+from agent.core.entry_point import run_program
 from agent.core.errors import SlipwayError
-from agent.core.program import run_program
 from installer.answers.problems import AnswerError
 
 if TYPE_CHECKING:
-    from installer.answers.load import Loaded
+    from installer.answers.load import LoadedAnswer
     from installer.inventory.model import Inventory
 
 DONE, INVALID, COULD_NOT_RUN = 0, 1, 2
@@ -185,11 +185,11 @@ def _key_and_glob(text: str) -> tuple[str, str]:
 
 
 def _validate(options: argparse.Namespace) -> int:
-    from installer.validate import validate_now
+    from installer.validate import validate_at_current_time
 
     loaded = _load(options.file)
     try:
-        _warn(validate_now(loaded.answer))
+        _warn(validate_at_current_time(loaded.answer))
     except SlipwayError as error:
         print(error, file=sys.stderr)
         return INVALID
@@ -198,10 +198,14 @@ def _validate(options: argparse.Namespace) -> int:
 
 
 def _schema(options: argparse.Namespace) -> int:
-    from installer.answers.reference import reference_tables
-    from installer.answers.schema import json_schema
+    from installer.answers.reference import render_reference_tables
+    from installer.answers.schema import answer_json_schema
 
-    print(reference_tables() if options.markdown else json.dumps(json_schema(), indent=2))
+    print(
+        render_reference_tables()
+        if options.markdown
+        else json.dumps(answer_json_schema(), indent=2)
+    )
     return DONE
 
 
@@ -211,20 +215,20 @@ def _inventory(options: argparse.Namespace) -> int:
 
 
 def _plan(options: argparse.Namespace) -> int:
+    from installer.plan.formatting import format_installation_plan
     from installer.plan.planner import make_plan
-    from installer.plan.show import plan_text
-    from installer.validate import validate_now
+    from installer.validate import validate_at_current_time
 
     loaded = _load(options.file or options.answer)
     inventory = _load_inventory(options.inventory)
     try:
-        warnings = validate_now(loaded.answer)
+        warnings = validate_at_current_time(loaded.answer)
         plan = make_plan(loaded.answer, inventory)
     except SlipwayError as error:
         print(error, file=sys.stderr)
         return INVALID
     _warn(warning for warning in warnings if warning not in plan.warnings)
-    print(plan.model_dump_json(indent=2) if options.json else plan_text(plan))
+    print(plan.model_dump_json(indent=2) if options.json else format_installation_plan(plan))
     return DONE
 
 
@@ -240,9 +244,9 @@ def _match(options: argparse.Namespace) -> int:
 
 
 def _run(options: argparse.Namespace) -> int:
-    from installer.start import run
+    from installer.start import run_installer_flow
 
-    return run(unattended=options.unattended)
+    return run_installer_flow(unattended=options.unattended)
 
 
 def _console(options: argparse.Namespace) -> int:
@@ -251,10 +255,10 @@ def _console(options: argparse.Namespace) -> int:
     return console(plain=options.plain, login=options.login)
 
 
-def _load(path: Path) -> Loaded:
-    from installer.answers.load import load_answer, read_answer
+def _load(path: Path) -> LoadedAnswer:
+    from installer.answers.load import load_answer, read_answer_bytes
 
-    content = read_answer(path)
+    content = read_answer_bytes(path)
     try:
         loaded = load_answer(content, str(path), "json" if path.suffix == ".json" else "toml")
     except AnswerError:
@@ -265,10 +269,10 @@ def _load(path: Path) -> Loaded:
 
 
 def _reject_site_file(content: bytes, path: Path) -> None:
-    from installer.answers.parse import parse
+    from installer.answers.parse import parse_document
 
     try:
-        tables = parse(content, str(path), "toml").data
+        tables = parse_document(content, str(path), "toml").data
     except AnswerError:
         return
     if "server" in tables and "global" not in tables:
@@ -305,9 +309,9 @@ def _load_inventory(path: Path | None) -> Inventory:
 
 
 def _probe() -> Inventory:
-    from installer.inventory.probe import probe
+    from installer.inventory.probe import read_inventory
 
-    return probe()
+    return read_inventory()
 
 
 if __name__ == "__main__":

@@ -14,35 +14,35 @@ from pathlib import Path
 
 from agent.core.errors import SlipwayError
 from installer.answers.schema import Answer
-from installer.answers.sources import LINK_SECONDS, identify, wait_for_network
-from installer.core.medium import INITRD, KERNEL, NODE_IMAGE, TEMPLATE_IMAGE, Medium
+from installer.answers.search import CARRIER_TIMEOUT_SECONDS, read_host_identity, wait_for_network
+from installer.core.medium import INITRD, KERNEL, NODE_IMAGE, TEMPLATE_IMAGE, InstallationMedium
 from installer.execute import target
 from installer.execute.accounts import check_accounts
-from installer.execute.executor import TARGET, Installation
+from installer.execute.executor import TARGET_DIR, PlanExecutor
 from installer.first_boot import load_program
 from installer.inventory.model import Inventory
-from installer.inventory.probe import probe
-from installer.plan.model import AddUser, Plan, UnpackImage
-from installer.plan.planner import make_plan, secrets_of
-from installer.plan.show import plan_text
-from installer.report.document import node_document, read_system
+from installer.inventory.probe import read_inventory
+from installer.plan.formatting import format_installation_plan
+from installer.plan.model import AddUser, InstallationPlan, UnpackImage
+from installer.plan.planner import collect_secrets, make_plan
 from installer.report.events import (
     FIRST_BOOT_STEP,
-    INSTALLATION,
-    LOG,
-    LOOK,
-    MEDIUM,
-    Progress,
-    Report,
+    INSTALLATION_STEP,
+    LOG_PATH,
+    MEDIUM_CHECK_STEP,
+    PLANNING_STEP,
+    EventReporter,
+    ProgressCallback,
 )
-from installer.report.webhooks import webhooks
-from installer.validate import validate_now
+from installer.report.webhook_payload import build_node_payload, read_live_system_info
+from installer.report.webhooks import open_webhooks
+from installer.validate import validate_at_current_time
 
-SECONDS_BETWEEN_LOOKS = 1.0
+PROGRESS_POLL_SECONDS = 1.0
 
 
 # The files that every plan reads from the installation medium.
-ALWAYS = frozenset({KERNEL, INITRD, NODE_IMAGE, TEMPLATE_IMAGE})
+COMMON_MEDIUM_FILES = frozenset({KERNEL, INITRD, NODE_IMAGE, TEMPLATE_IMAGE})
 
 
 @dataclass
@@ -53,13 +53,13 @@ class MediumCheck:
         done_bytes: The number of bytes verified so far.
     """
 
-    medium: Medium
+    medium: InstallationMedium
     error: SlipwayError | None = None
     done_bytes: int = 0
     thread: threading.Thread = field(init=False)
 
     def __post_init__(self) -> None:
-        self._start_thread(ALWAYS)
+        self._start_thread(COMMON_MEDIUM_FILES)
 
     def _start_thread(self, names: Collection[str]) -> None:
         self.thread = threading.Thread(target=self._verify, args=(names,), daemon=True)
@@ -83,33 +83,33 @@ class MediumCheck:
             )
 
     def wait(
-        self, names: Collection[str] = (), progress: Progress = lambda _done, _total: None
+        self, names: Collection[str] = (), progress: ProgressCallback = lambda _done, _total: None
     ) -> None:
         """Wait until the common files and the files in `names` are verified.
 
         Raises:
             SlipwayError: A file is damaged or unreadable.
         """
-        needed = ALWAYS.union(names)
+        needed = COMMON_MEDIUM_FILES.union(names)
         total = sum(file.size_bytes for name, file in self.medium.files.items() if name in needed)
         self._wait_for_thread(progress, total)
-        if needed != ALWAYS and not self.error:
-            self._start_thread(needed - ALWAYS)
+        if needed != COMMON_MEDIUM_FILES and not self.error:
+            self._start_thread(needed - COMMON_MEDIUM_FILES)
             self._wait_for_thread(progress, total)
         if self.error:
             raise self.error
 
-    def _wait_for_thread(self, progress: Progress, total: int) -> None:
+    def _wait_for_thread(self, progress: ProgressCallback, total: int) -> None:
         while self.thread.is_alive():
             progress(self.done_bytes, total)
-            self.thread.join(SECONDS_BETWEEN_LOOKS)
+            self.thread.join(PROGRESS_POLL_SECONDS)
 
 
 @dataclass
-class Begun:
+class StartedInstallation:
     """An installation that has started. `reached` is the index of its current action."""
 
-    installation: Installation
+    installation: PlanExecutor
     inventory: Inventory
     reached: int = 0
 
@@ -118,17 +118,17 @@ class Begun:
 class Engine:
     """Installs this server. `planned` is called with the plan before it is executed."""
 
-    report: Report
+    report: EventReporter
     log: Path
-    planned: Callable[[Plan], None] = lambda _plan: None
-    begun: Begun | None = None
+    planned: Callable[[InstallationPlan], None] = lambda _plan: None
+    begun: StartedInstallation | None = None
 
     def install(
         self,
         answer: Answer,
         check: MediumCheck,
         *,
-        confirmed: Plan | None = None,
+        confirmed: InstallationPlan | None = None,
         resume: bool = False,
     ) -> SlipwayError | None:
         """Plan, verify and execute. Return None on success, or the error after reporting it.
@@ -139,34 +139,38 @@ class Engine:
             confirmed: The plan that the user confirmed. Any other plan is rejected.
             resume: Continue with the action that failed.
         """
-        with webhooks(answer, identify, self.log, self.report) as hooks:
+        with open_webhooks(answer, read_host_identity, self.log, self.report) as hooks:
             try:
-                with self.report.step(INSTALLATION):
+                with self.report.step(INSTALLATION_STEP):
                     begun = self.begun if resume else None
                     begun = begun or self._prepare(answer, check, confirmed)
                     node = begun.installation.execute(begun.reached)
             except Exception as error:
-                failure = explained(error)
+                failure = to_user_error(error)
                 self.report.failure(failure)
                 hooks.failed(failure)
                 return failure
             self.begun = None
             self.report.message("installed")
             plan, inventory = begun.installation.plan, begun.inventory
-            hooks.succeeded(lambda: node_document(answer, inventory, plan, node, read_system()))
+            hooks.succeeded(
+                lambda: build_node_payload(answer, inventory, plan, node, read_live_system_info())
+            )
             return None
 
-    def _prepare(self, answer: Answer, check: MediumCheck, confirmed: Plan | None) -> Begun:
+    def _prepare(
+        self, answer: Answer, check: MediumCheck, confirmed: InstallationPlan | None
+    ) -> StartedInstallation:
         """Do all the work that precedes the first action. Raises SlipwayError."""
         self.begun = None
-        target.unmount(TARGET)
-        if needs_leases(answer):
+        target.unmount_target(TARGET_DIR)
+        if needs_dhcp_leases(answer):
             self.report.message("waiting for DHCP")
             wait_for_network()
-        elif needs_links(answer):
-            wait_for_network(LINK_SECONDS)
-        with self.report.step(LOOK):
-            inventory = probe()
+        elif needs_link_states(answer):
+            wait_for_network(CARRIER_TIMEOUT_SECONDS)
+        with self.report.step(PLANNING_STEP):
+            inventory = read_inventory()
             plan = make_plan(answer, inventory)
         self._report_plan(plan)
         if confirmed and plan != confirmed:
@@ -177,27 +181,27 @@ class Engine:
         check_accounts(action for action in plan.actions if isinstance(action, AddUser))
         self.report.message("plan made")
         program = self._load_program(answer)
-        with self.report.step(MEDIUM) as progress:
-            check.wait(files_of(plan), progress)
-            check.medium.obtain(files_of(plan))
+        with self.report.step(MEDIUM_CHECK_STEP) as progress:
+            check.wait(required_medium_files(plan), progress)
+            check.medium.obtain(required_medium_files(plan))
         # This comes last, so that the clock has had the most time to synchronize.
-        for warning in validate_now(answer):
+        for warning in validate_at_current_time(answer):
             if warning not in plan.warnings:
                 self.report.message(f"warning: {warning}")
-        installation = Installation(
+        installation = PlanExecutor(
             plan,
             check.medium,
-            secrets_of(answer),
+            collect_secrets(answer),
             self.report,
             self.log,
             first_boot=program,
             reached=self._record_position,
         )
-        self.begun = Begun(installation, inventory)
+        self.begun = StartedInstallation(installation, inventory)
         return self.begun
 
-    def _report_plan(self, plan: Plan) -> None:
-        for line in plan_text(plan).splitlines():
+    def _report_plan(self, plan: InstallationPlan) -> None:
+        for line in format_installation_plan(plan).splitlines():
             logging.getLogger("installer").info("%s", line)
         for warning in plan.warnings:
             self.report.message(f"warning: {warning}")
@@ -214,28 +218,28 @@ class Engine:
             return load_program(answer.first_boot, self.report.message)
 
 
-def files_of(plan: Plan) -> tuple[str, ...]:
+def required_medium_files(plan: InstallationPlan) -> tuple[str, ...]:
     """Return the files that the plan reads from the installation medium."""
     images = (action.image for action in plan.actions if isinstance(action, UnpackImage))
     return (KERNEL, INITRD, *images)
 
 
-def explained(error: Exception) -> SlipwayError:
+def to_user_error(error: Exception) -> SlipwayError:
     """Convert an exception to an error for the user. Log the traceback of an unexpected one."""
     if isinstance(error, SlipwayError):
         return error
     logging.getLogger("installer").error("unexpected error", exc_info=error)
-    hint = f"Report this bug and attach the log {LOG}."
+    hint = f"Report this bug and attach the log {LOG_PATH}."
     return SlipwayError(f"internal installer error: {error!r}", hint=hint)
 
 
-def needs_links(answer: Answer) -> bool:
+def needs_link_states(answer: Answer) -> bool:
     """Return whether the plan depends on link states, which slow NICs take seconds to report."""
     network = answer.network
     is_defined_link = any(link.name == network.management_interface for link in network.links)
     return not is_defined_link and not isinstance(network.interface, str)
 
 
-def needs_leases(answer: Answer) -> bool:
+def needs_dhcp_leases(answer: Answer) -> bool:
     """Return whether the plan depends on a DHCP lease."""
     return answer.network.source != "from-answer" or not isinstance(answer.global_.fqdn, str)

@@ -7,25 +7,29 @@ from pathlib import Path
 
 from agent.core.errors import SlipwayError
 from installer.answers.hooks import FirstBoot
-from installer.answers.plain_text import plain_script
-from installer.answers.prepared import FIRST_BOOT, MAXIMUM_PROGRAM_BYTES, check_program
-from installer.core.web import (
-    Patience,
-    Reply,
-    TryAgain,
-    WebError,
-    check_status,
-    persist,
-    request,
+from installer.answers.prepared_iso import (
+    FIRST_BOOT_PATH,
+    MAXIMUM_PROGRAM_BYTES,
+    check_first_boot_program,
 )
-from installer.core.web_server import Server
+from installer.answers.text_encoding import normalize_script
+from installer.core.http_client import (
+    HttpError,
+    HttpResponse,
+    RetryPolicy,
+    TransientHttpError,
+    check_status,
+    retry_request,
+    send_request,
+)
+from installer.core.http_endpoint import HttpEndpoint
 
 
 def load_program(
     table: FirstBoot,
     report: Callable[[str], None],
-    medium_file: Path = FIRST_BOOT,
-    patience: Patience = Patience(),
+    medium_file: Path = FIRST_BOOT_PATH,
+    patience: RetryPolicy = RetryPolicy(),
 ) -> bytes:
     """Read the program from the medium or download it. Raises SlipwayError.
 
@@ -34,14 +38,14 @@ def load_program(
     if table.source == "from-iso" or table.url is None:
         where, content = str(medium_file), _read(medium_file)
     else:
-        server = Server(
+        server = HttpEndpoint(
             table.url, table.cert_fingerprint or "", None, "first-boot.cert-fingerprint"
         )
         where, content = str(server), _fetch(server, report, patience)
-    program = plain_script(content)
+    program = normalize_script(content)
     if program != content:
         report(f"{where}: converted Windows line endings or encoding")
-    check_program(program, where)
+    check_first_boot_program(program, where)
     return program
 
 
@@ -57,18 +61,18 @@ def _read(path: Path) -> bytes:
         ) from error
 
 
-def _fetch(server: Server, report: Callable[[str], None], patience: Patience) -> bytes:
-    def ask() -> Reply:
-        reply = request(server, "GET", MAXIMUM_PROGRAM_BYTES)
+def _fetch(server: HttpEndpoint, report: Callable[[str], None], patience: RetryPolicy) -> bytes:
+    def ask() -> HttpResponse:
+        reply = send_request(server, "GET", MAXIMUM_PROGRAM_BYTES)
         check_status(reply, server)
         return reply
 
-    def retrying(reason: TryAgain, wait: float) -> None:
+    def retrying(reason: TransientHttpError, wait: float) -> None:
         report(f"{server}: {reason}; trying again in {wait:.1f} s")
 
     try:
-        return persist(ask, retrying, patience).content
-    except WebError as error:
+        return retry_request(ask, retrying, patience).content
+    except HttpError as error:
         raise SlipwayError(
             f"the first-boot program cannot be downloaded: {error.message}",
             where=str(server),

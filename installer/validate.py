@@ -9,6 +9,6 @@ from installer.core import clock
 from installer.plan.validation import validate_answer
 
 
-def validate_now(answer: Answer) -> tuple[str, ...]:
+def validate_at_current_time(answer: Answer) -> tuple[str, ...]:
     """Run `validate_answer` with the current time, and return the warnings."""
-    return validate_answer(answer, datetime.now(UTC), synchronized=clock.is_synchronized())
+    return validate_answer(answer, datetime.now(UTC), synchronized=clock.is_clock_synchronized())

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
-from agent.core import command
+from agent.core import process
 from tests.places import INTEGRATION_FOLDERS
 from tests.spawning import Spawning
 
@@ -56,5 +56,5 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
     """Unit tests and their fixtures start programs without forking pytest; see spawning.py."""
     with pytest.MonkeyPatch.context() as patched:
         if not item.get_closest_marker("lab"):
-            patched.setattr(command, "sh", Spawning())
+            patched.setattr(process, "sh", Spawning())
         return (yield)

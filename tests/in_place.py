@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from agent.core.command import Argument, Result, run
+from agent.core.process import Argument, ProcessResult, run
 
 # The tree lies over the machine's own files. What is written goes with the namespace, but for /tmp.
 SCRIPT = """
@@ -22,7 +22,7 @@ exec chroot /mnt/root "$@"
 """
 
 
-def run_in_place(tree: Path, *argv: Argument, network: bool = False) -> Result:
+def run_in_place(tree: Path, *argv: Argument, network: bool = False) -> ProcessResult:
     """Run the program with the tree's files at their paths below /; it may fail. What it leaves
     running ends with it.
 

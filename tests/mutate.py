@@ -33,7 +33,7 @@ from types import CodeType, FunctionType
 
 import pytest
 
-from agent.core.command import run
+from agent.core.process import run
 from tests.places import TOP
 
 OURS = ("agent", "installer", "image", "tests")

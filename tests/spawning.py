@@ -3,7 +3,7 @@
 `sh` forks, and to fork a process that has collected all tests takes several times longer than most
 programs do: a quarter of the quick tests' time. The programs are the real ones, found by `sh`. It
 starts them itself in tests of the laboratory and in all programs of the project that tests start;
-tests/unit/agent/core/test_command.py has both give the same answers.
+tests/unit/agent/core/test_process.py has both give the same answers.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from functools import partial
 from subprocess import PIPE, Popen
 from typing import Any
 
-from agent.core.command import sh
+from agent.core.process import sh
 
 
 class Spawning:
@@ -34,7 +34,7 @@ def _start(program: sh.Command, *arguments: str, **options: Any) -> object:
 
 
 class _Program:
-    """As much of sh.RunningCommand as agent.core.command uses."""
+    """As much of sh.RunningCommand as agent.core.process uses."""
 
     def __init__(self, argv: list[str], options: dict[str, Any]) -> None:
         given = options["_in"]

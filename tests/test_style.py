@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
+from agent.core.process import run
 
 TOP = Path(__file__).resolve().parents[1]
 # What has been seen outlives the checkout.
@@ -82,7 +82,7 @@ def test_only_one_module_imports_sh() -> None:
         for path in (TOP / folder).rglob("*.py")
         if any(line.split()[:2] in (["import", "sh"], ["from", "sh"]) for line in _lines(path))
     }
-    assert importing == {"agent/core/command.py"}
+    assert importing == {"agent/core/process.py"}
 
 
 def _lines(path: Path) -> list[str]:

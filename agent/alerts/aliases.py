@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable
 from pathlib import Path
 
-PATH = Path("/etc/aliases")
+ALIASES_PATH = Path("/etc/aliases")
 
 
 def expand_recipients(recipients: Iterable[str], fqdn: str) -> tuple[list[str], list[str]]:
@@ -30,7 +30,7 @@ def expand_recipients(recipients: Iterable[str], fqdn: str) -> tuple[list[str], 
 
 def _read_aliases() -> dict[str, list[str]]:
     try:
-        text = PATH.read_text(encoding="utf-8-sig", errors="replace")
+        text = ALIASES_PATH.read_text(encoding="utf-8-sig", errors="replace")
     except FileNotFoundError:
         return {}
     # A line that starts with white space continues the previous one.

@@ -4,23 +4,23 @@ from __future__ import annotations
 
 from agent.alerts import mail, settings, spool
 from agent.alerts.outbox import Outbox
-from agent.alerts.settings import Settings
-from agent.health.model import Delivery, Health
+from agent.alerts.settings import AlertSettings
+from agent.health.model import DeliveryHealth, HealthReport
 from agent.node import config
 
 
-def configure_mailer(chosen: Settings) -> None:
+def configure_mailer(chosen: AlertSettings) -> None:
     """Apply the settings to dma, including its queued mail. Raises SlipwayError, OSError."""
-    if mail.configure(chosen, config.load().fqdn):
+    if mail.write_dma_config(chosen, config.load().fqdn):
         spool.stop_retries()
 
 
-def check_delivery(_before: Health, _now: float) -> Delivery:
+def check_delivery(_before: HealthReport, _now: float) -> DeliveryHealth:
     """Report the notifications that this node has not delivered. Raises OSError."""
-    chosen, errors = settings.read()
-    return Delivery(
+    chosen, errors = settings.read_with_errors()
+    return DeliveryHealth(
         backlogs=Outbox().backlogs(),
-        spooled=spool.find_oldest(),
+        spooled=spool.find_oldest_queue_time(),
         alerts_in_spool=bool(chosen.mail and not chosen.smarthost),
         invalid_settings=errors,
     )

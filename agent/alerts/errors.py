@@ -5,15 +5,15 @@ Every other error means that the channel is unavailable, and that the message mu
 
 from __future__ import annotations
 
-from agent.core.errors import Retry, SlipwayError
+from agent.core.errors import SlipwayError, TransientError
 
 # Server replies are truncated to this many characters.
-REPLY_LENGTH = 300
+MAX_REPLY_LENGTH = 300
 
 
-class Rejected(Retry):
+class MessageRejectedError(TransientError):
     """The server rejects the message for its content or size. A shorter one may be accepted."""
 
 
-class PartlyDelivered(SlipwayError):
+class PartialDeliveryError(SlipwayError):
     """Some recipients have the message, so it must not be sent again. The others were rejected."""

@@ -9,46 +9,48 @@ from email.message import EmailMessage
 from email.utils import formatdate
 from pathlib import Path
 
-from agent.alerts.fields import SMTP_PORT, split_smarthost
-from agent.alerts.model import Letter
-from agent.alerts.settings import Settings
-from agent.alerts.text import one_line
-from agent.core.command import run
+from agent.alerts.formatting import format_one_line
+from agent.alerts.model import Notification
+from agent.alerts.settings import AlertSettings
+from agent.alerts.validators import SMTP_PORT, split_smarthost
 from agent.core.files import write_atomically
+from agent.core.process import run
 from agent.core.template import render
 
-FOLDER = Path("/etc/dma")
-SECONDS = 60
-SMTPS = 465
+DMA_CONFIG_DIR = Path("/etc/dma")
+SENDMAIL_TIMEOUT = 60
+SMTPS_PORT = 465
 
 
-def send(letter: Letter, settings: Settings) -> None:
+def send(letter: Notification, settings: AlertSettings) -> None:
     """Hand a message to sendmail, which delivers it in the background. Raises SlipwayError."""
-    message = compose(letter, settings.mail, settings.sender)
-    run(["sendmail", "-i", "--", *settings.mail], input=message.as_bytes(), timeout=SECONDS)
+    message = compose_email(letter, settings.mail, settings.sender)
+    run(
+        ["sendmail", "-i", "--", *settings.mail], input=message.as_bytes(), timeout=SENDMAIL_TIMEOUT
+    )
 
 
-def compose(letter: Letter, recipients: Sequence[str], sender: str) -> EmailMessage:
+def compose_email(letter: Notification, recipients: Sequence[str], sender: str) -> EmailMessage:
     """Build the email for a notification. If `sender` is empty, sendmail adds its own."""
     message = EmailMessage()
     # "=?" would start an encoded word, which can hide a line break.
-    message["Subject"] = one_line(letter.title).replace("=?", "= ?")
+    message["Subject"] = format_one_line(letter.title).replace("=?", "= ?")
     if sender:
         message["From"] = sender
     message["To"] = ", ".join(recipients)
     message["Date"] = formatdate(letter.time)
-    message["Message-ID"] = f"<{identify(letter)}@{sender.partition('@')[2] or 'localhost'}>"
+    message["Message-ID"] = f"<{make_message_id(letter)}@{sender.partition('@')[2] or 'localhost'}>"
     message["Auto-Submitted"] = "auto-generated"
     message.set_content(letter.text, cte="quoted-printable")
     return message
 
 
-def identify(letter: Letter) -> str:
+def make_message_id(letter: Notification) -> str:
     """Return the unique part of the Message-ID, which stays the same when a delivery is retried."""
     return hashlib.sha256(letter.model_dump_json().encode()).hexdigest()[:24]
 
 
-def texts(settings: Settings, name: str) -> dict[str, str]:
+def render_dma_config(settings: AlertSettings, name: str) -> dict[str, str]:
     """Render dma's configuration files. `name` is the FQDN that the node sends in EHLO."""
     host, port = split_smarthost(settings.smarthost) if settings.smarthost else ("", SMTP_PORT)
     values = {
@@ -59,7 +61,7 @@ def texts(settings: Settings, name: str) -> dict[str, str]:
         "fingerprint": settings.smarthost_fingerprint.replace(":", "").lower(),
         "user": settings.smarthost_user,
         "password": settings.smarthost_password,
-        "smtps": port == SMTPS,
+        "smtps": port == SMTPS_PORT,
     }
     return {
         file_name: render(f"agent/etc/dma/{file_name}", **values)
@@ -67,10 +69,10 @@ def texts(settings: Settings, name: str) -> dict[str, str]:
     }
 
 
-def configure(settings: Settings, name: str, folder: Path = FOLDER) -> bool:
+def write_dma_config(settings: AlertSettings, name: str, folder: Path = DMA_CONFIG_DIR) -> bool:
     """Write dma's files where they differ, and return whether any did. Raises OSError."""
     changed = False
-    for file_name, text in texts(settings, name).items():
+    for file_name, text in render_dma_config(settings, name).items():
         path = folder / file_name
         if folder.exists() and (not path.exists() or path.read_bytes() != text.encode()):
             write_atomically(path, text, mode=0o640)

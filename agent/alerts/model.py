@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from agent.core.model import Tolerant
-from agent.overview.model import Level, Problem
+from agent.core.model import LenientModel
+from agent.overview.model import AlertLevel, Problem
 
 
-class Known(Tolerant):
+class ActiveAlert(LenientModel):
     """An active alert.
 
     Attributes:
@@ -17,14 +17,14 @@ class Known(Tolerant):
         told: When the latest notification was sent; None if a silence has prevented it.
     """
 
-    level: Level
+    level: AlertLevel
     what: str
     node: str = ""
     since: float
     told: float | None = None
 
 
-class Memory(Tolerant):
+class AlertState(LenientModel):
     """The alert state.
 
     Attributes:
@@ -32,11 +32,11 @@ class Memory(Tolerant):
         silences: The expiry time of each silence, by problem name or prefix.
     """
 
-    known: Mapping[str, Known] = {}
+    known: Mapping[str, ActiveAlert] = {}
     silences: Mapping[str, float] = {}
 
 
-class Message(Tolerant):
+class AlertChanges(LenientModel):
     """The changes that one notification reports.
 
     Attributes:
@@ -49,13 +49,13 @@ class Message(Tolerant):
     begun: tuple[Problem, ...] = ()
     worse: tuple[Problem, ...] = ()
     lasting: tuple[Problem, ...] = ()
-    ended: tuple[Known, ...] = ()
+    ended: tuple[ActiveAlert, ...] = ()
 
     def __bool__(self) -> bool:
         return bool(self.begun or self.worse or self.lasting or self.ended)
 
 
-class Letter(Tolerant):
+class Notification(LenientModel):
     """A formatted notification.
 
     Attributes:
@@ -65,5 +65,5 @@ class Letter(Tolerant):
 
     title: str
     text: str
-    level: Level
+    level: AlertLevel
     time: float

@@ -17,30 +17,30 @@ from pathlib import Path
 
 from pydantic import ValidationError
 
-from agent.alerts.errors import PartlyDelivered, Rejected
-from agent.alerts.model import Letter
-from agent.alerts.text import shorten
+from agent.alerts.errors import MessageRejectedError, PartialDeliveryError
+from agent.alerts.formatting import shorten_notification
+from agent.alerts.model import Notification
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
-from agent.core.model import Tolerant
-from agent.core.obstacle import obstacle_of
-from agent.health.model import DAY, Backlog
+from agent.core.model import LenientModel
+from agent.core.obstacle import obstacle_from_error
+from agent.health.model import DAY, ChannelBacklog
 
-FOLDER = Path("/var/lib/slipway/alerts/outbox")
+OUTBOX_DIR = Path("/var/lib/slipway/alerts/outbox")
 CHANNELS = ("mail", "webhook")
 # A rejected message is sent again at these sizes, in bytes.
-SHORTER = (3900, 1000, 400)
+RETRY_SIZES_BYTES = (3900, 1000, 400)
 # After this many failures of the oldest message, a later one is tried.
-PROBE_AFTER = 3
+FAILURES_BEFORE_PROBE = 3
 # A channel starts no delivery after this time, so that it does not hold up the health checks.
 FLUSH_SECONDS = 30.0
-KEEP_REJECTED = 30 * DAY
+REJECTED_RETENTION = 30 * DAY
 # Sends a message and may return the server's reply. Raises SlipwayError.
-Send = Callable[[Letter], object]
+SendFunction = Callable[[Notification], object]
 log = logging.getLogger(__name__)
 
 
-class Failure(Tolerant):
+class DeliveryFailure(LenientModel):
     """A series of failed deliveries on one channel.
 
     Attributes:
@@ -53,7 +53,7 @@ class Failure(Tolerant):
     attempts: int = 1
 
 
-class RejectedLetter(Tolerant):
+class RejectedNotification(LenientModel):
     """An undeliverable message. `content` is the text of its outbox file."""
 
     error: str
@@ -64,15 +64,15 @@ class RejectedLetter(Tolerant):
 class Outbox:
     """A directory with one file for each message and channel."""
 
-    folder: Path = FOLDER
+    folder: Path = OUTBOX_DIR
 
-    def put(self, letter: Letter, ways: Mapping[str, Send]) -> None:
+    def put(self, letter: Notification, ways: Mapping[str, SendFunction]) -> None:
         """Queue a message for each channel. Raises OSError."""
         for channel in ways:
             path = self.folder / f"{letter.time:015.3f}-{channel}"
             write_atomically(path, letter.model_dump_json(), mode=0o600)
 
-    def flush(self, ways: Mapping[str, Send]) -> None:
+    def flush(self, ways: Mapping[str, SendFunction]) -> None:
         """Send the queued messages, oldest first. A channel's failure never affects another."""
         for channel in dict.fromkeys((*ways, *CHANNELS)):
             queue = _Queue(self.folder, channel)
@@ -82,9 +82,11 @@ class Outbox:
                 else:
                     queue.discard()
             except OSError as error:
-                log.warning("the %s outbox cannot be updated: %s", channel, obstacle_of(error).what)
+                log.warning(
+                    "the %s outbox cannot be updated: %s", channel, obstacle_from_error(error).what
+                )
 
-    def backlogs(self) -> tuple[Backlog, ...]:
+    def backlogs(self) -> tuple[ChannelBacklog, ...]:
         """The state of each channel that has undelivered messages. Raises OSError."""
         backlogs = (_Queue(self.folder, channel).backlog() for channel in CHANNELS)
         return tuple(
@@ -99,9 +101,13 @@ class Outbox:
         _Queue(self.folder, channel).forget_failure()
 
 
-def deliver(letter: Letter, send: Send, shorten_after: type[Exception] = Rejected) -> None:
+def deliver(
+    letter: Notification, send: SendFunction, shorten_after: type[Exception] = MessageRejectedError
+) -> None:
     """Send a message, and shorter versions of it while it is rejected. Raises what `send` does."""
-    *longer, shortest = dict.fromkeys((letter, *(shorten(letter, size) for size in SHORTER)))
+    *longer, shortest = dict.fromkeys(
+        (letter, *(shorten_notification(letter, size) for size in RETRY_SIZES_BYTES))
+    )
     for version in longer:
         with suppress(shorten_after):
             send(version)
@@ -116,7 +122,7 @@ class _Queue:
     folder: Path
     channel: str
 
-    def flush(self, send: Send) -> None:
+    def flush(self, send: SendFunction) -> None:
         end = time.monotonic() + FLUSH_SECONDS
         while (waiting := self._list(self.folder)) and time.monotonic() < end:
             error = self._send(waiting[0], send)
@@ -131,35 +137,35 @@ class _Queue:
             if error is not None:
                 self._set_aside(waiting[0], error)
 
-    def _probe(self, later: Sequence[Path], attempts: int, send: Send) -> bool:
-        """Try one of the later messages, in turn, after every `PROBE_AFTER` failures.
+    def _probe(self, later: Sequence[Path], attempts: int, send: SendFunction) -> bool:
+        """Try one of the later messages, in turn, after every `FAILURES_BEFORE_PROBE` failures.
 
         Returns True if that message was delivered.
         """
-        turn, rest = divmod(attempts, PROBE_AFTER)
+        turn, rest = divmod(attempts, FAILURES_BEFORE_PROBE)
         if rest or not later:
             return False
         return self._send(later[(turn - 1) % len(later)], send) is None and not self._read_failure()
 
     def _send(
-        self, path: Path, send: Send, shorten_after: type[Exception] = Rejected
+        self, path: Path, send: SendFunction, shorten_after: type[Exception] = MessageRejectedError
     ) -> str | None:
         """Deliver a message or set it aside. Returns the reason if it must wait instead."""
         try:
-            letter = Letter.model_validate_json(path.read_bytes())
+            letter = Notification.model_validate_json(path.read_bytes())
         except ValidationError:
             self._set_aside(path, "its file is damaged")
             return None
         try:
             deliver(letter, send, shorten_after)
-        except PartlyDelivered as error:
+        except PartialDeliveryError as error:
             self._set_aside(path, error.message)
-        except Rejected as error:
+        except MessageRejectedError as error:
             self._set_aside(path, error.message)
             self._record_failure(path, error.message)
             return None
         except (SlipwayError, OSError) as error:
-            return obstacle_of(error).what
+            return obstacle_from_error(error).what
         except Exception as error:
             # Its text may contain the webhook's URL.
             self._set_aside(path, f"sending it raised {type(error).__name__}")
@@ -170,14 +176,14 @@ class _Queue:
 
     def _set_aside(self, path: Path, error: str) -> None:
         log.error("an alert for %s is undeliverable and was set aside: %s", self.channel, error)
-        record = RejectedLetter(error=error, content=path.read_text(errors="replace"))
+        record = RejectedNotification(error=error, content=path.read_text(errors="replace"))
         try:
             write_atomically(self._rejected / path.name, record.model_dump_json(), mode=0o600)
         finally:
             # Even on a full disk it must not block the queue.
             path.unlink()
         for old in self._list(self._rejected):
-            if old.stat().st_mtime < time.time() - KEEP_REJECTED:
+            if old.stat().st_mtime < time.time() - REJECTED_RETENTION:
                 old.unlink()
 
     def discard(self) -> None:
@@ -185,17 +191,17 @@ class _Queue:
             path.unlink()
         self.forget_failure()
 
-    def backlog(self) -> Backlog:
+    def backlog(self) -> ChannelBacklog:
         failure = self._read_failure()
         times = [*map(_parse_time, self._list(self.folder)), *([failure.since] if failure else [])]
-        backlog = Backlog(
+        backlog = ChannelBacklog(
             channel=self.channel,
             since=min(times, default=None),
             error=failure.error if failure else "",
         )
         with suppress(IndexError, ValidationError):
             last = self._list(self._rejected)[-1]
-            reason = RejectedLetter.model_validate_json(last.read_bytes()).error
+            reason = RejectedNotification.model_validate_json(last.read_bytes()).error
             return backlog.model_copy(update={"rejected": last.stat().st_mtime, "reason": reason})
         return backlog
 
@@ -204,14 +210,16 @@ class _Queue:
 
     def _record_failure(self, path: Path, error: str) -> int:
         """Returns the number of failures since the last success."""
-        before = self._read_failure() or Failure(since=_parse_time(path), error="", attempts=0)
-        after = Failure(since=before.since, error=error, attempts=before.attempts + 1)
+        before = self._read_failure() or DeliveryFailure(
+            since=_parse_time(path), error="", attempts=0
+        )
+        after = DeliveryFailure(since=before.since, error=error, attempts=before.attempts + 1)
         write_atomically(self._failure, after.model_dump_json(), mode=0o600)
         return after.attempts
 
-    def _read_failure(self) -> Failure | None:
+    def _read_failure(self) -> DeliveryFailure | None:
         with suppress(FileNotFoundError, ValidationError):
-            return Failure.model_validate_json(self._failure.read_bytes())
+            return DeliveryFailure.model_validate_json(self._failure.read_bytes())
         return None
 
     def _list(self, folder: Path) -> list[Path]:

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 
-from agent.alerts.model import Known, Memory, Message
-from agent.overview.model import Level, Overview, Problem
-from agent.overview.problems import UNEVALUATED
+from agent.alerts.model import ActiveAlert, AlertChanges, AlertState
+from agent.overview.model import AlertLevel, Overview, Problem
+from agent.overview.problems import EVALUATION_FAILED_SUFFIX
 
 DAY = 86400.0
 # Problems of severity 0 are only displayed. They cause no notification.
-BADNESS: Mapping[Level, int] = {"info": 0, "warning": 1, "danger": 2}
+SEVERITY: Mapping[AlertLevel, int] = {"info": 0, "warning": 1, "danger": 2}
 
 
-def plan(
-    found: Iterable[Problem], unheard: Collection[str], before: Memory, now: float
-) -> tuple[Message, Memory]:
+def plan_notifications(
+    found: Iterable[Problem], unheard: Collection[str], before: AlertState, now: float
+) -> tuple[AlertChanges, AlertState]:
     """Return the changes to notify, which may be empty, and the new alert state.
 
     Args:
@@ -24,16 +24,16 @@ def plan(
             active until a complete report resolves them.
     """
     silences = {name: end for name, end in before.silences.items() if end > now}
-    current = {problem.name: problem for problem in found if BADNESS[problem.level]}
+    current = {problem.name: problem for problem in found if SEVERITY[problem.level]}
     kept, ended = _split_resolved(before, current, unheard)
     unsilenced = {
-        name: problem for name, problem in current.items() if not silenced(name, silences)
+        name: problem for name, problem in current.items() if not is_silenced(name, silences)
     }
     begun = [name for name in unsilenced if name not in kept or kept[name].told is None]
     worse = [
         name
         for name in unsilenced
-        if name not in begun and BADNESS[unsilenced[name].level] > BADNESS[kept[name].level]
+        if name not in begun and SEVERITY[unsilenced[name].level] > SEVERITY[kept[name].level]
     ]
     # One daily reminder covers all active alerts.
     notified_at = [
@@ -47,18 +47,18 @@ def plan(
             kept[name] = _make_alert(problem, since, now)
         elif name not in kept:
             kept[name] = _make_alert(problem, since, None)
-    message = Message(
+    message = AlertChanges(
         begun=tuple(unsilenced[name] for name in begun),
         worse=tuple(unsilenced[name] for name in worse),
         lasting=tuple(unsilenced[name] for name in reminders),
-        ended=tuple(each for name, each in ended.items() if not silenced(name, silences)),
+        ended=tuple(each for name, each in ended.items() if not is_silenced(name, silences)),
     )
-    return message, Memory(known=kept, silences=silences)
+    return message, AlertState(known=kept, silences=silences)
 
 
 def _split_resolved(
-    before: Memory, current: Mapping[str, Problem], unheard: Collection[str]
-) -> tuple[dict[str, Known], dict[str, Known]]:
+    before: AlertState, current: Mapping[str, Problem], unheard: Collection[str]
+) -> tuple[dict[str, ActiveAlert], dict[str, ActiveAlert]]:
     """Return the alerts that stay active, and the resolved ones that had been notified."""
     resolved = {
         name: each
@@ -69,23 +69,27 @@ def _split_resolved(
     return kept, {name: each for name, each in resolved.items() if each.told is not None}
 
 
-def _make_alert(problem: Problem, since: float, told: float | None) -> Known:
-    return Known(level=problem.level, what=problem.what, node=problem.node, since=since, told=told)
+def _make_alert(problem: Problem, since: float, told: float | None) -> ActiveAlert:
+    return ActiveAlert(
+        level=problem.level, what=problem.what, node=problem.node, since=since, told=told
+    )
 
 
-def silenced(name: str, silences: Iterable[str]) -> bool:
+def is_silenced(name: str, silences: Iterable[str]) -> bool:
     """Return whether a silence covers this problem. Silencing "node1" covers "node1/..."."""
     return any(f"{name}/".startswith(f"{silence}/") for silence in silences)
 
 
-def unheard(found: Overview) -> frozenset[str]:
+def find_incomplete_reports(found: Overview) -> frozenset[str]:
     """Return the nodes whose report is incomplete, and "" if the cluster's report is."""
     incomplete = {
         name
         for name, answer in found.nodes.items()
         if answer.error or any(part.error for part in answer.parts.values())
     }
-    incomplete |= {each.node for each in found.problems if each.name.endswith(UNEVALUATED)}
+    incomplete |= {
+        each.node for each in found.problems if each.name.endswith(EVALUATION_FAILED_SUFFIX)
+    }
     parts = found.cluster.parts.values()
     if found.cluster.error or not found.alone and any(part.error for part in parts):
         incomplete.add("")

@@ -9,18 +9,18 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from urllib.parse import parse_qs, urlsplit
 
-from agent.alerts.fields import WebhookFormat
-from agent.alerts.model import Letter
-from agent.alerts.text import shorten
-from agent.overview.model import Level
+from agent.alerts.formatting import shorten_notification
+from agent.alerts.model import Notification
+from agent.alerts.validators import WebhookFormat
+from agent.overview.model import AlertLevel
 
 # Gotify's scale is from 0 to 10, ntfy's from 1 to 5.
-PRIORITY: Mapping[Level, int] = {"info": 2, "warning": 5, "danger": 8}
-NTFY_PRIORITY: Mapping[Level, int] = {"info": 2, "warning": 3, "danger": 5}
+GOTIFY_PRIORITY: Mapping[AlertLevel, int] = {"info": 2, "warning": 5, "danger": 8}
+NTFY_PRIORITY: Mapping[AlertLevel, int] = {"info": 2, "warning": 3, "danger": 5}
 # Title and text together. ntfy accepts 4096 bytes, the chat services at least 4000 characters.
-CHAT_BYTES = 3900
+MAX_CHAT_BYTES = 3900
 # By "HOST/PATH". Mattermost's IDs have 26 characters; Rocket.Chat has an ID and a token.
-ADDRESSES: Mapping[WebhookFormat, str] = {
+URL_PATTERNS: Mapping[WebhookFormat, str] = {
     "slack": r"hooks\.slack(-gov)?\.com/.*",
     "teams": r"[^/]+\.(logic\.azure\.(com|us)|api\.powerplatform\.com|webhook\.office\.com)/.*",
     "mattermost": r".*/hooks/[a-z0-9]{26}/?",
@@ -28,11 +28,11 @@ ADDRESSES: Mapping[WebhookFormat, str] = {
     "ntfy": r"ntfy\.[^/]+/[\w-]+",
 }
 # With one of these parameters, ntfy renders the message from the fields of a JSON body.
-NTFY_TEMPLATE = frozenset(("tpl", "template", "x-template"))
+NTFY_TEMPLATE_PARAMETERS = frozenset(("tpl", "template", "x-template"))
 
 
 @dataclass(frozen=True)
-class Payload:
+class WebhookPayload:
     """The body of a POST request, and the parameters that are added to its URL."""
 
     body: bytes
@@ -47,15 +47,15 @@ def detect_format(url: str) -> WebhookFormat:
     parts = urlsplit(url)
     address = f"{parts.hostname}{parts.path}"
     return next(
-        (kind for kind, form in ADDRESSES.items() if re.fullmatch(form, address)), "generic"
+        (kind for kind, form in URL_PATTERNS.items() if re.fullmatch(form, address)), "generic"
     )
 
 
-def build_payload(letter: Letter, url: str, kind: WebhookFormat = "auto") -> Payload:
+def build_payload(letter: Notification, url: str, kind: WebhookFormat = "auto") -> WebhookPayload:
     """The request for this receiver. Chat services show the text without markup or mentions."""
     kind = detect_format(url) if kind == "auto" else kind
     if kind not in ("generic", "gotify"):
-        letter = shorten(letter, CHAT_BYTES)
+        letter = shorten_notification(letter, MAX_CHAT_BYTES)
     whole = f"{letter.title}\n\n{letter.text}"
     match kind:
         case "slack":
@@ -67,28 +67,28 @@ def build_payload(letter: Letter, url: str, kind: WebhookFormat = "auto") -> Pay
             return _as_json(_adaptive_card(letter))
         case "ntfy" if not _has_template(url):
             parameters = {"title": letter.title, "priority": str(NTFY_PRIORITY[letter.level])}
-            return Payload(letter.text.encode(), "text/plain; charset=utf-8", parameters)
+            return WebhookPayload(letter.text.encode(), "text/plain; charset=utf-8", parameters)
     return _as_json(
         {
             "text": whole,
             "title": letter.title,
             "message": letter.text,
             "level": letter.level,
-            "priority": PRIORITY[letter.level],
+            "priority": GOTIFY_PRIORITY[letter.level],
             "time": letter.time,
         }
     )
 
 
 def _has_template(url: str) -> bool:
-    return not NTFY_TEMPLATE.isdisjoint(parse_qs(urlsplit(url).query))
+    return not NTFY_TEMPLATE_PARAMETERS.isdisjoint(parse_qs(urlsplit(url).query))
 
 
-def _as_json(document: object) -> Payload:
-    return Payload(json.dumps(document).encode())
+def _as_json(document: object) -> WebhookPayload:
+    return WebhookPayload(json.dumps(document).encode())
 
 
-def _adaptive_card(letter: Letter) -> object:
+def _adaptive_card(letter: Notification) -> object:
     def block(text: str, **style: str) -> object:
         # Unlike a TextBlock, a TextRun is not parsed as Markdown.
         return {"type": "RichTextBlock", "inlines": [{"type": "TextRun", "text": text, **style}]}

@@ -16,20 +16,20 @@ from email import policy
 
 from agent.alerts import mail
 from agent.alerts.aliases import expand_recipients
-from agent.alerts.errors import REPLY_LENGTH, PartlyDelivered, Rejected
-from agent.alerts.fields import split_smarthost
-from agent.alerts.model import Letter
-from agent.alerts.settings import HIDDEN, Settings
-from agent.alerts.text import one_line
-from agent.core.errors import Retry, SlipwayError
+from agent.alerts.errors import MAX_REPLY_LENGTH, MessageRejectedError, PartialDeliveryError
+from agent.alerts.formatting import format_one_line
+from agent.alerts.model import Notification
+from agent.alerts.settings import SECRET_MASK, AlertSettings
+from agent.alerts.validators import split_smarthost
+from agent.core.errors import SlipwayError, TransientError
 from agent.node import config
 
-SECONDS = 20
+SMTP_TIMEOUT = 20
 CHALLENGE, LOGGED_IN, ACCEPTED, PERMANENT = 334, 235, range(250, 260), 500
-Reply = tuple[int, bytes]
+SmtpReply = tuple[int, bytes]
 
 
-def submit(letter: Letter, settings: Settings) -> str:
+def submit(letter: Notification, settings: AlertSettings) -> str:
     """Send a message and return the server's reply. Raises Rejected, PartlyDelivered, Retry."""
     fqdn = _own_fqdn()
     remote, local = expand_recipients(settings.mail, fqdn)
@@ -40,14 +40,16 @@ def submit(letter: Letter, settings: Settings) -> str:
         reply, refusals = _Session(settings, fqdn).send(letter, remote)
     except (OSError, ValueError) as error:
         # The exceptions of smtplib and ssl are OSErrors too.
-        raise Retry(f"{settings.smarthost} failed: {one_line(str(error), REPLY_LENGTH)}") from None
+        raise TransientError(
+            f"{settings.smarthost} failed: {format_one_line(str(error), MAX_REPLY_LENGTH)}"
+        ) from None
     try:
         if local:
             mail.send(letter, settings.model_copy(update={"mail": tuple(local)}))
     except SlipwayError as error:
         refusals.append(error.message)
     if refusals:
-        raise PartlyDelivered(f"not all recipients got the message: {'; '.join(refusals)}")
+        raise PartialDeliveryError(f"not all recipients got the message: {'; '.join(refusals)}")
     return reply
 
 
@@ -60,7 +62,7 @@ def _own_fqdn() -> str:
 class _Session:
     """One connection to the smarthost, for one message."""
 
-    def __init__(self, settings: Settings, fqdn: str) -> None:
+    def __init__(self, settings: AlertSettings, fqdn: str) -> None:
         self.settings = settings
         self.sender = settings.sender or f"root@{fqdn}"
         # The certificate is identified by its fingerprint, if one is set, and not by a CA.
@@ -68,19 +70,19 @@ class _Session:
         self.tls.check_hostname, self.tls.verify_mode = False, ssl.CERT_NONE
         host, port = split_smarthost(settings.smarthost)
         self.client = (
-            smtplib.SMTP_SSL(host, port, fqdn, timeout=SECONDS, context=self.tls)
-            if port == mail.SMTPS
-            else smtplib.SMTP(host, port, fqdn, timeout=SECONDS)
+            smtplib.SMTP_SSL(host, port, fqdn, timeout=SMTP_TIMEOUT, context=self.tls)
+            if port == mail.SMTPS_PORT
+            else smtplib.SMTP(host, port, fqdn, timeout=SMTP_TIMEOUT)
         )
 
-    def send(self, letter: Letter, recipients: Sequence[str]) -> tuple[str, list[str]]:
+    def send(self, letter: Notification, recipients: Sequence[str]) -> tuple[str, list[str]]:
         """Return the reply to the message, and the replies that rejected recipients."""
         with closing(self.client):
             self._secure()
             if self.settings.smarthost_user:
                 self._log_in()
             refusals = self._send_envelope(recipients)
-            message = mail.compose(letter, recipients, self.sender)
+            message = mail.compose_email(letter, recipients, self.sender)
             reply = self._send_data(message.as_bytes(policy=policy.SMTP))
             with suppress(OSError):
                 self.client.quit()
@@ -99,12 +101,12 @@ class _Session:
                 client.sock.getpeercert(binary_form=True) or b""
             ).hexdigest()
             if expected not in ("", fingerprint):
-                raise Retry(
+                raise TransientError(
                     f"{server} has a certificate with a different fingerprint: {fingerprint}",
                     hint="If you trust it, run: slipway alerts set smarthost-fingerprint",
                 )
         elif expected or self.settings.smarthost_user:
-            raise Retry(
+            raise TransientError(
                 f"{server} does not offer STARTTLS, which a login or a fingerprint requires",
                 hint="Use port 587 or 465: slipway alerts set smarthost HOST:PORT",
             )
@@ -123,7 +125,7 @@ class _Session:
         else:
             reply = self.client.login(user, password)
         if reply[0] != LOGGED_IN:
-            raise Retry(
+            raise TransientError(
                 self._describe(f"the login of {user}", reply),
                 hint="Check the user name, and run: slipway alerts set smarthost-password",
             )
@@ -132,7 +134,7 @@ class _Session:
         international = not "".join(recipients).isascii() and self.client.has_extn("smtputf8")
         reply = self.client.mail(self.sender, ["SMTPUTF8"] if international else [])
         if reply[0] not in ACCEPTED:
-            raise Retry(
+            raise TransientError(
                 self._describe(f"the sender {self.sender}", reply),
                 hint="To use another sender, run: slipway alerts set sender ADDRESS",
             )
@@ -143,7 +145,7 @@ class _Session:
             elif (reply := self.client.rcpt(recipient))[0] not in ACCEPTED:
                 refusals.append(self._describe(f"the recipient {recipient}", reply))
         if len(refusals) == len(recipients):
-            raise Retry("; ".join(refusals))
+            raise TransientError("; ".join(refusals))
         return refusals
 
     def _send_data(self, message: bytes) -> str:
@@ -151,19 +153,19 @@ class _Session:
             reply = self.client.data(message)
         except smtplib.SMTPDataError as error:
             # The server has not seen the message yet.
-            raise Retry(self._describe("DATA", (error.smtp_code, b""))) from None
+            raise TransientError(self._describe("DATA", (error.smtp_code, b""))) from None
         described = self._describe("the message", reply)
         if reply[0] not in ACCEPTED:
-            raise (Rejected if reply[0] >= PERMANENT else Retry)(described)
+            raise (MessageRejectedError if reply[0] >= PERMANENT else TransientError)(described)
         return described
 
-    def _describe(self, subject: str, reply: Reply) -> str:
+    def _describe(self, subject: str, reply: SmtpReply) -> str:
         text, password = reply[1].decode(errors="replace"), self.settings.smarthost_password
         if password:
             plain = _encode(f"\0{self.settings.smarthost_user}\0{password}")
             for secret in (plain, _encode(password), password):
-                text = text.replace(secret, HIDDEN)
-        summary = one_line(f"{reply[0]} {text}", REPLY_LENGTH)
+                text = text.replace(secret, SECRET_MASK)
+        summary = format_one_line(f"{reply[0]} {text}", MAX_REPLY_LENGTH)
         return f"{self.settings.smarthost} replied to {subject} with: {summary}"
 
 

@@ -13,25 +13,25 @@ from contextlib import suppress
 from pathlib import Path
 
 from agent.alerts import mail
-from agent.alerts.errors import REPLY_LENGTH
-from agent.alerts.model import Letter
-from agent.alerts.settings import Settings
-from agent.alerts.text import one_line
-from agent.core.command import run
-from agent.core.errors import Retry
-from agent.core.wait import look_until
+from agent.alerts.errors import MAX_REPLY_LENGTH
+from agent.alerts.formatting import format_one_line
+from agent.alerts.model import Notification
+from agent.alerts.settings import AlertSettings
+from agent.core.errors import TransientError
+from agent.core.process import run
+from agent.core.wait import poll_until
 
-FOLDER = Path("/var/spool/dma")
-SECONDS = 30.0
+SPOOL_DIR = Path("/var/spool/dma")
+DELIVERY_TIMEOUT = 30.0
 # dma logs this when a server has rejected a message permanently.
-BOUNCED = "delivery failed"
+BOUNCE_LOG_TEXT = "delivery failed"
 LOG_LINES = 3
 
 
-def find_oldest() -> float | None:
+def find_oldest_queue_time() -> float | None:
     """When the oldest waiting message was queued; None when the queue is empty."""
     times = []
-    for path in FOLDER.glob("Q*"):
+    for path in SPOOL_DIR.glob("Q*"):
         with suppress(FileNotFoundError):
             times.append(path.stat().st_mtime)
     return min(times, default=None)
@@ -42,7 +42,7 @@ def stop_retries() -> None:
 
     Their messages stay queued, and slipway-mail.timer sends them with the current settings.
     """
-    if find_oldest() is None:
+    if find_oldest_queue_time() is None:
         return
     for process in Path("/proc").glob("[0-9]*"):
         with suppress(OSError):
@@ -51,30 +51,32 @@ def stop_retries() -> None:
 
 
 def _holds_message(process: Path) -> bool:
-    return any(link.samefile(path) for link in process.glob("fd/*") for path in FOLDER.glob("Q*"))
+    return any(
+        link.samefile(path) for link in process.glob("fd/*") for path in SPOOL_DIR.glob("Q*")
+    )
 
 
-def send_and_wait(letter: Letter, settings: Settings) -> str:
+def send_and_wait(letter: Notification, settings: AlertSettings) -> str:
     """Hand a message to dma, wait for the outcome, and return what dma logged. Raises Retry."""
-    start, identifier = time.time(), mail.identify(letter).encode()
+    start, identifier = time.time(), mail.make_message_id(letter).encode()
     mail.send(letter, settings)
-    waiting = look_until(lambda found: not found, lambda: _is_queued(identifier), SECONDS)
+    waiting = poll_until(lambda found: not found, lambda: _is_queued(identifier), DELIVERY_TIMEOUT)
     lines = _read_log(start)
-    logged = "; ".join(one_line(line, REPLY_LENGTH) for line in lines[-LOG_LINES:])
-    bounce = next((index for index, line in enumerate(lines) if BOUNCED in line), None)
+    logged = "; ".join(format_one_line(line, MAX_REPLY_LENGTH) for line in lines[-LOG_LINES:])
+    bounce = next((index for index, line in enumerate(lines) if BOUNCE_LOG_TEXT in line), None)
     if bounce is not None:
         # The server's reply precedes the bounce.
-        logged = one_line(lines[max(0, bounce - 1)], REPLY_LENGTH)
+        logged = format_one_line(lines[max(0, bounce - 1)], MAX_REPLY_LENGTH)
     elif waiting:
-        logged = f"the message is still queued after {SECONDS:g} seconds: {logged}"
+        logged = f"the message is still queued after {DELIVERY_TIMEOUT:g} seconds: {logged}"
     else:
         return logged or "dma has delivered it"
     hint = "Many servers reject direct delivery. Run: slipway alerts set smarthost HOST:PORT"
-    raise Retry(logged, hint=hint)
+    raise TransientError(logged, hint=hint)
 
 
 def _is_queued(identifier: bytes) -> bool:
-    for path in FOLDER.glob("M*"):
+    for path in SPOOL_DIR.glob("M*"):
         with suppress(FileNotFoundError), path.open("rb") as stream:
             if identifier in stream.read(1 << 16):
                 return True
@@ -82,6 +84,6 @@ def _is_queued(identifier: bytes) -> bool:
 
 
 def _read_log(since: float) -> list[str]:
-    run(["journalctl", "--sync"], check=False, timeout=SECONDS)
+    run(["journalctl", "--sync"], check=False, timeout=DELIVERY_TIMEOUT)
     argv = ["journalctl", "--quiet", "--facility=mail", "--output=cat", f"--since=@{since:.6f}"]
-    return run(argv, check=False, timeout=SECONDS).stdout.splitlines()
+    return run(argv, check=False, timeout=DELIVERY_TIMEOUT).stdout.splitlines()

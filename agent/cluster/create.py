@@ -6,15 +6,15 @@ import datetime
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from agent.cluster import ha, local, members, transport, units
+from agent.cluster import ha, local_daemons, peer_config, transport, units
 from agent.cluster.names import check_addresses, check_node_name
 from agent.cluster.pacemaker import fencing, pcs
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.trust import authority, identity, serving
-from agent.cluster.trust.authority import Authority
-from agent.cluster.trust.folder import Folder
+from agent.cluster.trust import authority, identity, server_certificate
+from agent.cluster.trust.authority import CertificateAuthority
 from agent.cluster.trust.records import record_issued
-from agent.cluster.trust.token import Record
+from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.cluster.trust.token import TokenRecord
 from agent.node.systemd import Systemd
 
 
@@ -35,7 +35,7 @@ class NewCluster:
     node: str
     links: tuple[str, ...]
     authority: str | None = field(default=None, repr=False)
-    tokens: tuple[Record, ...] = ()
+    tokens: tuple[TokenRecord, ...] = ()
     ha: bool = False
 
     @property
@@ -44,10 +44,10 @@ class NewCluster:
         return 1 + len(self.tokens)
 
 
-def create(
+def create_cluster(
     new: NewCluster,
     systemd: Systemd,
-    folder: Folder = Folder(),
+    folder: ClusterStateDir = ClusterStateDir(),
     say: Callable[[str], None] = lambda text: None,
 ) -> None:
     """Create the cluster, or resume an interrupted creation.
@@ -58,41 +58,41 @@ def create(
     links = check_addresses(new.links)
     say("creating certificates")
     own = _authority(new, folder)
-    certificate = identity.certify_self(folder, own, new.node, links)
+    certificate = identity.issue_own_certificate(folder, own, new.node, links)
     say("starting pcsd behind mutual TLS")
     token = transport.open_transport(folder, links, systemd)
-    if not local.configured():
+    if not local_daemons.is_cluster_configured():
         say(f"creating the cluster {new.cluster}")
-        pcs.know_self(new.node, links[0], token)
+        pcs.authenticate_local_pcs(new.node, links[0], token)
         pcsd = pcs.Pcsd()
         pcsd.set_up(new.cluster, new.node, links)
         if new.ha:
             # Enabling sbd after the cluster's first start would require a restart.
-            pcsd.enable_sbd(fencing.timeouts(new.size).watchdog)
+            pcsd.enable_sbd(fencing.choose_timeouts(new.size).watchdog)
     say("waiting until this node is online in the cluster")
-    local.start_configured(new.node, systemd)
+    local_daemons.start_and_wait(new.node, systemd)
     if not folder.member.exists():
         if new.ha:
             say("enabling fencing")
-            ha.enable(new.node, expected=new.size)
+            ha.enable_ha(new.node, expected=new.size)
         _record(new, Cib())
         record_issued(Cib(), certificate)
         folder.write(folder.member, new.node, secret=False)
     say("starting the enrolment service")
-    serving.renew(folder, Cib())
-    members.refresh(systemd)
-    units.start(systemd, units.SERVICES)
+    server_certificate.renew_server_certificate(folder, Cib())
+    peer_config.refresh_peer_config(systemd)
+    units.start_units(systemd, units.SERVICES)
 
 
-def _authority(new: NewCluster, folder: Folder) -> Authority:
+def _authority(new: NewCluster, folder: ClusterStateDir) -> CertificateAuthority:
     text = folder.read(folder.authority_secret)
     if text is None:
         now = datetime.datetime.now(datetime.UTC)
-        text = new.authority or Authority.create(new.cluster, now).text()
-        Authority.load(text)
+        text = new.authority or CertificateAuthority.create(new.cluster, now).text()
+        CertificateAuthority.load(text)
         folder.write(folder.authority_secret, text)
-    own = Authority.load(text)
-    folder.write(folder.authority, authority.pem(own.certificate), secret=False)
+    own = CertificateAuthority.load(text)
+    folder.write(folder.authority, authority.to_pem(own.certificate), secret=False)
     return own
 
 

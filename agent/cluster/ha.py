@@ -14,14 +14,14 @@ from typing import Literal
 from agent.cluster import status
 from agent.cluster.pacemaker import fencing, restart, sbd
 from agent.cluster.pacemaker.pcs import Pcsd
-from agent.cluster.pacemaker.sbd import Sbd
-from agent.core.command import run
-from agent.core.errors import WaitForOperator
-from agent.core.wait import look_until
+from agent.cluster.pacemaker.sbd import SbdState
+from agent.core.errors import OperatorRequiredError
+from agent.core.process import run
+from agent.core.wait import poll_until
 
 POLL_SECONDS = 2.0
 
-Action = Literal["set up sbd", "restart", "tell the members"]
+FencingAction = Literal["set up sbd", "restart", "tell the members"]
 log = logging.getLogger(__name__)
 
 
@@ -33,7 +33,7 @@ class FencingSituation:
     fields come from corosync.conf.
     """
 
-    told: Sbd
+    told: SbdState
     nodes: int
     quorate: bool
     offline: tuple[str, ...]
@@ -43,7 +43,7 @@ class FencingSituation:
     device: bool
 
 
-def plan(situation: FencingSituation) -> tuple[Action, ...]:
+def plan_enable_ha(situation: FencingSituation) -> tuple[FencingAction, ...]:
     """Return the remaining actions in order; none if HA is enabled.
 
     Raises WaitForOperator if watchdog fencing would be unsafe or the daemons must not be restarted,
@@ -53,49 +53,49 @@ def plan(situation: FencingSituation) -> tuple[Action, ...]:
     state = situation.told
     if state.enabled and state.running:
         return () if state.fencing_seconds else ("tell the members",)
-    restart.check(
+    restart.check_can_restart(
         quorate=situation.quorate, offline=situation.offline, resources=situation.resources
     )
-    begin: tuple[Action, ...] = () if state.enabled else ("set up sbd",)
+    begin: tuple[FencingAction, ...] = () if state.enabled else ("set up sbd",)
     return (*begin, "restart", "tell the members")
 
 
 def _check_safe(situation: FencingSituation) -> None:
     if situation.two_node:
-        raise WaitForOperator(
+        raise OperatorRequiredError(
             "two_node lets both halves of a cluster run, and a watchdog would fence neither",
             hint="use fencing by IPMI or Redfish (pcs stonith create), or a quorum device",
         )
     even = situation.nodes % 2 == 0 and not situation.device
     if even and not situation.tie_breaker:
-        raise WaitForOperator(
+        raise OperatorRequiredError(
             "an even number of nodes without a tie breaker stops as a whole when it is halved",
             hint="stop the cluster, then: pcs quorum update auto_tie_breaker=1 wait_for_all=1",
         )
 
 
-def enable(own: str, expected: int = 0) -> None:
+def enable_ha(own: str, expected: int = 0) -> None:
     """Enable HA, or resume after an interruption.
 
-    `own` is this node's name, and `expected` the cluster's final size, if known. Raises as `plan`
-    does, and SlipwayError on a standalone node.
+    `own` is this node's name, and `expected` the cluster's final size, if known. Raises as
+    `plan_enable_ha` does, and SlipwayError on a standalone node.
     """
-    situation = situation_of(own)
-    times = fencing.timeouts(max(situation.nodes, expected), device=situation.device)
-    for action in plan(situation):
+    situation = read_fencing_situation(own)
+    times = fencing.choose_timeouts(max(situation.nodes, expected), device=situation.device)
+    for action in plan_enable_ha(situation):
         log.info("ha: %s", action)
         _do(action, times)
-    prove(own)
+    wait_for_ha(own)
 
 
-def situation_of(own: str) -> FencingSituation:
-    """Read the inputs of `plan`. Raises SlipwayError on a standalone node."""
+def read_fencing_situation(own: str) -> FencingSituation:
+    """Read the inputs of `plan_enable_ha`. Raises SlipwayError on a standalone node."""
     state, view = status.read_cluster(own)
     return FencingSituation(
-        told=sbd.read(),
+        told=sbd.read_sbd_state(),
         nodes=state.quorum.nodes,
         quorate=state.quorum.quorate,
-        offline=status.offline(state),
+        offline=status.list_offline_members(state),
         resources=view.resources if view else (),
         tie_breaker="auto_tie_breaker" in state.quorum.options,
         two_node="two_node" in state.quorum.options,
@@ -103,19 +103,19 @@ def situation_of(own: str) -> FencingSituation:
     )
 
 
-def prove(own: str) -> None:
+def wait_for_ha(own: str) -> None:
     """Wait until this node reports HA as enabled. Raises Retry with the reason otherwise."""
-    state = look_until(
+    state = poll_until(
         lambda state: state.ha,
         lambda: status.read_cluster(own)[0],
         restart.START_SECONDS,
         POLL_SECONDS,
     )
     if not state.ha:
-        raise status.not_yet("HA is off", state)
+        raise status.ha_not_ready_error("HA is off", state)
 
 
-def _do(action: Action, times: fencing.Timeouts) -> None:
+def _do(action: FencingAction, times: fencing.FencingTimeouts) -> None:
     match action:
         case "set up sbd":
             Pcsd().enable_sbd(times.watchdog)
@@ -124,4 +124,4 @@ def _do(action: Action, times: fencing.Timeouts) -> None:
                 run(each.argv, timeout=restart.SECONDS)
             restart.wait_until_online()
         case "tell the members":
-            sbd.tell(times.fencing)
+            sbd.set_fencing_timeout(times.fencing)

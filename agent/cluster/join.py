@@ -23,18 +23,23 @@ from itertools import batched
 
 from pydantic import BaseModel, ConfigDict, ValidationError
 
-from agent.cluster import local, members, transport, units
-from agent.cluster.client import GUESTS, Members, NoQuorum, Unknown
+from agent.cluster import local_daemons, peer_config, transport, units
+from agent.cluster.enrolment_client import (
+    GUESTS,
+    ClusterWithoutQuorumError,
+    EnrolmentClient,
+    UnsupportedRequestError,
+)
+from agent.cluster.enrolment_protocol import EnrolRequest, GuestsRequest, ReadyRequest
 from agent.cluster.join_clock import adopt_member_time, check_expiry
-from agent.cluster.messages import EnrolRequest, GuestsRequest, ReadyRequest
 from agent.cluster.names import check_addresses, check_node_name
 from agent.cluster.pacemaker import pcs
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.trust import authority, identity, serving
-from agent.cluster.trust.folder import Folder
-from agent.cluster.trust.seal import unseal
-from agent.cluster.trust.token import Token
-from agent.core.errors import SlipwayError, WaitForOperator
+from agent.cluster.trust import authority, identity, server_certificate
+from agent.cluster.trust.envelope import decrypt_with_key
+from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.cluster.trust.token import JoinToken
+from agent.core.errors import OperatorRequiredError, SlipwayError
 from agent.node.systemd import Systemd
 
 # This many guest names fit into one request.
@@ -46,12 +51,12 @@ class JoinRequest(BaseModel):
 
     model_config = ConfigDict(frozen=True, extra="forbid")
 
-    token: Token
+    token: JoinToken
     node: str
     links: tuple[str, ...]
 
 
-def pending(folder: Folder = Folder()) -> JoinRequest | None:
+def read_pending_join(folder: ClusterStateDir = ClusterStateDir()) -> JoinRequest | None:
     """Return the request of an interrupted join, if any. Raises SlipwayError."""
     text = folder.read(folder.request)
     if text is None:
@@ -66,7 +71,7 @@ def pending(folder: Folder = Folder()) -> JoinRequest | None:
         ) from error
 
 
-def joined(folder: Folder = Folder()) -> str | None:
+def joined_node_name(folder: ClusterStateDir = ClusterStateDir()) -> str | None:
     """Return this node's name in its cluster, or None if it is not a member."""
     return folder.read(folder.member)
 
@@ -74,7 +79,7 @@ def joined(folder: Folder = Folder()) -> str | None:
 def join(
     request: JoinRequest,
     systemd: Systemd,
-    folder: Folder = Folder(),
+    folder: ClusterStateDir = ClusterStateDir(),
     say: Callable[[str], None] = lambda text: None,
     guests: Mapping[str, str] | None = None,
 ) -> None:
@@ -82,13 +87,13 @@ def join(
 
     Args:
         say: Receives a progress message before each step.
-        guests: This node's guests; see agent.guests.definitions.clash.
+        guests: This node's guests; see agent.guests.definitions.name_conflicts.
 
     Raises Retry for a transient failure (call again with backoff), WaitForOperator, or another
     SlipwayError.
     """
     with folder.alone():
-        if not (joined(folder) and local.configured()):
+        if not (joined_node_name(folder) and local_daemons.is_cluster_configured()):
             _Joining(request, systemd, folder, say, guests or {}).run()
 
 
@@ -96,7 +101,7 @@ def join(
 class _Joining:
     request: JoinRequest
     systemd: Systemd
-    folder: Folder
+    folder: ClusterStateDir
     say: Callable[[str], None]
     guests: Mapping[str, str] = field(default_factory=dict)
 
@@ -106,37 +111,39 @@ class _Joining:
         self._store_request()
         if not self._enrolled():
             self._obtain_certificate(links)
-        elif not local.configured():
+        elif not local_daemons.is_cluster_configured():
             # A reboot during the join brings back the wrong time of the hardware clock.
             adopt_member_time(self._members, self.say)
         self._delete_earlier_cluster()
         self.say("starting pcsd behind mutual TLS")
         pcsd_token = transport.open_transport(self.folder, links, self.systemd)
-        if local.members_know(self.systemd):
+        if local_daemons.is_known_to_members(self.systemd):
             self._start_daemons()
-        if not (local.configured() and local.takes_part(self.request.node)):
+        if not (
+            local_daemons.is_cluster_configured() and local_daemons.is_online(self.request.node)
+        ):
             self.say("waiting for a member to add this node")
             try:
                 self._be_added(pcsd_token)
-            except NoQuorum:
-                if not local.configured():
+            except ClusterWithoutQuorumError:
+                if not local_daemons.is_cluster_configured():
                     raise
                 # The members may have counted this node, and need its vote for quorum.
                 self._start_daemons()
         self.say("waiting until this node is online in the cluster")
-        local.start_configured(self.request.node, self.systemd)
+        local_daemons.start_and_wait(self.request.node, self.systemd)
         if self.folder.authority_secret.exists():
             Cib().replace(f"signer-{self.request.node}", "yes")
-        serving.renew(self.folder, Cib())
-        members.refresh(self.systemd)
-        units.start(self.systemd, units.SERVICES)
+        server_certificate.renew_server_certificate(self.folder, Cib())
+        peer_config.refresh_peer_config(self.systemd)
+        units.start_units(self.systemd, units.SERVICES)
         self.folder.write(self.folder.member, self.request.node, secret=False)
         self.folder.request.unlink(missing_ok=True)
 
     @property
-    def _members(self) -> Members:
+    def _members(self) -> EnrolmentClient:
         token = self.request.token
-        return Members(token.members, token.fingerprint, self.folder)
+        return EnrolmentClient(token.members, token.fingerprint, self.folder)
 
     def _obtain_certificate(self, links: tuple[str, ...]) -> None:
         self.say("asking a member for a certificate")
@@ -145,7 +152,7 @@ class _Joining:
             adopt_member_time(self._members, self.say, self.request.token.expires)
             self._check_guests()
             self._enrol(links)
-        except WaitForOperator:
+        except OperatorRequiredError:
             # No member knows this node yet, and this token can never succeed.
             self.folder.request.unlink(missing_ok=True)
             self.folder.bring_back()
@@ -153,7 +160,7 @@ class _Joining:
 
     def _store_request(self) -> None:
         """Store the request, and set an earlier cluster's files aside until it is accepted."""
-        if pending(self.folder) == self.request:
+        if read_pending_join(self.folder) == self.request:
             return
         self._check_token()
         self.folder.set_aside()
@@ -162,23 +169,23 @@ class _Joining:
     def _delete_earlier_cluster(self) -> None:
         """Delete the earlier cluster's files, now that the new cluster has accepted this node."""
         if self.folder.earlier.is_dir():
-            if local.configured():
+            if local_daemons.is_cluster_configured():
                 self.say("removing what is left of an earlier cluster")
-                pcs.destroy()
+                pcs.destroy_local_cluster()
             self.folder.forget_earlier()
 
     def _enrolled(self) -> bool:
-        certificate = identity.own_certificate(self.folder)
+        certificate = identity.read_node_certificate(self.folder)
         if certificate is None:
             return False
-        key = identity.own_key(self.folder)
+        key = identity.ensure_node_key(self.folder)
         return bool(certificate.public_key() == key.public_key())
 
     def _check_token(self) -> None:
         """Report the precise reason early; members would only say that the token is refused."""
         token = self.request.token
         if token.node not in (None, self.request.node):
-            raise WaitForOperator(
+            raise OperatorRequiredError(
                 f"the token is for {token.node}, and this is {self.request.node}",
                 hint="create a token for this name on a member: slipway token create --node NAME",
             )
@@ -193,18 +200,18 @@ class _Joining:
             )
             try:
                 self._members.ask(GUESTS, message)
-            except Unknown:
+            except UnsupportedRequestError:
                 return
 
     def _enrol(self, links: tuple[str, ...]) -> None:
         token, node = self.request.token, self.request.node
-        key = identity.own_key(self.folder)
+        key = identity.ensure_node_key(self.folder)
         message = EnrolRequest(
             id=token.id,
             secret=token.secret,
             node=node,
             addresses=list(links),
-            request=authority.request(key, node),
+            request=authority.create_signing_request(key, node),
         )
         answer = self._members.ask("/v1/enrol", message)
         if not answer.certificate:
@@ -216,7 +223,9 @@ class _Joining:
         """Start the cluster's daemons, because the members have already counted this node."""
         self.say("the cluster knows this node; starting it")
         try:
-            local.start_configured(self.request.node, self.systemd, local.RESUME_SECONDS)
+            local_daemons.start_and_wait(
+                self.request.node, self.systemd, local_daemons.RESUME_SECONDS
+            )
         except SlipwayError as error:
             self.say(f"this node is not online yet: {error.message}")
 
@@ -224,11 +233,11 @@ class _Joining:
         message = ReadyRequest(id=self.request.token.id, pcsd_token=pcsd_token)
         answer = self._members.ask("/v1/ready", message, identified=True)
         if answer.authority:
-            keep_authority(self.folder, answer.authority)
+            store_ca_key(self.folder, answer.authority)
 
 
-def keep_authority(folder: Folder, sealed: str) -> None:
+def store_ca_key(folder: ClusterStateDir, sealed: str) -> None:
     """Decrypt and store the CA's key, which makes this member a signer. Raises SlipwayError."""
-    text = unseal(sealed, folder.certificate, folder.key)
-    authority.Authority.load(text)
+    text = decrypt_with_key(sealed, folder.certificate, folder.key)
+    authority.CertificateAuthority.load(text)
     folder.write(folder.authority_secret, text)

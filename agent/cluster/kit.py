@@ -13,9 +13,9 @@ from dataclasses import dataclass
 
 from agent.cluster.names import check_addresses, check_node_name
 from agent.cluster.trust import token
-from agent.cluster.trust.authority import Authority
+from agent.cluster.trust.authority import CertificateAuthority
 from agent.core.errors import SlipwayError
-from agent.core.ports import endpoint
+from agent.core.ports import format_endpoint
 from agent.core.template import render
 
 LIFETIME = datetime.timedelta(days=7)
@@ -24,7 +24,7 @@ MAXIMUM_NODES = 33
 
 
 @dataclass(frozen=True)
-class Create:
+class CreateTable:
     """The [cluster] table of the first node.
 
     Attributes:
@@ -35,7 +35,7 @@ class Create:
 
     name: str
     authority: str
-    tokens: tuple[token.Record, ...]
+    tokens: tuple[token.TokenRecord, ...]
     ha: bool = False
 
     def table(self) -> str:
@@ -44,7 +44,7 @@ class Create:
 
 
 @dataclass(frozen=True)
-class Join:
+class JoinTable:
     """The [cluster] table of every other node. The token is a secret."""
 
     token: token.Token
@@ -54,7 +54,7 @@ class Join:
         return render("agent/kit/join.toml", token=self.token.encode())
 
 
-def make(
+def create_kit(
     name: str,
     nodes: Sequence[str],
     addresses: Mapping[str, str],
@@ -62,7 +62,7 @@ def make(
     lifetime: datetime.timedelta = LIFETIME,
     *,
     ha: bool = False,
-) -> dict[str, Create | Join]:
+) -> dict[str, CreateTable | JoinTable]:
     """Return each node's [cluster] table by name. The first node creates the cluster.
 
     Args:
@@ -79,34 +79,34 @@ def make(
     if len(nodes) > MAXIMUM_NODES:
         raise SlipwayError(f"a kit has at most {MAXIMUM_NODES} nodes, not {len(nodes)}")
     _check_each(addresses)
-    authority = Authority.create(name, now)
+    authority = CertificateAuthority.create(name, now)
     expires = int((now + lifetime).timestamp())
-    members = [endpoint(addresses.get(node, node)) for node in nodes]
+    members = [format_endpoint(addresses.get(node, node)) for node in nodes]
     tokens = {
-        node: token.issue(
+        node: token.issue_token(
             [member for member in members if member != own], authority.fingerprint, expires, node
         )
         for node, own in zip(nodes[1:], members[1:], strict=True)
     }
     records = tuple(made.record() for made in tokens.values())
-    first = Create(name, authority.text(), records, ha)
-    return {nodes[0]: first, **{node: Join(made) for node, made in tokens.items()}}
+    first = CreateTable(name, authority.text(), records, ha)
+    return {nodes[0]: first, **{node: JoinTable(made) for node, made in tokens.items()}}
 
 
-def parse_secret(text: str) -> tuple[str, tuple[token.Record, ...]]:
+def parse_secret(text: str) -> tuple[str, tuple[token.TokenRecord, ...]]:
     """Parse the file that the installer leaves on the first node: the CA and the token records.
 
     Raises SlipwayError if either is damaged.
     """
     content = json.loads(text)
     try:
-        Authority.load(content["authority"])
+        CertificateAuthority.load(content["authority"])
     except SlipwayError as error:
         raise SlipwayError(
             f"the authority of the kit is damaged: {error.message}",
             hint="Copy the first node's whole [cluster] table from the kit.",
         ) from None
-    return content["authority"], tuple(map(token.Record.parse, content["tokens"]))
+    return content["authority"], tuple(map(token.TokenRecord.parse, content["tokens"]))
 
 
 def _check_each(addresses: Mapping[str, str]) -> None:

@@ -9,16 +9,16 @@ from __future__ import annotations
 import logging
 from collections.abc import Collection
 
-from agent.cluster import local, packages, remove, units
+from agent.cluster import local_daemons, package_holds, remove_node, units
 from agent.cluster.clock import peers
 from agent.cluster.network import hosts, libvirt
-from agent.cluster.pacemaker import monitor, pcs, quorum
+from agent.cluster.pacemaker import crm_mon, pcs, quorum
 from agent.cluster.pacemaker.quorum import Votes
 from agent.cluster.status import ClusterState, read_cluster
-from agent.cluster.trust.folder import Folder
-from agent.cluster.trust.records import PARTING, Records, Texts, parting
-from agent.core.command import run
-from agent.core.errors import Retry, SlipwayError, WaitForOperator
+from agent.cluster.trust.records import PARTING, RecordStore, TrustRecords, find_leaving_members
+from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.core.errors import OperatorRequiredError, SlipwayError, TransientError
+from agent.core.process import run
 from agent.core.wait import wait_until
 from agent.node.systemd import Systemd
 
@@ -28,13 +28,13 @@ STOP_SECONDS = 120
 log = logging.getLogger(__name__)
 
 
-def check(node: str, state: ClusterState, known: Records) -> None:
+def check_can_leave(node: str, state: ClusterState, known: TrustRecords) -> None:
     """Check that the cluster can lose this online member. Pure.
 
     Raises WaitForOperator, or Retry if the obstacle will clear automatically.
     """
     if not state.quorum.quorate:
-        raise WaitForOperator(
+        raise OperatorRequiredError(
             "the cluster has no quorum here, so no member can leave",
             hint="see: slipway cluster status",
         )
@@ -49,65 +49,65 @@ def check(node: str, state: ClusterState, known: Records) -> None:
         silent=not state.quorum.device_votes,
     )
     if left.device != "none" and left.nodes == 1:
-        raise WaitForOperator(
+        raise OperatorRequiredError(
             "a single member has no quorum with a quorum device",
             hint="remove the device first: slipway cluster qdevice remove",
         )
-    if left.online < quorum.needed(left):
+    if left.online < quorum.count_required_nodes(left):
         off = ", ".join(member.name for member in others if member not in online)
-        raise WaitForOperator(
+        raise OperatorRequiredError(
             f"the other members would have no quorum without {node}; offline: {off}",
             hint="start it; if it is permanently lost: slipway cluster remove NODE",
         )
     if known.signers() == (node,):
-        raise Retry(
+        raise TransientError(
             f"{node} is the only member with the cluster CA's key",
             hint="another member gets it within minutes",
         )
 
 
-def ask(node: str, shared: Texts) -> None:
+def request_removal(node: str, shared: RecordStore) -> None:
     """Request this node's removal, and wait for it. Raises Retry.
 
     The last member destroys the cluster instead.
     """
     state, _ = read_cluster(node)
     if len(state.members) == 1:
-        pcs.destroy()
+        pcs.destroy_local_cluster()
         return
     shared.replace(PARTING + node, "yes")
     what = "another member to remove this node; repeat the command to keep waiting"
-    wait_until(lambda: not local.configured(), SECONDS, what, pause=1)
+    wait_until(lambda: not local_daemons.is_cluster_configured(), SECONDS, what, pause=1)
 
 
-def whose_turn(online: Collection[str], going: Collection[str]) -> str:
+def choose_remover(online: Collection[str], going: Collection[str]) -> str:
     """Choose the member that removes the leaving ones, or "" if none remains. Pure."""
     return min(set(online) - set(going), default="")
 
 
-def let_go(own: str, shared: Texts) -> bool:
+def remove_leaving_members(own: str, shared: RecordStore) -> bool:
     """Remove the leaving members if this member is the chosen one, and return whether it was.
 
     Raises SlipwayError.
     """
-    going = parting(shared.texts())
-    view = monitor.read_pacemaker() if going else None
-    if view is None or whose_turn(view.online, going) != own:
+    going = find_leaving_members(shared.texts())
+    view = crm_mon.read_pacemaker() if going else None
+    if view is None or choose_remover(view.online, going) != own:
         return False
     for node in sorted(going):
-        state, known = read_cluster(own)[0], Records(shared.texts())
+        state, known = read_cluster(own)[0], TrustRecords(shared.texts())
         member = node in {member.name for member in state.members}
         if member:
-            check(node, state, known)
+            check_can_leave(node, state, known)
         # A former member that still has a certificate was only partly removed.
         if member or node in {each.node for each in known.certificates()}:
             log.info("%s leaves the cluster", node)
-            remove.remove(node, state)
-        take_along(node, shared)
+            remove_node.remove_member(node, state)
+        delete_guest_claims(node, shared)
     return True
 
 
-def take_along(node: str, shared: Texts) -> None:
+def delete_guest_claims(node: str, shared: RecordStore) -> None:
     """Delete the claims of a former member's guests, which keep running on that node."""
     for name, text in shared.texts().items():
         if name.startswith("guest-") and text.startswith(f"{node}:"):
@@ -115,21 +115,21 @@ def take_along(node: str, shared: Texts) -> None:
     shared.delete(PARTING + node)
 
 
-def live_alone(folder: Folder = Folder()) -> None:
+def become_standalone(folder: ClusterStateDir = ClusterStateDir()) -> None:
     """Remove this node's cluster services and credentials. Guests keep running. Idempotent.
 
     Raises SlipwayError while the node is still a member, and OSError.
     """
-    if local.configured():
+    if local_daemons.is_cluster_configured():
         raise SlipwayError("this node is a member of a cluster", hint="slipway cluster leave")
     # Written first, or the agent would create or join the cluster in node.toml again.
     folder.write(folder.left, "", secret=False)
     for unit in (*reversed(units.SERVICES), *reversed(units.TRANSPORT)):
         run(["systemctl", "disable", "--now", unit], timeout=STOP_SECONDS)
     run(["nft", "destroy", "table", "inet", "slipway_tunnel"])
-    libvirt.close(Systemd())
-    hosts.update({}, "")
+    libvirt.stop_listening(Systemd())
+    hosts.update_hosts_file({}, "")
     peers.remove_sources()
-    packages.release()
+    package_holds.release_packages()
     folder.set_aside()
     folder.forget_earlier()

@@ -7,22 +7,22 @@ import re
 import socket
 from collections.abc import Iterable
 
-from agent.cluster.trust.folder import Folder
+from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.errors import SlipwayError
-from agent.core.values import NODE_NAME
+from agent.core.field_types import NODE_NAME
 
 # Corosync's transport knet has links 0 to 7.
 MAXIMUM_ADDRESSES = 8
 
 
-def own_name(folder: Folder = Folder()) -> str:
+def local_node_name(folder: ClusterStateDir = ClusterStateDir()) -> str:
     """Return this node's name. A member keeps its cluster name even if its host name changes."""
     return (folder.read(folder.member) or "").strip() or socket.gethostname()
 
 
-def renamed() -> str:
+def describe_hostname_mismatch() -> str:
     """Return advice if the host name differs from the member's name, or ""."""
-    own, now = own_name(), socket.gethostname()
+    own, now = local_node_name(), socket.gethostname()
     if own == now:
         return ""
     return f"the cluster knows {now} as {own}; restore the host name: hostnamectl hostname {own}"

@@ -14,17 +14,17 @@ from dataclasses import dataclass
 from typing import Literal
 
 from agent.cluster import qdevice_certificates, status, view
-from agent.cluster.lock import add_lock
+from agent.cluster.membership_lock import lock_membership
 from agent.cluster.pacemaker import fencing, restart, sbd
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.status import ClusterState
-from agent.cluster.trust.folder import Folder
+from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import ports
-from agent.core.command import run
-from agent.core.commands import Command, command, perform
+from agent.core.command_plan import Command, command, run_plan
 from agent.core.errors import SlipwayError
-from agent.core.values import check_host
+from agent.core.field_types import check_host
+from agent.core.process import run
 from agent.core.wait import wait_until
 
 CONNECT_SECONDS = 10.0
@@ -32,7 +32,7 @@ VOTE_SECONDS = 60.0
 
 
 @dataclass(frozen=True)
-class Device:
+class QuorumDeviceServer:
     """The quorum device's server (address or name) and its voting algorithm."""
 
     host: str
@@ -54,7 +54,7 @@ class QuorumSituation:
     """
 
     running: bool
-    device: Device | None
+    device: QuorumDeviceServer | None
     tie_breaker: bool
     wait_for_all: bool
     nodes: int
@@ -66,7 +66,7 @@ class QuorumSituation:
     watchdog_seconds: int = 0
 
 
-def plan_add(wanted: Device, now: QuorumSituation) -> tuple[Command, ...]:
+def plan_add(wanted: QuorumDeviceServer, now: QuorumSituation) -> tuple[Command, ...]:
     """Plan the remaining steps to add the device; none if it is in use.
 
     Raises SlipwayError if the cluster cannot use it, and as `restart.check` does.
@@ -99,7 +99,7 @@ def plan_remove(now: QuorumSituation) -> tuple[Command, ...]:
     return _restarted(changes, now, device=False)
 
 
-def _check_new(wanted: Device, now: QuorumSituation) -> None:
+def _check_new(wanted: QuorumDeviceServer, now: QuorumSituation) -> None:
     try:
         check_host(wanted.host)
     except ValueError as error:
@@ -131,8 +131,8 @@ def _restarted(
 
     An interruption may have left Corosync stopped. If it runs on another member, pcs refuses them.
     """
-    wanted = fencing.timeouts(now.nodes, device=device).watchdog
-    sbd_changes = [sbd.enable(wanted)] if now.watchdog_seconds not in (0, wanted) else []
+    wanted = fencing.choose_timeouts(now.nodes, device=device).watchdog
+    sbd_changes = [sbd.plan_enable_sbd(wanted)] if now.watchdog_seconds not in (0, wanted) else []
     if not now.running:
         stop = [restart.STOP] if now.halted else []
         return (*stop, *sbd_changes, *changes, restart.START)
@@ -140,12 +140,12 @@ def _restarted(
         return ()
     # If all members are online, an unresponsive device must not block its own removal.
     quorate = now.quorate or now.device is not None
-    restart.check(quorate=quorate, offline=now.offline, resources=now.resources)
+    restart.check_can_restart(quorate=quorate, offline=now.offline, resources=now.resources)
     # pcs also changes the CIB for sbd, so that step runs while Pacemaker is still up.
     return (*sbd_changes, restart.STOP, *changes, restart.START)
 
 
-def situation_of(
+def build_quorum_situation(
     state: ClusterState,
     resources: tuple[str, ...],
     *,
@@ -154,7 +154,7 @@ def situation_of(
 ) -> QuorumSituation:
     """Derive the planner's inputs from the cluster's state and Pacemaker's active resources."""
     quorum = state.quorum
-    device = None if quorum.device == "none" else Device(quorum.server, quorum.device)
+    device = None if quorum.device == "none" else QuorumDeviceServer(quorum.server, quorum.device)
     return QuorumSituation(
         running=state.running,
         device=device,
@@ -163,7 +163,7 @@ def situation_of(
         nodes=quorum.nodes,
         members=frozenset(word for one in state.members for word in (one.name, *one.addresses)),
         quorate=quorum.quorate,
-        offline=status.offline(state),
+        offline=status.list_offline_members(state),
         resources=resources,
         halted=halted,
         watchdog_seconds=watchdog_seconds,
@@ -173,28 +173,33 @@ def situation_of(
 def read_quorum(own: str) -> tuple[ClusterState, QuorumSituation]:
     """Read the cluster's state and the planner's inputs. Raises SlipwayError if standalone."""
     state, seen = status.read_cluster(own)
-    sbd_state = sbd.read()
-    return state, situation_of(
+    sbd_state = sbd.read_sbd_state()
+    return state, build_quorum_situation(
         state,
         seen.resources if seen else (),
-        halted=seen is None and view.pacemaker_halted(),
+        halted=seen is None and view.is_pacemaker_halted(),
         watchdog_seconds=sbd_state.watchdog_seconds if sbd_state.enabled else 0,
     )
 
 
-def add(wanted: Device, certificates: str, own: str, folder: Folder = Folder()) -> None:
+def add_device(
+    wanted: QuorumDeviceServer,
+    certificates: str,
+    own: str,
+    folder: ClusterStateDir = ClusterStateDir(),
+) -> None:
     """Add the device, or resume after an interruption.
 
     `certificates` is as for `qdevice_certificates.parse`, and `own` is this node's name. Raises as
     `plan_add` does, and Retry if the device is set up but does not vote yet.
     """
     state, now = read_quorum(own)
-    given = qdevice_certificates.parse(certificates)
+    given = qdevice_certificates.parse_credentials(certificates)
     qdevice_certificates.check_cluster(given, state.name)
     commands = plan_add(wanted, now)
     if now.device is None:
-        check_reached(wanted.host)
-    qdevice_certificates.introduce(Pcsd(), wanted.host)
+        check_reachable(wanted.host)
+    qdevice_certificates.redirect_pcs_requests(Pcsd(), wanted.host)
     folder.write(folder.quorum_device, given.text())
     try:
         _do(commands, state)
@@ -202,10 +207,10 @@ def add(wanted: Device, certificates: str, own: str, folder: Folder = Folder()) 
         folder.quorum_device.unlink(missing_ok=True)
     _set_fencing_timeout(now, device=True)
     what = f"the vote of {wanted.host}; the cluster keeps running without it"
-    wait_until(view.device_votes, VOTE_SECONDS, what)
+    wait_until(view.is_device_voting, VOTE_SECONDS, what)
 
 
-def remove(own: str) -> None:
+def remove_device(own: str) -> None:
     """Remove the device, or resume after an interruption. Raises as `plan_remove` does."""
     state, now = read_quorum(own)
     _do(plan_remove(now), state)
@@ -214,7 +219,7 @@ def remove(own: str) -> None:
         Pcsd().forget_host(now.device.host)
 
 
-def check_reached(host: str, port: int = ports.QNETD) -> None:
+def check_reachable(host: str, port: int = ports.QNETD) -> None:
     """Raise SlipwayError if the server is unreachable, before the cluster is restarted in vain."""
     try:
         socket.create_connection((host, port), CONNECT_SECONDS).close()
@@ -229,17 +234,17 @@ def check_reached(host: str, port: int = ports.QNETD) -> None:
 def _do(commands: tuple[Command, ...], state: ClusterState) -> None:
     # The lock keeps nodes from joining, which they cannot do without quorum anyway. It is a CIB
     # record, so it is released after the restart.
-    with add_lock(Cib(), state.node) if state.quorum.quorate else nullcontext():
-        perform(commands, _run)
+    with lock_membership(Cib(), state.node) if state.quorum.quorate else nullcontext():
+        run_plan(commands, _run)
         if commands:
             restart.wait_until_online()
 
 
 def _set_fencing_timeout(now: QuorumSituation, *, device: bool) -> None:
     """Set the fencing timeout again, because pcs clears it whenever sbd's settings change."""
-    wanted = fencing.timeouts(now.nodes, device=device).fencing
-    if now.watchdog_seconds and sbd.fencing_seconds() != wanted:
-        sbd.tell(wanted)
+    wanted = fencing.choose_timeouts(now.nodes, device=device).fencing
+    if now.watchdog_seconds and sbd.read_fencing_timeout() != wanted:
+        sbd.set_fencing_timeout(wanted)
 
 
 def _run(argv: tuple[str, ...], **options: object) -> object:

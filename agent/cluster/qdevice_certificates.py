@@ -26,22 +26,22 @@ from cryptography.hazmat.primitives.serialization import (
 from agent.cluster.pacemaker import pcs
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.trust import authority
-from agent.cluster.trust.folder import Folder
+from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import ports
-from agent.core.command import run
 from agent.core.errors import SlipwayError
+from agent.core.process import run
 
 # The NSS database of corosync-qdevice-net-certutil, which pcs calls.
 DATABASE = Path("/etc/corosync/qdevice/net/nssdb")
-Which = Literal["authority", "cluster"]
-NICKNAMES: dict[Which, str] = {"authority": "QNet CA", "cluster": "Cluster Cert"}
+CertificateRole = Literal["authority", "cluster"]
+NICKNAMES: dict[CertificateRole, str] = {"authority": "QNet CA", "cluster": "Cluster Cert"}
 LOOPBACK = "127.0.0.1"
 SECONDS = 60
 HINT = "create it on the server with the commands in docs/cluster.md, Quorum device"
 
 
 @dataclass(frozen=True)
-class Credentials:
+class DeviceCredentials:
     """The server's CA certificate, the cluster's certificate and its key, all in PEM."""
 
     authority: str
@@ -53,7 +53,7 @@ class Credentials:
         return self.authority + self.certificate + self.key
 
 
-def parse(text: str) -> Credentials:
+def parse_credentials(text: str) -> DeviceCredentials:
     """Parse two certificates and a key in PEM, in any order.
 
     Raises SlipwayError, which never quotes the key.
@@ -79,10 +79,10 @@ def parse(text: str) -> Credentials:
     if own.public_key().public_bytes(*form) != key.public_key().public_bytes(*form):
         raise SlipwayError("the key does not match the certificate", hint=HINT)
     private = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
-    return Credentials(authority.pem(issuer), authority.pem(own), private.decode())
+    return DeviceCredentials(authority.to_pem(issuer), authority.to_pem(own), private.decode())
 
 
-def check_cluster(given: Credentials, cluster: str) -> None:
+def check_cluster(given: DeviceCredentials, cluster: str) -> None:
     """Raise SlipwayError unless the certificate was issued for this cluster name."""
     name = authority.node_name(x509.load_pem_x509_certificate(given.certificate.encode()))
     if name != cluster:
@@ -91,7 +91,7 @@ def check_cluster(given: Credentials, cluster: str) -> None:
         )
 
 
-def introduce(pcsd: Pcsd, host: str) -> None:
+def redirect_pcs_requests(pcsd: Pcsd, host: str) -> None:
     """Redirect pcs's requests for the server's pcsd to the local enrolment endpoint.
 
     The member that adds the device or a node needs this. Raises PcsFailed.
@@ -100,7 +100,9 @@ def introduce(pcsd: Pcsd, host: str) -> None:
     pcsd.know_host(host, LOOPBACK, pcs.new_token(), ports.ENROLMENT)
 
 
-def answer(which: Which, folder: Folder, database: Path = DATABASE) -> str:
+def provide_certificate(
+    which: CertificateRole, folder: ClusterStateDir, database: Path = DATABASE
+) -> str:
     """Return the certificate (PEM) that pcs requests from the server. Raises SlipwayError.
 
     While the device is being added, the credentials are in `folder`. pcs has just recreated the NSS
@@ -111,14 +113,14 @@ def answer(which: Which, folder: Folder, database: Path = DATABASE) -> str:
     if text is None:
         argv = ["certutil", "-L", "-d", str(database), "-n", NICKNAMES[which], "-a"]
         return run(argv, timeout=SECONDS).stdout.replace("\r\n", "\n")
-    given = parse(text)
+    given = parse_credentials(text)
     if which == "authority":
         return given.authority
     _store(given, database)
     return given.certificate
 
 
-def _store(given: Credentials, database: Path) -> None:
+def _store(given: DeviceCredentials, database: Path) -> None:
     with tempfile.TemporaryDirectory(prefix="slipway-") as folder:
         pem, pkcs12 = Path(folder, "cluster.pem"), Path(folder, "cluster.p12")
         pem.touch(mode=0o600)

@@ -2,7 +2,7 @@
 
 Corosync's addresses can change only while it is stopped on all members. The member first gets a
 certificate for the old and new addresses, and afterwards one for the new ones only. The CIB record
-`links-NODE` requests each certificate, and agent.cluster.refresh deletes it when done.
+`links-NODE` requests each certificate, and agent.cluster.reconcile deletes it when done.
 """
 
 from __future__ import annotations
@@ -12,12 +12,12 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 
 from agent.cluster import status
-from agent.cluster.lock import add_lock
+from agent.cluster.membership_lock import lock_membership
 from agent.cluster.names import check_addresses
 from agent.cluster.pacemaker import restart
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.trust.records import LINKS, Texts
-from agent.core.commands import Command, command, execute, perform
+from agent.cluster.trust.records import LINKS, RecordStore
+from agent.core.command_plan import Command, command, run_or_print_plan, run_plan
 from agent.core.errors import SlipwayError
 from agent.core.wait import wait_until
 
@@ -44,7 +44,7 @@ class Readdressing:
         return tuple(dict.fromkeys((*self.after, *self.before)))
 
 
-def check(change: Readdressing) -> None:
+def check_address_change(change: Readdressing) -> None:
     """Raise SlipwayError if the change is invalid. Pure."""
     node, after = change.node, change.after
     if node not in change.members:
@@ -65,7 +65,7 @@ def check(change: Readdressing) -> None:
             raise SlipwayError(f"{', '.join(map(str, taken))} belongs to {name}")
 
 
-def plan(change: Readdressing) -> tuple[Command, ...]:
+def plan_address_change(change: Readdressing) -> tuple[Command, ...]:
     """Plan the changes to Corosync's addresses; none if they are already set."""
     pairs = enumerate(zip(change.before, change.after, strict=True))
     updates = [
@@ -84,24 +84,26 @@ def readdress(node: str, addresses: Sequence[str], own: str, *, explain: bool) -
     state, seen = status.read_cluster(own)
     members = {member.name: tuple(member.addresses) for member in state.members}
     change = Readdressing(node, check_addresses(addresses), members)
-    check(change)
-    commands, shared = plan(change), Cib()
+    check_address_change(change)
+    commands, shared = plan_address_change(change), Cib()
     if commands:
         resources = seen.resources if seen else ()
-        offline = status.offline(state)
-        restart.check(quorate=state.quorum.quorate, offline=offline, resources=resources)
+        offline = status.list_offline_members(state)
+        restart.check_can_restart(
+            quorate=state.quorum.quorate, offline=offline, resources=resources
+        )
     if explain:
-        execute(commands, explain=True)
+        run_or_print_plan(commands, explain=True)
         return
     _certify(change, change.both, shared)
-    with add_lock(shared, own):
-        perform(commands)
+    with lock_membership(shared, own):
+        run_plan(commands)
         if commands:
             restart.wait_until_online()
     _certify(change, change.after, shared)
 
 
-def _certify(change: Readdressing, addresses: Sequence[str], shared: Texts) -> None:
+def _certify(change: Readdressing, addresses: Sequence[str], shared: RecordStore) -> None:
     """Wait until the member has a certificate for these addresses. Raises Retry."""
     name = LINKS + change.node
     shared.replace(name, " ".join(addresses))

@@ -13,24 +13,24 @@ from typing import Literal
 
 from pydantic import BaseModel, SerializeAsAny
 
-from agent.cluster import credentials
-from agent.cluster.credentials import Credentials
-from agent.cluster.names import renamed
-from agent.cluster.pacemaker import configuration, fencing, knet, monitor, quorum, sbd
-from agent.cluster.pacemaker.configuration import Configuration
+from agent.cluster import expiry
+from agent.cluster.expiry import ExpiryDates
+from agent.cluster.names import describe_hostname_mismatch
+from agent.cluster.pacemaker import corosync_conf, crm_mon, fencing, knet, quorum, sbd
+from agent.cluster.pacemaker.corosync_conf import CorosyncConf
+from agent.cluster.pacemaker.crm_mon import PacemakerView
 from agent.cluster.pacemaker.fencing import Watchdog
-from agent.cluster.pacemaker.monitor import PacemakerView
 from agent.cluster.pacemaker.quorum import Votes
-from agent.cluster.pacemaker.sbd import Sbd
-from agent.cluster.view import device_votes
-from agent.core.errors import Retry
+from agent.cluster.pacemaker.sbd import SbdState
+from agent.cluster.view import is_device_voting
+from agent.core.errors import TransientError
 from agent.core.model import Model
 from agent.core.obstacle import Obstacle
 
 ENABLE = "slipway ha enable"
 
 
-class Member(Model):
+class MemberStatus(Model):
     """A cluster member. `lost_links` lists the links on which it is unreachable from here."""
 
     name: str
@@ -41,7 +41,7 @@ class Member(Model):
     lost_links: tuple[int, ...] = ()
 
 
-class Quorum(Model):
+class QuorumStatus(Model):
     """The cluster's quorum, as this node sees it.
 
     Attributes:
@@ -57,13 +57,13 @@ class Quorum(Model):
     online: int
     needed: int
     may_fail: int
-    device: quorum.Device
+    device: quorum.DeviceAlgorithm
     options: tuple[str, ...]
     server: str = ""
     device_votes: bool = False
 
 
-class Fencing(Model):
+class FencingStatus(Model):
     """This node's fencing. `watchdog` is empty if there is none; a timeout is 0 if unset."""
 
     running: bool
@@ -88,19 +88,21 @@ class ClusterState(Model):
     name: str
     node: str
     running: bool
-    members: tuple[Member, ...]
-    quorum: Quorum
-    fencing: Fencing
+    members: tuple[MemberStatus, ...]
+    quorum: QuorumStatus
+    fencing: FencingStatus
     ha: bool
     why_off: str
     obstacle: Obstacle | None = None
     advice: tuple[str, ...]
-    credentials: Credentials = Credentials()
+    credentials: ExpiryDates = ExpiryDates()
     fenced: tuple[str, ...] = ()
     guests: SerializeAsAny[BaseModel] = Model()
 
 
-def votes(made: Configuration, view: PacemakerView | None, *, device_votes: bool = False) -> Votes:
+def count_votes(
+    made: CorosyncConf, view: PacemakerView | None, *, device_votes: bool = False
+) -> Votes:
     """Count the configured and the online votes. Without a view, no node counts as online."""
     online = set(view.online) if view else set()
     return Votes(
@@ -113,15 +115,15 @@ def votes(made: Configuration, view: PacemakerView | None, *, device_votes: bool
     )
 
 
-def why_off(
-    made: Configuration, view: PacemakerView | None, told: Sbd, watchdog: Watchdog | None
+def explain_ha_disabled(
+    made: CorosyncConf, view: PacemakerView | None, told: SbdState, watchdog: Watchdog | None
 ) -> str:
     """Return why HA is disabled and what to do, in one line; "" if it is enabled."""
-    return str(obstacle(made, view, told, watchdog) or "")
+    return str(find_ha_obstacle(made, view, told, watchdog) or "")
 
 
-def obstacle(
-    made: Configuration, view: PacemakerView | None, told: Sbd, watchdog: Watchdog | None
+def find_ha_obstacle(
+    made: CorosyncConf, view: PacemakerView | None, told: SbdState, watchdog: Watchdog | None
 ) -> Obstacle | None:
     """Return why HA is disabled, or None if it is enabled."""
     if view is None:
@@ -144,14 +146,14 @@ def obstacle(
     return None
 
 
-def not_yet(what: str, state: ClusterState) -> Retry:
+def ha_not_ready_error(what: str, state: ClusterState) -> TransientError:
     """Return a transient error that includes the reason why HA is disabled."""
     if state.obstacle is None:
-        return Retry(what)
-    return Retry(f"{what}: {state.obstacle.what}", hint=state.obstacle.todo)
+        return TransientError(what)
+    return TransientError(f"{what}: {state.obstacle.what}", hint=state.obstacle.todo)
 
 
-def _no_quorum(made: Configuration, view: PacemakerView) -> Obstacle:
+def _no_quorum(made: CorosyncConf, view: PacemakerView) -> Obstacle:
     missing = sorted({node.name for node in made.nodes} - set(view.online))
     what = f"the cluster has no quorum, {', '.join(missing) or 'no member'} is missing"
     if made.has("wait_for_all") and len(missing) <= len(made.nodes) // 2:
@@ -161,10 +163,10 @@ def _no_quorum(made: Configuration, view: PacemakerView) -> Obstacle:
     return Obstacle(what=what)
 
 
-def compose(
-    made: Configuration,
+def build_cluster_state(
+    made: CorosyncConf,
     view: PacemakerView | None,
-    told: Sbd,
+    told: SbdState,
     watchdog: Watchdog | None,
     own: str,
     lost: Mapping[int, tuple[int, ...]] = MappingProxyType({}),
@@ -172,25 +174,25 @@ def compose(
     device_votes: bool = False,
 ) -> ClusterState:
     """Build the state from what this node has read. `lost` has the failed links by node id."""
-    counted = votes(made, view, device_votes=device_votes)
-    off = obstacle(made, view, told, watchdog)
+    counted = count_votes(made, view, device_votes=device_votes)
+    off = find_ha_obstacle(made, view, told, watchdog)
     return ClusterState(
         name=made.cluster_name,
         node=own,
         running=view is not None,
-        members=members(made, view, {} if view is None else lost),
-        quorum=Quorum(
+        members=build_member_statuses(made, view, {} if view is None else lost),
+        quorum=QuorumStatus(
             quorate=view is not None and view.quorate,
             nodes=counted.nodes,
             online=counted.online,
-            needed=quorum.needed(counted),
-            may_fail=quorum.may_fail(counted) if view and view.quorate else 0,
+            needed=quorum.count_required_nodes(counted),
+            may_fail=quorum.count_tolerated_failures(counted) if view and view.quorate else 0,
             device=counted.device,
             options=tuple(sorted(x for x, value in made.quorum_options.items() if value == "1")),
             server=made.server,
             device_votes=device_votes,
         ),
-        fencing=Fencing(
+        fencing=FencingStatus(
             running=told.running,
             watchdog=str(watchdog or ""),
             hardware=watchdog is not None and watchdog.hardware,
@@ -200,17 +202,24 @@ def compose(
         ha=off is None,
         why_off=str(off or ""),
         obstacle=off,
-        advice=tuple(x for x in (quorum.recommended(counted), fencing.warning(watchdog)) if x),
+        advice=tuple(
+            x
+            for x in (
+                quorum.recommend_improvement(counted),
+                fencing.format_watchdog_warning(watchdog),
+            )
+            if x
+        ),
     )
 
 
-def members(
-    made: Configuration, view: PacemakerView | None, lost: Mapping[int, tuple[int, ...]]
-) -> tuple[Member, ...]:
+def build_member_statuses(
+    made: CorosyncConf, view: PacemakerView | None, lost: Mapping[int, tuple[int, ...]]
+) -> tuple[MemberStatus, ...]:
     """Return all configured nodes in order, with their state in Pacemaker."""
     seen = {node.name: node for node in view.nodes} if view else {}
     return tuple(
-        Member(
+        MemberStatus(
             name=node.name,
             id=node.nodeid,
             addresses=node.addresses,
@@ -223,7 +232,7 @@ def members(
 
 
 def _state(
-    node: monitor.NodeState | None,
+    node: crm_mon.NodeState | None,
 ) -> Literal["online", "joining", "offline", "to be fenced"]:
     if node is None:
         return "offline"
@@ -234,19 +243,19 @@ def _state(
     return "online" if node.online else "offline"
 
 
-def words(links: tuple[int, ...]) -> str:
+def format_links(links: tuple[int, ...]) -> str:
     """Format link numbers, such as "link 0" or "links 0 and 1"."""
     return f"link{'s' if len(links) > 1 else ''} {' and '.join(map(str, links))}"
 
 
-def text(state: ClusterState, guests: Sequence[str] = ()) -> str:
+def format_cluster_state(state: ClusterState, guests: Sequence[str] = ()) -> str:
     """Format the state for the terminal. `guests` holds additional lines about guests."""
     counted = state.quorum
     lines = [f"cluster {state.name}, seen from {state.node}"]
     for member in state.members:
         leads = "  controller" if member.controller else ""
         addresses = ", ".join(member.addresses)
-        down = f"  {words(member.lost_links)} down" if member.lost_links else ""
+        down = f"  {format_links(member.lost_links)} down" if member.lost_links else ""
         lines.append(f"  {member.id:3} {member.name:20} {member.state:12} {addresses}{leads}{down}")
     quorate = "quorate" if counted.quorate else "NO QUORUM"
     lines.append(f"quorum: {quorate}, {counted.online} of {counted.nodes} nodes online")
@@ -257,7 +266,7 @@ def text(state: ClusterState, guests: Sequence[str] = ()) -> str:
         lines.append(f"quorum device: {counted.server} ({counted.device}), {says}")
     lines.append(f"fencing: {_fencing(state.fencing)}")
     lines.append("HA: on" if state.ha else f"HA: off, {state.why_off}")
-    lines += credentials.lines(state.credentials)
+    lines += expiry.format_expiry_dates(state.credentials)
     lines += guests
     lines += [f"note: {line}" for line in state.advice]
     return "\n".join(lines)
@@ -265,7 +274,7 @@ def text(state: ClusterState, guests: Sequence[str] = ()) -> str:
 
 def _may_fail(state: ClusterState) -> str:
     counted = state.quorum
-    return quorum.words(
+    return quorum.format_failure_tolerance(
         Votes(
             nodes=counted.nodes,
             online=counted.online,
@@ -277,7 +286,7 @@ def _may_fail(state: ClusterState) -> str:
     )
 
 
-def _fencing(state: Fencing) -> str:
+def _fencing(state: FencingStatus) -> str:
     device = state.watchdog or "no watchdog"
     if not state.running:
         return f"off; {device}"
@@ -292,17 +301,19 @@ def read_cluster(own: str) -> tuple[ClusterState, PacemakerView | None]:
 
     Raises SlipwayError on a standalone node, and CommandFailed.
     """
-    made = configuration.read_own()
-    view = monitor.read_pacemaker()
-    view = view and monitor.without_halted(view, time.time())
-    lost, voting = knet.lost_links(), bool(made.server and view) and device_votes()
-    state = compose(made, view, sbd.read(), fencing.present(), own, lost, device_votes=voting)
-    advice = (*state.advice, *filter(None, [renamed()]))
-    fenced = monitor.lately_fenced(view, datetime.now(UTC)) if view else ()
-    extra = {"credentials": credentials.read(), "advice": advice, "fenced": fenced}
+    made = corosync_conf.require_corosync_conf()
+    view = crm_mon.read_pacemaker()
+    view = view and crm_mon.mark_halted_offline(view, time.time())
+    lost, voting = knet.read_failed_links(), bool(made.server and view) and is_device_voting()
+    state = build_cluster_state(
+        made, view, sbd.read_sbd_state(), fencing.find_watchdog(), own, lost, device_votes=voting
+    )
+    advice = (*state.advice, *filter(None, [describe_hostname_mismatch()]))
+    fenced = crm_mon.find_recently_fenced(view, datetime.now(UTC)) if view else ()
+    extra = {"credentials": expiry.read_expiry_dates(), "advice": advice, "fenced": fenced}
     return state.model_copy(update=extra), view
 
 
-def offline(state: ClusterState) -> tuple[str, ...]:
+def list_offline_members(state: ClusterState) -> tuple[str, ...]:
     """Return the names of the members that are not online."""
     return tuple(member.name for member in state.members if member.state != "online")

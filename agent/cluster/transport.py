@@ -7,14 +7,14 @@ from collections.abc import Sequence
 from agent.cluster import units
 from agent.cluster.network import libvirt, tunnel
 from agent.cluster.pacemaker import pcs
-from agent.cluster.trust.folder import Folder
-from agent.core.command import run
+from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.core.process import run
 from agent.node.systemd import Systemd
 
 SECONDS = 120
 
 
-def open_transport(folder: Folder, addresses: Sequence[str], systemd: Systemd) -> str:
+def open_transport(folder: ClusterStateDir, addresses: Sequence[str], systemd: Systemd) -> str:
     """Start the tunnel and pcsd, and return the token that this node's pcsd accepts.
 
     Idempotent: the token stays the same until it is rotated. Raises SlipwayError.
@@ -28,9 +28,9 @@ def open_transport(folder: Folder, addresses: Sequence[str], systemd: Systemd) -
         folder.write(folder.revoked, "", secret=False)
     if tunnel.configure(addresses, folder):
         systemd.restart(tunnel.UNIT)
-    units.start(systemd, units.TRANSPORT)
-    libvirt.configure(folder)
-    libvirt.take_up(systemd)
+    units.start_units(systemd, units.TRANSPORT)
+    libvirt.link_certificates(folder)
+    libvirt.reload_certificates(systemd)
     if token is None:
         token = pcs.new_token()
         folder.write(folder.pcsd_token, token)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from agent.cluster import members
+from agent.cluster import peer_config
 from agent.cluster.network import firewall, tunnel
 from agent.node.systemd import Systemd
 
@@ -13,7 +13,7 @@ TRANSPORT = (tunnel.UNIT, PCSD)
 # These run only on members.
 SERVICES = (
     firewall.UNIT,
-    members.UNIT,
+    peer_config.UNIT,
     "slipway-member.socket",
     "slipway-signer.socket",
     ENDPOINT,
@@ -27,7 +27,7 @@ SERVICES = (
 )
 
 
-def start(systemd: Systemd, names: tuple[str, ...]) -> None:
+def start_units(systemd: Systemd, names: tuple[str, ...]) -> None:
     """Enable and start units, and wait for them. Raises Retry."""
     systemd.bring_up(names)
     systemd.prove(names)

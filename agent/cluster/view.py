@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from agent.cluster.pacemaker import monitor
+from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.pcs import Pcsd
-from agent.core.command import run
-from agent.core.ports import endpoint
+from agent.core.ports import format_endpoint
+from agent.core.process import run
 
 SECONDS = 120
 # The group in which Pacemaker's controllers find each other through Corosync.
@@ -46,7 +46,7 @@ class MemberView:
 
     def endpoint(self, member: str) -> str:
         """Return a member's enrolment endpoint as HOST:PORT."""
-        return endpoint(self.members[member][0])
+        return format_endpoint(self.members[member][0])
 
 
 def has_quorum(seconds: int = SECONDS) -> bool:
@@ -54,35 +54,37 @@ def has_quorum(seconds: int = SECONDS) -> bool:
     return run(["corosync-quorumtool", "-s"], check=False, timeout=seconds).status == 0
 
 
-def pacemaker_halted(seconds: int = SECONDS) -> bool:
+def is_pacemaker_halted(seconds: int = SECONDS) -> bool:
     """Return whether Corosync runs here but no member runs Pacemaker's controller."""
     done = run(["corosync-cpgtool", "-e"], check=False, timeout=seconds)
     # Only the prefix is compared, because each group name ends with a zero byte.
     return done.status == 0 and f"\n{CONTROLLERS}" not in done.stdout
 
 
-def device_votes(seconds: int = SECONDS) -> bool:
+def is_device_voting(seconds: int = SECONDS) -> bool:
     """Return whether the quorum device votes for this node's partition."""
     output = run(["corosync-quorumtool", "-s"], check=False, timeout=seconds).stdout
-    return read_device_votes(output)
+    return parse_device_vote(output)
 
 
 def read_members(own: str, pcsd: Pcsd) -> MemberView:
     """Read the membership. Raises SlipwayError if Pacemaker or pcsd does not respond."""
     quorate = has_quorum()
-    state = monitor.query()
+    state = crm_mon.read_status_xml()
     conf = pcsd.configured()
-    votes = bool(conf.device) and device_votes()
-    return MemberView(own, quorate, *read_state(state), conf.members, conf.device, votes)
+    votes = bool(conf.device) and is_device_voting()
+    return MemberView(
+        own, quorate, *parse_controller_and_online(state), conf.members, conf.device, votes
+    )
 
 
-def read_device_votes(text: str) -> bool:
+def parse_device_vote(text: str) -> bool:
     """Parse corosync-quorumtool's output for the vote of the device, whose node id is 0."""
     rows = (line.split() for line in text.splitlines())
     return any(row[0] == "0" and row[1] != "0" for row in rows if "Qdevice" in row[2:3])
 
 
-def read_state(xml: str) -> tuple[str | None, frozenset[str]]:
+def parse_controller_and_online(xml: str) -> tuple[str | None, frozenset[str]]:
     """Parse the controller and the online members from crm_mon's XML."""
-    seen = monitor.parse(xml)
+    seen = crm_mon.parse_status(xml)
     return seen.controller or None, frozenset(seen.online)

@@ -12,18 +12,18 @@ from agent.commands.parsers import INTERNAL, Subcommands, add_command_group
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import SlipwayError
-from agent.core.lock import locked
-from agent.core.obstacle import obstacle_of
+from agent.core.lock import file_lock
+from agent.core.obstacle import obstacle_from_error
 from agent.first_boot import banner, console, journal, status
-from agent.first_boot.converge import Run
-from agent.first_boot.plan import Progress
-from agent.first_boot.report import Reporter
-from agent.first_boot.steps import all_steps
-from agent.first_boot.webhook import webhook
+from agent.first_boot.converge import StepRunner
+from agent.first_boot.plan import StepProgress
+from agent.first_boot.report import StatusReporter
+from agent.first_boot.steps import build_steps
+from agent.first_boot.webhook import open_webhook
 from agent.node import config, stack
-from agent.node.disk import unfinished
+from agent.node.disk import install_marker
 
-LOCK = Path("/run/slipway/agent.lock")
+LOCK_PATH = Path("/run/slipway/agent.lock")
 # systemd restarts the unit after TRY_AGAIN, but not after OPERATOR_NEEDED.
 READY, TRY_AGAIN, OPERATOR_NEEDED = 0, 3, 4
 
@@ -47,39 +47,41 @@ def add_parser(commands: Subcommands) -> None:
         "ready yet, 4 if an administrator must intervene.",
         "slipway agent run",
     )
-    set_handler(parser, run)
+    set_handler(parser, run_agent)
 
 
-def run(_options: argparse.Namespace) -> int:
+def run_agent(_options: argparse.Namespace) -> int:
     """Run the agent once and return its exit status. Raises SlipwayError if it is running."""
-    console.set_up()
-    with only_one(LOCK):
+    console.set_up_logging()
+    with agent_lock(LOCK_PATH):
         log.info("started")
         try:
-            unfinished.finish()
+            install_marker.clear_markers()
         except SlipwayError as error:
             log.warning("the unfinished-installation marker could not be removed: %s", error)
         try:
             settings = config.load(config.PATH)
-            steps = all_steps(settings, stack.load(stack.PATH))
+            steps = build_steps(settings, stack.load(stack.PATH))
         except SlipwayError as error:
-            obstacle = obstacle_of(error)
+            obstacle = obstacle_from_error(error)
             log.error("failed: %s", obstacle)
-            ended = status.Status(
+            ended = status.AgentStatus(
                 stage="failed", ready=False, unmet=(str(obstacle),), obstacle=obstacle
             )
-            status.publish(ended, status.PATH)
+            status.publish(ended, status.STATUS_PATH)
             return OPERATOR_NEEDED
-        memory = journal.Journal(journal.PATH)
-        with webhook() as hook:
+        memory = journal.StepJournal(journal.JOURNAL_PATH)
+        with open_webhook() as hook:
             listeners = [hook.tell] if hook else []
-            reporter = Reporter(settings, memory, status.PATH, banner.PATH, *listeners)
-            progress = Run(steps, memory, reporter.changed).converge()
-            code = outcome(progress, reporter.status)
+            reporter = StatusReporter(
+                settings, memory, status.STATUS_PATH, banner.BANNER_PATH, *listeners
+            )
+            progress = StepRunner(steps, memory, reporter.changed).converge()
+            code = report_outcome(progress, reporter.status)
         return code
 
 
-def outcome(progress: Mapping[str, Progress], reached: status.Status) -> int:
+def report_outcome(progress: Mapping[str, StepProgress], reached: status.AgentStatus) -> int:
     """Log the result of the run and return the exit status."""
     if reached.ready:
         log.info("ready %s", reached.node.web_url if reached.node else "")
@@ -92,7 +94,7 @@ def outcome(progress: Mapping[str, Progress], reached: status.Status) -> int:
 
 
 @contextmanager
-def only_one(lock: Path) -> Iterator[None]:
+def agent_lock(lock: Path) -> Iterator[None]:
     """Hold the agent's lock. Raises SlipwayError when another agent holds it."""
 
     def refuse() -> None:
@@ -100,5 +102,5 @@ def only_one(lock: Path) -> Iterator[None]:
             "the agent is running already", hint="Check its progress with: slipway status"
         )
 
-    with locked(lock, refuse):
+    with file_lock(lock, refuse):
         yield

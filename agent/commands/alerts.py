@@ -13,24 +13,25 @@ from pathlib import Path
 
 from pydantic import ValidationError
 
-from agent.alerts import memory, settings, spool
+from agent.alerts import settings, spool
+from agent.alerts import state as alerts_state
 from agent.alerts.delivery import configure_mailer
-from agent.alerts.memory import Files
-from agent.alerts.model import Letter
+from agent.alerts.model import Notification
+from agent.alerts.notifier import build_channels
 from agent.alerts.outbox import Outbox
-from agent.alerts.settings import SECRETS, Settings
-from agent.alerts.tell import ways
-from agent.cluster.names import own_name
+from agent.alerts.settings import SECRET_FIELDS, AlertSettings
+from agent.alerts.state import FileAlertStore
+from agent.cluster.names import local_node_name
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.duration import duration
+from agent.core.duration import parse_duration
 from agent.core.errors import SlipwayError
-from agent.core.lock import locked
-from agent.core.obstacle import obstacle_of
+from agent.core.lock import file_lock
+from agent.core.obstacle import obstacle_from_error
 
-KEYS = tuple(name.replace("_", "-") for name in Settings.model_fields)
-LOCK = Path("/run/slipway/alerts.lock")
+SETTING_KEYS = tuple(name.replace("_", "-") for name in AlertSettings.model_fields)
+LOCK_PATH = Path("/run/slipway/alerts.lock")
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -50,7 +51,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway alerts show",
     )
     add_json_option(parser)
-    set_handler(parser, show)
+    set_handler(parser, show_settings)
 
     parser = add_command(
         actions,
@@ -61,11 +62,11 @@ def add_parser(commands: Subcommands) -> None:
         "slipway alerts set mail admin@example.org oncall@example.org",
         "slipway alerts set webhook",
     )
-    parser.add_argument("key", choices=KEYS, metavar="KEY", help=", ".join(KEYS))
+    parser.add_argument("key", choices=SETTING_KEYS, metavar="KEY", help=", ".join(SETTING_KEYS))
     parser.add_argument(
         "value", nargs="*", metavar="VALUE", help="new value; mail accepts several addresses"
     )
-    set_handler(parser, change, report="Saved the notification setting {key}.")
+    set_handler(parser, change_setting, report="Saved the notification setting {key}.")
 
     parser = add_command(
         actions,
@@ -74,7 +75,7 @@ def add_parser(commands: Subcommands) -> None:
         "Send a test notification on each channel, wait for its delivery, and show the reply.",
         "slipway alerts test",
     )
-    set_handler(parser, test)
+    set_handler(parser, send_test_notification)
 
     parser = add_command(
         actions,
@@ -87,20 +88,24 @@ def add_parser(commands: Subcommands) -> None:
     )
     parser.add_argument("name", metavar="PROBLEM", help="such as node1/disk, or node1")
     until = parser.add_mutually_exclusive_group(required=True)
-    until.add_argument("time", nargs="?", type=duration, help="duration, such as 30m, 4h or 2d")
+    until.add_argument(
+        "time", nargs="?", type=parse_duration, help="duration, such as 30m, 4h or 2d"
+    )
     until.add_argument("--end", action="store_true", help="end the silence now")
     set_handler(
         parser,
-        silence,
+        set_silence,
         report=lambda options: (
             "Ended the silence of {name}." if options.end else "Silenced {name} for {time}."
         ),
     )
 
 
-def show(options: argparse.Namespace) -> int:
+def show_settings(options: argparse.Namespace) -> int:
     """Print the settings and active silences; with --json also the alerts that were sent."""
-    current, state = settings.load().shown(), memory.recall(memory.store().texts())
+    current, state = settings.load().shown(), alerts_state.parse_alert_state(
+        alerts_state.select_store().texts()
+    )
     active = {name: end for name, end in state.silences.items() if end > time.time()}
     state = state.model_copy(update={"silences": active})
     if options.json:
@@ -114,36 +119,39 @@ def show(options: argparse.Namespace) -> int:
     return 0
 
 
-def change(options: argparse.Namespace) -> int:
+def change_setting(options: argparse.Namespace) -> int:
     """Change a setting. Raises SlipwayError."""
-    name, store = options.key.replace("-", "_"), memory.writable_store()
+    name, store = options.key.replace("-", "_"), alerts_state.require_writable_store()
     value = _value(options, name)
 
-    def edit(before: Settings) -> Settings:
-        return changed_settings(before, name, value)
+    def edit(before: AlertSettings) -> AlertSettings:
+        return replace_setting(before, name, value)
 
-    with locked(LOCK):
-        if isinstance(store, Files):
+    with file_lock(LOCK_PATH):
+        if isinstance(store, FileAlertStore):
             changed = edit(settings.load())
         else:
-            changed = settings.update_cluster(store, edit, settings.cluster_key())
+            changed = settings.update_cluster(store, edit, settings.derive_cluster_key())
         settings.save(changed)
         _configure_mailer(changed)
     return 0
 
 
-def _configure_mailer(current: Settings) -> None:
+def _configure_mailer(current: AlertSettings) -> None:
     """Configure dma. A failure is only a warning, because slipway-watch retries."""
     try:
         configure_mailer(current)
     except (SlipwayError, OSError) as error:
-        print(f"slipway: dma is not configured yet: {obstacle_of(error).what}", file=sys.stderr)
+        print(
+            f"slipway: dma is not configured yet: {obstacle_from_error(error).what}",
+            file=sys.stderr,
+        )
 
 
-def changed_settings(before: Settings, name: str, value: object) -> Settings:
+def replace_setting(before: AlertSettings, name: str, value: object) -> AlertSettings:
     """Return validated settings with one value replaced. Raises SlipwayError."""
     try:
-        return Settings.model_validate(before.model_dump() | {name: value})
+        return AlertSettings.model_validate(before.model_dump() | {name: value})
     except ValidationError as error:
         reasons = "; ".join(each["msg"] for each in error.errors(include_input=False))
         raise SlipwayError(f"invalid value for {name.replace('_', '-')}: {reasons}") from None
@@ -153,8 +161,8 @@ def _value(options: argparse.Namespace, name: str) -> object:
     words = options.value
     if name == "mail":
         return words
-    if name not in SECRETS:
-        return " ".join(words) or Settings.model_fields[name].default
+    if name not in SECRET_FIELDS:
+        return " ".join(words) or AlertSettings.model_fields[name].default
     if words:
         raise SlipwayError(
             f"{options.key} is a secret, and every local user can see command-line arguments",
@@ -165,10 +173,10 @@ def _value(options: argparse.Namespace, name: str) -> object:
     return sys.stdin.readline().strip()
 
 
-def test(_options: argparse.Namespace) -> int:
+def send_test_notification(_options: argparse.Namespace) -> int:
     """Send a message now and print each server's reply. Returns 1 when a channel fails."""
-    name, current = own_name(), settings.load()
-    channels = ways(current)
+    name, current = local_node_name(), settings.load()
+    channels = build_channels(current)
     if not channels:
         raise SlipwayError(
             "no alert channel is configured", hint="Run: slipway alerts set mail ADDRESS"
@@ -176,7 +184,7 @@ def test(_options: argparse.Namespace) -> int:
     if current.mail and not current.smarthost:
         channels["mail"] = partial(spool.send_and_wait, settings=current)
     text = f"This is a test notification from {name}.\n"
-    letter = Letter(title=f"{name}: a test", text=text, level="info", time=time.time())
+    letter = Notification(title=f"{name}: a test", text=text, level="info", time=time.time())
     failed = False
     for channel, send in channels.items():
         try:
@@ -188,9 +196,9 @@ def test(_options: argparse.Namespace) -> int:
     return int(failed)
 
 
-def silence(options: argparse.Namespace) -> int:
+def set_silence(options: argparse.Namespace) -> int:
     """Begin or end a silence. Raises SlipwayError."""
     now = time.time()
     end = now + options.time.total_seconds() if options.time else None
-    memory.set_silence(memory.writable_store(), options.name, end, now)
+    alerts_state.set_silence(alerts_state.require_writable_store(), options.name, end, now)
     return 0

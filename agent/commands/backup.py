@@ -7,21 +7,23 @@ from collections.abc import Mapping, Sequence
 from datetime import timedelta
 from pathlib import Path
 
-from agent.cluster import local
+from agent.cluster import local_daemons
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.commands import add_explain, execute
+from agent.core.command_plan import add_dry_run_option, run_or_print_plan
 from agent.core.errors import SlipwayError
-from agent.core.obstacle import obstacle_of
-from agent.guests import recovery
-from agent.guests.backup import failures, schedule, status, work
-from agent.guests.backup.model import backups_in
-from agent.guests.backup.schedule import Schedule
+from agent.core.obstacle import obstacle_from_error
+from agent.guests import disaster_recovery
+from agent.guests.backup import failures
+from agent.guests.backup import operations as backup_operations
+from agent.guests.backup import schedule, status
+from agent.guests.backup.model import list_all_backups
+from agent.guests.backup.schedule import BackupSchedule
 from agent.overview import server
 
-KEEP = 7
-PLACE = "backup target: a directory, or the name of a storage"
+DEFAULT_RETENTION = 7
+TARGET_HELP = "backup target: a directory, or the name of a storage"
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -45,7 +47,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway backup list --from nas",
     )
     _add_source(parser)
-    set_handler(parser, run_list)
+    set_handler(parser, show_backups)
 
     parser = add_command(
         actions,
@@ -56,7 +58,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway backup status",
     )
     add_json_option(parser)
-    set_handler(parser, run_status)
+    set_handler(parser, show_backup_status)
 
 
 def _add_run(actions: Subcommands) -> None:
@@ -81,7 +83,7 @@ def _add_run(actions: Subcommands) -> None:
         "--here", action="store_true", help="skip guests that belong to other nodes"
     )
     _add_target(parser)
-    set_handler(parser, run_run, report="Finished the backup to {place}.")
+    set_handler(parser, run_backup, report="Finished the backup to {place}.")
 
 
 def _add_schedule(actions: Subcommands) -> None:
@@ -105,7 +107,7 @@ def _add_schedule(actions: Subcommands) -> None:
     _add_target(parser, required=False)
     set_handler(
         parser,
-        run_schedule,
+        change_schedule,
         report=lambda options: ("Removed" if options.remove else "Saved")
         + " backup schedule {name}.",
     )
@@ -129,10 +131,10 @@ def _add_restore(actions: Subcommands) -> None:
     parser.add_argument(
         "--storage", metavar="POOL", help="storage for its disks; default: the node's own"
     )
-    add_explain(parser)
+    add_dry_run_option(parser)
     set_handler(
         parser,
-        run_restore,
+        restore_guest,
         report=lambda options: "Restored guest {guest}" + (" as {name}." if options.name else "."),
     )
 
@@ -149,7 +151,11 @@ def _add_disaster_recovery(actions: Subcommands) -> None:
     parser.add_argument(
         "certificate", type=Path, metavar="CERTIFICATE", help="certificate file in PEM format"
     )
-    set_handler(parser, run_key, report="Backups of settings are now encrypted for {certificate}.")
+    set_handler(
+        parser,
+        set_encryption_certificate,
+        report="Backups of settings are now encrypted for {certificate}.",
+    )
 
     parser = add_command(
         actions,
@@ -163,23 +169,23 @@ def _add_disaster_recovery(actions: Subcommands) -> None:
         "folder", type=Path, metavar="FOLDER", help="directory with the decrypted settings"
     )
     _add_source(parser)
-    set_handler(parser, run_recover)
+    set_handler(parser, print_recovery_commands)
 
 
 def _add_source(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--from", dest="place", metavar="TARGET", required=True, help=PLACE)
+    parser.add_argument("--from", dest="place", metavar="TARGET", required=True, help=TARGET_HELP)
 
 
 def _add_target(parser: argparse.ArgumentParser, *, required: bool = True) -> None:
-    parser.add_argument("--to", dest="place", metavar="TARGET", required=required, help=PLACE)
+    parser.add_argument("--to", dest="place", metavar="TARGET", required=required, help=TARGET_HELP)
     parser.add_argument(
         "--keep",
         type=_positive,
-        default=KEEP,
+        default=DEFAULT_RETENTION,
         metavar="N",
-        help=f"retention: number of backups to keep per guest; default: {KEEP}",
+        help=f"retention: number of backups to keep per guest; default: {DEFAULT_RETENTION}",
     )
-    add_explain(parser)
+    add_dry_run_option(parser)
 
 
 def _positive(text: str) -> int:
@@ -189,25 +195,25 @@ def _positive(text: str) -> int:
     return number
 
 
-def run_run(options: argparse.Namespace) -> int:
+def run_backup(options: argparse.Namespace) -> int:
     """Back up guests. Raises SlipwayError if any guest's backup failed."""
     if bool(options.guests) is options.all and (options.guests or not options.cluster):
         raise SlipwayError("name the guests, or give --all")
-    settings = options.cluster or (options.all and recovery.CERTIFICATE.exists())
-    own = work.guests() if options.all or options.here else {}
+    settings = options.cluster or (options.all and disaster_recovery.CERTIFICATE.exists())
+    own = backup_operations.list_guests_to_back_up() if options.all or options.here else {}
     names = [name for name in options.guests if name in own] if options.here else options.guests
     names = sorted(own) if options.all else names
     if options.here and not names and not settings:
         return 0
     try:
-        place = work.place_of(options.place)
-        failed = work.run_backups(names, place, options.keep, show=options.explain)
+        place = backup_operations.resolve_backup_target(options.place)
+        failed = backup_operations.run_backups(names, place, options.keep, show=options.explain)
     except (SlipwayError, OSError) as error:
-        _record_result(options, names, dict.fromkeys(names, obstacle_of(error).what))
+        _record_result(options, names, dict.fromkeys(names, obstacle_from_error(error).what))
         raise
     _record_result(options, names, dict(line.split(": ", 1) for line in failed))
     if settings and not options.explain:
-        recovery.save(place, options.keep)
+        disaster_recovery.back_up_configuration(place, options.keep)
     if failed:
         raise SlipwayError("\n".join(failed))
     return 0
@@ -217,33 +223,35 @@ def _record_result(
     options: argparse.Namespace, tried: Sequence[str], failed: Mapping[str, str]
 ) -> None:
     """Record the result for `slipway problems`, if a schedule uses this backup target."""
-    if not options.explain and options.place in {x.place for x in schedule.of_node().values()}:
-        failures.note(options.place, tried, failed)
-        server.forget("backups")
+    if not options.explain and options.place in {
+        x.place for x in schedule.list_local_schedules().values()
+    }:
+        failures.record_results(options.place, tried, failed)
+        server.delete_cached_report("backups")
 
 
-def run_key(options: argparse.Namespace) -> int:
+def set_encryption_certificate(options: argparse.Namespace) -> int:
     """Store the certificate that encrypts backups of settings."""
-    recovery.trust(options.certificate.read_text())
+    disaster_recovery.set_encryption_certificate(options.certificate.read_text())
     return 0
 
 
-def run_recover(options: argparse.Namespace) -> int:
+def print_recovery_commands(options: argparse.Namespace) -> int:
     """Print the commands for disaster recovery."""
-    print("\n".join(recovery.commands(options.folder, options.place)))
+    print("\n".join(disaster_recovery.build_recovery_commands(options.folder, options.place)))
     return 0
 
 
-def run_list(options: argparse.Namespace) -> int:
+def show_backups(options: argparse.Namespace) -> int:
     """Show every complete backup."""
-    for backup in backups_in(work.place_of(options.place)):
+    for backup in list_all_backups(backup_operations.resolve_backup_target(options.place)):
         print(f"{backup.kind:9}  {backup.time}  {backup.guest}")
     return 0
 
 
-def run_status(options: argparse.Namespace) -> int:
+def show_backup_status(options: argparse.Namespace) -> int:
     """Print the backup status of each guest of this node."""
-    result = status.read()
+    result = status.read_backup_status()
     if options.json:
         print(result.model_dump_json(indent=2))
         return 0
@@ -255,30 +263,38 @@ def run_status(options: argparse.Namespace) -> int:
     return 0
 
 
-def run_restore(options: argparse.Namespace) -> int:
+def restore_guest(options: argparse.Namespace) -> int:
     """Restore a guest; it is not started."""
-    place = work.place_of(options.place)
+    place = backup_operations.resolve_backup_target(options.place)
     name = options.name or options.guest
-    work.restore(options.guest, place, options.time, name, options.storage, show=options.explain)
+    backup_operations.restore_guest(
+        options.guest, place, options.time, name, options.storage, show=options.explain
+    )
     return 0
 
 
-def run_schedule(options: argparse.Namespace) -> int:
+def change_schedule(options: argparse.Namespace) -> int:
     """Create, change or remove a schedule."""
     if options.remove:
         # An invalid record has no units.
-        only_record = not schedule.has_units(options.name) and schedule.is_shared(options.name)
-        commands = () if only_record else schedule.remove(options.name)
+        only_record = not schedule.has_units(options.name) and schedule.is_cluster_schedule(
+            options.name
+        )
+        commands = () if only_record else schedule.plan_remove_schedule(options.name)
     else:
         if not options.on or not options.place:
             raise SlipwayError("a schedule needs --on and --to")
         schedule.check_calendar(options.on)
-        work.place_of(options.place)
-        new_schedule = Schedule(options.keep, options.place, tuple(options.guests), options.on)
-        commands = schedule.units(options.name, new_schedule, shared=local.configured())
-        if local.configured():
-            schedule.tell(options.name, new_schedule, show=options.explain)
-    execute(commands, explain=options.explain, undo=True)
+        backup_operations.resolve_backup_target(options.place)
+        new_schedule = BackupSchedule(
+            options.keep, options.place, tuple(options.guests), options.on
+        )
+        commands = schedule.plan_install_units(
+            options.name, new_schedule, shared=local_daemons.is_cluster_configured()
+        )
+        if local_daemons.is_cluster_configured():
+            schedule.publish_schedule(options.name, new_schedule, show=options.explain)
+    run_or_print_plan(commands, explain=options.explain, undo=True)
     if options.remove:
-        schedule.forget(options.name, show=options.explain)
+        schedule.delete_cluster_schedule(options.name, show=options.explain)
     return 0

@@ -13,12 +13,12 @@ from agent.node import config
 from agent.node.boot.esp import (
     Esp,
     boot_sector_is_current,
-    differences,
     find_esp,
-    mounted,
+    mount_esp,
+    plan_esp_changes,
     update_esp,
 )
-from agent.node.boot.kernels import installed_kernels, startable_kernels
+from agent.node.boot.kernels import installed_kernels, list_bootable_kernels
 from agent.node.boot.layout import esp_files
 
 ROOT = Path("/")
@@ -50,7 +50,7 @@ def add_parser(commands: Subcommands) -> None:
         "disk. Kernel updates run this automatically.",
         "slipway boot sync",
     )
-    set_handler(parser, sync_all)
+    set_handler(parser, sync_boot_files)
 
 
 def show_status(_: argparse.Namespace) -> int:
@@ -69,22 +69,22 @@ def show_status(_: argparse.Namespace) -> int:
 
 def _kernels(node: config.NodeConfig) -> list[str]:
     """Return the kernels for the boot menu, and report those that are omitted."""
-    kernels = startable_kernels(ROOT, node.boot.kernel_parameters)
+    kernels = list_bootable_kernels(ROOT, node.boot.kernel_parameters)
     for version in sorted(set(installed_kernels(ROOT)).difference(kernels)):
         print(f"slipway boot: Linux {version} is left out: its initrd has no ZFS")
     return kernels
 
 
 def _state(esp: Esp, kernels: list[str], parameters: tuple[str, ...]) -> str:
-    with mounted(esp) as folder:
-        actions = differences(esp_files(kernels, parameters, esp.uuid), folder, ROOT)
+    with mount_esp(esp) as folder:
+        actions = plan_esp_changes(esp_files(kernels, parameters, esp.uuid), folder, ROOT)
         boot_sector = boot_sector_is_current(esp, folder, ROOT)
     if actions:
         return f"{len(actions)} files behind; run: slipway boot sync"
     return "up to date" if boot_sector else "boot sector behind; run: slipway boot sync"
 
 
-def sync_all(_: argparse.Namespace) -> int:
+def sync_boot_files(_: argparse.Namespace) -> int:
     """Update every EFI system partition; a missing one is reported and skipped.
 
     Raises SlipwayError if all of them are missing.

@@ -8,8 +8,8 @@ import sys
 
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.pcs import Pcsd
-from agent.cluster.refresh import refresh
-from agent.cluster.trust.folder import Folder
+from agent.cluster.reconcile import reconcile_credentials
+from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
@@ -33,11 +33,11 @@ def add_parser(commands: Subcommands) -> None:
         "certificate revocation list, and rotate keys after a node was removed. A timer runs this.",
         "slipway certificates refresh",
     )
-    set_handler(parser, run_refresh)
+    set_handler(parser, refresh_certificates)
 
 
-def run_refresh(_options: argparse.Namespace) -> int:
+def refresh_certificates(_options: argparse.Namespace) -> int:
     """Renew the certificate and keys that are due."""
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
-    refresh(Folder(), Cib(), Pcsd(), Systemd())
+    reconcile_credentials(ClusterStateDir(), Cib(), Pcsd(), Systemd())
     return 0

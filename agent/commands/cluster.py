@@ -6,27 +6,38 @@ import argparse
 import json
 import sys
 
-from agent.cluster import address, leave, local, members, qdevice, readdress, remove, status
+from agent.cluster import (
+    floating_ip,
+    leave,
+    local_daemons,
+    peer_config,
+    qdevice,
+    readdress,
+    remove_node,
+    status,
+)
 from agent.cluster.clock import peers
-from agent.cluster.create import NewCluster, create
-from agent.cluster.join import joined, pending
-from agent.cluster.lock import add_lock
-from agent.cluster.names import check_node_name, own_name
+from agent.cluster.create import NewCluster
+from agent.cluster.create import create_cluster as create
+from agent.cluster.join import joined_node_name, read_pending_join
+from agent.cluster.membership_lock import lock_membership
+from agent.cluster.names import check_node_name, local_node_name
 from agent.cluster.network import links
-from agent.cluster.pacemaker import configuration, fencing
+from agent.cluster.pacemaker import corosync_conf, fencing
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.trust import renewal
-from agent.cluster.trust.folder import Folder
-from agent.cluster.trust.records import Records
+from agent.cluster.trust.records import TrustRecords
+from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.commands import add_explain, execute
+from agent.core.command_plan import add_dry_run_option, run_or_print_plan
 from agent.core.errors import SlipwayError
-from agent.guests import leave as guests
-from agent.guests.definitions import look, report
-from agent.guests.definitions.model import copy_of
-from agent.guests.migration import processor
+from agent.guests import leave_cluster as guests
+from agent.guests.definitions import query as definitions_query
+from agent.guests.definitions import report
+from agent.guests.definitions.model import definition_copy_path
+from agent.guests.migration import cpu_model
 from agent.node import config
 from agent.node.systemd import Systemd
 
@@ -56,7 +67,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway cluster status",
     )
     add_json_option(parser)
-    set_handler(parser, show)
+    set_handler(parser, show_status)
 
     _add_membership(actions)
     parser = add_command(
@@ -68,7 +79,7 @@ def add_parser(commands: Subcommands) -> None:
         "no node has the CA's key any more, or if a node that had it was compromised.",
         "slipway cluster renew-authority",
     )
-    set_handler(parser, renew_authority)
+    set_handler(parser, renew_ca)
 
     parser = add_command(
         actions,
@@ -78,7 +89,7 @@ def add_parser(commands: Subcommands) -> None:
         "VM with this model can be live-migrated to any of them.",
         "slipway cluster processor",
     )
-    set_handler(parser, show_processor)
+    set_handler(parser, show_cpu_model)
 
     _add_address(actions)
     _add_links(actions)
@@ -90,7 +101,7 @@ def add_parser(commands: Subcommands) -> None:
         "Update /etc/hosts and the firewall for the current nodes.",
         "slipway cluster refresh",
     )
-    set_handler(parser, refresh)
+    set_handler(parser, refresh_peer_config)
     parser = add_command(
         actions,
         "share-time",
@@ -171,7 +182,7 @@ def _add_address(actions: Subcommands) -> None:
         "slipway cluster address show",
     )
     add_json_option(parser)
-    set_handler(parser, show_address)
+    set_handler(parser, show_virtual_ip)
 
     parser = add_command(
         verbs,
@@ -182,8 +193,8 @@ def _add_address(actions: Subcommands) -> None:
         "slipway cluster address set 192.0.2.9/24",
     )
     parser.add_argument("address", metavar="ADDRESS/PREFIX", help="such as 192.0.2.9/24")
-    add_explain(parser)
-    set_handler(parser, set_address, report="Set the virtual IP address to {address}.")
+    add_dry_run_option(parser)
+    set_handler(parser, set_virtual_ip, report="Set the virtual IP address to {address}.")
 
     parser = add_command(
         verbs,
@@ -192,8 +203,8 @@ def _add_address(actions: Subcommands) -> None:
         "Remove the virtual IP address. The nodes keep their own addresses.",
         "slipway cluster address remove",
     )
-    add_explain(parser)
-    set_handler(parser, remove_address, report="Removed the virtual IP address.")
+    add_dry_run_option(parser)
+    set_handler(parser, remove_virtual_ip, report="Removed the virtual IP address.")
 
 
 def _add_links(actions: Subcommands) -> None:
@@ -217,8 +228,8 @@ def _add_links(actions: Subcommands) -> None:
     parser.add_argument(
         "addresses", metavar="ADDRESS", nargs="+", help="one IP address per link, in link order"
     )
-    add_explain(parser)
-    set_handler(parser, set_links, report="Changed the Corosync addresses of {node}.")
+    add_dry_run_option(parser)
+    set_handler(parser, set_link_addresses, report="Changed the Corosync addresses of {node}.")
 
 
 def _add_qdevice(actions: Subcommands) -> None:
@@ -262,83 +273,87 @@ def _add_qdevice(actions: Subcommands) -> None:
 def create_cluster(options: argparse.Namespace) -> int:
     """Create the cluster, or resume an interrupted creation."""
     check_node_name(options.name)
-    folder = Folder()
-    if pending() or (joined() and local.configured()):
+    folder = ClusterStateDir()
+    if read_pending_join() or (joined_node_name() and local_daemons.is_cluster_configured()):
         raise SlipwayError("this node belongs to a cluster already", hint="slipway cluster status")
-    if joined():
+    if joined_node_name():
         # The node was removed from its previous cluster, whose certificates are useless now.
         folder.set_aside()
         folder.forget_earlier()
     settings = config.load()
     link_specs = settings.cluster.links or (settings.management_interface,)
-    own = links.resolve(link_specs, links.own_addresses(), settings.cluster.ipv4_links)
+    own = links.resolve_link_addresses(
+        link_specs, links.read_local_addresses(), settings.cluster.ipv4_links
+    )
     if options.ha:
-        fencing.prepare()
+        fencing.ensure_watchdog()
     new = NewCluster(options.name, settings.name, own, ha=options.ha)
     create(new, Systemd(), say=lambda text: print(f"slipway cluster create: {text}", flush=True))
-    return _print(own_name())
+    return _print(local_node_name())
 
 
 def leave_cluster(options: argparse.Namespace) -> int:
     """Leave the cluster, or resume an interrupted departure."""
-    if local.configured():
-        own, shared = own_name(), Cib()
-        leave.check(own, status.read_cluster(own)[0], Records(shared.texts()))
-        departure = guests.read()
-        print(guests.text(departure), flush=True)
-        guests.check(departure)
+    if local_daemons.is_cluster_configured():
+        own, shared = local_node_name(), Cib()
+        leave.check_can_leave(own, status.read_cluster(own)[0], TrustRecords(shared.texts()))
+        departure = guests.read_leaving_guests()
+        print(guests.format_leave_plan(departure), flush=True)
+        guests.check_guests_can_leave(departure)
         if options.dry_run:
             return 0
-        guests.part(departure, shared)
-        leave.ask(own, shared)
-    elif not joined():
-        configuration.read_own()
+        guests.detach_guests(departure, shared)
+        leave.request_removal(own, shared)
+    elif not joined_node_name():
+        corosync_conf.require_corosync_conf()
     elif options.dry_run:
         print("this node is no longer a member; its cluster configuration would be deleted")
         return 0
-    guests.live_alone()
-    leave.live_alone()
+    guests.delete_cluster_guest_state()
+    leave.become_standalone()
     print("this node is standalone now")
     return 0
 
 
-def renew_authority(_options: argparse.Namespace) -> int:
+def renew_ca(_options: argparse.Namespace) -> int:
     """Replace the cluster's CA."""
-    own, shared = own_name(), Cib()
+    own, shared = local_node_name(), Cib()
     state, _ = status.read_cluster(own)
     if not state.quorum.quorate:
         raise SlipwayError("this node has no quorum", hint="slipway cluster status")
-    with add_lock(shared, own):
-        renewal.replace_authority(state.name, own, Folder(), shared)
+    with lock_membership(shared, own):
+        renewal.replace_authority(state.name, own, ClusterStateDir(), shared)
     print("the CA was replaced; the nodes get new certificates within minutes")
     return 0
 
 
-def set_links(options: argparse.Namespace) -> int:
+def set_link_addresses(options: argparse.Namespace) -> int:
     """Change a member's addresses, and show the cluster."""
-    own = own_name()
+    own = local_node_name()
     readdress.readdress(options.node, options.addresses, own, explain=options.explain)
     return 0 if options.explain else _print(own)
 
 
 def add_qdevice(options: argparse.Namespace) -> int:
     """Add the quorum device, and show the cluster."""
-    own = own_name()
-    qdevice.add(qdevice.Device(options.host, options.algorithm), sys.stdin.read(), own)
+    own = local_node_name()
+    qdevice.add_device(
+        qdevice.QuorumDeviceServer(options.host, options.algorithm), sys.stdin.read(), own
+    )
     return _print(own)
 
 
 def remove_qdevice(_options: argparse.Namespace) -> int:
     """Remove the quorum device, and show the cluster."""
-    own = own_name()
-    qdevice.remove(own)
+    own = local_node_name()
+    qdevice.remove_device(own)
     return _print(own)
 
 
-def show_address(options: argparse.Namespace) -> int:
+def show_virtual_ip(options: argparse.Namespace) -> int:
     """Print the virtual IP address and the node that has it."""
-    virtual_ip = address.read()
-    node = address.holder() if virtual_ip else ""
+    virtual_ip = floating_ip.read_virtual_ip()
+    node = floating_ip.read_holder() if virtual_ip else ""
     if options.json:
         print(
             json.dumps({"address": str(virtual_ip) if virtual_ip else None, "node": node or None})
@@ -352,29 +367,35 @@ def show_address(options: argparse.Namespace) -> int:
     return 0
 
 
-def set_address(options: argparse.Namespace) -> int:
+def set_virtual_ip(options: argparse.Namespace) -> int:
     """Set the virtual IP address. Raises SlipwayError if it cannot be used."""
-    wanted = address.parse(options.address)
-    state, _ = status.read_cluster(own_name())
-    address.check(wanted, state, links.own_addresses())
-    execute(address.plan_set(wanted, address.read()), explain=options.explain)
+    wanted = floating_ip.parse_virtual_ip(options.address)
+    state, _ = status.read_cluster(local_node_name())
+    floating_ip.check_virtual_ip(wanted, state, links.read_local_addresses())
+    run_or_print_plan(
+        floating_ip.plan_set(wanted, floating_ip.read_virtual_ip()), explain=options.explain
+    )
     return 0
 
 
-def remove_address(options: argparse.Namespace) -> int:
+def remove_virtual_ip(options: argparse.Namespace) -> int:
     """Remove the virtual IP address. Raises SlipwayError if there is none."""
-    execute(address.plan_remove(address.read()), explain=options.explain)
+    run_or_print_plan(
+        floating_ip.plan_remove(floating_ip.read_virtual_ip()), explain=options.explain
+    )
     return 0
 
 
-def show_processor(_options: argparse.Namespace) -> int:
+def show_cpu_model(_options: argparse.Namespace) -> int:
     """Print the common CPU model, and warn about VMs that use their host's model."""
-    state, _ = status.read_cluster(own_name())
+    state, _ = status.read_cluster(local_node_name())
     online = [member.name for member in state.members if member.state == "online"]
-    offers = processor.of_members(online)
-    print(f"--cpu {processor.option(processor.common(offers))}")
-    texts = {key: copy_of(key).read_text() for key in look.copies()}
-    if names := processor.bound(texts):
+    offers = cpu_model.read_domain_capabilities(online)
+    print(f"--cpu {cpu_model.format_cpu_option(cpu_model.compute_baseline_cpu(offers))}")
+    texts = {
+        key: definition_copy_path(key).read_text() for key in definitions_query.read_copy_digests()
+    }
+    if names := cpu_model.find_host_cpu_vms(texts):
         print(
             f"VMs with their host's CPU model, unsafe to migrate: {', '.join(names)}",
             file=sys.stderr,
@@ -382,34 +403,39 @@ def show_processor(_options: argparse.Namespace) -> int:
     return 0
 
 
-def show(options: argparse.Namespace) -> int:
+def show_status(options: argparse.Namespace) -> int:
     """Print the state of the cluster. Returns the exit status."""
-    own = own_name()
-    state, guests = status.read_cluster(own)[0], report.read(own)
+    own = local_node_name()
+    state, guests = status.read_cluster(own)[0], report.read_definitions_report(own)
     if options.json:
         print(state.model_copy(update={"guests": guests}).model_dump_json(indent=2))
     else:
-        print(status.text(state, report.lines(guests)))
+        print(status.format_cluster_state(state, report.format_definitions_report(guests)))
     return QUORATE if state.quorum.quorate else NOT_QUORATE
 
 
 def remove_member(options: argparse.Namespace) -> int:
     """Remove a node, and show the cluster."""
-    own = own_name()
+    own = local_node_name()
     state, _ = status.read_cluster(own)
-    remove.remove(options.node, state, off=options.off)
+    remove_node.remove_member(options.node, state, off=options.off)
     return _print(own)
 
 
 def _print(own: str) -> int:
     """Print the cluster's status after a change."""
-    print(status.text(status.read_cluster(own)[0], report.lines(report.read(own))))
+    print(
+        status.format_cluster_state(
+            status.read_cluster(own)[0],
+            report.format_definitions_report(report.read_definitions_report(own)),
+        )
+    )
     return 0
 
 
-def refresh(_options: argparse.Namespace) -> int:
+def refresh_peer_config(_options: argparse.Namespace) -> int:
     """Apply changes of the membership to this node."""
-    members.refresh()
+    peer_config.refresh_peer_config()
     return 0
 
 

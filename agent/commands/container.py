@@ -10,14 +10,15 @@ from typing import Any
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.commands import Command, add_explain, execute, warn
+from agent.core.command_plan import Command, add_dry_run_option, run_or_print_plan, warn
 from agent.guest_model.container import ContainerConfig
-from agent.guest_model.parts import Kind
-from agent.guest_model.policy import Operation, judge
-from agent.guests.containers import look, lxc, model, plan
-from agent.guests.containers.model import Container, Network, Record
-from agent.guests.definitions.owner import check_own
-from agent.guests.templates.store import Store
+from agent.guest_model.parts import PartKind
+from agent.guest_model.policy import GuestOperation, apply_policy
+from agent.guests.containers import lxc, model, plan
+from agent.guests.containers import query as containers_query
+from agent.guests.containers.model import ContainerMetadata, ContainerNetwork, ContainerSpec
+from agent.guests.definitions.owner import check_owned_locally
+from agent.guests.templates.store import TemplateStore
 from agent.node import config
 from agent.node.guest_lock import lock_guest, lock_guests
 
@@ -41,7 +42,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway container list",
     )
     add_json_option(parser)
-    set_handler(parser, show)
+    set_handler(parser, show_containers)
 
     parser = add_command(
         actions,
@@ -51,7 +52,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway container start web",
     )
     _add_common(parser)
-    set_handler(parser, start, report="Started container {name}.")
+    set_handler(parser, start_container, report="Started container {name}.")
 
     parser = add_command(
         actions,
@@ -63,7 +64,7 @@ def add_parser(commands: Subcommands) -> None:
     )
     _add_common(parser)
     parser.add_argument("--force", action="store_true", help="kill its processes immediately")
-    set_handler(parser, stop, report="Stopped container {name}.")
+    set_handler(parser, stop_container, report="Stopped container {name}.")
 
     parser = add_command(
         actions,
@@ -76,7 +77,7 @@ def add_parser(commands: Subcommands) -> None:
     _add_common(parser)
     set_handler(
         parser,
-        remove,
+        delete_container,
         question="Delete container {name} with its disk and all of its snapshots?",
         report="Deleted container {name}.",
     )
@@ -85,7 +86,7 @@ def add_parser(commands: Subcommands) -> None:
 
 def _add_common(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("name", metavar="NAME", help="name of the container")
-    add_explain(parser)
+    add_dry_run_option(parser)
 
 
 def _add_create(actions: Subcommands) -> None:
@@ -118,7 +119,7 @@ def _add_create(actions: Subcommands) -> None:
     )
     parser.add_argument("--start-at-boot", action="store_true", help="start it when the node boots")
     _add_network(parser, "vmbr0")
-    set_handler(parser, create, report="Created container {name}.")
+    set_handler(parser, create_container, report="Created container {name}.")
 
 
 def _add_network(parser: argparse.ArgumentParser, bridge: str | None) -> None:
@@ -158,7 +159,7 @@ def _add_clone(actions: Subcommands) -> None:
         "--linked", action="store_true", help="share unchanged data instead of copying it"
     )
     _add_network(parser, None)
-    set_handler(parser, clone, report="Cloned container {name} to {new}.")
+    set_handler(parser, clone_container, report="Cloned container {name} to {new}.")
 
 
 def _add_snapshots(actions: Subcommands) -> None:
@@ -173,7 +174,7 @@ def _add_snapshots(actions: Subcommands) -> None:
     _add_common(parser)
     parser.add_argument("snapshot", nargs="?", metavar="SNAPSHOT", help="name of the snapshot")
     parser.add_argument("--remove", action="store_true", help="delete the snapshot")
-    set_handler(parser, snapshot, question=_snapshot_question, report=_snapshot_report)
+    set_handler(parser, manage_snapshots, question=_snapshot_question, report=_snapshot_report)
 
     parser = add_command(
         actions,
@@ -187,7 +188,7 @@ def _add_snapshots(actions: Subcommands) -> None:
     parser.add_argument("snapshot", metavar="SNAPSHOT", help="name of the snapshot")
     set_handler(
         parser,
-        rollback,
+        roll_back_container,
         question="Delete all changes to container {name} since snapshot {snapshot}?",
         report="Rolled container {name} back to snapshot {snapshot}.",
     )
@@ -203,96 +204,102 @@ def _snapshot_report(options: argparse.Namespace) -> str:
     return verb + " snapshot {snapshot} of container {name}." if options.snapshot else ""
 
 
-def create(options: argparse.Namespace) -> int:
+def create_container(options: argparse.Namespace) -> int:
     """Create a container from a template."""
     settings = config.load()
-    container = Container(
+    container = ContainerSpec(
         name=model.check_name(options.name),
         network=_network(options),
-        memory_bytes=model.bytes_of(options.memory, model.SMALLEST_MEMORY),
-        cores=model.cores_of(options.cores),
+        memory_bytes=model.parse_size(options.memory, model.MIN_MEMORY_BYTES),
+        cores=model.parse_cores(options.cores),
         start_at_boot=options.start_at_boot,
     )
-    record = Record(
-        storage=look.choose_storage(settings, options.storage),
-        disk_bytes=model.bytes_of(options.disk, model.SMALLEST_DISK),
+    record = ContainerMetadata(
+        storage=containers_query.choose_storage(settings, options.storage),
+        disk_bytes=model.parse_size(options.disk, model.MIN_DISK_BYTES),
         template=options.template,
     )
     with lock_guest(container.name, "container create", skip=options.explain):
-        look.check_new(container.name)
-        template = Store().get(options.template)
-        volumes = look.volumes(record.storage)
-        return _run_plan(options, plan.create(container, record, volumes, template.path))
+        containers_query.check_name_unused(container.name)
+        template = TemplateStore().get(options.template)
+        volumes = containers_query.read_volume_backend(record.storage)
+        return _run_plan(options, plan.plan_create(container, record, volumes, template.path))
 
 
-def clone(options: argparse.Namespace) -> int:
+def clone_container(options: argparse.Namespace) -> int:
     """Clone a container, and warn about the parts that are not copied."""
     new = model.check_name(options.new)
     with lock_guests((options.name, new), "container clone", skip=options.explain):
-        source = look.see(options.name)
-        container = Container(name=new, network=_network(options), memory_bytes=0, cores=0)
-        look.check_new(container.name)
-        volumes = look.volumes(source.record.storage)
-        commands = plan.clone(source, container, volumes, linked=options.linked)
-        verdict = judge(ContainerConfig(source.configuration).parts, Operation.CLONE)
+        source = containers_query.read_container(options.name)
+        container = ContainerSpec(name=new, network=_network(options), memory_bytes=0, cores=0)
+        containers_query.check_name_unused(container.name)
+        volumes = containers_query.read_volume_backend(source.record.storage)
+        commands = plan.plan_clone(source, container, volumes, linked=options.linked)
+        verdict = apply_policy(ContainerConfig(source.configuration).parts, GuestOperation.CLONE)
         for part in verdict.omitted:
             warn(f"{new}: left out of the clone: {part}")
-        for path in look.list_nested_subvolumes(source.name, source.record.storage):
+        for path in containers_query.list_nested_subvolumes(source.name, source.record.storage):
             warn(f"{new}: left out of the clone: btrfs subvolume {path}")
-        for part in (part for part in verdict.carried if part.kind is Kind.MOUNT):
+        for part in (part for part in verdict.carried if part.kind is PartKind.MOUNT):
             warn(f"{new}: not copied, but shared with {source.name}: {part}")
         return _run_plan(options, commands)
 
 
-def start(options: argparse.Namespace) -> int:
+def start_container(options: argparse.Namespace) -> int:
     """Start a container."""
     with lock_guest(options.name, "container start", skip=options.explain):
-        current = look.see(options.name)
-        return _run_plan(options, plan.start(current, look.volumes(current.record.storage)))
+        current = containers_query.read_container(options.name)
+        return _run_plan(
+            options,
+            plan.plan_start(current, containers_query.read_volume_backend(current.record.storage)),
+        )
 
 
-def stop(options: argparse.Namespace) -> int:
+def stop_container(options: argparse.Namespace) -> int:
     """Shut down a container."""
     # A forced stop is for emergencies, so it does not wait for a backup.
     with lock_guest(options.name, "container stop", skip=options.explain or options.force):
-        look.see(options.name)
-        return _run_plan(options, (lxc.stop(options.name, force=options.force),))
+        containers_query.read_container(options.name)
+        return _run_plan(options, (lxc.plan_lxc_stop(options.name, force=options.force),))
 
 
-def remove(options: argparse.Namespace) -> int:
+def delete_container(options: argparse.Namespace) -> int:
     """Delete a container with its disk and snapshots."""
     with lock_guest(options.name, "container remove", skip=options.explain):
-        current = look.see(options.name)
-        check_own("container", options.name)
-        return _run_plan(options, plan.remove(current, look.volumes(current.record.storage)))
+        current = containers_query.read_container(options.name)
+        check_owned_locally("container", options.name)
+        return _run_plan(
+            options,
+            plan.plan_delete(current, containers_query.read_volume_backend(current.record.storage)),
+        )
 
 
-def snapshot(options: argparse.Namespace) -> int:
+def manage_snapshots(options: argparse.Namespace) -> int:
     """Create, delete or list snapshots."""
     if options.snapshot is None:
-        print("\n".join(look.see(options.name).snapshots) or "no snapshots")
+        print("\n".join(containers_query.read_container(options.name).snapshots) or "no snapshots")
         return 0
     with lock_guest(options.name, "container snapshot", skip=options.explain):
-        current = look.see(options.name)
-        volumes = look.volumes(current.record.storage)
+        current = containers_query.read_container(options.name)
+        volumes = containers_query.read_volume_backend(current.record.storage)
         if options.remove:
-            return _run_plan(options, plan.remove_snapshot(current, options.snapshot, volumes))
-        label = model.check_snapshot(options.snapshot)
-        return _run_plan(options, plan.snapshot(current, label, volumes))
+            return _run_plan(options, plan.plan_delete_snapshot(current, options.snapshot, volumes))
+        label = model.check_snapshot_name(options.snapshot)
+        return _run_plan(options, plan.plan_snapshot(current, label, volumes))
 
 
-def rollback(options: argparse.Namespace) -> int:
+def roll_back_container(options: argparse.Namespace) -> int:
     """Roll a container's disk back to a snapshot."""
     with lock_guest(options.name, "container rollback", skip=options.explain):
-        current = look.see(options.name)
-        check_own("container", options.name)
-        volumes = look.volumes(current.record.storage)
-        return _run_plan(options, plan.rollback(current, options.snapshot, volumes))
+        current = containers_query.read_container(options.name)
+        check_owned_locally("container", options.name)
+        volumes = containers_query.read_volume_backend(current.record.storage)
+        return _run_plan(options, plan.plan_rollback(current, options.snapshot, volumes))
 
 
-def show(options: argparse.Namespace) -> int:
+def show_containers(options: argparse.Namespace) -> int:
     """Print the containers of this node."""
-    rows = [_row(name) for name in look.names()]
+    rows = [_row(name) for name in containers_query.list_containers()]
     if options.json:
         print(json.dumps(rows, indent=2))
         return 0
@@ -307,13 +314,13 @@ def show(options: argparse.Namespace) -> int:
 
 
 def _row(name: str) -> dict[str, Any]:
-    current = look.see(name)
-    settings = lxc.settings(lxc.values(current.configuration))
+    current = containers_query.read_container(name)
+    settings = lxc.parse_settings(lxc.parse_config_values(current.configuration))
     running = current.state == plan.RUNNING
     return {
         "name": name,
         "state": current.state,
-        "addresses": list(look.addresses(name)) if running else [],
+        "addresses": list(containers_query.list_ip_addresses(name)) if running else [],
         "memory_bytes": settings.memory_bytes,
         "cores": settings.cores,
         "disk_bytes": current.record.disk_bytes,
@@ -323,19 +330,19 @@ def _row(name: str) -> dict[str, Any]:
     }
 
 
-def _network(options: argparse.Namespace) -> Network:
+def _network(options: argparse.Namespace) -> ContainerNetwork:
     if options.bridge is not None:
-        look.check_bridge(options.bridge)
-    addresses = model.addresses_of(options.ip)
-    return Network(
+        containers_query.check_bridge(options.bridge)
+    addresses = model.parse_addresses(options.ip)
+    return ContainerNetwork(
         bridge=options.bridge or "",
-        mac=look.new_mac(),
+        mac=containers_query.generate_mac(),
         addresses=addresses,
-        gateways=model.gateways_of(options.gateway, addresses),
-        name_servers=look.name_servers() if addresses else (),
+        gateways=model.parse_gateways(options.gateway, addresses),
+        name_servers=containers_query.list_name_servers() if addresses else (),
     )
 
 
 def _run_plan(options: argparse.Namespace, commands: Sequence[Command]) -> int:
-    execute(commands, explain=options.explain, undo=True)
+    run_or_print_plan(commands, explain=options.explain, undo=True)
     return 0

@@ -10,14 +10,14 @@ from agent.commands.parsers import Subcommands, add_command_group
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import SlipwayError
-from agent.guests.definitions.needs import check_unneeded
+from agent.guests.definitions.disk_dependencies import check_unused_by_guests
 from agent.node import config
 from agent.node.boot.esp import find_esp
-from agent.node.disk import look
+from agent.node.disk import query as disk_query
+from agent.node.disk.arrays import list_arrays
 from agent.node.disk.execute import execute
-from agent.node.disk.model import Action, Disk, DiskSet, WriteTable
-from agent.node.disk.plan import check_new, find_place, peer_of, plan_replace
-from agent.node.disk.sets import find_sets
+from agent.node.disk.model import Action, Disk, DiskArray, WriteTable
+from agent.node.disk.plan import check_new_disk, find_member, plan_replace, select_peer_disk
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -43,19 +43,19 @@ def add_parser(commands: Subcommands) -> None:
     parser.add_argument("--wipe", action="store_true", help="erase all data on the new disk")
     set_handler(
         parser,
-        run_replace,
+        replace_disk,
         question=lambda options: "Erase all data on {new}?" if options.wipe else "",
     )
 
 
-def run_replace(options: argparse.Namespace) -> int:
+def replace_disk(options: argparse.Namespace) -> int:
     """Replace a disk, printing each action before it runs."""
-    new = look.disk_path(options.new)
-    planned = look.sequence(new)
-    for action in make_plan(options.old, options.new, wipe=options.wipe):
+    new = disk_query.disk_path(options.new)
+    planned = disk_query.read_disk_sequence(new)
+    for action in prepare_replacement_plan(options.old, options.new, wipe=options.wipe):
         print(f"slipway disk: {action}", flush=True)
         if isinstance(action, WriteTable):
-            check_unneeded(action.disk)
+            check_unused_by_guests(action.disk)
         _check_same(new, planned)
         execute(action)
     print("slipway disk: done; to refresh the status, run: systemctl restart slipway-agent")
@@ -64,7 +64,7 @@ def run_replace(options: argparse.Namespace) -> int:
 
 def _check_same(disk: str, planned: str) -> None:
     """Raise SlipwayError if the new disk was unplugged, even if another has its name now."""
-    found = look.sequence(disk)
+    found = disk_query.read_disk_sequence(disk)
     if found != planned:
         raise SlipwayError(
             f"{'another disk has this name' if found else 'the disk is gone'} now; "
@@ -74,22 +74,22 @@ def _check_same(disk: str, planned: str) -> None:
         )
 
 
-def make_plan(old: str, new: str, *, wipe: bool) -> tuple[Action, ...]:
+def prepare_replacement_plan(old: str, new: str, *, wipe: bool) -> tuple[Action, ...]:
     """Read the node's disks and plan the replacement. Raises SlipwayError; changes nothing."""
-    sets = find_sets()
-    new_disk = _with_users(look.look_at(look.disk_path(new)), sets)
-    place = find_place(look.disk_path(old), new_disk.path, sets)
+    sets = list_arrays()
+    new_disk = _with_users(disk_query.read_disk(disk_query.disk_path(new)), sets)
+    place = find_member(disk_query.disk_path(old), new_disk.path, sets)
     group, member = place
-    peer = look.look_at(peer_of(group, member))
-    slots = look.slots_of(peer.path)
-    check_new(new_disk, peer, slots, wipe=wipe)
-    check_unneeded(new_disk.path)
+    peer = disk_query.read_disk(select_peer_disk(group, member))
+    slots = disk_query.read_partition_table(peer.path)
+    check_new_disk(new_disk, peer, slots, wipe=wipe)
+    check_unused_by_guests(new_disk.path)
     esps = config.load().boot.esps
-    old_esp = look.look_at(member.disk).esp if member.disk else _lost(esps)
+    old_esp = disk_query.read_disk(member.disk).esp if member.disk else _lost(esps)
     return plan_replace(place, new_disk, slots, esps, old_esp, _volume_id())
 
 
-def _with_users(disk: Disk, sets: tuple[DiskSet, ...]) -> Disk:
+def _with_users(disk: Disk, sets: tuple[DiskArray, ...]) -> Disk:
     names = [group.name for group in sets for m in group.members if m.disk == disk.path]
     return replace(disk, used_by=(*disk.used_by, *names))
 

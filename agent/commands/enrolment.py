@@ -9,20 +9,20 @@ import os
 import sys
 from pathlib import Path
 
-from agent.cluster.enrolment import application, call, member, server, signer
-from agent.cluster.enrolment.limits import RateLimit
-from agent.cluster.messages import Answer, Message
+from agent.cluster.enrolment import application, privileged_helper, server, signer, socket_rpc
+from agent.cluster.enrolment.rate_limit import RateLimit
+from agent.cluster.enrolment_protocol import EnrolmentMessage, EnrolmentResponse
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.qdevice_certificates import LOOPBACK
 from agent.cluster.trust import authority, identity
-from agent.cluster.trust.folder import Folder
+from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.cluster.view import read_members
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import SlipwayError
-from agent.guests.definitions import clash
+from agent.guests.definitions import name_conflicts
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -41,7 +41,7 @@ def add_parser(commands: Subcommands) -> None:
         "Serve the HTTPS endpoint for joining nodes.",
         "slipway enrolment serve",
     )
-    set_handler(parser, run_serve)
+    set_handler(parser, serve_endpoint)
     parser = add_command(
         actions,
         "member",
@@ -49,7 +49,7 @@ def add_parser(commands: Subcommands) -> None:
         "Check and add one node. The request is on standard input.",
         "slipway enrolment member",
     )
-    set_handler(parser, run_member)
+    set_handler(parser, handle_join_request)
     parser = add_command(
         actions,
         "sign",
@@ -57,47 +57,57 @@ def add_parser(commands: Subcommands) -> None:
         "Sign one certificate. The request is on standard input.",
         "slipway enrolment sign",
     )
-    set_handler(parser, run_sign)
+    set_handler(parser, handle_signing_request)
 
 
-def run_serve(_options: argparse.Namespace) -> int:
+def serve_endpoint(_options: argparse.Namespace) -> int:
     """Serve the enrolment endpoint until the process is terminated."""
     _log()
-    folder = Folder(_credentials())
+    folder = ClusterStateDir(_credentials())
     text = folder.authority.read_text()
     certificate = authority.load_certificate(folder.serving.read_text())
 
-    async def ask(message: Message) -> Answer:
-        return await call.call_async(call.MEMBER, message)
+    async def ask(message: EnrolmentMessage) -> EnrolmentResponse:
+        return await socket_rpc.send_request_async(socket_rpc.MEMBER, message)
 
-    endpoint = application.Endpoint(text, ask, RateLimit())
+    endpoint = application.EnrolmentEndpoint(text, ask, RateLimit())
     context = server.tls_context(folder.serving, folder.serving, folder.authority, folder.revoked)
     sockets = server.listen((LOOPBACK, *authority.node_addresses(certificate)))
     server.serve(endpoint.application(), context, sockets)
     return 0
 
 
-def run_member(_options: argparse.Namespace) -> int:
+def handle_join_request(_options: argparse.Namespace) -> int:
     """Handle one request from the endpoint, as root."""
     _log()
-    folder, pcsd = Folder(), Pcsd()
-    certificate = identity.own_certificate(folder)
+    folder, pcsd = ClusterStateDir(), Pcsd()
+    certificate = identity.read_node_certificate(folder)
     if certificate is None:
         raise SlipwayError("the node has no certificate", where=str(folder.certificate))
     own = authority.node_name(certificate)
-    commands = member.Member(
-        folder, pcsd, Cib(), lambda: read_members(own, pcsd), clashes=clash.with_members
+    commands = privileged_helper.PrivilegedHelper(
+        folder,
+        pcsd,
+        Cib(),
+        lambda: read_members(own, pcsd),
+        clashes=name_conflicts.read_name_conflicts,
     )
-    call.serve_one(lambda line: member.guarded(commands.answer, line))
+    socket_rpc.serve_one(lambda line: privileged_helper.respond_safely(commands.answer, line))
     return 0
 
 
-def run_sign(_options: argparse.Namespace) -> int:
+def handle_signing_request(_options: argparse.Namespace) -> int:
     """Handle one signing request from `enrolment member`."""
     _log()
-    own = authority.Authority.load(Folder(_credentials()).authority_secret.read_text())
+    own = authority.CertificateAuthority.load(
+        ClusterStateDir(_credentials()).authority_secret.read_text()
+    )
     now = datetime.datetime.now(datetime.UTC)
-    call.serve_one(lambda line: member.guarded(lambda text: signer.answer(text, own, now), line))
+    socket_rpc.serve_one(
+        lambda line: privileged_helper.respond_safely(
+            lambda text: signer.handle_command(text, own, now), line
+        )
+    )
     return 0
 
 
@@ -108,4 +118,4 @@ def _credentials() -> Path:
 
 def _log() -> None:
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
-    logging.getLogger("agent.core.command").setLevel(logging.WARNING)
+    logging.getLogger("agent.core.process").setLevel(logging.WARNING)

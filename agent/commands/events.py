@@ -10,13 +10,13 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 from typing import Any
 
-from agent.cluster.names import own_name
+from agent.cluster.names import local_node_name
 from agent.commands.parsers import Subcommands, add_json_option
-from agent.core import history
+from agent.core import event_log
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.overview.ask import Watch, fetch
-from agent.overview.model import Answer, format_level
+from agent.overview.client import OverviewPoller, fetch
+from agent.overview.model import NodeReport, format_level
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -34,23 +34,23 @@ def add_parser(commands: Subcommands) -> None:
         "--last", type=int, default=0, metavar="NUMBER", help="show only the newest NUMBER events"
     )
     parser.add_argument("--here", action="store_true", help="show only this node's events")
-    set_handler(parser, show)
+    set_handler(parser, show_events)
 
 
-def show(options: argparse.Namespace) -> int:
+def show_events(options: argparse.Namespace) -> int:
     """Print the events, oldest first."""
     if options.here:
-        rows = [event.model_dump() for event in history.events(time.time())]
+        rows = [event.model_dump() for event in event_log.read_events(time.time())]
     else:
-        rows = merged(_fetch_events())
+        rows = merge_events(_fetch_events())
     rows = rows[-options.last :] if options.last > 0 else rows
-    print(json.dumps(rows) if options.json else "\n".join(map(line, rows)) or "no events")
+    print(json.dumps(rows) if options.json else "\n".join(map(format_event, rows)) or "no events")
     return 0
 
 
-def _fetch_events() -> dict[str, Answer]:
+def _fetch_events() -> dict[str, NodeReport]:
     """Fetch the event log of each node."""
-    watch = Watch(own_name())
+    watch = OverviewPoller(local_node_name())
     watch.take("", watch.fetch("127.0.0.1", "cluster"))
     hosts = {name: host for name, (host, _) in watch.places().items() if name}
     with ThreadPoolExecutor(max_workers=64) as pool:
@@ -58,7 +58,7 @@ def _fetch_events() -> dict[str, Answer]:
         return {name: answer.result() for name, answer in asking.items()}
 
 
-def merged(answers: Mapping[str, Answer]) -> list[dict[str, Any]]:
+def merge_events(answers: Mapping[str, NodeReport]) -> list[dict[str, Any]]:
     """Merge the nodes' events, oldest first, and add the node's name to each.
 
     A node that reports no event log, such as one with an older release, contributes nothing.
@@ -70,7 +70,7 @@ def merged(answers: Mapping[str, Answer]) -> list[dict[str, Any]]:
     return sorted(rows, key=lambda event: float(event["time"]))
 
 
-def line(event: Mapping[str, Any]) -> str:
+def format_event(event: Mapping[str, Any]) -> str:
     """Format an event as one line."""
     at = datetime.fromtimestamp(event["time"])
     who = f"{event['who']}: " if event["who"] else f"{format_level(event['kind'])}: "

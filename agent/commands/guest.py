@@ -10,31 +10,33 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from agent.cluster.names import own_name
+from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.commands import Command, add_explain, execute
-from agent.core.errors import Retry, SlipwayError
+from agent.core.command_plan import Command, add_dry_run_option, run_or_print_plan
+from agent.core.errors import SlipwayError, TransientError
 from agent.guest_model.vm import Vm
-from agent.guests import look, power, recovery, shutdown
+from agent.guests import disaster_recovery, power
+from agent.guests import query as guests_query
+from agent.guests import shutdown
 from agent.guests.backup import schedule
-from agent.guests.containers import look as containers
-from agent.guests.definitions.model import ShownKind
+from agent.guests.containers import query as containers
+from agent.guests.definitions.model import JsonGuestKind
 from agent.guests.definitions.running import record_stop
-from agent.guests.definitions.start import give, may_start
-from agent.guests.definitions.sync import sync
+from agent.guests.definitions.start_guard import authorize_start, transfer_claim
+from agent.guests.definitions.sync import sync_definitions
 from agent.guests.ha import handover
-from agent.guests.maintenance import work as maintenance
+from agent.guests.maintenance import operations as maintenance
 from agent.guests.migration.firmware import send_firmware
-from agent.guests.model import Guest, Owned
-from agent.guests.replication import refresh as replication
+from agent.guests.model import Guest, GuestOwner
+from agent.guests.replication import reconcile as replication
 from agent.node import hypervisor
 from agent.node.guest_lock import lock_guest
-from agent.upgrade import wake as upgrade
+from agent.upgrade import trigger as upgrade
 
-_KINDS: dict[str, ShownKind] = {"vm": "machine", "machine": "machine", "container": "container"}
+_KINDS: dict[str, JsonGuestKind] = {"vm": "machine", "machine": "machine", "container": "container"}
 
 log = logging.getLogger(__name__)
 
@@ -58,7 +60,7 @@ def add_parser(commands: Subcommands) -> None:
     )
     parser.add_argument("--cluster", action="store_true", help="list the guests of all nodes")
     add_json_option(parser)
-    set_handler(parser, show)
+    set_handler(parser, show_guests)
 
     _add_power(actions)
     parser = add_command(
@@ -69,7 +71,7 @@ def add_parser(commands: Subcommands) -> None:
         "are outdated here.",
         "slipway guest sync",
     )
-    set_handler(parser, run_sync)
+    set_handler(parser, sync_guests)
     parser = add_command(
         actions,
         "shut-down",
@@ -78,7 +80,7 @@ def add_parser(commands: Subcommands) -> None:
         "shutdown_seconds in /etc/slipway/node.toml.",
         "slipway guest shut-down",
     )
-    set_handler(parser, run_shut_down)
+    set_handler(parser, shut_down_guests)
     parser = add_command(
         actions,
         "resume",
@@ -86,7 +88,7 @@ def add_parser(commands: Subcommands) -> None:
         "Start the guests that were running when the node shut down.",
         "slipway guest resume",
     )
-    set_handler(parser, run_resume)
+    set_handler(parser, resume_guests)
     _add_ownership(actions)
     _add_handover(actions)
 
@@ -101,10 +103,10 @@ def _add_power(actions: Subcommands) -> None:
         "slipway guest start vm web",
     )
     _add_guest_argument(parser)
-    add_explain(parser)
+    add_dry_run_option(parser)
     parser.set_defaults(action="start", force=False)
     # Pacemaker starts and stops guests asynchronously, and a VM may ignore a shutdown request.
-    set_handler(parser, run_power, report="Requested the start of guest {name}.")
+    set_handler(parser, start_or_stop_guest, report="Requested the start of guest {name}.")
 
     parser = add_command(
         actions,
@@ -115,12 +117,12 @@ def _add_power(actions: Subcommands) -> None:
         "slipway guest stop --force container mail",
     )
     _add_guest_argument(parser)
-    add_explain(parser)
+    add_dry_run_option(parser)
     parser.add_argument("--force", action="store_true", help="power it off immediately")
     parser.set_defaults(action="stop")
     set_handler(
         parser,
-        run_power,
+        start_or_stop_guest,
         report=lambda options: (
             "Powered off guest {name}."
             if options.force
@@ -181,7 +183,7 @@ def _add_ownership(actions: Subcommands) -> None:
         metavar="FILE",
         help="the configuration that a container starts from",
     )
-    set_handler(parser, run_may_start)
+    set_handler(parser, check_start_allowed)
 
     parser = add_command(
         actions,
@@ -194,7 +196,7 @@ def _add_ownership(actions: Subcommands) -> None:
     parser.add_argument("kind", choices=("vm", "container"), help="kind of the guest")
     parser.add_argument("name", metavar="NAME", help="name of the guest")
     parser.add_argument("node", metavar="NODE", help="the new owner")
-    set_handler(parser, run_give, report="Transferred guest {name} to {node}.")
+    set_handler(parser, transfer_ownership, report="Transferred guest {name} to {node}.")
 
 
 def _add_handover(actions: Subcommands) -> None:
@@ -206,7 +208,7 @@ def _add_handover(actions: Subcommands) -> None:
         "stopped. libvirt's hook runs this, with the VM's XML on standard input.",
         "slipway guest record-stop",
     )
-    set_handler(parser, run_record_stop)
+    set_handler(parser, record_vm_stop)
 
     parser = add_command(
         actions,
@@ -217,7 +219,7 @@ def _add_handover(actions: Subcommands) -> None:
         "slipway guest publish vm-web",
     )
     parser.add_argument("resource", metavar="RESOURCE", help="name of the Pacemaker resource")
-    set_handler(parser, run_publish)
+    set_handler(parser, publish_vm_state)
 
     parser = add_command(
         actions,
@@ -232,48 +234,54 @@ def _add_handover(actions: Subcommands) -> None:
     set_handler(parser, run_send_firmware)
 
 
-def show(options: argparse.Namespace) -> int:
+def show_guests(options: argparse.Namespace) -> int:
     """Print the guests of this node or of the cluster."""
-    rows: Sequence[Guest | Owned] = look.owners() if options.cluster else look.guests()
+    rows: Sequence[Guest | GuestOwner] = (
+        guests_query.list_guest_owners() if options.cluster else guests_query.list_guests()
+    )
     if options.json:
         print(json.dumps({"guests": [row.model_dump(mode="json") for row in rows]}, indent=2))
         return 0
     for row in rows:
-        tail = row.node if isinstance(row, Owned) else f"{row.state:8} {' '.join(row.addresses)}"
+        tail = (
+            row.node if isinstance(row, GuestOwner) else f"{row.state:8} {' '.join(row.addresses)}"
+        )
         print(f"{row.kind:10} {row.name:24} {tail}".rstrip())
     return 0
 
 
-def run_power(options: argparse.Namespace) -> int:
+def start_or_stop_guest(options: argparse.Namespace) -> int:
     """Start or stop a guest. Raises SlipwayError."""
     # Members of the group libvirt may start and stop VMs, but only root can take a lock. A forced
     # stop is for emergencies, and is like a crash, which every operation must survive.
     skip = options.explain or options.force or os.geteuid() != 0
     with lock_guest(options.name, f"guest {options.action}", skip=skip):
-        execute(_plan_power(options), explain=options.explain)
+        run_or_print_plan(_plan_power(options), explain=options.explain)
     return 0
 
 
 def _plan_power(options: argparse.Namespace) -> Sequence[Command]:
     kind = options.kind or _find_kind(options.name, options.action)
-    resource = power.resource_of(kind, options.name)
+    resource = power.find_ha_resource_id(kind, options.name)
     # An HA-managed guest may be on any node.
     here = () if resource else _list_local_names(kind)
-    return power.plan(options.action, kind, options.name, resource, here, force=options.force)
+    return power.plan_power_action(
+        options.action, kind, options.name, resource, here, force=options.force
+    )
 
 
-def _list_local_names(kind: ShownKind) -> Sequence[str]:
+def _list_local_names(kind: JsonGuestKind) -> Sequence[str]:
     if kind == "container":
-        return containers.names()
-    return [each.name for each in hypervisor.machines()]
+        return containers.list_containers()
+    return [each.name for each in hypervisor.list_vms()]
 
 
-def _find_kind(name: str, action: str) -> ShownKind:
+def _find_kind(name: str, action: str) -> JsonGuestKind:
     """Return the kind of a local or HA-managed guest. Raises SlipwayError unless it is unique."""
     kinds = [
         kind
         for kind in set(_KINDS.values())
-        if name in _list_local_names(kind) or power.resource_of(kind, name)
+        if name in _list_local_names(kind) or power.find_ha_resource_id(kind, name)
     ]
     if not kinds:
         raise SlipwayError(
@@ -289,55 +297,55 @@ def _find_kind(name: str, action: str) -> ShownKind:
     return kinds[0]
 
 
-def run_sync(_options: argparse.Namespace) -> int:
+def sync_guests(_options: argparse.Namespace) -> int:
     """Synchronize definitions, then apply the cluster's records to this node.
 
     A transient error is only logged, because the service runs again soon.
     """
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
     try:
-        sync()
-    except Retry as error:
+        sync_definitions()
+    except TransientError as error:
         log.info("%s", error.message)
         return 0
-    replication.refresh()
+    replication.reconcile_replication()
     records = Cib().texts()
-    schedule.refresh(records)
-    recovery.refresh(records)
-    maintenance.wake(own_name(), records)
-    upgrade.wake(own_name(), records)
+    schedule.reconcile_units(records)
+    disaster_recovery.sync_encryption_certificate(records)
+    maintenance.trigger_maintenance(local_node_name(), records)
+    upgrade.start_upgrade_if_needed(local_node_name(), records)
     return 0
 
 
-def run_shut_down(_options: argparse.Namespace) -> int:
+def shut_down_guests(_options: argparse.Namespace) -> int:
     """Shut down all guests, because the node is shutting down."""
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
-    shutdown.shut_down(shutdown.limit())
+    shutdown.shut_down_local_guests(shutdown.read_shutdown_timeout())
     return 0
 
 
-def run_resume(_options: argparse.Namespace) -> int:
+def resume_guests(_options: argparse.Namespace) -> int:
     """Start the guests that were running before the node shut down."""
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
-    shutdown.resume()
+    shutdown.restart_stopped_guests()
     return 0
 
 
-def run_may_start(options: argparse.Namespace) -> int:
+def check_start_allowed(options: argparse.Namespace) -> int:
     """Raise SlipwayError with the reason if the guest may not start on this node."""
-    may_start(options.kind, options.name, options.source)
+    authorize_start(options.kind, options.name, options.source)
     return 0
 
 
-def run_record_stop(_options: argparse.Namespace) -> int:
+def record_vm_stop(_options: argparse.Namespace) -> int:
     """Record the VM whose XML is on standard input."""
-    record_stop(Vm(sys.stdin.read()), own_name())
+    record_stop(Vm(sys.stdin.read()), local_node_name())
     return 0
 
 
-def run_publish(options: argparse.Namespace) -> int:
+def publish_vm_state(options: argparse.Namespace) -> int:
     """Send what an HA-managed VM has changed."""
-    handover.publish(options.resource)
+    handover.record_and_publish_vm(options.resource)
     return 0
 
 
@@ -347,8 +355,8 @@ def run_send_firmware(options: argparse.Namespace) -> int:
     return 0
 
 
-def run_give(options: argparse.Namespace) -> int:
+def transfer_ownership(options: argparse.Namespace) -> int:
     """Transfer the ownership of a guest to another node."""
     with lock_guest(options.name, "guest give"):
-        give(options.kind, options.name, options.node)
+        transfer_claim(options.kind, options.name, options.node)
     return 0

@@ -8,20 +8,21 @@ from contextlib import contextmanager, nullcontext
 from pathlib import Path
 
 from agent.cluster import ha, status
-from agent.cluster.names import own_name
+from agent.cluster.names import local_node_name
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.commands import Command, add_explain, execute, perform
+from agent.core.command_plan import Command, add_dry_run_option, run_or_print_plan, run_plan
 from agent.core.errors import SlipwayError
-from agent.core.lock import locked
-from agent.guests.definitions import look as definitions
-from agent.guests.definitions.sync import sync
-from agent.guests.ha import handover, look, plan
-from agent.guests.ha.model import Group, Guest, Listed
+from agent.core.lock import file_lock
+from agent.guests.definitions import query as definitions
+from agent.guests.definitions.sync import sync_definitions
+from agent.guests.ha import handover, plan
+from agent.guests.ha import query as ha_query
+from agent.guests.ha.model import HaGroup, HaGuest, HaOverview
 from agent.node.guest_lock import lock_guests
 
-LOCK = Path("/run/slipway/ha.lock")
+LOCK_PATH = Path("/run/slipway/ha.lock")
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -43,7 +44,7 @@ def add_parser(commands: Subcommands) -> None:
         "fencing works. The command fails while Pacemaker runs guests.",
         "slipway ha enable",
     )
-    set_handler(parser, enable, report="Enabled fencing on all nodes.")
+    set_handler(parser, enable_ha, report="Enabled fencing on all nodes.")
     _add_guests(actions)
     _add_groups(actions)
 
@@ -65,8 +66,8 @@ def _add_guests(actions: Subcommands) -> None:
     parser.add_argument(
         "--failback", action="store_true", help="fail back to the preferred node when it returns"
     )
-    add_explain(parser)
-    set_handler(parser, add, report="Added guest {guest} to HA.")
+    add_dry_run_option(parser)
+    set_handler(parser, add_guest, report="Added guest {guest} to HA.")
 
     parser = add_command(
         actions,
@@ -76,8 +77,8 @@ def _add_guests(actions: Subcommands) -> None:
         "slipway ha remove web",
     )
     parser.add_argument("guest", metavar="GUEST", help="name of the guest")
-    add_explain(parser)
-    set_handler(parser, remove, report="Removed guest {guest} from HA.")
+    add_dry_run_option(parser)
+    set_handler(parser, remove_guest, report="Removed guest {guest} from HA.")
 
     parser = add_command(
         actions,
@@ -88,7 +89,7 @@ def _add_guests(actions: Subcommands) -> None:
         "slipway ha list",
     )
     add_json_option(parser)
-    set_handler(parser, show)
+    set_handler(parser, show_ha_status)
 
 
 def _add_groups(actions: Subcommands) -> None:
@@ -117,7 +118,7 @@ def _add_groups(actions: Subcommands) -> None:
     parser.add_argument(
         "--restricted", action="store_true", help="never run its guests on other nodes"
     )
-    add_explain(parser)
+    add_dry_run_option(parser)
     set_handler(parser, add_group, report="Saved HA group {name}.")
 
     parser = add_command(
@@ -128,7 +129,7 @@ def _add_groups(actions: Subcommands) -> None:
         "slipway ha group remove rack1",
     )
     parser.add_argument("name", metavar="NAME", help="name of the group")
-    add_explain(parser)
+    add_dry_run_option(parser)
     set_handler(parser, remove_group, report="Removed HA group {name}.")
 
     parser = add_command(
@@ -142,12 +143,12 @@ def _add_groups(actions: Subcommands) -> None:
     set_handler(parser, show_groups)
 
 
-def enable(_options: argparse.Namespace) -> int:
+def enable_ha(_options: argparse.Namespace) -> int:
     """Enable fencing, and show the cluster."""
-    own = own_name()
-    ha.enable(own)
+    own = local_node_name()
+    ha.enable_ha(own)
     state, _ = status.read_cluster(own)
-    print(status.text(state))
+    print(status.format_cluster_state(state))
     return 0
 
 
@@ -155,66 +156,71 @@ def enable(_options: argparse.Namespace) -> int:
 def _lock(options: argparse.Namespace, operation: str, *guests: str) -> Iterator[None]:
     """Lock the guests, then the HA configuration: changes share groups and cluster properties."""
     with lock_guests(guests, operation, skip=options.explain):
-        with nullcontext() if options.explain else locked(LOCK):
+        with nullcontext() if options.explain else file_lock(LOCK_PATH):
             yield
 
 
-def add(options: argparse.Namespace) -> int:
+def add_guest(options: argparse.Namespace) -> int:
     """Make a guest HA-managed, after sending its definition to all nodes."""
     with _lock(options, "ha add", options.guest):
-        situation = look.ha_situation(own_name())
+        situation = ha_query.read_ha_situation(local_node_name())
         if not options.explain and not situation.why_off:
-            sync()
-        candidate = look.candidate(options.guest)
-        commands = plan.add(candidate, options.group, situation, failback=options.failback)
+            sync_definitions()
+        candidate = ha_query.read_ha_candidate(options.guest)
+        commands = plan.plan_ha_add(candidate, options.group, situation, failback=options.failback)
         if not options.explain:
             handover.hand_to_ha(candidate.key)
         return _run_plan(options, commands)
 
 
-def remove(options: argparse.Namespace) -> int:
+def remove_guest(options: argparse.Namespace) -> int:
     """Remove a guest from HA."""
     with _lock(options, "ha remove", options.guest):
-        situation = look.ha_situation(own_name())
-        key, _ = look.known(options.guest)
-        listing = look.listed(situation.own)
+        situation = ha_query.read_ha_situation(local_node_name())
+        key, _ = ha_query.find_guest_claim(options.guest)
+        listing = ha_query.read_ha_overview(situation.own)
         node = next((one.node for one in listing.guests if one.name == options.guest), None)
-        copied = key in definitions.copies()
-        removal = plan.remove(key, situation, node=node, copied=copied)
+        copied = key in definitions.read_copy_digests()
+        removal = plan.plan_ha_remove(key, situation, node=node, copied=copied)
         if not options.explain:
             handover.take_from_ha(key)
         _run_plan(options, removal.begin)
         if options.explain:
             return _run_plan(options, removal.finish)
-        perform(removal.finish, undo=False)
+        run_plan(removal.finish, undo=False)
         return 0
 
 
 def add_group(options: argparse.Namespace) -> int:
     """Create or change an HA group."""
-    group = Group(
+    group = HaGroup(
         name=options.name, nodes=_priorities(options.nodes), restricted=options.restricted
     )
     with _lock(options, "ha group add"):
-        return _run_plan(options, plan.set_group(group, look.ha_situation(own_name())))
+        return _run_plan(
+            options, plan.plan_set_group(group, ha_query.read_ha_situation(local_node_name()))
+        )
 
 
 def remove_group(options: argparse.Namespace) -> int:
     """Remove an HA group."""
     with _lock(options, "ha group remove"):
-        return _run_plan(options, plan.remove_group(options.name, look.ha_situation(own_name())))
+        return _run_plan(
+            options,
+            plan.plan_remove_group(options.name, ha_query.read_ha_situation(local_node_name())),
+        )
 
 
-def show(options: argparse.Namespace) -> int:
+def show_ha_status(options: argparse.Namespace) -> int:
     """Print the HA-managed guests and the HA groups."""
-    listing = look.listed(own_name())
+    listing = ha_query.read_ha_overview(local_node_name())
     print(listing.model_dump_json(indent=2) if options.json else _text(listing))
     return 0
 
 
 def show_groups(options: argparse.Namespace) -> int:
     """Print the groups."""
-    listing = look.listed(own_name())
+    listing = ha_query.read_ha_overview(local_node_name())
     if options.json:
         print(listing.model_dump_json(indent=2, include={"groups"}))
     else:
@@ -233,13 +239,13 @@ def _priorities(words: Sequence[str]) -> dict[str, int]:
     return priorities
 
 
-def _text(listing: Listed) -> str:
+def _text(listing: HaOverview) -> str:
     lines = ["HA: on" if listing.enabled else f"HA: off, {listing.why_off}"]
     lines += [_guest_line(one) for one in listing.guests] or ["no HA-managed guests"]
     return "\n".join([*lines, *map(_group_line, listing.groups)])
 
 
-def _guest_line(one: Guest) -> str:
+def _guest_line(one: HaGuest) -> str:
     words = [f"  {one.kind:9} {one.name:24} {one.state:10} {one.node or '-':16}"]
     words += [f"group {one.group}"] if one.group else []
     words += ["fails back"] if one.failback else []
@@ -247,12 +253,12 @@ def _guest_line(one: Guest) -> str:
     return "  ".join(words)
 
 
-def _group_line(group: Group) -> str:
+def _group_line(group: HaGroup) -> str:
     order = sorted(group.nodes.items(), key=lambda item: -item[1])
     nodes = " > ".join(f"{node} ({priority})" for node, priority in order)
     return f"  group {group.name}: {nodes}{', restricted' if group.restricted else ''}"
 
 
 def _run_plan(options: argparse.Namespace, commands: Sequence[Command]) -> int:
-    execute(commands, explain=options.explain, undo=True)
+    run_or_print_plan(commands, explain=options.explain, undo=True)
     return 0

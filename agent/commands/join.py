@@ -8,20 +8,20 @@ import sys
 import time
 from collections.abc import Callable
 
-from agent.cluster import join, local
+from agent.cluster import join, local_daemons
 from agent.cluster.network import links
-from agent.cluster.trust.token import Token
+from agent.cluster.trust.token import JoinToken
 from agent.commands.parsers import Subcommands
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.errors import Retry, SlipwayError
-from agent.core.wait import Tries, persist
-from agent.guests.definitions import clash
+from agent.core.errors import SlipwayError, TransientError
+from agent.core.wait import Backoff, retry_with_backoff
+from agent.guests.definitions import name_conflicts
 from agent.node import config
 from agent.node.systemd import Systemd
 
 # Backoff between attempts: 1, 2, 4 … 30 seconds, each with up to 50 % jitter either way.
-FIRST_WAIT, LONGEST_WAIT = 1.0, 30.0
+INITIAL_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS = 1.0, 30.0
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -52,36 +52,49 @@ def add_parser(commands: Subcommands) -> None:
 
 def run_join(options: argparse.Namespace) -> int:
     """Join a cluster, printing each step before it runs."""
-    if (name := join.joined()) and local.configured():
+    if (name := join.joined_node_name()) and local_daemons.is_cluster_configured():
         raise SlipwayError(f"this node is a member of a cluster already, as {name}")
     request = _request(options)
     systemd = Systemd()
-    until_done(lambda: join.join(request, systemd, say=_print_progress, guests=clash.own()))
+    retry_until_done(
+        lambda: join.join(
+            request, systemd, say=_print_progress, guests=name_conflicts.read_local_identities()
+        )
+    )
     _print_progress(f"{request.node} is a member of the cluster")
     return 0
 
 
-def until_done(attempt: Callable[[], None], pause: Callable[[float], None] = time.sleep) -> None:
+def retry_until_done(
+    attempt: Callable[[], None], pause: Callable[[float], None] = time.sleep
+) -> None:
     """Repeat `attempt` with exponential backoff while it raises Retry. Other errors propagate."""
 
-    def retrying(error: Retry, seconds: float) -> None:
+    def retrying(error: TransientError, seconds: float) -> None:
         _print_progress(f"{error.message}; retrying in {seconds:.0f} s")
 
-    persist(attempt, Retry, retrying, Tries(FIRST_WAIT, LONGEST_WAIT, sleep=pause))
+    retry_with_backoff(
+        attempt,
+        TransientError,
+        retrying,
+        Backoff(INITIAL_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS, sleep=pause),
+    )
 
 
 def _request(options: argparse.Namespace) -> join.JoinRequest:
     """Return the request for the given token, or that of an interrupted join."""
-    interrupted = join.pending()
+    interrupted = join.read_pending_join()
     word = options.token or _read_token(needed=interrupted is None)
     if interrupted and not word.strip():
         return interrupted
-    token = Token.decode(word)
+    token = JoinToken.decode(word)
     if interrupted and interrupted.token == token:
         return interrupted
     settings = config.load()
     link_specs = options.link or settings.cluster.links or (settings.management_interface,)
-    own = links.resolve(link_specs, links.own_addresses(), settings.cluster.ipv4_links)
+    own = links.resolve_link_addresses(
+        link_specs, links.read_local_addresses(), settings.cluster.ipv4_links
+    )
     return join.JoinRequest(token=token, node=settings.name, links=own)
 
 

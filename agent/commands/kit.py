@@ -13,10 +13,10 @@ from agent.cluster import kit
 from agent.commands.parsers import Subcommands
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.duration import duration
+from agent.core.duration import parse_duration
 from agent.core.errors import SlipwayError
+from agent.core.field_types import CLUSTER_NAME
 from agent.core.files import write_atomically
-from agent.core.values import CLUSTER_NAME
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -48,7 +48,10 @@ def add_parser(commands: Subcommands) -> None:
         "--ha", action="store_true", help="enable fencing from the start, which failover needs"
     )
     parser.add_argument(
-        "--ttl", type=duration, default=kit.LIFETIME, help="lifetime of the tokens; default: 7d"
+        "--ttl",
+        type=parse_duration,
+        default=kit.LIFETIME,
+        help="lifetime of the tokens; default: 7d",
     )
     parser.add_argument(
         "--output",
@@ -56,10 +59,10 @@ def add_parser(commands: Subcommands) -> None:
         metavar="FOLDER",
         help="write NODE.toml files there instead; existing files are never overwritten",
     )
-    set_handler(parser, run_kit)
+    set_handler(parser, create_kit)
 
 
-def run_kit(options: argparse.Namespace) -> int:
+def create_kit(options: argparse.Namespace) -> int:
     """Create a kit and print it, or write it into a directory."""
     if not re.fullmatch(CLUSTER_NAME, options.name):
         raise SlipwayError(
@@ -68,7 +71,7 @@ def run_kit(options: argparse.Namespace) -> int:
         )
     now = datetime.datetime.now(datetime.UTC)
     addresses = _pairs(options.nodes, options.addresses)
-    tables = kit.make(options.name, options.nodes, addresses, now, options.ttl, ha=options.ha)
+    tables = kit.create_kit(options.name, options.nodes, addresses, now, options.ttl, ha=options.ha)
     if options.output:
         files = {options.output / f"{node}.toml": part.table() for node, part in tables.items()}
         _write_kit(options.output, files)

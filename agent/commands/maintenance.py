@@ -9,28 +9,34 @@ import logging
 import sys
 import time
 
-from agent.cluster import local
-from agent.cluster.names import own_name
-from agent.cluster.pacemaker import configuration
+from agent.cluster import local_daemons
+from agent.cluster.names import local_node_name
+from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.duration import duration
-from agent.core.errors import Retry, SlipwayError
-from agent.core.wait import look_until
+from agent.core.duration import parse_duration
+from agent.core.errors import SlipwayError, TransientError
+from agent.core.wait import poll_until
 from agent.guests import shutdown
-from agent.guests.definitions.away import leaving
-from agent.guests.definitions.model import title
-from agent.guests.ha.look import known
-from agent.guests.maintenance import work
-from agent.guests.maintenance.look import table_of
-from agent.guests.maintenance.model import RULE, STOP, Table, maintained, moved
-from agent.guests.maintenance.plan import check, text
-from agent.overview.ask import fetch
+from agent.guests.definitions.model import format_guest_key
+from agent.guests.definitions.unavailable_nodes import parse_leaving_nodes
+from agent.guests.ha.query import find_guest_claim
+from agent.guests.maintenance import operations as maintenance_operations
+from agent.guests.maintenance.model import (
+    RULE_PREFIX,
+    STOP_RULE,
+    DrainPlan,
+    parse_home_nodes,
+    parse_maintenance_records,
+)
+from agent.guests.maintenance.plan import check_drain_plan, format_drain_plan
+from agent.guests.maintenance.query import read_drain_plan
+from agent.overview.client import fetch
 
-LIMIT = datetime.timedelta(hours=2)
-LOOK_SECONDS = 2.0
+DEFAULT_TIMEOUT = datetime.timedelta(hours=2)
+POLL_SECONDS = 2.0
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -63,12 +69,12 @@ def add_parser(commands: Subcommands) -> None:
         "--timeout",
         "--limit",
         dest="limit",
-        type=duration,
-        default=LIMIT,
+        type=parse_duration,
+        default=DEFAULT_TIMEOUT,
         metavar="TIME",
         help="how long to wait until the node is drained, such as 30m; default: 2h",
     )
-    set_handler(parser, on)
+    set_handler(parser, drain_node)
 
     parser = add_command(
         actions,
@@ -79,7 +85,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway maintenance off node2",
     )
     parser.add_argument("node", metavar="NODE", help="name of the node")
-    set_handler(parser, off)
+    set_handler(parser, end_maintenance)
 
     parser = add_command(
         actions,
@@ -89,22 +95,24 @@ def add_parser(commands: Subcommands) -> None:
         "slipway maintenance status",
     )
     add_json_option(parser)
-    set_handler(parser, status)
+    set_handler(parser, show_status)
 
     parser = add_command(
         actions,
         "rule",
         "choose whether draining migrates or stops a guest",
         "Choose what happens to a guest when its node is drained.",
-        f"slipway maintenance rule web {STOP}",
+        f"slipway maintenance rule web {STOP_RULE}",
     )
     parser.add_argument("guest", metavar="GUEST", help="name of the guest")
     parser.add_argument(
         "rule",
-        choices=("move", STOP),
+        choices=("move", STOP_RULE),
         help="migrate the guest, which is the default, or shut it down until the maintenance ends",
     )
-    set_handler(parser, rule, report="Set the maintenance rule of guest {guest} to {rule}.")
+    set_handler(
+        parser, set_drain_rule, report="Set the maintenance rule of guest {guest} to {rule}."
+    )
 
     parser = add_command(
         actions,
@@ -113,7 +121,7 @@ def add_parser(commands: Subcommands) -> None:
         "Print the drain plan for this node's guests as JSON.",
         "slipway maintenance table",
     )
-    set_handler(parser, show_table)
+    set_handler(parser, show_drain_plan)
     parser = add_command(
         actions,
         "work",
@@ -121,7 +129,7 @@ def add_parser(commands: Subcommands) -> None:
         "Run this node's pending steps of any maintenance.",
         "slipway maintenance work",
     )
-    set_handler(parser, run_work)
+    set_handler(parser, run_pending_steps)
     parser = add_command(
         actions,
         "leave",
@@ -129,25 +137,25 @@ def add_parser(commands: Subcommands) -> None:
         "Migrate away as many guests as possible, as the node does when it shuts down.",
         "slipway maintenance leave",
     )
-    set_handler(parser, run_leave)
+    set_handler(parser, drain_before_shutdown)
 
 
-def on(options: argparse.Namespace) -> int:
+def drain_node(options: argparse.Namespace) -> int:
     """Drain a node, and wait until it is drained."""
-    configuration.read_own()
+    corosync_conf.require_corosync_conf()
     node, shared = options.node, Cib()
     drain_plan = _table(node)
-    print(text(drain_plan), flush=True)
+    print(format_drain_plan(drain_plan), flush=True)
     if options.dry_run:
         return 0
-    check(drain_plan)
-    work.begin(node, shared, stay=options.stay)
-    work.wake(own_name(), shared.texts())
-    state = look_until(
+    check_drain_plan(drain_plan)
+    maintenance_operations.enter_maintenance(node, shared, stay=options.stay)
+    maintenance_operations.trigger_maintenance(local_node_name(), shared.texts())
+    state = poll_until(
         lambda current: current is None or bool(current.why) or current.state == "empty",
-        lambda: maintained(shared.texts()).get(node),
+        lambda: parse_maintenance_records(shared.texts()).get(node),
         options.limit.total_seconds(),
-        LOOK_SECONDS,
+        POLL_SECONDS,
     )
     if state is None:
         raise SlipwayError(f"another command ended the maintenance of {node}")
@@ -158,7 +166,7 @@ def on(options: argparse.Namespace) -> int:
             f"{node}",
         )
     if state.state != "empty":
-        raise Retry(
+        raise TransientError(
             f"{node} is still draining after the timeout",
             hint=f"Draining continues. To end it, run: slipway maintenance off {node}",
         )
@@ -166,73 +174,77 @@ def on(options: argparse.Namespace) -> int:
     return 0
 
 
-def off(options: argparse.Namespace) -> int:
+def end_maintenance(options: argparse.Namespace) -> int:
     """Return a node to service."""
-    configuration.read_own()
+    corosync_conf.require_corosync_conf()
     shared = Cib()
-    work.end(options.node, shared)
-    work.wake(own_name(), shared.texts())
+    maintenance_operations.leave_maintenance(options.node, shared)
+    maintenance_operations.trigger_maintenance(local_node_name(), shared.texts())
     print(f"{options.node} is in service again; its guests return within minutes")
     return 0
 
 
-def status(options: argparse.Namespace) -> int:
+def show_status(options: argparse.Namespace) -> int:
     """Print the nodes in maintenance, and the guests that will return to them."""
-    configuration.read_own()
+    corosync_conf.require_corosync_conf()
     texts = Cib().texts()
-    nodes, away = maintained(texts), moved(texts)
+    nodes, away = parse_maintenance_records(texts), parse_home_nodes(texts)
     if options.json:
         rows = {
             name: {"state": one.state, "since": one.time, "stay": one.stay, "why": one.why}
             for name, one in nodes.items()
         }
-        down = {name: int(time.time()) - since for name, since in leaving(texts).items()}
+        down = {
+            name: int(time.time()) - since for name, since in parse_leaving_nodes(texts).items()
+        }
         print(json.dumps({"nodes": rows, "away": away, "leaving": down}, indent=2))
         return 0
     for name, one in nodes.items():
         since = datetime.datetime.fromtimestamp(one.time).strftime("%Y-%m-%d %H:%M")
         print(f"{name:20} {one.state} since {since}{f': {one.why}' if one.why else ''}")
     for key, home in away.items():
-        print(f"{title(key)} will return to {home}")
+        print(f"{format_guest_key(key)} will return to {home}")
     if not nodes and not away:
         print("no node is in maintenance")
     return 0
 
 
-def rule(options: argparse.Namespace) -> int:
+def set_drain_rule(options: argparse.Namespace) -> int:
     """Store whether draining migrates or stops a guest."""
-    configuration.read_own()
-    key, _ = known(options.guest)
-    Cib().replace(RULE + key, options.rule)
+    corosync_conf.require_corosync_conf()
+    key, _ = find_guest_claim(options.guest)
+    Cib().replace(RULE_PREFIX + key, options.rule)
     return 0
 
 
-def show_table(_options: argparse.Namespace) -> int:
+def show_drain_plan(_options: argparse.Namespace) -> int:
     """Print this node's drain plan as JSON, for the other nodes."""
-    print(table_of(own_name()).model_dump_json())
+    print(read_drain_plan(local_node_name()).model_dump_json())
     return 0
 
 
-def run_work(_options: argparse.Namespace) -> int:
+def run_pending_steps(_options: argparse.Namespace) -> int:
     """Run this node's pending maintenance steps. slipway-maintenance.service calls this."""
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
-    work.work(own_name())
+    maintenance_operations.run_maintenance(local_node_name())
     return 0
 
 
-def run_leave(_options: argparse.Namespace) -> int:
+def drain_before_shutdown(_options: argparse.Namespace) -> int:
     """Migrate guests away, because the node is shutting down."""
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
-    if local.configured():
-        work.leave(own_name(), shutdown.limit())
+    if local_daemons.is_cluster_configured():
+        maintenance_operations.drain_for_shutdown(
+            local_node_name(), shutdown.read_shutdown_timeout()
+        )
     return 0
 
 
-def _table(node: str) -> Table:
+def _table(node: str) -> DrainPlan:
     """Return a node's drain plan, as that node reports it. Raises SlipwayError."""
-    if node == own_name():
-        return table_of(node)
-    cluster = configuration.read_own()
+    if node == local_node_name():
+        return read_drain_plan(node)
+    cluster = corosync_conf.require_corosync_conf()
     addresses = {each.name: each.addresses[0] for each in cluster.nodes}
     if node not in addresses:
         raise SlipwayError(f"{node} is not a member", hint=f"members are: {', '.join(addresses)}")
@@ -245,4 +257,4 @@ def _table(node: str) -> Table:
             hint="If the node is off, its HA-managed guests fail over. Check: slipway cluster "
             "status",
         )
-    return Table.model_validate(part.value)
+    return DrainPlan.model_validate(part.value)

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import argparse
 
-from agent.cluster.names import own_name
+from agent.cluster.names import local_node_name
 from agent.commands.parsers import Subcommands
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.commands import add_explain
-from agent.guests.migration.work import migrate
+from agent.core.command_plan import add_dry_run_option
+from agent.guests.migration.operations import migrate
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -24,11 +24,11 @@ def add_parser(commands: Subcommands) -> None:
     )
     parser.add_argument("guest", metavar="GUEST", help="name of the guest")
     parser.add_argument("node", metavar="NODE", help="the destination node")
-    add_explain(parser)
+    add_dry_run_option(parser)
     set_handler(parser, run_migrate, report="Migrated guest {guest} to {node}.")
 
 
 def run_migrate(options: argparse.Namespace) -> int:
     """Migrate a guest to another node."""
-    migrate(options.guest, options.node, own_name(), show=options.explain)
+    migrate(options.guest, options.node, local_node_name(), show=options.explain)
     return 0

@@ -7,19 +7,19 @@ import gc
 import importlib
 import socket
 
-from agent.cluster.names import own_name
+from agent.cluster.names import local_node_name
 from agent.commands import problems
 from agent.commands.parsers import INTERNAL, Subcommands, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import SlipwayError
-from agent.overview import parts, server
-from agent.overview.ask import Watch
-from agent.overview.model import Overview, Part, Subject
-from agent.overview.server import FOLDER
+from agent.overview import collector, server
+from agent.overview.client import OverviewPoller
+from agent.overview.model import Overview, ReportSection, ReportSubject
+from agent.overview.server import CACHE_DIR
 
 # systemd gives the listening socket as this file descriptor: see sd_listen_fds(3).
-FIRST_SOCKET = 3
+SYSTEMD_SOCKET_FD = 3
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -40,7 +40,7 @@ def add_parser(commands: Subcommands) -> None:
         metavar="SECONDS",
         help="poll at this interval, and print each update as one line of JSON",
     )
-    set_handler(parser, show)
+    set_handler(parser, show_overview)
     actions = parser.add_subparsers(help=argparse.SUPPRESS, prog=parser.prog)
     parser = add_command(
         actions,
@@ -49,30 +49,30 @@ def add_parser(commands: Subcommands) -> None:
         "Serve this node's status to the dashboard and the other nodes.",
         "slipway overview serve",
     )
-    set_handler(parser, serve)
+    set_handler(parser, serve_status)
 
 
-def show(options: argparse.Namespace) -> int:
+def show_overview(options: argparse.Namespace) -> int:
     """Print the overview. Returns the exit status."""
-    watch = Watch(own_name())
+    watch = OverviewPoller(local_node_name())
     if options.follow:
         for overview in watch.follow(options.follow):
             print(overview.model_dump_json(), flush=True)
     overview = watch.once()
-    print(overview.model_dump_json(indent=2) if options.json else text(overview))
-    return problems.status(overview.problems)
+    print(overview.model_dump_json(indent=2) if options.json else format_overview(overview))
+    return problems.choose_exit_status(overview.problems)
 
 
-def text(seen: Overview) -> str:
+def format_overview(seen: Overview) -> str:
     """Format the overview as one line per node, followed by the problems."""
     lines = []
     for name, answer in seen.nodes.items():
-        status = answer.parts.get("status", Part()).value or {}
+        status = answer.parts.get("status", ReportSection()).value or {}
         lines.append(f"{name:20} {answer.error or status.get('stage', 'unknown')}")
-    return "\n".join([*lines, problems.text(seen.problems)])
+    return "\n".join([*lines, problems.format_problems(seen.problems)])
 
 
-def serve(_options: argparse.Namespace) -> int:
+def serve_status(_options: argparse.Namespace) -> int:
     """Serve status requests until idle. Raises SlipwayError if systemd passed no socket."""
     # Each report section is a command of this program. Import their modules once, before forking.
     from agent.__main__ import dispatch, make_parser
@@ -82,15 +82,17 @@ def serve(_options: argparse.Namespace) -> int:
     # Otherwise garbage collection in each child would touch, and so copy, all shared pages.
     gc.freeze()
 
-    def collect(subject: Subject) -> dict[str, Part]:
-        together = parts.TOGETHER.get(subject, ())
-        return parts.collect(parts.COMMANDS[subject], dispatch, together=together)
+    def collect(subject: ReportSubject) -> dict[str, ReportSection]:
+        together = collector.SHARED_PROCESS_SECTIONS.get(subject, ())
+        return collector.collect_sections(
+            collector.SECTION_COMMANDS[subject], dispatch, together=together
+        )
 
     try:
-        listening = socket.socket(fileno=FIRST_SOCKET)
+        listening = socket.socket(fileno=SYSTEMD_SOCKET_FD)
     except OSError as error:
         raise SlipwayError(
             "systemd passed no listening socket", hint="systemctl start slipway-overview.socket"
         ) from error
-    server.Server(listening, collect, FOLDER).serve_until_idle()
+    server.OverviewServer(listening, collect, CACHE_DIR).serve_until_idle()
     return 0

@@ -7,11 +7,11 @@ import json
 from collections.abc import Sequence
 from datetime import datetime
 
-from agent.cluster.names import own_name
+from agent.cluster.names import local_node_name
 from agent.commands.parsers import Subcommands, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.overview.ask import Watch
+from agent.overview.client import OverviewPoller
 from agent.overview.model import Problem, format_level
 
 
@@ -26,23 +26,23 @@ def add_parser(commands: Subcommands) -> None:
         "slipway problems",
     )
     add_json_option(parser)
-    set_handler(parser, show)
+    set_handler(parser, show_problems)
 
 
-def show(options: argparse.Namespace) -> int:
+def show_problems(options: argparse.Namespace) -> int:
     """Print the problems and return the exit status."""
-    found = of_cluster()
+    found = read_cluster_problems()
     objects = [problem.model_dump(mode="json") for problem in found]
-    print(json.dumps(objects, indent=2) if options.json else text(found))
-    return status(found)
+    print(json.dumps(objects, indent=2) if options.json else format_problems(found))
+    return choose_exit_status(found)
 
 
-def of_cluster() -> tuple[Problem, ...]:
+def read_cluster_problems() -> tuple[Problem, ...]:
     """Query every node and return the cluster's problems."""
-    return Watch(own_name()).once().problems
+    return OverviewPoller(local_node_name()).once().problems
 
 
-def text(found: Sequence[Problem]) -> str:
+def format_problems(found: Sequence[Problem]) -> str:
     """Format each problem, followed by its remedy."""
     lines = []
     for problem in found:
@@ -56,6 +56,6 @@ def _format_time(since: float) -> str:
     return f"{datetime.fromtimestamp(since):%Y-%m-%d %H:%M}"
 
 
-def status(found: Sequence[Problem]) -> int:
+def choose_exit_status(found: Sequence[Problem]) -> int:
     """Return the exit status: 3 if a problem is critical, otherwise 0."""
     return 3 if any(problem.level == "danger" for problem in found) else 0

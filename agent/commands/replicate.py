@@ -9,15 +9,16 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.commands import add_explain
-from agent.core.duration import duration
-from agent.guests.definitions.replicas import sent_disks
-from agent.guests.replication import aside, work
+from agent.core.command_plan import add_dry_run_option
+from agent.core.duration import parse_duration
+from agent.guests.definitions.replication_records import parse_replicated_disks
+from agent.guests.replication import diverged_disks
+from agent.guests.replication import operations as replication_operations
 from agent.guests.replication.align import align_disks
-from agent.guests.replication.work import Newer, Row
+from agent.guests.replication.operations import DivergedDisks, ReplicaStatus
 from agent.node.guest_lock import lock_guest
 
-EVERY = datetime.timedelta(minutes=15)
+DEFAULT_INTERVAL = datetime.timedelta(minutes=15)
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -42,12 +43,12 @@ def add_parser(commands: Subcommands) -> None:
     parser.add_argument("nodes", metavar="NODE", nargs="+", help="nodes that receive a replica")
     parser.add_argument(
         "--every",
-        type=duration,
-        default=EVERY,
+        type=parse_duration,
+        default=DEFAULT_INTERVAL,
         metavar="TIME",
         help="interval, such as 5m or 1h; default: 15m",
     )
-    set_handler(parser, add, report="Saved the replication job of guest {guest}.")
+    set_handler(parser, add_job, report="Saved the replication job of guest {guest}.")
 
     parser = add_command(
         actions,
@@ -57,7 +58,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway replicate remove web",
     )
     _add_common(parser)
-    set_handler(parser, remove, report="Removed the replication job of guest {guest}.")
+    set_handler(parser, remove_job, report="Removed the replication job of guest {guest}.")
 
     parser = add_command(
         actions,
@@ -67,7 +68,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway replicate run web",
     )
     _add_common(parser)
-    set_handler(parser, run_now, report="Ran the replication job of guest {guest}.")
+    set_handler(parser, run_job_now, report="Ran the replication job of guest {guest}.")
 
     parser = add_command(
         actions,
@@ -77,13 +78,13 @@ def add_parser(commands: Subcommands) -> None:
         "slipway replicate list",
     )
     add_json_option(parser)
-    set_handler(parser, show)
+    set_handler(parser, show_replicas)
     _add_hooks(actions)
 
 
 def _add_common(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("guest", metavar="GUEST", help="name of the guest")
-    add_explain(parser)
+    add_dry_run_option(parser)
 
 
 def _add_hooks(actions: Subcommands) -> None:
@@ -96,7 +97,7 @@ def _add_hooks(actions: Subcommands) -> None:
         "slipway replicate finish vm-web",
     )
     parser.add_argument("key", metavar="KEY", help="the guest's key in the cluster's records")
-    set_handler(parser, finish)
+    set_handler(parser, replicate_after_stop)
 
     parser = add_command(
         actions,
@@ -110,7 +111,7 @@ def _add_hooks(actions: Subcommands) -> None:
     parser.add_argument("dataset", metavar="DATASET", help="ZFS dataset of the disk")
     parser.add_argument("suffix", metavar="SUFFIX", help="suffix for the name of the kept disk")
     parser.add_argument("guids", metavar="GUID,GUID", help="GUIDs of the sender's snapshots")
-    set_handler(parser, set_aside)
+    set_handler(parser, preserve_newer_disk)
 
     parser = add_command(
         actions,
@@ -121,51 +122,51 @@ def _add_hooks(actions: Subcommands) -> None:
         "slipway replicate align vm-web",
     )
     parser.add_argument("key", metavar="KEY", help="the guest's key in the cluster's records")
-    set_handler(parser, align)
+    set_handler(parser, align_replica_disks)
 
 
-def add(options: argparse.Namespace) -> int:
+def add_job(options: argparse.Namespace) -> int:
     """Create or change a replication job."""
     every = int(options.every.total_seconds())
     with lock_guest(options.guest, "replicate add", skip=options.explain):
-        work.add(options.guest, options.nodes, every, show=options.explain)
+        replication_operations.add_job(options.guest, options.nodes, every, show=options.explain)
     return 0
 
 
-def remove(options: argparse.Namespace) -> int:
+def remove_job(options: argparse.Namespace) -> int:
     """Remove a replication job."""
     with lock_guest(options.guest, "replicate remove", skip=options.explain):
-        work.remove(options.guest, show=options.explain)
+        replication_operations.remove_job(options.guest, show=options.explain)
     return 0
 
 
-def run_now(options: argparse.Namespace) -> int:
+def run_job_now(options: argparse.Namespace) -> int:
     """Run a guest's replication job now."""
-    work.run_job(options.guest, show=options.explain)
+    replication_operations.run_job(options.guest, show=options.explain)
     return 0
 
 
-def finish(options: argparse.Namespace) -> int:
+def replicate_after_stop(options: argparse.Namespace) -> int:
     """Replicate a guest that Pacemaker has just stopped."""
-    work.finish(options.key)
+    replication_operations.run_final_replication(options.key)
     return 0
 
 
-def align(options: argparse.Namespace) -> int:
+def align_replica_disks(options: argparse.Namespace) -> int:
     """Bring the disks of a replica to the same instant."""
-    align_disks(sent_disks(Cib().texts(), options.key))
+    align_disks(parse_replicated_disks(Cib().texts(), options.key))
     return 0
 
 
-def set_aside(options: argparse.Namespace) -> int:
+def preserve_newer_disk(options: argparse.Namespace) -> int:
     """Keep a newer disk under another name, and print that name."""
-    print(aside.set_aside(options.dataset, options.suffix, options.guids.split(",")))
+    print(diverged_disks.set_aside(options.dataset, options.suffix, options.guids.split(",")))
     return 0
 
 
-def show(options: argparse.Namespace) -> int:
+def show_replicas(options: argparse.Namespace) -> int:
     """Print every replica."""
-    listing = work.listed()
+    listing = replication_operations.read_replication_status()
     if options.json:
         print(listing.model_dump_json(indent=2))
     else:
@@ -174,13 +175,13 @@ def show(options: argparse.Namespace) -> int:
     return 0
 
 
-def _line(row: Row) -> str:
+def _line(row: ReplicaStatus) -> str:
     age = "never" if row.age is None else f"{row.age} s ago"
     words = f"{row.guest:24}  {row.source} > {row.target:16}  every {row.every} s  {age}"
     return f"{words}  failed: {row.error}" if row.error else words
 
 
-def _newer(row: Newer) -> str:
+def _newer(row: DivergedDisks) -> str:
     age = "of an unknown age" if row.lost is None else f"that was {row.lost} s old"
     kept = f"kept as {', '.join(row.kept)}" if row.kept else "kept when that node returns"
     return f"{row.guest}: started from a replica {age}; the newer disk of {row.node} is {kept}"

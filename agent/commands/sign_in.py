@@ -29,7 +29,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway sign-in enrol anna",
     )
     parser.add_argument("user", metavar="USER", help="name of the account")
-    set_handler(parser, enrol, report="Created a TOTP secret for {user}.")
+    set_handler(parser, enrol_totp, report="Created a TOTP secret for {user}.")
 
     parser = add_command(
         actions,
@@ -41,22 +41,22 @@ def add_parser(commands: Subcommands) -> None:
     parser.add_argument("user", metavar="USER", help="name of the account")
     set_handler(
         parser,
-        remove,
+        delete_totp_secret,
         question="Delete the TOTP secret and the recovery codes of {user}?",
         report="Deleted the TOTP secret of {user}.",
     )
 
 
-def enrol(options: argparse.Namespace) -> int:
+def enrol_totp(options: argparse.Namespace) -> int:
     """Create a TOTP secret, and print it with its recovery codes."""
-    secret = second_factor.enrol(options.user, config.load().fqdn)
-    print(second_factor.qr_code(secret.uri))
+    secret = second_factor.enrol_user(options.user, config.load().fqdn)
+    print(second_factor.render_qr_code(secret.uri))
     print(secret.uri)
     print("\nRecovery codes, each valid once:", *secret.codes, sep="\n  ")
     return 0
 
 
-def remove(options: argparse.Namespace) -> int:
+def delete_totp_secret(options: argparse.Namespace) -> int:
     """Delete an account's TOTP secret."""
-    second_factor.remove(options.user)
+    second_factor.delete_second_factor(options.user)
     return 0

@@ -7,7 +7,7 @@ import argparse
 from agent.commands.parsers import Subcommands, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.wait import look_until
+from agent.core.wait import poll_until
 from agent.first_boot import status
 
 READY, NOT_READY = 0, 3
@@ -35,27 +35,27 @@ def add_parser(commands: Subcommands) -> None:
         metavar="SECONDS",
         help=f"wait until the node is ready, with this timeout; default: {WAIT_SECONDS:g}",
     )
-    set_handler(parser, show)
+    set_handler(parser, show_status)
 
 
-def show(options: argparse.Namespace) -> int:
+def show_status(options: argparse.Namespace) -> int:
     """Print the status once the node is ready or --wait has expired. Return the exit status."""
-    current = wait(options.wait)
-    print(current.model_dump_json(indent=2) if options.json else text(current), flush=True)
+    current = wait_until_ready(options.wait)
+    print(current.model_dump_json(indent=2) if options.json else format_status(current), flush=True)
     if current.ready and not options.json:
         # Imported late, so that programs that poll with --json do not pay for it.
         from agent.commands import problems
 
-        print(problems.text(problems.of_cluster()))
+        print(problems.format_problems(problems.read_cluster_problems()))
     return READY if current.ready else NOT_READY
 
 
-def wait(seconds: float) -> status.Status:
+def wait_until_ready(seconds: float) -> status.AgentStatus:
     """Poll until the node is ready or the timeout expires, and return the last status."""
-    return look_until(lambda seen: seen.ready, lambda: status.load(status.PATH), seconds)
+    return poll_until(lambda seen: seen.ready, lambda: status.load(status.STATUS_PATH), seconds)
 
 
-def text(current: status.Status) -> str:
+def format_status(current: status.AgentStatus) -> str:
     """Format the node's status and its setup steps."""
     lines: list[str] = [current.stage]
     if node := current.node:

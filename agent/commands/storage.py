@@ -16,19 +16,28 @@ from pydantic import ValidationError
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.commands import add_explain
+from agent.core.command_plan import add_dry_run_option
 from agent.core.errors import SlipwayError
-from agent.core.values import PLAIN_NAME
-from agent.guests.definitions.needs import check_unneeded
+from agent.core.field_types import PLAIN_NAME
+from agent.guests.definitions.disk_dependencies import check_unused_by_guests
 from agent.node import hypervisor
 from agent.node.systemd import Systemd
-from agent.storages import fill, registry, use
-from agent.storages.model import KINDS, Storage, fields_of, needs_secret, parse, where
-from agent.storages.mounts import is_bare
+from agent.storages import operations as storages_operations
+from agent.storages import registry
+from agent.storages import usage as storages_usage
+from agent.storages.model import (
+    KINDS,
+    Storage,
+    format_location,
+    list_storage_fields,
+    needs_secret,
+    parse_storage,
+)
+from agent.storages.mounts import is_unmounted_share
 
-AGENT = "slipway-agent.service"
+AGENT_UNIT = "slipway-agent.service"
 # Seconds between two connection attempts.
-INTERVAL = 15.0
+RETRY_SECONDS = 15.0
 # The arguments of the example for each kind of storage.
 _EXAMPLES = {
     "directory": "bulk --path /srv/bulk",
@@ -72,7 +81,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway storage list",
     )
     add_json_option(parser)
-    set_handler(parser, run_list)
+    set_handler(parser, show_storages)
 
     parser = add_command(
         actions,
@@ -83,10 +92,10 @@ def add_parser(commands: Subcommands) -> None:
         "slipway storage remove nas",
     )
     parser.add_argument("name", metavar="NAME", help="name of the storage")
-    add_explain(parser)
+    add_dry_run_option(parser)
     set_handler(
         parser,
-        run_remove,
+        remove_storage,
         question="Disconnect storage {name} and delete its settings? Its data is kept.",
         report="Removed storage {name}; its data was kept.",
     )
@@ -101,7 +110,7 @@ def add_parser(commands: Subcommands) -> None:
     parser.add_argument(
         "--once", action="store_true", help="try once, and skip unreachable storages"
     )
-    set_handler(parser, run_wait)
+    set_handler(parser, wait_for_storages)
 
 
 def _add_kind(kinds: Subcommands, kind: str) -> None:
@@ -111,7 +120,7 @@ def _add_kind(kinds: Subcommands, kind: str) -> None:
     example = f"slipway storage add {kind} {_EXAMPLES[kind]}"
     parser = add_command(kinds, kind, summary, f"Add {summary}.", example)
     parser.add_argument("name", metavar="NAME", help="name of the storage")
-    for name, field in fields_of(kind).items():
+    for name, field in list_storage_fields(kind).items():
         several = get_origin(field.annotation) is tuple
         word = name.removesuffix("s") if several else name
         words = [str(field.description)]
@@ -130,14 +139,14 @@ def _add_kind(kinds: Subcommands, kind: str) -> None:
             type=Path,
             help='file with the password or key; "-" reads standard input',
         )
-    add_explain(parser)
+    add_dry_run_option(parser)
     parser.set_defaults(secret_file=None)
-    set_handler(parser, run_add, report="Added storage {name}.")
+    set_handler(parser, add_storage, report="Added storage {name}.")
 
 
-def run_add(options: argparse.Namespace) -> int:
+def add_storage(options: argparse.Namespace) -> int:
     """Register and connect a storage. The registration is undone if connecting fails."""
-    storage = storage_of(options)
+    storage = parse_storage_options(options)
     name = options.name
     if not re.fullmatch(PLAIN_NAME, name):
         raise SlipwayError(
@@ -145,28 +154,28 @@ def run_add(options: argparse.Namespace) -> int:
             "and -",
             where=f"storage {name}",
         )
-    if name in registry.load() or name in hypervisor.pools():
+    if name in registry.load() or name in hypervisor.read_pool_states():
         raise SlipwayError("a storage with this name already exists", where=f"storage {name}")
     secret = _read_secret(storage, options.secret_file)
     if options.explain:
-        use.connect(name, storage, explain=True)
+        storages_operations.connect(name, storage, explain=True)
         return 0
     registry.save(name, storage, secret)
     try:
-        use.connect(name, storage)
+        storages_operations.connect(name, storage)
     except BaseException:
-        use.take_back(name, storage)
-        registry.forget(name)
+        storages_operations.force_disconnect(name, storage)
+        registry.delete_storage_config(name)
         raise
     return 0
 
 
-def storage_of(options: argparse.Namespace) -> Storage:
+def parse_storage_options(options: argparse.Namespace) -> Storage:
     """Return the storage that the command line describes. Raises SlipwayError."""
-    given = {name: getattr(options, name) for name in fields_of(options.kind)}
+    given = {name: getattr(options, name) for name in list_storage_fields(options.kind)}
     values = {name: value for name, value in given.items() if value is not None}
     try:
-        return parse({"kind": options.kind, **values})
+        return parse_storage({"kind": options.kind, **values})
     except ValidationError as error:
         first = error.errors(include_url=False)[0]
         option = str(first["loc"][1]).replace("_", "-") if len(first["loc"]) > 1 else ""
@@ -190,20 +199,25 @@ def _read_secret(storage: Storage, path: Path | None) -> str:
     return secret
 
 
-def run_list(options: argparse.Namespace) -> int:
+def show_storages(options: argparse.Namespace) -> int:
     """Print libvirt's pools and the registered storages."""
     if options.json:
-        usage = [asdict(one) for one in fill.storage_usage()]
+        usage = [asdict(one) for one in storages_usage.storage_usage()]
         print(json.dumps({"storages": usage}, indent=2))
         return 0
-    registered, pools = registry.load(), hypervisor.pools()
+    registered, pools = registry.load(), hypervisor.read_pool_states()
     rows = [("NAME", "KIND", "STATE", "WHERE")]
     for name in sorted({*registered, *pools}):
         storage = registered.get(name)
-        used = pools.get(name) and not is_bare(name, storage)
+        used = pools.get(name) and not is_unmounted_share(name, storage)
         state = "in use" if used else "not in use"
         rows.append(
-            (name, storage.kind if storage else "", state, where(storage) if storage else "")
+            (
+                name,
+                storage.kind if storage else "",
+                state,
+                format_location(storage) if storage else "",
+            )
         )
     widths = [max(len(row[column]) for row in rows) for column in range(3)]
     for row in rows:
@@ -215,7 +229,7 @@ def run_list(options: argparse.Namespace) -> int:
     return 0
 
 
-def run_remove(options: argparse.Namespace) -> int:
+def remove_storage(options: argparse.Namespace) -> int:
     """Disconnect and unregister a storage. Its data is kept."""
     registered = registry.load()
     if options.name not in registered:
@@ -224,20 +238,20 @@ def run_remove(options: argparse.Namespace) -> int:
             where=f"storage {options.name}",
             hint=f"registered storages: {', '.join(registered) or 'none'}",
         )
-    for place in use.places(options.name, registered[options.name]):
-        check_unneeded(place)
-    use.disconnect(options.name, registered[options.name], explain=options.explain)
+    for place in storages_operations.list_backing_paths(options.name, registered[options.name]):
+        check_unused_by_guests(place)
+    storages_operations.disconnect(options.name, registered[options.name], explain=options.explain)
     if not options.explain:
-        registry.forget(options.name)
+        registry.delete_storage_config(options.name)
     return 0
 
 
-def run_wait(options: argparse.Namespace) -> int:
+def wait_for_storages(options: argparse.Namespace) -> int:
     """Retry until every storage is connected, then restart the agent to refresh the status."""
     if options.once:
-        use.connect_all()
+        storages_operations.connect_all()
         return 0
-    while use.connect_all():
-        time.sleep(INTERVAL)
-    Systemd().restart(AGENT)
+    while storages_operations.connect_all():
+        time.sleep(RETRY_SECONDS)
+    Systemd().restart(AGENT_UNIT)
     return 0

@@ -12,9 +12,9 @@ from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import SlipwayError
 from agent.guests.templates.catalogue import TemplateError
-from agent.guests.templates.fetch import Fetcher
-from agent.guests.templates.members import member_sources
-from agent.guests.templates.store import Entry, Store
+from agent.guests.templates.fetch import TemplateFetcher
+from agent.guests.templates.peer_source import list_peer_sources
+from agent.guests.templates.store import StoredTemplate, TemplateStore
 from agent.node import config
 from agent.node.template_logins import add_logins
 
@@ -40,7 +40,7 @@ def add_parser(commands: Subcommands) -> None:
     output = parser.add_mutually_exclusive_group()
     output.add_argument("--available", action="store_true", help="list downloadable templates")
     add_json_option(output)
-    set_handler(parser, show)
+    set_handler(parser, show_templates)
 
     parser = add_command(
         actions,
@@ -55,7 +55,7 @@ def add_parser(commands: Subcommands) -> None:
     parser.add_argument(
         "--wanted", action="store_true", help="download those in the node's configuration"
     )
-    set_handler(parser, fetch)
+    set_handler(parser, fetch_templates)
 
     parser = add_command(
         actions,
@@ -67,17 +67,17 @@ def add_parser(commands: Subcommands) -> None:
     parser.add_argument("name", metavar="NAME", help="name of the template")
     set_handler(
         parser,
-        remove,
+        delete_template,
         question="Delete template {name} from this node?",
         report="Deleted template {name}.",
     )
 
 
-def show(options: argparse.Namespace) -> int:
+def show_templates(options: argparse.Namespace) -> int:
     """Print the templates. Returns the exit status."""
     if options.available:
-        return _show_available(fetcher(config.load().templates))
-    entries = Store().entries()
+        return _show_available(make_fetcher(config.load().templates))
+    entries = TemplateStore().entries()
     if options.json:
         print(json.dumps({"templates": [_object(entry) for entry in entries]}, indent=2))
         return 0
@@ -88,14 +88,14 @@ def show(options: argparse.Namespace) -> int:
     return 0
 
 
-def fetch(options: argparse.Namespace) -> int:
+def fetch_templates(options: argparse.Namespace) -> int:
     """Download templates and print each result. Return 1 if any download failed."""
     settings = config.load().templates
     names = [*options.names, *(settings.fetch if options.wanted else ())]
     if not names and not options.wanted:
         raise TemplateError("no template was named", hint="slipway template fetch debian/13/amd64")
     failed = False
-    for name, outcome in fetcher(settings, options.source).fetch_all(names).items():
+    for name, outcome in make_fetcher(settings, options.source).fetch_all(names).items():
         if isinstance(outcome, SlipwayError):
             failed = True
             print(f"slipway: {outcome}", file=sys.stderr)
@@ -104,26 +104,28 @@ def fetch(options: argparse.Namespace) -> int:
     return 1 if failed else 0
 
 
-def remove(options: argparse.Namespace) -> int:
+def delete_template(options: argparse.Namespace) -> int:
     """Delete a template."""
-    Store().remove(options.name)
+    TemplateStore().remove(options.name)
     return 0
 
 
-def fetcher(settings: config.Templates, only: str | None = None) -> Fetcher:
+def make_fetcher(settings: config.TemplateConfig, only: str | None = None) -> TemplateFetcher:
     """Return a fetcher for all sources, other nodes first, or for the source `only`.
 
     Raises TemplateError if there is no such source.
     """
-    known = (*member_sources(), *add_logins(settings.sources))
+    known = (*list_peer_sources(), *add_logins(settings.sources))
     sources = [source for source in known if only in (None, source.name)]
     if only and not sources:
         names = ", ".join(source.name for source in known)
         raise TemplateError(f"there is no source {only}", hint=f"known sources: {names or 'none'}")
-    return Fetcher(Store(), sources, proxy=settings.proxy, progress=Meter().show)
+    return TemplateFetcher(
+        TemplateStore(), sources, proxy=settings.proxy, progress=DownloadProgress().show
+    )
 
 
-class Meter:
+class DownloadProgress:
     """Prints download progress every 10 %, or every 64 MiB if the size is unknown."""
 
     def __init__(self) -> None:
@@ -141,7 +143,7 @@ class Meter:
             print(f"{name}: {share}", flush=True)
 
 
-def _show_available(sources: Fetcher) -> int:
+def _show_available(sources: TemplateFetcher) -> int:
     failed = False
     for source in sources.sources:
         try:
@@ -155,11 +157,11 @@ def _show_available(sources: Fetcher) -> int:
     return 1 if failed else 0
 
 
-def _row(entry: Entry) -> tuple[str, str, str]:
+def _row(entry: StoredTemplate) -> tuple[str, str, str]:
     return entry.name, _megabytes(entry.size_bytes), f"{entry.fetched:%Y-%m-%d %H:%M}"
 
 
-def _object(entry: Entry) -> dict[str, object]:
+def _object(entry: StoredTemplate) -> dict[str, object]:
     fetched = entry.fetched.isoformat(timespec="seconds")
     return {"name": entry.name, "size_bytes": entry.size_bytes, "fetched": fetched}
 

@@ -11,17 +11,31 @@ from contextlib import ExitStack
 from datetime import date
 from pathlib import Path
 
-from agent.cluster import local
-from agent.cluster.names import own_name
-from agent.cluster.pacemaker import configuration
-from agent.cluster.trust.records import Texts
+from agent.cluster import local_daemons
+from agent.cluster.names import local_node_name
+from agent.cluster.pacemaker import corosync_conf
+from agent.cluster.trust.records import RecordStore
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import SlipwayError
-from agent.upgrade import checks, look, old_system, order, releases, wake, work
-from agent.upgrade.checks import NAMES, Check
-from agent.upgrade.model import NODE, UPGRADE, Progress, Upgrade, goes_on, progress, upgrade
+from agent.upgrade import checks
+from agent.upgrade import operations as upgrade_operations
+from agent.upgrade import order
+from agent.upgrade import query as upgrade_query
+from agent.upgrade import releases
+from agent.upgrade import rollback as upgrade_rollback
+from agent.upgrade import trigger
+from agent.upgrade.checks import CHECK_NAMES, FailedCheck
+from agent.upgrade.model import (
+    NODE,
+    UPGRADE,
+    UpgradePlan,
+    UpgradeProgress,
+    is_in_progress,
+    parse_upgrade_plan,
+    parse_upgrade_progress,
+)
 from agent.upgrade.releases import Release
 
 
@@ -43,7 +57,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway upgrade check --from slipway.iso",
     )
     _add_release(parser)
-    set_handler(parser, check)
+    set_handler(parser, check_upgrade)
 
     parser = add_command(
         actions,
@@ -60,10 +74,10 @@ def add_parser(commands: Subcommands) -> None:
         "--accept",
         action="append",
         default=[],
-        choices=NAMES,
+        choices=CHECK_NAMES,
         help="continue even if this check fails",
     )
-    set_handler(parser, start)
+    set_handler(parser, start_upgrade)
 
     parser = add_command(
         actions,
@@ -73,7 +87,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway upgrade status",
     )
     add_json_option(parser)
-    set_handler(parser, status)
+    set_handler(parser, show_status)
 
     parser = add_command(
         actions,
@@ -83,7 +97,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway upgrade resume --skip node3",
     )
     parser.add_argument("--skip", metavar="NODE", help="continue without this node")
-    set_handler(parser, resume, report="Resumed the upgrade.")
+    set_handler(parser, resume_upgrade, report="Resumed the upgrade.")
 
     parser = add_command(
         actions,
@@ -95,7 +109,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway upgrade rollback node1",
     )
     parser.add_argument("node", metavar="NODE", help="name of the node")
-    set_handler(parser, rollback)
+    set_handler(parser, request_rollback)
     _add_internal(actions)
 
 
@@ -120,7 +134,7 @@ def _add_internal(actions: Subcommands) -> None:
         "Print this node's failed preflight checks as JSON.",
         "slipway upgrade node",
     )
-    set_handler(parser, check_node)
+    set_handler(parser, show_node_checks)
     parser = add_command(
         actions,
         "installed",
@@ -144,7 +158,7 @@ def _add_internal(actions: Subcommands) -> None:
         "Exit with 0 if this node installs security updates tonight, otherwise with 1.",
         "slipway upgrade tonight",
     )
-    set_handler(parser, is_tonight)
+    set_handler(parser, check_update_night)
     parser = add_command(
         actions,
         "work",
@@ -152,7 +166,7 @@ def _add_internal(actions: Subcommands) -> None:
         "Run this node's pending steps of an upgrade.",
         "slipway upgrade work",
     )
-    set_handler(parser, run_work)
+    set_handler(parser, run_pending_steps)
     parser = add_command(
         actions,
         "forget",
@@ -160,10 +174,10 @@ def _add_internal(actions: Subcommands) -> None:
         "Delete rollback snapshots and old kernels after a week.",
         "slipway upgrade forget",
     )
-    set_handler(parser, run_forget)
+    set_handler(parser, delete_expired_rollbacks)
 
 
-def check(options: argparse.Namespace) -> int:
+def check_upgrade(options: argparse.Namespace) -> int:
     """Print the release and the preflight checks. Return 1 if a check fails."""
     with ExitStack() as stack:
         release, source = _find(options, stack)
@@ -171,18 +185,25 @@ def check(options: argparse.Namespace) -> int:
         failed = _run_preflight_checks(release, source)
     for each in failed:
         print(each)
-    for name in NAMES:
+    for name in CHECK_NAMES:
         if name not in {each.name for each in failed}:
             print(f"{name:10} good")
     return 1 if failed else 0
 
 
-def _run_preflight_checks(release: Release, source: str | Path) -> list[Check]:
-    own = own_name()
-    nodes = look.read_installations(own)
+def _run_preflight_checks(release: Release, source: str | Path) -> list[FailedCheck]:
+    own = local_node_name()
+    nodes = upgrade_query.read_installations(own)
     mixed = len({each.version for each in nodes.values()}) > 1
-    of_release = look.of_release(own, release.name, _locate(release, source), repeat=mixed)
-    return [*look.of_cluster(own), *look.of_nodes(own), *of_release, *checks.of_keys(own, nodes)]
+    of_release = upgrade_query.run_release_checks(
+        own, release.name, _locate(release, source), repeat=mixed
+    )
+    return [
+        *upgrade_query.run_cluster_checks(own),
+        *upgrade_query.run_checks_on_all_nodes(own),
+        *of_release,
+        *checks.check_site_keys(own, nodes),
+    ]
 
 
 def _locate(release: Release, source: str | Path) -> str:
@@ -198,36 +219,38 @@ def show_installation(_options: argparse.Namespace) -> int:
 
 def prepare_rollback(_options: argparse.Namespace) -> int:
     """Prepare the previous system for a rollback. The package's postinst calls this."""
-    old_system.prove_kept()
+    upgrade_rollback.verify_snapshot()
     return 0
 
 
-def check_node(_options: argparse.Namespace) -> int:
+def show_node_checks(_options: argparse.Namespace) -> int:
     """Print this node's failed preflight checks, for the node that runs `upgrade check`."""
-    print(json.dumps([each.model_dump() for each in look.of_node(own_name())]))
+    print(
+        json.dumps([each.model_dump() for each in upgrade_query.run_node_checks(local_node_name())])
+    )
     return 0
 
 
-def start(options: argparse.Namespace) -> int:
+def start_upgrade(options: argparse.Namespace) -> int:
     """Store the upgrade plan in the cluster; each node then runs its own part."""
-    place, own = work.shared(), own_name()
+    place, own = upgrade_operations.open_upgrade_store(), local_node_name()
     texts = place.texts()
-    under_way = upgrade(texts)
-    if under_way and goes_on(texts):
+    under_way = parse_upgrade_plan(texts)
+    if under_way and is_in_progress(texts):
         raise SlipwayError(
             f"the upgrade to {under_way.release} is still in progress",
             hint="see: slipway upgrade status",
         )
     with ExitStack() as stack:
         release, source = _find(options, stack)
-        checks.refuse(_run_preflight_checks(release, source), options.accept)
+        checks.require_checks_accepted(_run_preflight_checks(release, source), options.accept)
         if isinstance(source, Path):
             print(f"copying {release.name} …", flush=True)
-            source = releases.share(source / release.name, _own_address(own))
-    nodes = _leave_out_upgraded(order.of_nodes(own), release, own, texts)
+            source = releases.share_release(source / release.name, _own_address(own))
+    nodes = _leave_out_upgraded(order.read_upgrade_order(own), release, own, texts)
     for node in nodes:
-        _swap(place, texts, NODE + node, Progress(time=int(time.time())).model_dump_json())
-    what = Upgrade(
+        _swap(place, texts, NODE + node, UpgradeProgress(time=int(time.time())).model_dump_json())
+    what = UpgradePlan(
         release=release.name,
         source=source,
         order=nodes,
@@ -236,7 +259,7 @@ def start(options: argparse.Namespace) -> int:
         begun=int(time.time()),
     )
     _swap(place, texts, UPGRADE, what.model_dump_json())
-    wake.wake(own, place.texts())
+    trigger.start_upgrade_if_needed(own, place.texts())
     print(
         f"{' → '.join(nodes)}: see `slipway upgrade status`; the upgrade continues in the "
         "background"
@@ -244,7 +267,7 @@ def start(options: argparse.Namespace) -> int:
     return 0
 
 
-def _swap(place: Texts, texts: dict[str, str], name: str, text: str) -> None:
+def _swap(place: RecordStore, texts: dict[str, str], name: str, text: str) -> None:
     """Write a record, unless it has changed since `texts` were read. Raises SlipwayError."""
     if not place.compare_and_swap(name, texts.get(name), text):
         raise SlipwayError(
@@ -259,8 +282,8 @@ def _leave_out_upgraded(
     version = f"{release.version}+{release.build}"
     upgraded = {
         node
-        for node, installation in look.read_installations(own).items()
-        if installation.version == version and progress(texts, node).step != "failed"
+        for node, installation in upgrade_query.read_installations(own).items()
+        if installation.version == version and parse_upgrade_progress(texts, node).step != "failed"
     }
     return tuple(node for node in nodes if node not in upgraded) or nodes
 
@@ -269,7 +292,7 @@ def _find(options: argparse.Namespace, stack: ExitStack) -> tuple[Release, str |
     """Return the release and its source: a URL for apt, or a local repository directory."""
     place = options.place or releases.last_repository()
     if place.startswith(("http://", "https://")):
-        release = releases.chosen(releases.listed(place), options.release)
+        release = releases.select_release(releases.fetch_releases(place), options.release)
         return release, f"{place.rstrip('/')}/{release.name}"
     if not Path(place).exists():
         raise SlipwayError(
@@ -277,22 +300,25 @@ def _find(options: argparse.Namespace, stack: ExitStack) -> tuple[Release, str |
             where=place,
             hint="--from URL, DEVICE or FOLDER",
         )
-    repository = stack.enter_context(releases.medium(Path(place)))
-    return releases.chosen(releases.on_medium(repository), options.release), repository
+    repository = stack.enter_context(releases.mount_medium(Path(place)))
+    return (
+        releases.select_release(releases.read_medium_releases(repository), options.release),
+        repository,
+    )
 
 
 def _own_address(own: str) -> str:
-    if not local.configured():
+    if not local_daemons.is_cluster_configured():
         return ""
-    nodes = configuration.read_own().nodes
+    nodes = corosync_conf.require_corosync_conf().nodes
     return next(node.addresses[0] for node in nodes if node.name == own)
 
 
-def status(options: argparse.Namespace) -> int:
+def show_status(options: argparse.Namespace) -> int:
     """Print the progress of each node."""
-    texts = work.shared().texts()
-    what = upgrade(texts)
-    rows = {node: progress(texts, node) for node in what.order} if what else {}
+    texts = upgrade_operations.open_upgrade_store().texts()
+    what = parse_upgrade_plan(texts)
+    rows = {node: parse_upgrade_progress(texts, node) for node in what.order} if what else {}
     if options.json:
         nodes = {node: each.model_dump() for node, each in rows.items()}
         release = what.release if what else None
@@ -308,61 +334,61 @@ def status(options: argparse.Namespace) -> int:
     return 0
 
 
-def resume(options: argparse.Namespace) -> int:
+def resume_upgrade(options: argparse.Namespace) -> int:
     """Continue after a pause, and retry the nodes that failed."""
-    place = work.shared()
+    place = upgrade_operations.open_upgrade_store()
     texts = place.texts()
     what = _require_upgrade(texts)
     if options.skip:
         _check_node(options.skip, what)
-        work.say(options.skip, "skipped", place)
+        upgrade_operations.publish_progress(options.skip, "skipped", place)
     for node in what.order:
-        if node != options.skip and progress(texts, node).step == "failed":
-            work.say(node, "waiting", place)
+        if node != options.skip and parse_upgrade_progress(texts, node).step == "failed":
+            upgrade_operations.publish_progress(node, "waiting", place)
     _swap(place, texts, UPGRADE, what.model_copy(update={"pause": False}).model_dump_json())
-    wake.wake(own_name(), place.texts())
+    trigger.start_upgrade_if_needed(local_node_name(), place.texts())
     return 0
 
 
-def rollback(options: argparse.Namespace) -> int:
+def request_rollback(options: argparse.Namespace) -> int:
     """Request the rollback of a node."""
-    place = work.shared()
+    place = upgrade_operations.open_upgrade_store()
     _check_node(options.node, _require_upgrade(place.texts()))
-    work.say(options.node, "returning", place)
-    wake.wake(own_name(), place.texts())
+    upgrade_operations.publish_progress(options.node, "returning", place)
+    trigger.start_upgrade_if_needed(local_node_name(), place.texts())
     print(f"{options.node} will be drained and rolled back")
     return 0
 
 
-def _require_upgrade(texts: dict[str, str]) -> Upgrade:
-    what = upgrade(texts)
+def _require_upgrade(texts: dict[str, str]) -> UpgradePlan:
+    what = parse_upgrade_plan(texts)
     if what is None:
         raise SlipwayError("no upgrade has been started", hint="slipway upgrade start")
     return what
 
 
-def _check_node(node: str, what: Upgrade) -> None:
+def _check_node(node: str, what: UpgradePlan) -> None:
     if node not in what.order:
         raise SlipwayError(
             f"{node} is not in this upgrade", hint=f"its nodes are: {', '.join(what.order)}"
         )
 
 
-def is_tonight(_options: argparse.Namespace) -> int:
+def check_update_night(_options: argparse.Namespace) -> int:
     """Return 0 if it is this node's turn for security updates; one node updates per night."""
-    cluster = configuration.read()
-    members = [node.name for node in cluster.nodes] if cluster else [own_name()]
-    return 0 if order.updates_on(date.today(), members) == own_name() else 1
+    cluster = corosync_conf.read_corosync_conf()
+    members = [node.name for node in cluster.nodes] if cluster else [local_node_name()]
+    return 0 if order.select_updating_node(date.today(), members) == local_node_name() else 1
 
 
-def run_work(_options: argparse.Namespace) -> int:
+def run_pending_steps(_options: argparse.Namespace) -> int:
     """Run this node's pending upgrade steps. slipway-upgrade.service calls this."""
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
-    work.work(own_name(), work.shared())
+    upgrade_operations.run_upgrade_steps(local_node_name(), upgrade_operations.open_upgrade_store())
     return 0
 
 
-def run_forget(_options: argparse.Namespace) -> int:
+def delete_expired_rollbacks(_options: argparse.Namespace) -> int:
     """Delete expired rollback snapshots and old kernels. slipway-forget.service calls this."""
-    work.forget()
+    upgrade_operations.delete_expired_rollback()
     return 0

@@ -9,28 +9,28 @@ from collections.abc import Sequence
 from functools import cache
 
 from agent.alerts.delivery import check_delivery
-from agent.alerts.tell import Teller
-from agent.cluster.names import own_name
-from agent.cluster.pacemaker.ask import one_look
+from agent.alerts.notifier import Notifier
+from agent.cluster.names import local_node_name
+from agent.cluster.pacemaker.query import cached_queries
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import SlipwayError
-from agent.core.obstacle import obstacle_of
-from agent.health import look
-from agent.health.isolation import isolated
+from agent.core.obstacle import obstacle_from_error
+from agent.health import collector
+from agent.health.isolation import isolate_failure
 from agent.overview import server
-from agent.overview.ask import Watch
-from agent.overview.model import Answer, Overview
-from agent.overview.parts import collect_here
+from agent.overview.client import OverviewPoller
+from agent.overview.collector import collect_in_process
+from agent.overview.model import NodeReport, Overview
 
 # The check interval. A notification is sent within a minute, even with a confirming second check
 # and a timeout for an offline node in both.
-SECONDS = 40.0
+CHECK_INTERVAL_SECONDS = 40.0
 # All nodes check at the same moment; the notifying node waits this long for the others' results.
-OTHERS_SECONDS = 4.0
+PEER_WAIT_SECONDS = 4.0
 # Results older than this mean that monitoring has stopped.
-OLD_SECONDS = 600.0
+STALE_AFTER_SECONDS = 600.0
 log = logging.getLogger(__name__)
 
 
@@ -50,7 +50,7 @@ def add_parser(commands: Subcommands) -> None:
         "Run health checks and send notifications until terminated.",
         "slipway watch run",
     )
-    set_handler(parser, run)
+    set_handler(parser, run_monitoring)
     parser = add_command(
         actions,
         "show",
@@ -58,16 +58,18 @@ def add_parser(commands: Subcommands) -> None:
         "Print the latest health check results as JSON.",
         "slipway watch show",
     )
-    set_handler(parser, show)
+    set_handler(parser, show_health)
 
 
-def run(_options: argparse.Namespace) -> int:
+def run_monitoring(_options: argparse.Namespace) -> int:
     """Run health checks and send notifications until the process is terminated."""
     from agent.__main__ import make_parser
 
     parser = cache(make_parser)
-    looks = {**look.LOOKS, "delivery": look.Look(check_delivery)}
-    watcher, nodes = look.Watcher(look.load(), looks), Watch(own_name())
+    looks = {**collector.HEALTH_CHECKS, "delivery": collector.HealthCheck(check_delivery)}
+    watcher, nodes = collector.HealthCollector(collector.load(), looks), OverviewPoller(
+        local_node_name()
+    )
 
     def dispatch(words: Sequence[str]) -> int:
         options = parser(words[0]).parse_args(words)
@@ -75,26 +77,26 @@ def run(_options: argparse.Namespace) -> int:
 
     def overview() -> Overview:
         # Most of these Pacemaker queries are already cached in this round.
-        return nodes.nodes_of(Answer(parts=collect_here("cluster", dispatch)))
+        return nodes.nodes_of(NodeReport(parts=collect_in_process("cluster", dispatch)))
 
-    notifier = Teller(nodes.own, overview)
+    notifier = Notifier(nodes.own, overview)
     while True:
-        with one_look():
-            with isolated("this node's health"):
-                look.save(watcher.look(time.time()))
-                server.forget("node")
-            time.sleep(OTHERS_SECONDS)
+        with cached_queries():
+            with isolate_failure("this node's health"):
+                collector.save(watcher.look(time.time()))
+                server.delete_cached_report("node")
+            time.sleep(PEER_WAIT_SECONDS)
             try:
                 notifier.round(time.time())
             except Exception as error:
-                log.warning("alerts cannot be processed now: %s", obstacle_of(error).what)
-        time.sleep(SECONDS - time.time() % SECONDS)
+                log.warning("alerts cannot be processed now: %s", obstacle_from_error(error).what)
+        time.sleep(CHECK_INTERVAL_SECONDS - time.time() % CHECK_INTERVAL_SECONDS)
 
 
-def show(_options: argparse.Namespace) -> int:
+def show_health(_options: argparse.Namespace) -> int:
     """Print the latest health check results. Raises SlipwayError if they are outdated."""
-    results = look.load()
-    if results.time and time.time() - results.time > OLD_SECONDS:
+    results = collector.load()
+    if results.time and time.time() - results.time > STALE_AFTER_SECONDS:
         raise SlipwayError(
             "health monitoring has stopped", hint="Run: systemctl restart slipway-watch"
         )

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from agent.core import history
+from agent.core import event_log
 from agent.core.urls import mask_credentials
 
 # The kernel keeps the login user across sudo. Services have none.
@@ -58,7 +58,7 @@ MAX_ERROR_CHARACTERS = 200
 
 def record_command(
     words: Sequence[str],
-    folder: Path = history.FOLDER,
+    folder: Path = event_log.FOLDER,
     login: Path = LOGIN_UID,
     *,
     error: str = "",
@@ -73,12 +73,12 @@ def record_command(
     if error:
         what += f" ({error.splitlines()[0][:MAX_ERROR_CHARACTERS]})"
     text = "".join(char if char.isprintable() else "?" for char in mask_credentials(what))
-    event = history.Event(
+    event = event_log.Event(
         time=time.time(), kind="failed" if error else "done", what=text, who=caller
     )
     # A user who cannot write the log cannot change anything either.
     with suppress(OSError):
-        history.note(event, folder)
+        event_log.append_event(event, folder)
 
 
 def is_change(words: Sequence[str]) -> bool:

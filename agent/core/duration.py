@@ -10,7 +10,7 @@ _UNITS = {"m": "minutes", "h": "hours", "d": "days"}
 LONGEST = datetime.timedelta(days=365)
 
 
-def duration(text: str) -> datetime.timedelta:
+def parse_duration(text: str) -> datetime.timedelta:
     """Parse minutes, hours or days, up to one year. Raises ArgumentTypeError."""
     match = re.fullmatch(r"([1-9][0-9]{0,5})([mhd])", text)
     span = datetime.timedelta(**{_UNITS[match[2]]: int(match[1])}) if match else None

@@ -32,15 +32,15 @@ class SlipwayError(Exception):
         return f"{text}\n  {self.hint}" if self.hint else text
 
 
-class Retry(SlipwayError):
+class TransientError(SlipwayError):
     """The operation is not possible now, but a retry may succeed."""
 
 
-class WaitForOperator(SlipwayError):
+class OperatorRequiredError(SlipwayError):
     """An operator must intervene; the hint says how."""
 
 
-class Fatal(SlipwayError):
+class FatalError(SlipwayError):
     """The node cannot reach its configured state."""
 
 

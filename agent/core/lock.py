@@ -9,7 +9,7 @@ from pathlib import Path
 
 
 @contextmanager
-def locked(path: Path, busy: Callable[[], object] | None = None) -> Iterator[None]:
+def file_lock(path: Path, busy: Callable[[], object] | None = None) -> Iterator[None]:
     """Hold an exclusive lock for the duration of the block, waiting for it if necessary.
 
     `busy` is called before waiting, and may raise to fail instead. Raises OSError.

@@ -14,7 +14,7 @@ class Model(BaseModel):
     model_config = ConfigDict(frozen=True, extra="forbid", defer_build=True)
 
 
-class Tolerant(Model):
+class LenientModel(Model):
     """A record that ignores unknown keys, for data that another release may have written."""
 
     model_config = ConfigDict(extra="ignore")

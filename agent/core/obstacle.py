@@ -19,7 +19,7 @@ class Obstacle(BaseModel):
         return f"{self.what} - {self.todo}" if self.todo else self.what
 
 
-def obstacle_of(error: Exception) -> Obstacle:
+def obstacle_from_error(error: Exception) -> Obstacle:
     """Describe an exception, with problem and remedy on one line each."""
     todo = ""
     match error:

@@ -19,6 +19,6 @@ COROSYNC = "5405-5412"
 MIGRATION = "49152-49215"
 
 
-def endpoint(host: str, port: int = ENROLMENT) -> str:
+def format_endpoint(host: str, port: int = ENROLMENT) -> str:
     """Format HOST:PORT for a URL, with an IPv6 address in brackets."""
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

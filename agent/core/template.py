@@ -39,12 +39,12 @@ def _environment() -> jinja2.Environment:
         keep_trailing_newline=True,
         autoescape=False,
     )
-    environment.filters["roff"] = roff
+    environment.filters["roff"] = escape_roff
     environment.filters["toml"] = format_toml
     return environment
 
 
-def roff(text: str) -> str:
+def escape_roff(text: str) -> str:
     """Escape text for a manual page, so that troff interprets none of it as a request."""
     escaped = text.replace("\\", "\\e").replace("-", "\\-")
     return "\n".join(

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from math import inf
 from typing import TypeVar
 
-from agent.core.errors import Retry
+from agent.core.errors import TransientError
 
 POLL_SECONDS = 0.25
 # A separate generator, so that retries in a thread do not disturb seeded random numbers.
@@ -19,7 +19,7 @@ T = TypeVar("T")
 E = TypeVar("E", bound=Exception)
 
 
-def look_until(
+def poll_until(
     good: Callable[[T], bool], look: Callable[[], T], seconds: float, pause: float | None = None
 ) -> T:
     """Call `look` until `good` accepts its result or the timeout expires, and return the result.
@@ -38,12 +38,12 @@ def wait_until(
     condition: Callable[[], bool], seconds: float, what: str, pause: float | None = None
 ) -> None:
     """Wait until the condition holds. After the timeout, raise Retry naming `what`."""
-    if not look_until(bool, condition, seconds, pause):
-        raise Retry(f"after {seconds:g} seconds still waiting for {what}")
+    if not poll_until(bool, condition, seconds, pause):
+        raise TransientError(f"after {seconds:g} seconds still waiting for {what}")
 
 
 @dataclass(frozen=True)
-class Tries:
+class Backoff:
     """The timing of retries, in seconds.
 
     Attributes:
@@ -59,8 +59,8 @@ class Tries:
     sleep: Callable[[float], None] = time.sleep
 
 
-def persist(
-    attempt: Callable[[], T], passing: type[E], retrying: Callable[[E, float], None], tries: Tries
+def retry_with_backoff(
+    attempt: Callable[[], T], passing: type[E], retrying: Callable[[E, float], None], tries: Backoff
 ) -> T:
     """Call `attempt` until it succeeds. After the total time, raise its last error.
 

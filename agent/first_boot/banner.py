@@ -7,15 +7,15 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from agent.core.command import run
 from agent.core.files import write_atomically
+from agent.core.process import run
 from agent.core.template import render
-from agent.first_boot.status import Status
+from agent.first_boot.status import AgentStatus
 
-PATH = Path("/run/slipway/banner")
+BANNER_PATH = Path("/run/slipway/banner")
 
 
-def show(status: Status, path: Path) -> None:
+def write_banner(status: AgentStatus, path: Path) -> None:
     """Write the banner and refresh the login prompts. Raises OSError, ToolMissing."""
     text = render("agent/run/slipway/banner", status=status)
     if path.exists() and path.read_text() == text:

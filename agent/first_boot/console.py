@@ -20,7 +20,7 @@ class ConsoleHandler(logging.Handler):
         self.consoles.write(self.format(record))
 
 
-def set_up() -> None:
+def set_up_logging() -> None:
     """Log to the consoles and, with debug messages, to standard output (the systemd journal)."""
     logger = logging.getLogger("agent")
     logger.setLevel(logging.DEBUG)

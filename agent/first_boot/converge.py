@@ -12,17 +12,23 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Literal
 
-from agent.core.errors import Fatal, SlipwayError, WaitForOperator
-from agent.core.obstacle import obstacle_of
-from agent.first_boot.journal import Journal
-from agent.first_boot.plan import Order, Progress, backoff_limit, next_step, reasons_to_act
+from agent.core.errors import FatalError, OperatorRequiredError, SlipwayError
+from agent.core.obstacle import obstacle_from_error
+from agent.first_boot.journal import StepJournal
+from agent.first_boot.plan import (
+    StepDependencies,
+    StepProgress,
+    choose_next_step,
+    compute_backoff_limit,
+    find_reasons_to_act,
+)
 from agent.first_boot.step import Step
 
 log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
-class Pace:
+class RetryTiming:
     """The retry timing of a run.
 
     Attributes:
@@ -36,29 +42,29 @@ class Pace:
     jitter: Callable[[float, float], float] = random.uniform
 
 
-class Run:
+class StepRunner:
     """One run of all steps. `progress` holds each step's state by name, in order."""
 
     def __init__(
         self,
         steps: Sequence[Step],
-        journal: Journal,
-        changed: Callable[[Mapping[str, Progress]], None],
-        pace: Pace = Pace(),
+        journal: StepJournal,
+        changed: Callable[[Mapping[str, StepProgress]], None],
+        pace: RetryTiming = RetryTiming(),
     ) -> None:
         """`changed` is called whenever the progress changes."""
         self.steps = {step.name: step for step in steps}
         self.journal = journal
         self.changed = changed
         self.pace = pace
-        self.progress = {step.name: Progress() for step in steps}
+        self.progress = {step.name: StepProgress() for step in steps}
 
-    def converge(self) -> Mapping[str, Progress]:
+    def converge(self) -> Mapping[str, StepProgress]:
         """Run the steps until all are done, an administrator must act, or the budget is spent."""
-        orders = [Order(step.name, step.needs) for step in self.steps.values()]
+        orders = [StepDependencies(step.name, step.needs) for step in self.steps.values()]
         end = self.pace.monotonic() + self.pace.budget
         self.changed(self.progress)
-        while chosen := next_step(orders, self.progress, self.pace.monotonic()):
+        while chosen := choose_next_step(orders, self.progress, self.pace.monotonic()):
             name, instant = chosen
             if instant > end and self.progress[name].attempts:
                 break
@@ -72,7 +78,7 @@ class Run:
         started = self.pace.monotonic()
         log.info("step %s started", step.name)
         self._set_progress(
-            step, Progress("in progress", attempts=attempts, obstacle=before.obstacle)
+            step, StepProgress("in progress", attempts=attempts, obstacle=before.obstacle)
         )
         try:
             note = self._perform(step)
@@ -81,13 +87,13 @@ class Run:
             return
         seconds = self.pace.monotonic() - started
         self.journal.done(step.name, step.checksum(), seconds, attempts, note)
-        self._set_progress(step, Progress("done", note, seconds, attempts))
+        self._set_progress(step, StepProgress("done", note, seconds, attempts))
         log.info("step %s done (%.1f s)%s", step.name, seconds, f": {note}" if note else "")
 
     def _perform(self, step: Step) -> str:
         record = self.journal.record(step.name)
         checksum = step.checksum()
-        reasons = reasons_to_act(record, checksum, step.observe())
+        reasons = find_reasons_to_act(record, checksum, step.observe())
         if reasons:
             log.info("step %s acts: %s", step.name, "; ".join(reasons))
             self.journal.begin(step.name, checksum)
@@ -97,32 +103,32 @@ class Run:
 
     def _record_failure(self, step: Step, error: Exception, attempts: int, seconds: float) -> None:
         state: Literal["failed", "waiting"]
-        state = "waiting" if isinstance(error, WaitForOperator) else "failed"
-        obstacle = obstacle_of(error)
+        state = "waiting" if isinstance(error, OperatorRequiredError) else "failed"
+        obstacle = obstacle_from_error(error)
         reason = str(obstacle)
         retry_at, later = None, ""
-        if may_pass(error):
-            limit = backoff_limit(attempts)
+        if is_retryable(error):
+            limit = compute_backoff_limit(attempts)
             wait = self.pace.jitter(limit / 2, limit)
             retry_at, later = self.pace.monotonic() + wait, f" (retrying in {wait:.0f} s)"
         self.journal.failed(step.name, state, seconds, attempts, reason)
-        self._set_progress(step, Progress(state, reason, seconds, attempts, retry_at, obstacle))
+        self._set_progress(step, StepProgress(state, reason, seconds, attempts, retry_at, obstacle))
         log.error("step %s %s: %s%s", step.name, state, reason, later)
         if not isinstance(error, SlipwayError):
             log.debug("step %s", step.name, exc_info=error)
 
-    def _set_progress(self, step: Step, progress: Progress) -> None:
+    def _set_progress(self, step: Step, progress: StepProgress) -> None:
         self.progress[step.name] = progress
         self.changed(self.progress)
 
 
-def may_pass(error: Exception) -> bool:
+def is_retryable(error: Exception) -> bool:
     """Return whether a retry can succeed. It cannot after a fatal error or a programming error."""
     return isinstance(error, SlipwayError | OSError) and not isinstance(
-        error, Fatal | WaitForOperator
+        error, FatalError | OperatorRequiredError
     )
 
 
-def describe(error: Exception) -> str:
+def format_error(error: Exception) -> str:
     """Format an error and its hint as one line."""
-    return str(obstacle_of(error))
+    return str(obstacle_from_error(error))

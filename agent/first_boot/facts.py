@@ -6,13 +6,13 @@ import os
 from pathlib import Path
 
 from agent import __version__
-from agent.first_boot.status import Node
-from agent.node.address import address_of, web_url
+from agent.first_boot.status import NodeFacts
+from agent.node.address import read_interface_address, web_url
 
-KVM = Path("/dev/kvm")
+KVM_DEVICE = Path("/dev/kvm")
 
 
-def kvm_present(device: Path = KVM) -> bool:
+def has_kvm(device: Path = KVM_DEVICE) -> bool:
     """Return whether KVM is usable. Its device may exist and still fail to open."""
     try:
         os.close(os.open(device, os.O_RDWR | os.O_CLOEXEC))
@@ -21,13 +21,13 @@ def kvm_present(device: Path = KVM) -> bool:
     return True
 
 
-def facts(fqdn: str, interface: str) -> Node:
+def read_node_facts(fqdn: str, interface: str) -> NodeFacts:
     """Read the node's address and KVM support. Raises ToolMissing."""
-    address = address_of(interface)
-    return Node(
+    address = read_interface_address(interface)
+    return NodeFacts(
         fqdn=fqdn,
         address=address,
         web_url=web_url(address),
-        kvm="present" if kvm_present() else "absent",
+        kvm="present" if has_kvm() else "absent",
         version=__version__,
     )

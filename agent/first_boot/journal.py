@@ -16,14 +16,14 @@ from pydantic import BaseModel, ConfigDict, ValidationError
 
 from agent.core.files import write_atomically
 
-PATH = Path("/var/lib/slipway/journal.json")
+JOURNAL_PATH = Path("/var/lib/slipway/journal.json")
 
-State = Literal["pending", "in progress", "done", "failed", "waiting"]
+StepState = Literal["pending", "in progress", "done", "failed", "waiting"]
 
 log = logging.getLogger(__name__)
 
 
-class Record(BaseModel):
+class StepRecord(BaseModel):
     """The journal entry of one step.
 
     Attributes:
@@ -36,7 +36,7 @@ class Record(BaseModel):
 
     model_config = ConfigDict(frozen=True, extra="forbid")
 
-    state: State = "pending"
+    state: StepState = "pending"
     input: str = ""
     started: datetime | None = None
     finished: datetime | None = None
@@ -51,10 +51,10 @@ class _Content(BaseModel):
     model_config = ConfigDict(extra="forbid")
 
     schema_version: Literal[1] = 1
-    steps: dict[str, Record] = {}
+    steps: dict[str, StepRecord] = {}
 
 
-class Journal:
+class StepJournal:
     """The records of all steps. Each change is written at once, unless the disk is full."""
 
     def __init__(self, path: Path) -> None:
@@ -62,9 +62,9 @@ class Journal:
         self.path = path
         self._content = _read(path)
 
-    def record(self, step: str) -> Record:
+    def record(self, step: str) -> StepRecord:
         """Return the step's record, which is empty if it has never run."""
-        return self._content.steps.get(step, Record())
+        return self._content.steps.get(step, StepRecord())
 
     def begin(self, step: str, checksum: str) -> None:
         """Record that the step is about to act on this input."""
@@ -113,7 +113,7 @@ class Journal:
             log.error("the journal cannot be written: %s", error.strerror)
 
 
-def _end(state: State, seconds: float, attempts: int, reason: str) -> dict[str, object]:
+def _end(state: StepState, seconds: float, attempts: int, reason: str) -> dict[str, object]:
     return {
         "state": state,
         "finished": datetime.now(UTC),

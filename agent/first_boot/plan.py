@@ -6,11 +6,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from agent.core.obstacle import Obstacle
-from agent.first_boot.journal import Record, State
+from agent.first_boot.journal import StepRecord, StepState
 
 
 @dataclass(frozen=True)
-class Progress:
+class StepProgress:
     """The state of a step in the current run of the agent.
 
     Attributes:
@@ -21,7 +21,7 @@ class Progress:
         obstacle: The error of the last attempt, with its hint in a separate field.
     """
 
-    state: State = "pending"
+    state: StepState = "pending"
     reason: str = ""
     seconds: float = 0.0
     attempts: int = 0
@@ -30,15 +30,15 @@ class Progress:
 
 
 @dataclass(frozen=True)
-class Order:
+class StepDependencies:
     """A step's name and the steps that it depends on."""
 
     name: str
     needs: tuple[str, ...] = ()
 
 
-def next_step(
-    orders: Sequence[Order], progress: Mapping[str, Progress], now: float
+def choose_next_step(
+    orders: Sequence[StepDependencies], progress: Mapping[str, StepProgress], now: float
 ) -> tuple[str, float] | None:
     """Return the next step and its earliest start time, or None if no step can run.
 
@@ -58,7 +58,9 @@ def next_step(
     return name, instant
 
 
-def reasons_to_act(record: Record, checksum: str, missing: Sequence[str]) -> tuple[str, ...]:
+def find_reasons_to_act(
+    record: StepRecord, checksum: str, missing: Sequence[str]
+) -> tuple[str, ...]:
     """Return why the step must act. Without a reason, it only needs to be verified."""
     reasons = list(missing)
     if record.unfinished:
@@ -68,6 +70,6 @@ def reasons_to_act(record: Record, checksum: str, missing: Sequence[str]) -> tup
     return tuple(reasons)
 
 
-def backoff_limit(attempts: int, *, base: float = 2.0, cap: float = 60.0) -> float:
+def compute_backoff_limit(attempts: int, *, base: float = 2.0, cap: float = 60.0) -> float:
     """Return the maximum delay before the next attempt, which doubles up to `cap` seconds."""
     return float(min(cap, base * 2 ** min(attempts - 1, 16)))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import socket
 from typing import assert_never
 
-from agent.core.errors import Retry, SlipwayError
+from agent.core.errors import SlipwayError, TransientError
 from agent.node import hypervisor
 from agent.node.stack import HttpsProbe, LibvirtProbe, PoolProbe, Probe, TcpProbe
 
@@ -14,7 +14,7 @@ CONNECT_SECONDS = 10.0
 HTTPS_SECONDS = 60.0
 
 
-def check(probe: Probe) -> None:
+def run_probe(probe: Probe) -> None:
     """Run a probe. Raises Retry if the service does not respond."""
     match probe:
         case TcpProbe():
@@ -22,21 +22,21 @@ def check(probe: Probe) -> None:
         case HttpsProbe():
             _https(probe)
         case LibvirtProbe():
-            hypervisor.prove(probe.uri)
+            hypervisor.verify_hypervisor(probe.uri)
         case PoolProbe():
-            missing = hypervisor.pool_missing(probe.name)
+            missing = hypervisor.list_pool_problems(probe.name)
             if missing:
-                raise Retry(", ".join(missing))
+                raise TransientError(", ".join(missing))
         case _:
             assert_never(probe)
 
 
-def failures(probes: tuple[Probe, ...]) -> tuple[str, ...]:
+def collect_probe_failures(probes: tuple[Probe, ...]) -> tuple[str, ...]:
     """Run the probes, and return one error message for each that fails."""
     lines = []
     for probe in probes:
         try:
-            check(probe)
+            run_probe(probe)
         except SlipwayError as error:
             lines.append(error.message)
     return tuple(lines)
@@ -46,7 +46,9 @@ def _tcp(probe: TcpProbe) -> None:
     try:
         socket.create_connection((probe.address, probe.port), CONNECT_SECONDS).close()
     except OSError as error:
-        raise Retry(f"{probe.address} port {probe.port} does not respond: {error}") from error
+        raise TransientError(
+            f"{probe.address} port {probe.port} does not respond: {error}"
+        ) from error
 
 
 def _https(probe: HttpsProbe) -> None:
@@ -61,4 +63,4 @@ def _https(probe: HttpsProbe) -> None:
     try:
         direct.open(probe.url, timeout=HTTPS_SECONDS).close()
     except OSError as error:
-        raise Retry(f"{probe.url} does not respond: {error}") from error
+        raise TransientError(f"{probe.url} does not respond: {error}") from error

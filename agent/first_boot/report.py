@@ -9,19 +9,19 @@ from agent.core.errors import SlipwayError
 from agent.first_boot import banner
 from agent.first_boot import facts as node
 from agent.first_boot import status
-from agent.first_boot.journal import Journal
-from agent.first_boot.plan import Progress
+from agent.first_boot.journal import StepJournal
+from agent.first_boot.plan import StepProgress
 from agent.node import clock
 from agent.node.config import NodeConfig
 
 
-def build(progress: Mapping[str, Progress], journal: Journal) -> status.Status:
+def build_status(progress: Mapping[str, StepProgress], journal: StepJournal) -> status.AgentStatus:
     """Build the status from the steps' progress, without the node's facts."""
-    stage = status.stage_of(progress)
-    return status.Status(
+    stage = status.determine_stage(progress)
+    return status.AgentStatus(
         stage=stage,
         ready=stage == "ready",
-        unmet=status.unmet_of(progress),
+        unmet=status.format_unmet_steps(progress),
         steps={
             name: status.StepStatus(
                 state=step.state,
@@ -35,7 +35,7 @@ def build(progress: Mapping[str, Progress], journal: Journal) -> status.Status:
     )
 
 
-class Reporter:
+class StatusReporter:
     """Publishes the status of one run.
 
     The node's facts are read until its address is known, and once more when it is ready.
@@ -44,10 +44,10 @@ class Reporter:
     def __init__(
         self,
         config: NodeConfig,
-        journal: Journal,
+        journal: StepJournal,
         status_path: Path,
         banner_path: Path,
-        tell: Callable[[status.Status], None] = lambda _: None,
+        tell: Callable[[status.AgentStatus], None] = lambda _: None,
     ) -> None:
         """`tell` is called with every published status."""
         self.config = config
@@ -57,22 +57,22 @@ class Reporter:
         self.tell = tell
         self.status = status.NOT_STARTED
 
-    def changed(self, progress: Mapping[str, Progress]) -> None:
+    def changed(self, progress: Mapping[str, StepProgress]) -> None:
         """Publish this progress. Raises OSError, ToolMissing."""
-        now = build(progress, self.journal)
+        now = build_status(progress, self.journal)
         facts = self.status.node
         if facts is None or not facts.address or now.ready:
-            facts = node.facts(self.config.fqdn, self.config.management_interface)
+            facts = node.read_node_facts(self.config.fqdn, self.config.management_interface)
         self.status = now.model_copy(
             update={"node": facts, "clock": _clock() if now.ready else "unknown"}
         )
         status.publish(self.status, self.status_path)
-        banner.show(self.status, self.banner_path)
+        banner.write_banner(self.status, self.banner_path)
         self.tell(self.status)
 
 
-def _clock() -> status.Clock:
+def _clock() -> status.ClockState:
     try:
-        return "synchronized" if clock.synchronized() else "not synchronized"
+        return "synchronized" if clock.is_synchronized() else "not synchronized"
     except SlipwayError:
         return "unknown"

@@ -15,13 +15,13 @@ from pydantic import ValidationError
 from agent.core.files import write_atomically
 from agent.core.model import Model
 from agent.core.obstacle import Obstacle
-from agent.first_boot.journal import State
-from agent.first_boot.plan import Progress
+from agent.first_boot.journal import StepState
+from agent.first_boot.plan import StepProgress
 
-PATH = Path("/run/slipway/status.json")
+STATUS_PATH = Path("/run/slipway/status.json")
 
 Stage = Literal["not started", "converging", "retrying", "waiting for operator", "failed", "ready"]
-Clock = Literal["synchronized", "not synchronized", "unknown"]
+ClockState = Literal["synchronized", "not synchronized", "unknown"]
 
 
 class StepStatus(Model):
@@ -33,14 +33,14 @@ class StepStatus(Model):
         obstacle: The error of a failed attempt, with its hint in a separate field.
     """
 
-    state: State
+    state: StepState
     reason: str
     seconds: float
     acted: int
     obstacle: Obstacle | None = None
 
 
-class Node(Model):
+class NodeFacts(Model):
     """The node's identity. `address` and `web_url` are empty while it has no IP address."""
 
     fqdn: str
@@ -50,7 +50,7 @@ class Node(Model):
     version: str
 
 
-class Status(Model):
+class AgentStatus(Model):
     """The agent's status.
 
     Attributes:
@@ -64,19 +64,19 @@ class Status(Model):
     ready: bool
     unmet: tuple[str, ...]
     steps: dict[str, StepStatus] = {}
-    node: Node | None = None
-    clock: Clock = "unknown"
+    node: NodeFacts | None = None
+    clock: ClockState = "unknown"
     obstacle: Obstacle | None = None
 
 
-NOT_STARTED = Status(
+NOT_STARTED = AgentStatus(
     stage="not started",
     ready=False,
     unmet=("the agent has not started since the last boot",),
 )
 
 
-def stage_of(progress: Mapping[str, Progress]) -> Stage:
+def determine_stage(progress: Mapping[str, StepProgress]) -> Stage:
     """Return the overall stage. The state that most needs an administrator takes precedence."""
     states = {step.state for step in progress.values()}
     if states <= {"done"}:
@@ -88,7 +88,7 @@ def stage_of(progress: Mapping[str, Progress]) -> Stage:
     return "retrying" if "failed" in states else "converging"
 
 
-def unmet_of(progress: Mapping[str, Progress]) -> tuple[str, ...]:
+def format_unmet_steps(progress: Mapping[str, StepProgress]) -> tuple[str, ...]:
     """One line for each step that is not done."""
     return tuple(
         f"{name}: {step.reason or step.state}"
@@ -97,14 +97,14 @@ def unmet_of(progress: Mapping[str, Progress]) -> tuple[str, ...]:
     )
 
 
-def publish(status: Status, path: Path) -> None:
+def publish(status: AgentStatus, path: Path) -> None:
     """Write the world-readable status file. Raises OSError."""
     write_atomically(path, status.model_dump_json(indent=2) + "\n")
 
 
-def load(path: Path) -> Status:
+def load(path: Path) -> AgentStatus:
     """Read the status file. Returns `NOT_STARTED` if it is missing or invalid."""
     try:
-        return Status.model_validate_json(path.read_bytes())
+        return AgentStatus.model_validate_json(path.read_bytes())
     except (FileNotFoundError, ValidationError):
         return NOT_STARTED

@@ -17,14 +17,14 @@ from pathlib import Path
 import requests
 from pydantic import BaseModel, ConfigDict, SecretStr, ValidationError
 
-from agent.core.pinned import PinnedAdapter
-from agent.first_boot.status import Status
+from agent.core.tls_pinning import PinnedAdapter
+from agent.first_boot.status import AgentStatus
 from agent.node.config import WEBHOOK
 
 log = logging.getLogger(__name__)
 
 
-class Target(BaseModel):
+class WebhookTarget(BaseModel):
     """The webhook's endpoint. `fingerprint` is the certificate's SHA-256 in hexadecimal, or ""."""
 
     model_config = ConfigDict(frozen=True, extra="forbid")
@@ -34,7 +34,7 @@ class Target(BaseModel):
 
 
 @dataclass(frozen=True)
-class Patience:
+class WebhookTimeouts:
     """Timeouts and retry delays, in seconds.
 
     Attributes:
@@ -50,19 +50,21 @@ class Patience:
     close: float = 60
 
 
-class Webhook:
+class StatusWebhook:
     """Posts the newest status from a background thread. Its methods never raise."""
 
-    def __init__(self, target: Target, patience: Patience = Patience()) -> None:
+    def __init__(
+        self, target: WebhookTarget, patience: WebhookTimeouts = WebhookTimeouts()
+    ) -> None:
         self._target = target
         self._patience = patience
         self._changed = threading.Condition()
-        self._newest: Status | None = None
+        self._newest: AgentStatus | None = None
         self._closed = self._abandoned = False
         self._thread = threading.Thread(target=self._deliver, daemon=True)
         self._thread.start()
 
-    def tell(self, status: Status) -> None:
+    def tell(self, status: AgentStatus) -> None:
         """Queue this status, replacing an older one that has not been delivered."""
         with self._changed:
             self._newest = status
@@ -89,14 +91,14 @@ class Webhook:
             time.sleep(pause)
             pause = min(2 * pause, self._patience.longest)
 
-    def _next(self) -> Status | None:
+    def _next(self) -> AgentStatus | None:
         """Wait for an undelivered status. Returns None after `close`."""
         with self._changed:
             self._changed.wait_for(lambda: self._newest or self._closed)
             status, self._newest = self._newest, None
             return status
 
-    def _post(self, status: Status) -> bool:
+    def _post(self, status: AgentStatus) -> bool:
         """Return True if the server accepted the status or rejected it permanently."""
         fingerprint, token = self._target.fingerprint, self._target.token.get_secret_value()
         try:
@@ -121,22 +123,24 @@ class Webhook:
 
 
 @contextmanager
-def webhook(path: Path = WEBHOOK, patience: Patience = Patience()) -> Iterator[Webhook | None]:
+def open_webhook(
+    path: Path = WEBHOOK, patience: WebhookTimeouts = WebhookTimeouts()
+) -> Iterator[StatusWebhook | None]:
     """Open the node's webhook for one run of the agent. Yields None if none is configured."""
     target = _load(path)
     if target is None:
         yield None
         return
-    hook = Webhook(target, patience)
+    hook = StatusWebhook(target, patience)
     try:
         yield hook
     finally:
         hook.close()
 
 
-def _load(path: Path) -> Target | None:
+def _load(path: Path) -> WebhookTarget | None:
     try:
-        return Target.model_validate_json(path.read_bytes())
+        return WebhookTarget.model_validate_json(path.read_bytes())
     except FileNotFoundError:
         return None
     except (OSError, ValidationError):

@@ -11,19 +11,19 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import PurePosixPath
 
-from agent.guest_model.parts import Kind, Part, Source
+from agent.guest_model.parts import Part, PartKind, PartSource
 
 LINE = re.compile(r"\s*(?P<key>lxc\.[^\s=]+)\s*=(?P<value>.*)", re.DOTALL)
 # Settings that work alike on every node.
-PLAIN = re.compile(
+PORTABLE_KEYS = re.compile(
     r"lxc\.(arch|autodev(\..+)?|environment|ephemeral|group|idmap|monitor\..+|mount\.auto"
     r"|no_new_privs|hook\.version|rootfs\.(options|mount|managed)|uts\.name"
     r"|console\.(size|buffer\.size|rotate)|log\.(level|syslog)|net|net\.\d+(\..+)?"
     r"|(apparmor|cap|cgroup2?|init|keyring|namespace|prlimit|proc|pty|sched|seccomp|selinux|signal"
     r"|start|sysctl|time|tty)\..+)"
 )
-OUTPUT = re.compile(r"lxc\.(log\.file|console\.(logfile|path))")
-FILE = re.compile(r"lxc\.(include|hook\.(?!version).+|seccomp\.profile|net\.\d+\.script.+)")
+OUTPUT_KEYS = re.compile(r"lxc\.(log\.file|console\.(logfile|path))")
+FILE_KEYS = re.compile(r"lxc\.(include|hook\.(?!version).+|seccomp\.profile|net\.\d+\.script.+)")
 # Files of packages that every node has.
 PACKAGE_FOLDERS = ("/usr/share/lxc", "/usr/share/lxcfs", "/usr/lib/slipway")
 # Devices that every node has, and that hold no state.
@@ -32,7 +32,7 @@ VIRTUAL_FILESYSTEMS = ("tmpfs", "proc", "sysfs", "devpts", "mqueue", "cgroup", "
 
 
 @dataclass(frozen=True)
-class Line:
+class ConfigLine:
     """A line that sets a key. Lines are numbered from 0."""
 
     number: int
@@ -50,11 +50,13 @@ class ContainerConfig:
     text: str
 
     @cached_property
-    def lines(self) -> tuple[Line, ...]:
+    def lines(self) -> tuple[ConfigLine, ...]:
         """Every line that sets a key."""
         texts = self.text.removeprefix("\ufeff").split("\n")
         matches = ((number, LINE.fullmatch(text)) for number, text in enumerate(texts))
-        return tuple(Line(n, match["key"], match["value"].strip()) for n, match in matches if match)
+        return tuple(
+            ConfigLine(n, match["key"], match["value"].strip()) for n, match in matches if match
+        )
 
     @cached_property
     def values(self) -> Mapping[str, tuple[str, ...]]:
@@ -109,28 +111,28 @@ def _unquoted(value: str) -> str:
 
 def _parts(key: str, value: str) -> Iterator[Part]:
     if key == "lxc.rootfs.path":
-        yield Part(Kind.ROOT_FILESYSTEM, source=Source(value))
+        yield Part(PartKind.ROOT_FILESYSTEM, source=PartSource(value))
     elif key == "lxc.mount.entry":
         yield from _mount(value)
     elif key == "lxc.mount.fstab":
         # The file's entries can name anything, wherever the file itself is.
-        yield Part(Kind.MOUNT, f"table {value}")
+        yield Part(PartKind.MOUNT, f"table {value}")
     elif re.fullmatch(r"lxc\.net\.\d+\.type", key):
         card = key.removesuffix(".type")
-        yield Part(Kind.HOST_DEVICE if value == "phys" else Kind.NIC, card)
+        yield Part(PartKind.HOST_DEVICE if value == "phys" else PartKind.NIC, card)
     elif re.fullmatch(r"lxc\.cgroup2?\.cpuset\.(cpus|mems)", key):
-        yield Part(Kind.PINNING, f"{key} = {value}")
-    elif OUTPUT.fullmatch(key):
-        yield from [Part(Kind.HOST_OUTPUT, key, Source(value))] if value != "none" else []
-    elif FILE.fullmatch(key):
+        yield Part(PartKind.PINNING, f"{key} = {value}")
+    elif OUTPUT_KEYS.fullmatch(key):
+        yield from [Part(PartKind.HOST_OUTPUT, key, PartSource(value))] if value != "none" else []
+    elif FILE_KEYS.fullmatch(key):
         yield from _file(key, PurePosixPath(value.partition(" ")[0]))
-    elif not PLAIN.fullmatch(key):
-        yield Part(Kind.UNKNOWN, key)
+    elif not PORTABLE_KEYS.fullmatch(key):
+        yield Part(PartKind.UNKNOWN, key)
 
 
 def _file(key: str, path: PurePosixPath) -> Iterator[Part]:
     if ".." in path.parts or not any(map(path.is_relative_to, PACKAGE_FOLDERS)):
-        yield Part(Kind.HOST_FILE, key, Source(str(path)))
+        yield Part(PartKind.HOST_FILE, key, PartSource(str(path)))
 
 
 def _mount(entry: str) -> Iterator[Part]:
@@ -140,9 +142,9 @@ def _mount(entry: str) -> Iterator[Part]:
     if (kind in VIRTUAL_FILESYSTEMS and not bound) or source in COMMON_DEVICES:
         return
     if bound and source.startswith("/dev/"):
-        yield Part(Kind.HOST_DEVICE, source)
+        yield Part(PartKind.HOST_DEVICE, source)
     else:
-        yield Part(Kind.MOUNT, f"/{target.lstrip('/')}", Source(source))
+        yield Part(PartKind.MOUNT, f"/{target.lstrip('/')}", PartSource(source))
 
 
 def _unescaped(word: str) -> str:

@@ -11,7 +11,7 @@ from agent.core.errors import SlipwayError
 MAX_DEPTH = 256
 
 
-class InvalidDefinition(SlipwayError):
+class InvalidDefinitionError(SlipwayError):
     """A text is not the definition of a VM."""
 
     def __init__(self, reason: str) -> None:
@@ -29,7 +29,7 @@ def parse(text: str, tag: str) -> Element:
         nonlocal depth
         depth += 1
         if depth > MAX_DEPTH:
-            raise InvalidDefinition(f"it is nested more than {MAX_DEPTH} levels deep")
+            raise InvalidDefinitionError(f"it is nested more than {MAX_DEPTH} levels deep")
         builder.start(name, attributes)
 
     def end(name: str) -> None:
@@ -38,7 +38,7 @@ def parse(text: str, tag: str) -> Element:
         builder.end(name)
 
     def reject_doctype(*_declaration: object) -> None:
-        raise InvalidDefinition("it has a DOCTYPE")
+        raise InvalidDefinitionError("it has a DOCTYPE")
 
     parser.StartElementHandler, parser.EndElementHandler = start, end
     parser.CharacterDataHandler, parser.CommentHandler = builder.data, builder.comment
@@ -46,10 +46,10 @@ def parse(text: str, tag: str) -> Element:
     try:
         parser.Parse(text, True)
     except (expat.ExpatError, UnicodeError) as error:
-        raise InvalidDefinition(str(error)) from None
+        raise InvalidDefinitionError(str(error)) from None
     root = builder.close()
     if root.tag != tag:
-        raise InvalidDefinition(f"it begins with <{root.tag}>, not <{tag}>")
+        raise InvalidDefinitionError(f"it begins with <{root.tag}>, not <{tag}>")
     return root
 
 
@@ -63,28 +63,28 @@ def is_element(node: Element) -> bool:
     return not callable(node.tag)
 
 
-def children(element: Element) -> list[tuple[int, Element]]:
+def list_children(element: Element) -> list[tuple[int, Element]]:
     """Return the child elements with their indexes, without comments."""
     return [(index, child) for index, child in enumerate(element) if is_element(child)]
 
 
-def attribute(element: Element, path: str, name: str, default: str = "") -> str:
+def get_attribute(element: Element, path: str, name: str, default: str = "") -> str:
     """Return an attribute of the first element at a path."""
     found = element.find(path)
     return default if found is None else found.get(name, default)
 
 
-def text_of(element: Element | None) -> str:
+def get_text(element: Element | None) -> str:
     """Return an element's text as libvirt reads it: also what follows a comment or a child."""
     if element is None:
         return ""
     inner = (
-        (text_of(child) if is_element(child) else "") + (child.tail or "") for child in element
+        (get_text(child) if is_element(child) else "") + (child.tail or "") for child in element
     )
     return (element.text or "") + "".join(inner)
 
 
-def remove(root: Element, parent: str, child: str) -> None:
+def remove_children(root: Element, parent: str, child: str) -> None:
     """Remove the matching children of all elements at a path."""
     for element in root.findall(parent):
         for old in element.findall(child):

@@ -12,8 +12,8 @@ from dataclasses import replace
 from pathlib import PurePosixPath
 from xml.etree.ElementTree import Element
 
-from agent.guest_model.document import attribute, children, is_element, text_of
-from agent.guest_model.parts import Kind, Part, Source
+from agent.guest_model.document import get_attribute, get_text, is_element, list_children
+from agent.guest_model.parts import Part, PartKind, PartSource
 
 # fmt: off
 PLAIN_SETTINGS = frozenset({
@@ -51,9 +51,9 @@ VNC_SOCKET = re.compile(r"/var/lib/libvirt/qemu/domain-[^/]+/(vnc|spice)\.sock")
 
 def find_parts(domain: Element) -> Iterator[Part]:
     """Yield the parts in the order of the definition."""
-    for index, element in children(domain):
+    for index, element in list_children(domain):
         if element.tag == "devices":
-            for inner, device in children(element):
+            for inner, device in list_children(element):
                 yield from _placed(_foreign(device) or list(_device(device)), index, inner)
         elif element.tag == "metadata":
             continue
@@ -61,13 +61,13 @@ def find_parts(domain: Element) -> Iterator[Part]:
             yield from _placed(_foreign(element) or list(_setting(element)), index)
 
 
-def source_of(element: Element) -> Source | None:
+def parse_source(element: Element) -> PartSource | None:
     """Return the source of a <disk>, <backingStore> or <dataStore>; None for an empty drive."""
     found = element.find("source")
     if found is None:
         return None
     known = found.attrib
-    form = attribute(element, "driver", "type") or attribute(element, "format", "type")
+    form = get_attribute(element, "driver", "type") or get_attribute(element, "format", "type")
     # libvirt reads only the attribute that belongs to the type.
     implied = next((kind for kind, key in _SOURCE_KEYS.items() if key in known), "file")
     kind = element.get("type", implied)
@@ -75,10 +75,10 @@ def source_of(element: Element) -> Source | None:
     if not value:
         return None
     if kind == "network":
-        return Source(protocol=value, name=known.get("name", ""), format=form)
+        return PartSource(protocol=value, name=known.get("name", ""), format=form)
     if kind == "volume":
-        return Source(pool=value, name=known.get("volume", ""), format=form)
-    return Source(path=value, format=form)
+        return PartSource(pool=value, name=known.get("volume", ""), format=form)
+    return PartSource(path=value, format=form)
 
 
 _SOURCE_KEYS = {
@@ -112,7 +112,7 @@ def _foreign(element: Element) -> list[Part]:
 
 def _unknown(element: Element) -> Part:
     kind = f" type='{element.get('type')}'" if "type" in element.attrib else ""
-    return Part(Kind.UNKNOWN, f"<{element.tag}{kind}>")
+    return Part(PartKind.UNKNOWN, f"<{element.tag}{kind}>")
 
 
 def _is_below(path: str, folders: tuple[str, ...]) -> bool:
@@ -122,7 +122,7 @@ def _is_below(path: str, folders: tuple[str, ...]) -> bool:
 
 def _file(name: str, path: str, *position: int) -> Iterator[Part]:
     if path and not _is_below(path, FIRMWARE_FOLDERS):
-        yield Part(Kind.HOST_FILE, name, Source(path), position)
+        yield Part(PartKind.HOST_FILE, name, PartSource(path), position)
 
 
 def _setting(element: Element) -> Iterator[Part]:
@@ -130,54 +130,54 @@ def _setting(element: Element) -> Iterator[Part]:
         case "os":
             yield from _boot(element)
         case "genid":
-            yield Part(Kind.GENERATION_ID)
+            yield Part(PartKind.GENERATION_ID)
         case "sysinfo" if element.get("type") == "smbios":
-            yield Part(Kind.SMBIOS)
+            yield Part(PartKind.SMBIOS)
         case "sysinfo":
-            for index, entry in children(element):
+            for index, entry in list_children(element):
                 yield from _file("fw_cfg", entry.get("file", ""), index)
         case "memoryBacking":
             if element.find("hugepages") is not None:
-                yield Part(Kind.HUGEPAGES)
+                yield Part(PartKind.HUGEPAGES)
         case "vcpu":
             if element.get("cpuset"):
-                yield Part(Kind.PINNING, f"cpuset={element.get('cpuset')}", position=_IMPLIED)
+                yield Part(PartKind.PINNING, f"cpuset={element.get('cpuset')}", position=_IMPLIED)
         case "cputune":
             if any(child.tag in PINS for child in element):
-                yield Part(Kind.PINNING, "<cputune>")
+                yield Part(PartKind.PINNING, "<cputune>")
         case "numatune":
             if any("nodeset" in child.attrib for child in element):
-                yield Part(Kind.PINNING, "<numatune>")
+                yield Part(PartKind.PINNING, "<numatune>")
         case "seclabel":
             # A running VM shows the labels that libvirt has generated.
             dynamic = element.get("type", "dynamic") == "dynamic"
             if not dynamic or element.find("baselabel") is not None:
-                yield Part(Kind.SECURITY_OVERRIDE, f"<seclabel type='{element.get('type')}'>")
+                yield Part(PartKind.SECURITY_OVERRIDE, f"<seclabel type='{element.get('type')}'>")
         case "launchSecurity":
-            yield Part(Kind.HOST_DEVICE, f"memory encryption ({element.get('type')})")
+            yield Part(PartKind.HOST_DEVICE, f"memory encryption ({element.get('type')})")
         case tag if tag not in PLAIN_SETTINGS:
             yield _unknown(element)
 
 
 def _boot(os: Element) -> Iterator[Part]:
-    for index, element in children(os):
+    for index, element in list_children(os):
         match element.tag:
             case "nvram":
-                path = text_of(element).strip()
-                source = source_of(element) or (Source(path) if path else None)
-                yield Part(Kind.UEFI_VARIABLES, "", source, (index,))
+                path = get_text(element).strip()
+                source = parse_source(element) or (PartSource(path) if path else None)
+                yield Part(PartKind.UEFI_VARIABLES, "", source, (index,))
                 yield from _file("UEFI template", element.get("template", ""), index)
             case "loader" | "kernel" | "initrd" | "dtb" | "shim":
-                yield from _file(element.tag, text_of(element).strip(), index)
+                yield from _file(element.tag, get_text(element).strip(), index)
             case "acpi":
-                for inner, table in children(element):
-                    yield from _file("ACPI table", text_of(table).strip(), index, inner)
+                for inner, table in list_children(element):
+                    yield from _file("ACPI table", get_text(table).strip(), index, inner)
             case tag if tag not in PLAIN_BOOT_SETTINGS:
                 yield replace(_unknown(element), position=(index,))
-    uefi = os.get("firmware") == "efi" or attribute(os, "loader", "type") == "pflash"
-    stateless = attribute(os, "loader", "stateless") == "yes"
+    uefi = os.get("firmware") == "efi" or get_attribute(os, "loader", "type") == "pflash"
+    stateless = get_attribute(os, "loader", "stateless") == "yes"
     if uefi and not stateless and os.find("nvram") is None:
-        yield Part(Kind.UEFI_VARIABLES, position=_IMPLIED)
+        yield Part(PartKind.UEFI_VARIABLES, position=_IMPLIED)
 
 
 def _device(device: Element) -> Iterator[Part]:
@@ -188,39 +188,41 @@ def _device(device: Element) -> Iterator[Part]:
         case "interface":
             yield from _interface(device)
         case "hostdev":
-            yield Part(Kind.HOST_DEVICE, _host_address(device, kind))
+            yield Part(PartKind.HOST_DEVICE, _host_address(device, kind))
         case "filesystem":
-            folder = attribute(device, "source", "dir")
-            target = attribute(device, "target", "dir")
-            yield Part(Kind.SHARED_DIRECTORY, target, Source(folder) if folder else None)
+            folder = get_attribute(device, "source", "dir")
+            target = get_attribute(device, "target", "dir")
+            yield Part(PartKind.SHARED_DIRECTORY, target, PartSource(folder) if folder else None)
         case "tpm":
             yield from _tpm(device)
         case "emulator":
-            if not EMULATOR.fullmatch(path := text_of(device).strip()):
-                yield Part(Kind.HOST_FILE, "emulator", Source(path))
+            if not EMULATOR.fullmatch(path := get_text(device).strip()):
+                yield Part(PartKind.HOST_FILE, "emulator", PartSource(path))
         case "graphics":
             yield from _graphics(device)
         case "input":
             if kind in ("passthrough", "evdev"):
-                path = attribute(device, "source", "evdev") or attribute(device, "source", "dev")
-                yield Part(Kind.HOST_DEVICE, f"input {path}")
+                path = get_attribute(device, "source", "evdev") or get_attribute(
+                    device, "source", "dev"
+                )
+                yield Part(PartKind.HOST_DEVICE, f"input {path}")
         case "audio":
             if kind == "file":
-                yield Part(Kind.HOST_OUTPUT, "audio", Source(device.get("path", "")))
+                yield Part(PartKind.HOST_OUTPUT, "audio", PartSource(device.get("path", "")))
             elif kind not in ("none", "spice", "dbus"):
-                yield Part(Kind.HOST_DEVICE, f"audio {kind}")
+                yield Part(PartKind.HOST_DEVICE, f"audio {kind}")
         case "rng":
             for backend in device.findall("backend"):
-                path = text_of(backend).strip()
+                path = get_text(backend).strip()
                 if backend.get("model") == "egd" or path not in RANDOM_SOURCES:
-                    yield Part(Kind.HOST_DEVICE, f"random number generator {path}".strip())
+                    yield Part(PartKind.HOST_DEVICE, f"random number generator {path}".strip())
         case "memory":
             if device.find("source/path") is not None:
-                yield Part(Kind.HOST_DEVICE, f"memory {text_of(device.find('source/path'))}")
+                yield Part(PartKind.HOST_DEVICE, f"memory {get_text(device.find('source/path'))}")
             elif device.find("source/pagesize") is not None:
-                yield Part(Kind.HUGEPAGES)
+                yield Part(PartKind.HUGEPAGES)
         case "shmem":
-            yield Part(Kind.HOST_DEVICE, f"shared memory {device.get('name', '')}")
+            yield Part(PartKind.HOST_DEVICE, f"shared memory {device.get('name', '')}")
         case tag if tag in CHARACTER_DEVICES:
             yield from _character_device(device)
         case tag if tag not in PLAIN_DEVICES:
@@ -228,43 +230,47 @@ def _device(device: Element) -> Iterator[Part]:
 
 
 def _disk(disk: Element) -> Iterator[Part]:
-    target, source, kind = attribute(disk, "target", "dev"), source_of(disk), disk.get("type")
+    target, source, kind = (
+        get_attribute(disk, "target", "dev"),
+        parse_source(disk),
+        disk.get("type"),
+    )
     role = disk.get("device", "disk")
     if kind in ("nvme", "vhostuser", "vhostvdpa"):
-        yield Part(Kind.HOST_DEVICE, f"{kind} disk {target}")
+        yield Part(PartKind.HOST_DEVICE, f"{kind} disk {target}")
     elif kind not in (None, *_SOURCE_KEYS) or role not in ("disk", "lun", "cdrom", "floppy"):
         yield _unknown(disk)
     elif source is None:
         return
     elif kind == "dir":
-        yield Part(Kind.SHARED_DIRECTORY, target, source)
+        yield Part(PartKind.SHARED_DIRECTORY, target, source)
     elif role == "disk":
-        yield Part(Kind.NETWORK_DISK if source.protocol else Kind.DISK, target, source)
+        yield Part(PartKind.NETWORK_DISK if source.protocol else PartKind.DISK, target, source)
     else:
-        yield Part(Kind.LUN if role == "lun" else Kind.MEDIA, target, source)
+        yield Part(PartKind.LUN if role == "lun" else PartKind.MEDIA, target, source)
     for layer in disk.iter():
-        if layer.tag in ("backingStore", "dataStore") and (below := source_of(layer)):
-            yield Part(Kind.BACKING_FILE, target, below, _IMPLIED)
+        if layer.tag in ("backingStore", "dataStore") and (below := parse_source(layer)):
+            yield Part(PartKind.BACKING_FILE, target, below, _IMPLIED)
 
 
 def _interface(interface: Element) -> Iterator[Part]:
-    kind, mac = interface.get("type", ""), attribute(interface, "mac", "address")
+    kind, mac = interface.get("type", ""), get_attribute(interface, "mac", "address")
     if kind == "hostdev":
-        yield Part(Kind.HOST_DEVICE, _host_address(interface, "pci"))
+        yield Part(PartKind.HOST_DEVICE, _host_address(interface, "pci"))
     elif kind in ("vdpa", "vhostuser", "ethernet"):
-        yield Part(Kind.HOST_DEVICE, f"{kind} interface {mac}".strip())
+        yield Part(PartKind.HOST_DEVICE, f"{kind} interface {mac}".strip())
     elif kind not in PLAIN_NICS:
         yield _unknown(interface)
     else:
-        yield Part(Kind.NIC, mac)
-        for index, element in children(interface):
+        yield Part(PartKind.NIC, mac)
+        for index, element in list_children(interface):
             if element.tag in ("script", "downscript"):
                 yield from _file("network script", element.get("path", ""), index)
             elif element.tag == "rom":
                 yield from _file("option ROM", element.get("file", ""), index)
             elif element.tag == "backend":
                 for path in filter(None, map(element.get, ("tap", "vhost", "logFile"))):
-                    yield Part(Kind.HOST_OUTPUT, "network backend", Source(path), (index,))
+                    yield Part(PartKind.HOST_OUTPUT, "network backend", PartSource(path), (index,))
 
 
 def _host_address(device: Element, kind: str) -> str:
@@ -276,7 +282,7 @@ def _host_address(device: Element, kind: str) -> str:
         except ValueError:
             return "PCI " + ":".join(address.get(key, "0") for key in _PCI_KEYS)
         return "PCI {:04x}:{:02x}:{:02x}.{:x}".format(*numbers)
-    ids = [attribute(device, f"source/{each}", "id") for each in ("vendor", "product")]
+    ids = [get_attribute(device, f"source/{each}", "id") for each in ("vendor", "product")]
     if all(ids):
         return "USB " + ":".join(each.removeprefix("0x") for each in ids)
     return " ".join((kind.upper(), *(f"{key} {value}" for key, value in address.items())))
@@ -286,40 +292,42 @@ _PCI_KEYS = ("domain", "bus", "slot", "function")
 
 
 def _tpm(tpm: Element) -> Iterator[Part]:
-    backend = attribute(tpm, "backend", "type")
+    backend = get_attribute(tpm, "backend", "type")
     if backend != "emulator":
-        yield Part(Kind.HOST_DEVICE, f"TPM ({backend})")
+        yield Part(PartKind.HOST_DEVICE, f"TPM ({backend})")
         return
-    yield Part(Kind.TPM_STATE)
-    for index, element in children(tpm):
-        for inner, source in children(element):
+    yield Part(PartKind.TPM_STATE)
+    for index, element in list_children(tpm):
+        for inner, source in list_children(element):
             if source.tag == "source":
-                yield Part(Kind.HOST_FILE, "TPM", Source(source.get("path", "")), (index, inner))
+                yield Part(
+                    PartKind.HOST_FILE, "TPM", PartSource(source.get("path", "")), (index, inner)
+                )
 
 
 def _graphics(graphics: Element) -> Iterator[Part]:
     if graphics.get("type") not in ("vnc", "spice", "dbus"):
-        yield Part(Kind.HOST_DEVICE, f"display {graphics.get('type')}")
-    elif attribute(graphics, "gl", "enable") == "yes":
-        yield Part(Kind.HOST_DEVICE, "GPU for OpenGL")
+        yield Part(PartKind.HOST_DEVICE, f"display {graphics.get('type')}")
+    elif get_attribute(graphics, "gl", "enable") == "yes":
+        yield Part(PartKind.HOST_DEVICE, "GPU for OpenGL")
     else:
         sockets = {each.get("socket", "") for each in (graphics, *graphics.findall("listen"))}
         for path in sorted(sockets - {""}):
             if not VNC_SOCKET.fullmatch(path):
-                yield Part(Kind.HOST_OUTPUT, "display", Source(path))
+                yield Part(PartKind.HOST_OUTPUT, "display", PartSource(path))
 
 
 def _character_device(device: Element) -> Iterator[Part]:
-    kind, path = device.get("type", "pty"), attribute(device, "source", "path")
+    kind, path = device.get("type", "pty"), get_attribute(device, "source", "path")
     if kind == "dev" or device.get("mode", "").startswith("host"):
-        yield Part(Kind.HOST_DEVICE, f"{device.tag} {path}".strip())
+        yield Part(PartKind.HOST_DEVICE, f"{device.tag} {path}".strip())
     elif kind in ("file", "pipe", "unix"):
         if path and not (kind == "unix" and _is_below(path, SOCKET_FOLDERS)):
-            yield Part(Kind.HOST_OUTPUT, device.tag, Source(path))
+            yield Part(PartKind.HOST_OUTPUT, device.tag, PartSource(path))
     elif kind in ("tcp", "udp"):
-        yield Part(Kind.HOST_OUTPUT, f"{device.tag} on {kind}")
+        yield Part(PartKind.HOST_OUTPUT, f"{device.tag} on {kind}")
     elif kind not in PLAIN_CHARACTER_TYPES:
         yield _unknown(device)
-    for index, log in children(device):
+    for index, log in list_children(device):
         if log.tag == "log":
-            yield Part(Kind.HOST_OUTPUT, device.tag, Source(log.get("file", "")), (index,))
+            yield Part(PartKind.HOST_OUTPUT, device.tag, PartSource(log.get("file", "")), (index,))

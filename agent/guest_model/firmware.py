@@ -14,7 +14,7 @@ from uuid import UUID
 
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
-from agent.guest_model.parts import Kind
+from agent.guest_model.parts import PartKind
 from agent.guest_model.vm import Vm
 
 VARIABLES_FOLDER = Path("/var/lib/libvirt/qemu/nvram")
@@ -28,7 +28,7 @@ MAX_BYTES = 16 * 2**20
 
 def has_state(vm: Vm) -> bool:
     """Return whether the VM has UEFI variables or an emulated TPM."""
-    return bool(vm.parts_of(Kind.UEFI_VARIABLES, Kind.TPM_STATE))
+    return bool(vm.parts_of(PartKind.UEFI_VARIABLES, PartKind.TPM_STATE))
 
 
 def default_variables(name: str) -> Path:
@@ -39,12 +39,12 @@ def default_variables(name: str) -> Path:
 def state_files(vm: Vm) -> dict[str, Path]:
     """Return where the VM's state belongs on a node, by the names in an archive."""
     files = {}
-    for part in vm.parts_of(Kind.UEFI_VARIABLES):
+    for part in vm.parts_of(PartKind.UEFI_VARIABLES):
         if part.source is None:
             files[VARIABLES] = default_variables(vm.name)
         elif part.source.path:
             files[VARIABLES] = Path(part.source.path)
-    if vm.parts_of(Kind.TPM_STATE):
+    if vm.parts_of(PartKind.TPM_STATE):
         try:
             folder = TPM_FOLDER / str(UUID(vm.uuid))
         except ValueError:

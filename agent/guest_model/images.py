@@ -7,32 +7,32 @@ import os
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from agent.core.command import run
-from agent.guest_model.parts import Kind, Part, Source
+from agent.core.process import run
+from agent.guest_model.parts import Part, PartKind, PartSource
 from agent.guest_model.vm import DRIVES, Vm
 
 # libvirt has the same limit.
 MAX_CHAIN = 200
-SECONDS = 60
+TIMEOUT_SECONDS = 60
 
 
-def all_parts(vm: Vm, locate: Callable[[Source], str]) -> tuple[Part, ...]:
+def read_all_parts(vm: Vm, locate: Callable[[PartSource], str]) -> tuple[Part, ...]:
     """Return the VM's parts, with the backing files that the headers of its images name.
 
     locate: returns the path of a source on this node, or nothing. Raises CommandTimeout.
     """
     found = list(vm.parts)
-    known = {(part.name, str(part.source)) for part in vm.parts_of(Kind.BACKING_FILE)}
+    known = {(part.name, str(part.source)) for part in vm.parts_of(PartKind.BACKING_FILE)}
     for drive in vm.parts_of(*DRIVES):
         # A raw disk has no header: what looks like one was written by the guest.
         if drive.source and drive.source.format not in ("", "raw"):
-            for below in backing_chain(locate(drive.source), drive.source.format):
+            for below in read_backing_chain(locate(drive.source), drive.source.format):
                 if (drive.name, str(below)) not in known:
-                    found.append(Part(Kind.BACKING_FILE, drive.name, below))
+                    found.append(Part(PartKind.BACKING_FILE, drive.name, below))
     return tuple(found)
 
 
-def backing_chain(path: str, image_format: str = "") -> Iterator[Source]:
+def read_backing_chain(path: str, image_format: str = "") -> Iterator[PartSource]:
     """Yield the files that an image depends on, nearest first. Raises CommandTimeout.
 
     A file that is missing or unreadable is yielded, and ends the chain.
@@ -42,18 +42,18 @@ def backing_chain(path: str, image_format: str = "") -> Iterator[Source]:
             return
         named = ("-f", image_format) if image_format else ()
         argv = ["qemu-img", "info", "--force-share", "--output=json", *named, path]
-        answer = run(argv, check=False, timeout=SECONDS)
+        answer = run(argv, check=False, timeout=TIMEOUT_SECONDS)
         if answer.status != 0:
             return
         image = json.loads(answer.stdout)
         if data := image.get("format-specific", {}).get("data", {}).get("data-file"):
-            yield Source(os.path.join(os.path.dirname(path), data), format="raw")
+            yield PartSource(os.path.join(os.path.dirname(path), data), format="raw")
         path = image.get("full-backing-filename") or image.get("backing-filename", "")
         image_format = image.get("backing-filename-format", "")
         if not path:
             return
         protocol, colon, name = path.partition(":")
         if colon and "/" not in protocol:
-            yield Source(protocol=protocol, name=name, format=image_format)
+            yield PartSource(protocol=protocol, name=name, format=image_format)
         else:
-            yield Source(os.path.normpath(path), format=image_format)
+            yield PartSource(os.path.normpath(path), format=image_format)

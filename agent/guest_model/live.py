@@ -9,8 +9,8 @@ from __future__ import annotations
 from copy import deepcopy
 from xml.etree.ElementTree import Element
 
-from agent.guest_model.document import attribute, parse, remove, serialize
-from agent.guest_model.domain import source_of
+from agent.guest_model.document import get_attribute, parse, remove_children, serialize
+from agent.guest_model.domain import parse_source
 from agent.guest_model.vm import Vm
 
 
@@ -39,7 +39,7 @@ def follow_disks(stored: Vm, running: Vm) -> Vm:
 def _disks(domain: Element) -> dict[str, Element]:
     found = domain.findall("devices/disk")
     written = (disk for disk in found if disk.get("device", "disk") in ("disk", "lun"))
-    return {attribute(disk, "target", "dev"): disk for disk in written}
+    return {get_attribute(disk, "target", "dev"): disk for disk in written}
 
 
 def _is_current(stored: Element, running: Element | None) -> bool:
@@ -59,7 +59,7 @@ def _layers(disk: Element) -> list[tuple[str, ...]]:
     layer: Element | None = disk
     while layer is not None:
         hosts = (host.get("name", "") for host in layer.findall("source/host"))
-        source = source_of(layer)
+        source = parse_source(layer)
         layers.append((source.protocol, str(source), *hosts) if source else ())
         layer = layer.find("backingStore")
     return layers
@@ -68,9 +68,9 @@ def _layers(disk: Element) -> list[tuple[str, ...]]:
 def _as_stored(running: Element) -> Element:
     """Return a device without what libvirt adds for the time that it runs."""
     device = deepcopy(running)
-    remove(device, ".", "mirror")
-    if not attribute(device, "alias", "name").startswith("ua-"):
-        remove(device, ".", "alias")
+    remove_children(device, ".", "mirror")
+    if not get_attribute(device, "alias", "name").startswith("ua-"):
+        remove_children(device, ".", "alias")
     for element in (*device.iter("source"), *device.iter("backingStore")):
         element.attrib.pop("index", None)
     return device

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 
-class Kind(StrEnum):
+class PartKind(StrEnum):
     """A kind of part. The value is its name in messages."""
 
     DISK = "disk"
@@ -32,7 +32,7 @@ class Kind(StrEnum):
 
 
 @dataclass(frozen=True)
-class Source:
+class PartSource:
     """The location of a part's data: a path, a volume in a libvirt pool, or a server.
 
     Attributes:
@@ -61,12 +61,12 @@ class Part:
             only implies the part.
     """
 
-    kind: Kind
+    kind: PartKind
     name: str = ""
-    source: Source | None = None
+    source: PartSource | None = None
     position: tuple[int, ...] = ()
 
     def __str__(self) -> str:
-        joint = "of" if self.kind is Kind.BACKING_FILE else ""
+        joint = "of" if self.kind is PartKind.BACKING_FILE else ""
         source = f"({self.source})" if self.source else ""
         return " ".join(filter(None, (self.kind.value, joint, self.name, source)))

@@ -6,10 +6,10 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from agent.guest_model.parts import Kind, Part, Source
+from agent.guest_model.parts import Part, PartKind, PartSource
 
 
-class Operation(Enum):
+class GuestOperation(Enum):
     """The columns of the table."""
 
     BACKUP = 0
@@ -20,7 +20,7 @@ class Operation(Enum):
     FAILOVER = 5
 
 
-class Action(Enum):
+class PartAction(Enum):
     """What an operation does with a part."""
 
     # The result has the same part, with its data if it has any.
@@ -35,40 +35,41 @@ class Action(Enum):
     SHARED = auto()
 
 
-CARRY, RECREATE, OMIT, REFUSE, SHARED = Action
+CARRY, RECREATE, OMIT, REFUSE, SHARED = PartAction
 
 # A restore omits whatever gives access to the node, because a backup is not trusted. A restore
 # under another name is a restore and then a clone. A LUN's data is restored as an ordinary disk.
 # Backups have media only up to a size limit, and of host files only those that the VM boots from.
+_Row = tuple[PartAction, PartAction, PartAction, PartAction, PartAction, PartAction]
 # fmt: off
-TABLE: dict[Kind, tuple[Action, Action, Action, Action, Action, Action]] = {
+POLICY_TABLE: dict[PartKind, _Row] = {
     #                        backup  restore   clone     migration replication failover
-    Kind.DISK:              (CARRY,  CARRY,    CARRY,    CARRY,    CARRY,      CARRY),
-    Kind.NETWORK_DISK:      (REFUSE, OMIT,     REFUSE,   CARRY,    CARRY,      CARRY),
-    Kind.BACKING_FILE:      (CARRY,  CARRY,    CARRY,    SHARED,   SHARED,     SHARED),
-    Kind.LUN:               (CARRY,  CARRY,    CARRY,    SHARED,   SHARED,     SHARED),
-    Kind.MEDIA:             (CARRY,  CARRY,    CARRY,    SHARED,   OMIT,       SHARED),
-    Kind.UEFI_VARIABLES:    (CARRY,  CARRY,    CARRY,    CARRY,    CARRY,      CARRY),
-    Kind.TPM_STATE:         (CARRY,  CARRY,    CARRY,    CARRY,    CARRY,      CARRY),
-    Kind.NIC:               (CARRY,  CARRY,    RECREATE, CARRY,    CARRY,      CARRY),
-    Kind.HOST_DEVICE:       (OMIT,   OMIT,     OMIT,     REFUSE,   OMIT,       REFUSE),
-    Kind.SHARED_DIRECTORY:  (OMIT,   OMIT,     OMIT,     REFUSE,   SHARED,     SHARED),
-    Kind.HOST_FILE:         (OMIT,   OMIT,     CARRY,    SHARED,   OMIT,       SHARED),
-    Kind.HOST_OUTPUT:       (CARRY,  OMIT,     OMIT,     RECREATE, RECREATE,   RECREATE),
-    Kind.HUGEPAGES:         (CARRY,  CARRY,    CARRY,    REFUSE,   CARRY,      REFUSE),
-    Kind.PINNING:           (CARRY,  CARRY,    CARRY,    REFUSE,   CARRY,      REFUSE),
-    Kind.SMBIOS:            (CARRY,  CARRY,    RECREATE, CARRY,    CARRY,      CARRY),
-    Kind.GENERATION_ID:     (CARRY,  RECREATE, RECREATE, CARRY,    CARRY,      CARRY),
-    Kind.SECURITY_OVERRIDE: (CARRY,  OMIT,     CARRY,    CARRY,    CARRY,      CARRY),
-    Kind.ROOT_FILESYSTEM:   (CARRY,  CARRY,    CARRY,    CARRY,    CARRY,      CARRY),
-    Kind.MOUNT:             (OMIT,   OMIT,     CARRY,    SHARED,   SHARED,     SHARED),
-    Kind.UNKNOWN:           (OMIT,   OMIT,     REFUSE,   REFUSE,   REFUSE,     REFUSE),
+    PartKind.DISK:              (CARRY,  CARRY,    CARRY,    CARRY,    CARRY,      CARRY),
+    PartKind.NETWORK_DISK:      (REFUSE, OMIT,     REFUSE,   CARRY,    CARRY,      CARRY),
+    PartKind.BACKING_FILE:      (CARRY,  CARRY,    CARRY,    SHARED,   SHARED,     SHARED),
+    PartKind.LUN:               (CARRY,  CARRY,    CARRY,    SHARED,   SHARED,     SHARED),
+    PartKind.MEDIA:             (CARRY,  CARRY,    CARRY,    SHARED,   OMIT,       SHARED),
+    PartKind.UEFI_VARIABLES:    (CARRY,  CARRY,    CARRY,    CARRY,    CARRY,      CARRY),
+    PartKind.TPM_STATE:         (CARRY,  CARRY,    CARRY,    CARRY,    CARRY,      CARRY),
+    PartKind.NIC:               (CARRY,  CARRY,    RECREATE, CARRY,    CARRY,      CARRY),
+    PartKind.HOST_DEVICE:       (OMIT,   OMIT,     OMIT,     REFUSE,   OMIT,       REFUSE),
+    PartKind.SHARED_DIRECTORY:  (OMIT,   OMIT,     OMIT,     REFUSE,   SHARED,     SHARED),
+    PartKind.HOST_FILE:         (OMIT,   OMIT,     CARRY,    SHARED,   OMIT,       SHARED),
+    PartKind.HOST_OUTPUT:       (CARRY,  OMIT,     OMIT,     RECREATE, RECREATE,   RECREATE),
+    PartKind.HUGEPAGES:         (CARRY,  CARRY,    CARRY,    REFUSE,   CARRY,      REFUSE),
+    PartKind.PINNING:           (CARRY,  CARRY,    CARRY,    REFUSE,   CARRY,      REFUSE),
+    PartKind.SMBIOS:            (CARRY,  CARRY,    RECREATE, CARRY,    CARRY,      CARRY),
+    PartKind.GENERATION_ID:     (CARRY,  RECREATE, RECREATE, CARRY,    CARRY,      CARRY),
+    PartKind.SECURITY_OVERRIDE: (CARRY,  OMIT,     CARRY,    CARRY,    CARRY,      CARRY),
+    PartKind.ROOT_FILESYSTEM:   (CARRY,  CARRY,    CARRY,    CARRY,    CARRY,      CARRY),
+    PartKind.MOUNT:             (OMIT,   OMIT,     CARRY,    SHARED,   SHARED,     SHARED),
+    PartKind.UNKNOWN:           (OMIT,   OMIT,     REFUSE,   REFUSE,   REFUSE,     REFUSE),
 }
 # fmt: on
 
 
 @dataclass(frozen=True)
-class Verdict:
+class PolicyVerdict:
     """The parts of a guest, by what an operation does with them."""
 
     carried: tuple[Part, ...]
@@ -77,16 +78,16 @@ class Verdict:
     refused: tuple[Part, ...]
 
 
-def judge(
+def apply_policy(
     parts: Iterable[Part],
-    operation: Operation,
-    is_shared: Callable[[Source], bool] = lambda _source: False,
-) -> Verdict:
+    operation: GuestOperation,
+    is_shared: Callable[[PartSource], bool] = lambda _source: False,
+) -> PolicyVerdict:
     """Apply the table. is_shared: whether every node reaches a source."""
-    found: dict[Action, list[Part]] = {action: [] for action in Action}
+    found: dict[PartAction, list[Part]] = {action: [] for action in PartAction}
     for part in parts:
-        action = TABLE[part.kind][operation.value]
+        action = POLICY_TABLE[part.kind][operation.value]
         if action is SHARED:
             action = CARRY if part.source and is_shared(part.source) else REFUSE
         found[action].append(part)
-    return Verdict(*(tuple(found[action]) for action in (CARRY, RECREATE, OMIT, REFUSE)))
+    return PolicyVerdict(*(tuple(found[action]) for action in (CARRY, RECREATE, OMIT, REFUSE)))

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from xml.etree.ElementTree import Element
 
-from agent.guest_model.document import attribute, parse, remove, serialize
-from agent.guest_model.domain import CHARACTER_DEVICES, source_of
-from agent.guest_model.parts import Kind, Source
+from agent.guest_model.document import get_attribute, parse, remove_children, serialize
+from agent.guest_model.domain import CHARACTER_DEVICES, parse_source
+from agent.guest_model.parts import PartKind, PartSource
 from agent.guest_model.vm import Vm
 
 LOOPBACK = ("127.0.0.1", "::1", "localhost")
@@ -26,25 +26,25 @@ def with_running_drives(stored: Vm, running: Vm) -> Vm:
         if old is None:
             # The stored definition may use the same address or boot order for another device.
             for child in ("address", "alias", "boot"):
-                remove(disk, ".", child)
+                remove_children(disk, ".", child)
             devices.append(disk)
         elif old in list(devices) and (
-            source_of(old) is None or old.get("device") != disk.get("device")
+            parse_source(old) is None or old.get("device") != disk.get("device")
         ):
             devices[list(devices).index(old)] = disk
     return Vm(serialize(root))
 
 
-def with_own_drives(vm: Vm, sources: Mapping[str, Source]) -> Vm:
+def with_own_drives(vm: Vm, sources: Mapping[str, PartSource]) -> Vm:
     """Give drives new sources, by their targets. LUNs and shared disks become ordinary disks."""
     for target, source in sources.items():
         vm = vm.with_source(target, source)
     root = parse(vm.xml, "domain")
     for disk in root.findall("devices/disk"):
         if _target(disk) in sources:
-            remove(disk, ".", "shareable")
+            remove_children(disk, ".", "shareable")
             if sources[_target(disk)].format == "raw":
-                remove(disk, "driver", "metadata_cache")
+                remove_children(disk, "driver", "metadata_cache")
             if disk.get("device") == "lun":
                 disk.set("device", "disk")
                 disk.attrib.pop("sgio", None)
@@ -73,9 +73,9 @@ def confine(vm: Vm) -> Vm:
         source.set("mode", "bridge")
     for device in root.findall("devices/*[@type='unix']"):
         if device.tag in CHARACTER_DEVICES:
-            remove(device, ".", "source")
+            remove_children(device, ".", "source")
             # libvirt chooses a path only for a virtio channel.
-            if device.tag != "channel" or attribute(device, "target", "type") != "virtio":
+            if device.tag != "channel" or get_attribute(device, "target", "type") != "virtio":
                 device.set("type", "pty")
     for element in root.findall("devices/graphics") + root.findall("devices/graphics/listen"):
         element.attrib.pop("socket", None)
@@ -91,7 +91,7 @@ def close_consoles(vm: Vm) -> Vm:
     """Reset exposed consoles without a password to the node's default listen address."""
     root = parse(vm.xml, "domain")
     for graphics in filter(_is_open, root.findall("devices/graphics")):
-        remove(graphics, ".", "listen")
+        remove_children(graphics, ".", "listen")
         graphics.attrib.pop("listen", None)
     return Vm(serialize(root))
 
@@ -108,7 +108,7 @@ def list_boot_files(vm: Vm) -> dict[str, Path]:
     """Return the VM's own kernel, initrd and firmware files, by their names."""
     return {
         part.name: Path(part.source.path)
-        for part in vm.parts_of(Kind.HOST_FILE)
+        for part in vm.parts_of(PartKind.HOST_FILE)
         if part.source and part.name in ("loader", "kernel", "initrd")
     }
 
@@ -121,4 +121,4 @@ def _is_open(graphics: Element) -> bool:
 
 
 def _target(disk: Element) -> str:
-    return attribute(disk, "target", "dev")
+    return get_attribute(disk, "target", "dev")

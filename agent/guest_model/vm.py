@@ -12,12 +12,12 @@ from functools import cached_property
 from pathlib import Path
 from xml.etree.ElementTree import Element, SubElement
 
-from agent.guest_model.document import attribute, parse, remove, serialize, text_of
+from agent.guest_model.document import get_attribute, get_text, parse, remove_children, serialize
 from agent.guest_model.domain import find_parts
-from agent.guest_model.parts import Kind, Part, Source
+from agent.guest_model.parts import Part, PartKind, PartSource
 
 # The kinds of part that are a <disk> with a source.
-DRIVES = (Kind.DISK, Kind.NETWORK_DISK, Kind.LUN, Kind.MEDIA)
+DRIVES = (PartKind.DISK, PartKind.NETWORK_DISK, PartKind.LUN, PartKind.MEDIA)
 
 
 @dataclass(frozen=True)
@@ -40,24 +40,24 @@ class Vm:
     @property
     def name(self) -> str:
         """The VM's name."""
-        return text_of(self._root.find("name"))
+        return get_text(self._root.find("name"))
 
     @property
     def uuid(self) -> str:
         """The VM's UUID; empty if libvirt has not assigned one yet."""
-        return text_of(self._root.find("uuid")).strip()
+        return get_text(self._root.find("uuid")).strip()
 
     @property
     def cpu_mode(self) -> str:
         """How the CPU model is chosen, such as "host-model"; empty for libvirt's default."""
-        return attribute(self._root, "cpu", "mode")
+        return get_attribute(self._root, "cpu", "mode")
 
     @cached_property
     def parts(self) -> tuple[Part, ...]:
         """Every part that the XML names. images.all_parts adds what only disk images name."""
         return tuple(find_parts(self._root))
 
-    def parts_of(self, *kinds: Kind) -> tuple[Part, ...]:
+    def parts_of(self, *kinds: PartKind) -> tuple[Part, ...]:
         """Return the parts of these kinds."""
         return tuple(part for part in self.parts if part.kind in kinds)
 
@@ -66,7 +66,7 @@ class Vm:
         drive.
         """
         root = deepcopy(self._root)
-        ejected = {part.position: part.kind is Kind.MEDIA for part in parts if part.position}
+        ejected = {part.position: part.kind is PartKind.MEDIA for part in parts if part.position}
         for position in sorted(ejected, reverse=True):
             parent = root
             for index in position[:-1]:
@@ -77,11 +77,11 @@ class Vm:
                 del parent[position[-1]]
         return Vm(serialize(root))
 
-    def with_source(self, target: str, source: Source) -> Vm:
+    def with_source(self, target: str, source: PartSource) -> Vm:
         """Give the drive with this target, such as "vda", another source and no backing chain."""
         root = deepcopy(self._root)
         for disk in root.findall("devices/disk"):
-            if attribute(disk, "target", "dev") == target:
+            if get_attribute(disk, "target", "dev") == target:
                 _set_source(disk, source)
         return Vm(serialize(root))
 
@@ -94,7 +94,7 @@ class Vm:
 
     def with_variables_at(self, path: Path) -> Vm:
         """Store the UEFI variables in this file, if the VM has any."""
-        if not self.parts_of(Kind.UEFI_VARIABLES):
+        if not self.parts_of(PartKind.UEFI_VARIABLES):
             return self
         root = deepcopy(self._root)
         for os in root.findall("os"):
@@ -117,7 +117,7 @@ class Vm:
             ("devices/interface", "mac"),
             ("devices/interface", "target"),
         ):
-            remove(root, parent, child)
+            remove_children(root, parent, child)
         for index, (tag, text) in enumerate((("name", name), ("uuid", uuid))):
             root.insert(index, Element(tag))
             root[index].text = text
@@ -138,9 +138,9 @@ class Vm:
         return Vm(serialize(root))
 
 
-def _set_source(disk: Element, source: Source | None) -> None:
+def _set_source(disk: Element, source: PartSource | None) -> None:
     for child in ("source", "backingStore", "mirror", "auth"):
-        remove(disk, ".", child)
+        remove_children(disk, ".", child)
     if source is None:
         disk.set("type", "file")
         return

@@ -5,26 +5,26 @@ from __future__ import annotations
 from typing import Literal
 
 from agent.core.model import Model
-from agent.guests.definitions.model import ShownKind
+from agent.guests.definitions.model import JsonGuestKind
 
-State = Literal["running", "paused", "stopped", "other"]
+GuestPowerState = Literal["running", "paused", "stopped", "other"]
 
 
 class Guest(Model):
     """A guest that is defined or running on this node. memory_bytes is 0 if there is no limit."""
 
-    kind: ShownKind
+    kind: JsonGuestKind
     name: str
-    state: State
+    state: GuestPowerState
     cores: float
     memory_bytes: int
     start_at_boot: bool
     addresses: tuple[str, ...] = ()
 
 
-class Owned(Model):
+class GuestOwner(Model):
     """A guest of the cluster, and the node that owns it."""
 
-    kind: ShownKind
+    kind: JsonGuestKind
     name: str
     node: str

@@ -4,21 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from agent.cluster import local
+from agent.cluster import local_daemons
 from agent.cluster.pacemaker.guard import pcs_change
-from agent.core.commands import Command, command
+from agent.core.command_plan import Command, command
 from agent.core.errors import SlipwayError
 from agent.guests.containers import lxc
-from agent.guests.definitions.model import ShownKind, key
-from agent.guests.ha.look import cib
-from agent.guests.ha.model import resources
+from agent.guests.definitions.model import JsonGuestKind, make_guest_key
+from agent.guests.ha.model import parse_ha_resources
+from agent.guests.ha.query import read_cib
 
 VIRSH = ("virsh", "--connect", "qemu:///system")
 
 
-def plan(
+def plan_power_action(
     action: str,
-    kind: ShownKind,
+    kind: JsonGuestKind,
     name: str,
     resource: str,
     here: Collection[str],
@@ -49,14 +49,20 @@ def plan(
             hint="run the command on the guest's node; only HA-managed guests work from any node",
         )
     if kind == "container":
-        return lxc.start(name) if action == "start" else (lxc.stop(name, force=force),)
+        return (
+            lxc.plan_lxc_start(name)
+            if action == "start"
+            else (lxc.plan_lxc_stop(name, force=force),)
+        )
     verb = "start" if action == "start" else "destroy" if force else "shutdown"
     return (command(*VIRSH, verb, "--domain", name),)
 
 
-def resource_of(kind: ShownKind, name: str) -> str:
+def find_ha_resource_id(kind: JsonGuestKind, name: str) -> str:
     """Return a guest's Pacemaker resource ID; empty if it has none. Raises CommandFailed."""
-    if not local.configured():
+    if not local_daemons.is_cluster_configured():
         return ""
-    found = resources(cib()).get(key("vm" if kind == "machine" else kind, name))
+    found = parse_ha_resources(read_cib()).get(
+        make_guest_key("vm" if kind == "machine" else kind, name)
+    )
     return found.id if found else ""

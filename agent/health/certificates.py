@@ -7,29 +7,33 @@ from pathlib import Path
 
 from cryptography import x509
 
-from agent.cluster.trust.folder import Folder
-from agent.health.isolation import isolated
-from agent.health.model import Certificate, Health
+from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.health.isolation import isolate_failure
+from agent.health.model import CertificateExpiry, HealthReport
 
-COCKPIT = Path("/etc/cockpit/ws-certs.d")
+COCKPIT_CERTIFICATE_DIR = Path("/etc/cockpit/ws-certs.d")
 # Cockpit renews its self-signed certificate automatically.
-OWN = "0-self-signed"
+SELF_SIGNED_PREFIX = "0-self-signed"
 
 
-def read(_before: Health, _now: float) -> tuple[Certificate, ...]:
+def read_certificates(_before: HealthReport, _now: float) -> tuple[CertificateExpiry, ...]:
     """Return the expiry date of each monitored certificate."""
-    folder = Folder()
-    custom = (x for x in sorted(COCKPIT.glob("*.c*rt")) if not x.name.startswith(OWN))
-    return ends((folder.certificate, folder.authority, *custom))
+    folder = ClusterStateDir()
+    custom = (
+        x
+        for x in sorted(COCKPIT_CERTIFICATE_DIR.glob("*.c*rt"))
+        if not x.name.startswith(SELF_SIGNED_PREFIX)
+    )
+    return read_expiry_dates((folder.certificate, folder.authority, *custom))
 
 
-def ends(paths: Iterable[Path]) -> tuple[Certificate, ...]:
+def read_expiry_dates(paths: Iterable[Path]) -> tuple[CertificateExpiry, ...]:
     """Return the expiry date of the first certificate in each existing file."""
     certificates = []
     for path in filter(Path.exists, paths):
-        with isolated(f"the certificate {path}"):
+        with isolate_failure(f"the certificate {path}"):
             first = x509.load_pem_x509_certificate(path.read_bytes())
             certificates.append(
-                Certificate(path=str(path), ends=first.not_valid_after_utc.timestamp())
+                CertificateExpiry(path=str(path), ends=first.not_valid_after_utc.timestamp())
             )
     return tuple(certificates)

@@ -7,32 +7,32 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
-from agent.core.obstacle import obstacle_of
+from agent.core.obstacle import obstacle_from_error
 
 _failures: ContextVar[list[str]] = ContextVar("failures")
 log = logging.getLogger(__name__)
 
 
 @contextmanager
-def collecting_failures() -> Iterator[list[str]]:
+def collect_failures() -> Iterator[list[str]]:
     """Run a check. Yields the list of its failures, including an exception that ends it."""
     failures: list[str] = []
     token = _failures.set(failures)
     try:
         yield failures
     except Exception as error:
-        failures.append(obstacle_of(error).what)
+        failures.append(obstacle_from_error(error).what)
     finally:
         _failures.reset(token)
 
 
 @contextmanager
-def isolated(subject: str) -> Iterator[None]:
+def isolate_failure(subject: str) -> Iterator[None]:
     """Check one part. An exception ends only this part, and is reported as its failure."""
     try:
         yield
     except Exception as error:
-        report_failures([f"{subject} cannot be checked: {obstacle_of(error).what}"])
+        report_failures([f"{subject} cannot be checked: {obstacle_from_error(error).what}"])
 
 
 def report_failures(failures: Iterable[str]) -> None:

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-from agent.health.model import Count, Ecc, Health, Memory, MemoryLimit
+from agent.health.model import DailyCounter, EccErrors, HealthReport, MemoryHealth, MemoryLimit
 
 ROOT = Path("/")
 # The cgroups of containers, and of VMs and services.
-LIMITED = ("lxc.payload.*", "*.slice/*")
+CGROUP_PATTERNS = ("lxc.payload.*", "*.slice/*")
 
 
-def read(before: Health, now: float, root: Path = ROOT) -> Memory:
+def read_memory(before: HealthReport, now: float, root: Path = ROOT) -> MemoryHealth:
     """Read the available RAM and the OOM kill counters."""
     rows = (line.split() for line in (root / "proc/meminfo").read_text().splitlines())
     bytes = {row[0].rstrip(":"): int(row[1]) * 1024 for row in rows}
@@ -21,7 +21,7 @@ def read(before: Health, now: float, root: Path = ROOT) -> Memory:
     previous = before.memory
     limits, limited = _read_limits(previous.limits, now, root / "sys/fs/cgroup")
     limited += previous.killed_by_limits
-    return Memory(
+    return MemoryHealth(
         available=bytes["MemAvailable"],
         size=bytes["MemTotal"],
         # The kernel's counter includes kills for a limit, and may lag behind those just read.
@@ -43,7 +43,9 @@ def _read_limits(
     limits = {name: MemoryLimit(killed=_add(x.killed, 0, now)) for name, x in before.items()}
     limits = {name: limit for name, limit in limits.items() if limit.killed.lately}
     explained = 0
-    for path in (path for pattern in LIMITED for path in cgroups.glob(f"{pattern}/memory.events")):
+    for path in (
+        path for pattern in CGROUP_PATTERNS for path in cgroups.glob(f"{pattern}/memory.events")
+    ):
         name, (ooms, kills) = path.parent.name, _read_events(path)
         if ooms or kills:
             previous = before.get(name, MemoryLimit())
@@ -66,11 +68,11 @@ def _read_events(path: Path) -> tuple[int, int]:
     return int(events.get("oom", 0)), int(events.get("oom_kill", 0))
 
 
-def _add(count: Count, more: int, now: float) -> Count:
+def _add(count: DailyCounter, more: int, now: float) -> DailyCounter:
     return count.at(count.total + more, now)
 
 
-def read_ecc(before: Health, now: float, root: Path = ROOT) -> Ecc:
+def read_ecc(before: HealthReport, now: float, root: Path = ROOT) -> EccErrors:
     """Read the kernel's EDAC counters, which are zero on servers without ECC."""
 
     def total(name: str) -> int:
@@ -78,7 +80,7 @@ def read_ecc(before: Health, now: float, root: Path = ROOT) -> Ecc:
         return sum(int(file.read_text()) for file in files)
 
     previous = before.ecc
-    return Ecc(
+    return EccErrors(
         corrected=previous.corrected.at(total("ce_count"), now),
         lost=previous.lost.at(total("ue_count"), now),
     )

@@ -4,28 +4,28 @@ from __future__ import annotations
 
 from typing import Literal
 
-from agent.core.model import Tolerant
+from agent.core.model import LenientModel
 
 DAY = 86400.0
 FIVE_MINUTES = 300.0
 # The minimum number of requests or packets. The latency of a disk that spins up for one request is
 # not representative.
-ENOUGH = 100
+MIN_SAMPLE_SIZE = 100
 # In °C. An NVMe disk usually reports its own, lower limit first.
 HOT_HDD, HOT_SSD, HOT_NVME = 60, 70, 85
 
 
-class Count(Tolerant):
+class DailyCounter(LenientModel):
     """A monotonic counter. `growth` has the time and size of each increase in the last day."""
 
     total: int = 0
     growth: tuple[tuple[float, int], ...] = ()
 
-    def at(self, total: int, now: float) -> Count:
+    def at(self, total: int, now: float) -> DailyCounter:
         """Return the counter after a new reading. A lower total means a reboot or a new device."""
         kept = tuple(step for step in self.growth if step[0] > now - DAY)
         new = ((now, total - self.total),) if total > self.total else ()
-        return Count(total=total, growth=(*kept, *new))
+        return DailyCounter(total=total, growth=(*kept, *new))
 
     @property
     def lately(self) -> int:
@@ -37,7 +37,7 @@ class Count(Tolerant):
         return sum(step for time, step in self.growth if time > then)
 
 
-class Ratio(Tolerant):
+class WindowedRatio(LenientModel):
     """The ratio between the increases of two counters over the last five minutes.
 
     Attributes:
@@ -46,14 +46,14 @@ class Ratio(Tolerant):
 
     steps: tuple[tuple[float, int, int], ...] = ()
 
-    def at(self, number: int, other: int, now: float) -> Ratio:
+    def at(self, number: int, other: int, now: float) -> WindowedRatio:
         """Return the ratio after a new sample. Lower values mean a reboot or a new device."""
         new = (now, number, other)
         grown = self.steps and all(old <= now for old, now in zip(self.steps[-1], new, strict=True))
         steps = (*self.steps, new) if grown else (new,)
         while len(steps) > 1 and steps[1][0] <= now - FIVE_MINUTES:
             steps = steps[1:]
-        return Ratio(steps=steps)
+        return WindowedRatio(steps=steps)
 
     @property
     def value(self) -> float:
@@ -63,10 +63,10 @@ class Ratio(Tolerant):
         seconds, grown, others = (
             last - first for first, last in zip(self.steps[0], self.steps[-1], strict=True)
         )
-        return grown / others if seconds >= FIVE_MINUTES and others >= ENOUGH else 0.0
+        return grown / others if seconds >= FIVE_MINUTES and others >= MIN_SAMPLE_SIZE else 0.0
 
 
-class Disk(Tolerant):
+class DiskHealth(LenientModel):
     """The SMART data of a disk.
 
     Attributes:
@@ -86,13 +86,13 @@ class Disk(Tolerant):
     wear: int | None = None
     celsius: int | None = None
     pending: int = 0
-    damaged: Count = Count()
-    uncorrected: Count | None = None
+    damaged: DailyCounter = DailyCounter()
+    uncorrected: DailyCounter | None = None
     overheated: bool = False
     hot_at: int = HOT_HDD
 
 
-class Pool(Tolerant):
+class PoolHealth(LenientModel):
     """A ZFS pool, md array or btrfs file system.
 
     Attributes:
@@ -112,7 +112,7 @@ class Pool(Tolerant):
     faulted: tuple[str, ...] = ()
 
 
-class Space(Tolerant):
+class FileSystemUsage(LenientModel):
     """The usage of one of the node's own file systems, in bytes."""
 
     path: str
@@ -120,7 +120,7 @@ class Space(Tolerant):
     size: int
 
 
-class MemoryLimit(Tolerant):
+class MemoryLimit(LenientModel):
     """A cgroup that has reached its own memory limit.
 
     Attributes:
@@ -131,10 +131,10 @@ class MemoryLimit(Tolerant):
 
     ooms: int = 0
     kills: int = 0
-    killed: Count = Count()
+    killed: DailyCounter = DailyCounter()
 
 
-class Memory(Tolerant):
+class MemoryHealth(LenientModel):
     """RAM usage in bytes, and OOM kills.
 
     Attributes:
@@ -145,19 +145,19 @@ class Memory(Tolerant):
 
     available: int = 0
     size: int = 0
-    killed: Count = Count()
+    killed: DailyCounter = DailyCounter()
     killed_by_limits: int = 0
     limits: dict[str, MemoryLimit] = {}
 
 
-class Ecc(Tolerant):
+class EccErrors(LenientModel):
     """ECC errors of the memory modules. `lost` counts the uncorrectable ones."""
 
-    corrected: Count = Count()
-    lost: Count = Count()
+    corrected: DailyCounter = DailyCounter()
+    lost: DailyCounter = DailyCounter()
 
 
-class Uplink(Tolerant):
+class Uplink(LenientModel):
     """A bridge or bond and its NICs.
 
     Attributes:
@@ -172,7 +172,7 @@ class Uplink(Tolerant):
     unaggregated: tuple[str, ...] = ()
 
 
-class Clock(Tolerant):
+class ClockHealth(LenientModel):
     """The synchronization status of the system clock.
 
     Attributes:
@@ -194,14 +194,14 @@ class Clock(Tolerant):
     had_server: bool = False
 
 
-class Certificate(Tolerant):
+class CertificateExpiry(LenientModel):
     """A certificate file. `ends` is its expiry time."""
 
     path: str
     ends: float
 
 
-class Updates(Tolerant):
+class PendingUpdates(LenientModel):
     """Pending updates.
 
     Attributes:
@@ -215,7 +215,7 @@ class Updates(Tolerant):
     kernel: str = ""
 
 
-class Backlog(Tolerant):
+class ChannelBacklog(LenientModel):
     """A channel with undelivered notifications.
 
     Attributes:
@@ -232,7 +232,7 @@ class Backlog(Tolerant):
     reason: str = ""
 
 
-class Delivery(Tolerant):
+class DeliveryHealth(LenientModel):
     """The state of notification delivery.
 
     Attributes:
@@ -240,13 +240,13 @@ class Delivery(Tolerant):
         alerts_in_spool: That queue carries alerts, and not only system mail.
     """
 
-    backlogs: tuple[Backlog, ...] = ()
+    backlogs: tuple[ChannelBacklog, ...] = ()
     spooled: float | None = None
     alerts_in_spool: bool = False
     invalid_settings: tuple[str, ...] = ()
 
 
-class Health(Tolerant):
+class HealthReport(LenientModel):
     """The results of all health checks.
 
     Attributes:
@@ -259,19 +259,19 @@ class Health(Tolerant):
     """
 
     time: float = 0.0
-    disks: tuple[Disk, ...] = ()
-    pools: tuple[Pool, ...] = ()
-    spaces: tuple[Space, ...] = ()
-    memory: Memory = Memory()
-    ecc: Ecc = Ecc()
+    disks: tuple[DiskHealth, ...] = ()
+    pools: tuple[PoolHealth, ...] = ()
+    spaces: tuple[FileSystemUsage, ...] = ()
+    memory: MemoryHealth = MemoryHealth()
+    ecc: EccErrors = EccErrors()
     uplinks: tuple[Uplink, ...] = ()
-    clock: Clock | None = None
-    certificates: tuple[Certificate, ...] = ()
-    updates: Updates = Updates()
-    waits: dict[str, Ratio] = {}
-    errors: dict[str, Ratio] = {}
+    clock: ClockHealth | None = None
+    certificates: tuple[CertificateExpiry, ...] = ()
+    updates: PendingUpdates = PendingUpdates()
+    waits: dict[str, WindowedRatio] = {}
+    errors: dict[str, WindowedRatio] = {}
     hot: dict[str, str] = {}
     beyond: dict[str, str] = {}
-    restarts: dict[str, Count] = {}
-    delivery: Delivery = Delivery()
+    restarts: dict[str, DailyCounter] = {}
+    delivery: DeliveryHealth = DeliveryHealth()
     failed: dict[str, str] = {}

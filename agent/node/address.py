@@ -5,14 +5,14 @@ from __future__ import annotations
 import json
 
 from agent.core import ports
-from agent.core.command import run
 from agent.core.errors import CommandFailed
+from agent.core.process import run
 
 # Scopes of addresses that other hosts reach; the kernel's name for fec0::/10 is "site".
-REACHABLE = ("global", "site")
+ROUTABLE_SCOPES = ("global", "site")
 
 
-def address_of(interface: str) -> str:
+def read_interface_address(interface: str) -> str:
     """Return the interface's routable IP address, preferring IPv4; empty if it has none."""
     try:
         links = json.loads(run(["ip", "-j", "address", "show", "dev", interface]).stdout)
@@ -22,7 +22,7 @@ def address_of(interface: str) -> str:
     usable = [
         entry
         for entry in entries
-        if entry["scope"] in REACHABLE
+        if entry["scope"] in ROUTABLE_SCOPES
         and not entry.get("tentative")
         and not entry.get("deprecated")
     ]
@@ -32,4 +32,4 @@ def address_of(interface: str) -> str:
 
 def web_url(address: str) -> str:
     """Return the URL of the web interface at this IP address; empty if the address is empty."""
-    return f"https://{ports.endpoint(address, ports.WEB)}" if address else ""
+    return f"https://{ports.format_endpoint(address, ports.WEB)}" if address else ""

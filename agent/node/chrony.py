@@ -7,7 +7,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 
 SOCKET = Path("/run/chrony/chronyd.sock")
 TIMEOUT_SECONDS = 60

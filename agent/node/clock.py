@@ -2,21 +2,21 @@
 
 from __future__ import annotations
 
-from agent.core.errors import Retry
-from agent.node.bus import GetBus, calls, system_bus
+from agent.core.errors import TransientError
+from agent.node.system_bus import GetBus, retry_on_bus_error, system_bus
 
 SERVICE = "org.freedesktop.timedate1"
 
 
-def synchronized(bus: GetBus = system_bus) -> bool:
+def is_synchronized(bus: GetBus = system_bus) -> bool:
     """Return whether NTP controls the clock. Raises Retry if timedated is unreachable."""
-    with calls(SERVICE):
+    with retry_on_bus_error(SERVICE):
         return bool(bus().get(SERVICE).NTPSynchronized)
 
 
-def trusted() -> bool:
+def is_clock_trusted() -> bool:
     """Return whether the clock is reliable enough to delete data that has expired."""
     try:
-        return synchronized()
-    except Retry:
+        return is_synchronized()
+    except TransientError:
         return False

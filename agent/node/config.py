@@ -8,7 +8,7 @@ from typing import Literal
 
 from pydantic import Field, ValidationError
 
-from agent.core import formats
+from agent.core import schema_version
 from agent.core.errors import SlipwayError
 from agent.core.model import Model
 from agent.node.storage import GuestStorage
@@ -37,7 +37,7 @@ FirstBootOrdering = Literal["before-network", "network-online", "fully-up"]
 ZFS_POOL = "local-zfs"
 
 
-class Boot(Model):
+class BootConfig(Model):
     """The boot settings: the file system UUIDs of all ESPs, and the kernel parameters."""
 
     esps: tuple[str, ...]
@@ -85,7 +85,7 @@ LINUX_CONTAINERS = TemplateSource(
 )
 
 
-class Templates(Model):
+class TemplateConfig(Model):
     """The templates to download at the first boot, their sources in order, and an HTTP proxy."""
 
     fetch: tuple[str, ...] = ()
@@ -107,11 +107,11 @@ class NodeConfig(Model):
     management_interface: str = "vmbr0"
     storage: GuestStorage
     data_pools: dict[str, GuestStorage] = {}
-    boot: Boot
+    boot: BootConfig
     first_boot: FirstBootOrdering | None = None
     shutdown_seconds: int = Field(default=SHUTDOWN_SECONDS, ge=0, le=1500)
     cluster: ClusterConfig = ClusterConfig()
-    templates: Templates = Templates()
+    templates: TemplateConfig = TemplateConfig()
 
     @property
     def name(self) -> str:
@@ -132,7 +132,9 @@ def load(path: Path = PATH) -> NodeConfig:
 def parse(text: str, path: Path = PATH) -> NodeConfig:
     """Parse the text of node.toml. `path` is used in errors. Raises SlipwayError."""
     try:
-        return NodeConfig.model_validate(formats.opened(tomllib.loads(text), path))
+        return NodeConfig.model_validate(
+            schema_version.strip_schema_version(tomllib.loads(text), path)
+        )
     except (tomllib.TOMLDecodeError, ValidationError) as error:
         raise SlipwayError(
             f"the node's configuration is not valid: {error}", where=str(path)

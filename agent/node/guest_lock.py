@@ -21,8 +21,8 @@ from pathlib import Path
 from typing import TextIO
 from urllib.parse import quote
 
-from agent.core.command import export_variable, read_variable
 from agent.core.errors import SlipwayError
+from agent.core.process import export_variable, read_variable
 
 FOLDER = Path("/run/slipway/guest-locks")
 # The tokens of the locks that this operation, or the one that started it, holds.

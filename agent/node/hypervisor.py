@@ -9,19 +9,19 @@ from pathlib import Path
 from typing import Any, Literal
 from xml.etree import ElementTree
 
-from agent.core.errors import Retry, WaitForOperator
+from agent.core.errors import OperatorRequiredError, TransientError
 from agent.node.storage import MOUNTS, Directory, GuestStorage, pool_xml
 
-SYSTEM = "qemu:///system"
+SYSTEM_URI = "qemu:///system"
 
 
-def prove(uri: str) -> None:
+def verify_hypervisor(uri: str) -> None:
     """Verify that the hypervisor behind libvirt reports its version. Raises Retry."""
     with connect(uri) as connection:
         connection.getVersion()
 
 
-def pool_missing(name: str, uri: str = SYSTEM) -> tuple[str, ...]:
+def list_pool_problems(name: str, uri: str = SYSTEM_URI) -> tuple[str, ...]:
     """Return the reasons why the pool is not active with autostart. Raises Retry."""
     with connect(uri) as connection:
         pool = _find(connection, name)
@@ -35,7 +35,7 @@ def pool_missing(name: str, uri: str = SYSTEM) -> tuple[str, ...]:
         return tuple(missing)
 
 
-def pools(uri: str = SYSTEM) -> dict[str, bool]:
+def read_pool_states(uri: str = SYSTEM_URI) -> dict[str, bool]:
     """Return whether each defined pool is active, by name. Raises Retry."""
     with connect(uri) as connection:
         return {pool.name(): bool(pool.isActive()) for pool in connection.listAllStoragePools()}
@@ -51,7 +51,7 @@ class Volume:
     format: str
 
 
-def volumes(uri: str = SYSTEM) -> tuple[str, ...]:
+def list_volumes(uri: str = SYSTEM_URI) -> tuple[str, ...]:
     """Return POOL/NAME for every volume in the active pools. Raises Retry."""
     with connect(uri) as connection:
         _refresh_local_pools(connection)
@@ -75,7 +75,7 @@ def _refresh_local_pools(connection: Any) -> None:
                 pool.refresh(0)
 
 
-def volume(place: Path | tuple[str, str], uri: str = SYSTEM) -> Volume | None:
+def find_volume(place: Path | tuple[str, str], uri: str = SYSTEM_URI) -> Volume | None:
     """Look up a volume by its path, or by pool and name; None if it is missing. Raises Retry."""
     import libvirt
 
@@ -95,7 +95,7 @@ def volume(place: Path | tuple[str, str], uri: str = SYSTEM) -> Volume | None:
         return Volume(pool.name(), found.name(), found.info()[1], kind)
 
 
-def path_of(pool: str, volume: str, uri: str = SYSTEM) -> str:
+def find_volume_path(pool: str, volume: str, uri: str = SYSTEM_URI) -> str:
     """Return the path of a volume; empty if it does not exist. Raises Retry."""
     import libvirt
 
@@ -108,7 +108,7 @@ def path_of(pool: str, volume: str, uri: str = SYSTEM) -> str:
 
 
 @dataclass(frozen=True)
-class Guest:
+class DomainDefinition:
     """A VM with its XML definition. `autostart` is true if it starts when the node boots."""
 
     name: str
@@ -117,16 +117,18 @@ class Guest:
     xml: str
 
 
-def guests(uri: str = SYSTEM) -> tuple[Guest, ...]:
+def list_domain_definitions(uri: str = SYSTEM_URI) -> tuple[DomainDefinition, ...]:
     """Return every defined or running VM with its XML definition. Raises Retry."""
     with connect(uri) as connection:
         return tuple(
-            Guest(one.name(), bool(one.isActive()), _starts_with_node(one), one.XMLDesc(0))
+            DomainDefinition(
+                one.name(), bool(one.isActive()), _starts_with_node(one), one.XMLDesc(0)
+            )
             for one in connection.listAllDomains()
         )
 
 
-def read_definition(name: str, uri: str = SYSTEM, *, stored: bool = False) -> str | None:
+def read_definition(name: str, uri: str = SYSTEM_URI, *, stored: bool = False) -> str | None:
     """Return one VM's current definition, or the stored one with its secrets; None if libvirt does
     not know the VM. Raises Retry.
     """
@@ -142,7 +144,7 @@ def read_definition(name: str, uri: str = SYSTEM, *, stored: bool = False) -> st
             raise
 
 
-def active(uri: str = SYSTEM) -> dict[str, bool]:
+def list_active_vms(uri: str = SYSTEM_URI) -> dict[str, bool]:
     """Return the active VMs by name: True if running, False if paused. Raises Retry."""
     import libvirt
 
@@ -152,7 +154,7 @@ def active(uri: str = SYSTEM) -> dict[str, bool]:
         return {domain.name(): domain.name() in run for domain in connection.listAllDomains(on)}
 
 
-def persistent(uri: str = SYSTEM) -> frozenset[str]:
+def list_persistent_vms(uri: str = SYSTEM_URI) -> frozenset[str]:
     """Return the names of the VMs that libvirt keeps when they are stopped. Raises Retry."""
     import libvirt
 
@@ -162,7 +164,7 @@ def persistent(uri: str = SYSTEM) -> frozenset[str]:
 
 
 @dataclass(frozen=True)
-class Machine:
+class VmStatus:
     """The current state and size of a VM. `autostart` is true if it starts when the node boots."""
 
     name: str
@@ -172,13 +174,13 @@ class Machine:
     autostart: bool
 
 
-def machines(uri: str = SYSTEM) -> tuple[Machine, ...]:
+def list_vms(uri: str = SYSTEM_URI) -> tuple[VmStatus, ...]:
     """Return the state of every defined or running VM. Raises Retry."""
     with connect(uri) as connection:
         return tuple(map(_machine, connection.listAllDomains()))
 
 
-def _machine(domain: Any) -> Machine:
+def _machine(domain: Any) -> VmStatus:
     import libvirt
 
     words: dict[int, Literal["running", "paused", "stopped"]] = {
@@ -190,7 +192,7 @@ def _machine(domain: Any) -> Machine:
         libvirt.VIR_DOMAIN_SHUTOFF: "stopped",
     }
     state, most_kib, _kib, cores, _time = domain.info()
-    return Machine(
+    return VmStatus(
         name=domain.name(),
         state=words.get(state, "other"),
         cores=cores,
@@ -211,7 +213,7 @@ class Pool:
     available_bytes: int
 
 
-def pools_in_full(uri: str = SYSTEM) -> tuple[Pool, ...]:
+def list_pools(uri: str = SYSTEM_URI) -> tuple[Pool, ...]:
     """Return every defined pool, sorted by name. Raises Retry."""
     with connect(uri) as connection:
         found = [describe_pool(pool) for pool in connection.listAllStoragePools()]
@@ -233,7 +235,7 @@ def describe_pool(pool: Any) -> Pool:
     )
 
 
-def ties(name: str, uri: str = SYSTEM) -> tuple[str, ...]:
+def list_node_local_state(name: str, uri: str = SYSTEM_URI) -> tuple[str, ...]:
     """Describe a VM's snapshots, checkpoints and saved memory, which exist only on this node.
     Raises Retry.
     """
@@ -250,7 +252,7 @@ def _starts_with_node(domain: Any) -> bool:
     return bool(domain.isPersistent() and domain.autostart())
 
 
-def register(name: str, storage: GuestStorage, uri: str = SYSTEM) -> None:
+def register_pool(name: str, storage: GuestStorage, uri: str = SYSTEM_URI) -> None:
     """Define a libvirt pool for the storage, start it and enable autostart.
 
     A missing directory is created. Raises WaitForOperator if a pool of that name has another
@@ -272,7 +274,7 @@ def register(name: str, storage: GuestStorage, uri: str = SYSTEM) -> None:
 def _check_place(pool: Any, storage: GuestStorage) -> None:
     place, wanted = _place(pool.XMLDesc(0)), _place(pool_xml(pool.name(), storage))
     if place != wanted:
-        raise WaitForOperator(
+        raise OperatorRequiredError(
             f"the pool {pool.name()} is at {place}, not at {wanted}",
             hint=f"give it another name, or run: virsh pool-undefine {pool.name()}",
         )
@@ -302,6 +304,6 @@ def connect(uri: str) -> Iterator[Any]:
         finally:
             connection.close()
     except libvirt.libvirtError as error:
-        raise Retry(
+        raise TransientError(
             f"libvirt ({uri}) failed: {error}", hint="journalctl -b -u libvirtd.service"
         ) from error

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import quote, urlencode
 
-from agent.core.command import run
 from agent.core.errors import SlipwayError
+from agent.core.process import run
 
 # PAM reads the secrets here, see config-templates/package/usr/share/pam-configs.
 FOLDER = Path("/var/lib/slipway/second-factor")
@@ -31,7 +31,7 @@ class Enrolment:
     codes: tuple[str, ...]
 
 
-def enrol(user: str, node: str, folder: Path = FOLDER) -> Enrolment:
+def enrol_user(user: str, node: str, folder: Path = FOLDER) -> Enrolment:
     """Create a second factor for an account. `node` is the FQDN that the app shows.
 
     Raises SlipwayError if the account is unknown or already has one, and CommandFailed.
@@ -55,7 +55,7 @@ def enrol(user: str, node: str, folder: Path = FOLDER) -> Enrolment:
     return Enrolment(uri, tuple(line for line in lines if line.isdigit()))
 
 
-def remove(user: str, folder: Path = FOLDER) -> None:
+def delete_second_factor(user: str, folder: Path = FOLDER) -> None:
     """Delete an account's second factor. Raises SlipwayError if it has none."""
     enrolled = [path for path in folder.glob("*") if path.name == user]
     if not enrolled:
@@ -63,6 +63,6 @@ def remove(user: str, folder: Path = FOLDER) -> None:
     enrolled[0].unlink()
 
 
-def qr_code(text: str) -> str:
+def render_qr_code(text: str) -> str:
     """Render the text as a QR code for a terminal. Raises ToolMissing, CommandFailed."""
     return run(["qrencode", "--type=ANSIUTF8", "--output=-"], input=text).stdout

@@ -12,7 +12,7 @@ VARIABLE = "firmware/efi/efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c
 CERTIFICATE = Path("/usr/share/slipway/site-modules.der")
 
 
-def is_on(sys: Path = Path("/sys")) -> bool:
+def is_enabled(sys: Path = Path("/sys")) -> bool:
     """Return whether Secure Boot is enabled. `sys` is the mount point of sysfs."""
     try:
         return (sys / VARIABLE).read_bytes()[4:5] == b"\1"
@@ -20,7 +20,7 @@ def is_on(sys: Path = Path("/sys")) -> bool:
         return False
 
 
-def takes_modules(proc: Path = Path("/proc"), certificate: Path = CERTIFICATE) -> bool:
+def trusts_site_modules(proc: Path = Path("/proc"), certificate: Path = CERTIFICATE) -> bool:
     """Return whether the kernel has the site's certificate, from the firmware's `db` or from shim.
     Raises OSError, ValueError.
     """

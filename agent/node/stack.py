@@ -71,7 +71,7 @@ class Role(Model):
     removed: tuple[str, ...] = ()
 
 
-class Stack(Model):
+class SoftwareStack(Model):
     """All roles of a node. suite and components are those of the Debian archive."""
 
     name: str
@@ -82,10 +82,10 @@ class Stack(Model):
     roles: tuple[Role, ...]
 
 
-def load(path: Path = PATH) -> Stack:
+def load(path: Path = PATH) -> SoftwareStack:
     """Read a stack. Raises SlipwayError when it is missing or invalid."""
     try:
-        return Stack.model_validate(tomllib.loads(path.read_text()))
+        return SoftwareStack.model_validate(tomllib.loads(path.read_text()))
     except OSError as error:
         raise SlipwayError(
             "the stack cannot be read", where=str(path), hint=error.strerror

@@ -17,8 +17,8 @@ from xml.etree.ElementTree import Element, SubElement
 
 from pydantic import AfterValidator, Field
 
+from agent.core.field_types import check_absolute
 from agent.core.model import Model
-from agent.core.values import check_absolute
 
 # Each storage's file system is mounted below this directory, under the storage's name.
 MOUNTS = Path("/var/lib/slipway/storages")
@@ -27,7 +27,7 @@ Dataset = Annotated[str, Field(pattern=r"^[A-Za-z][A-Za-z0-9_.: -]*(/[A-Za-z0-9_
 
 
 @dataclass(frozen=True)
-class Secret:
+class SecretDescription:
     """The description of a password or key that a storage server requires.
 
     Attributes:
@@ -50,7 +50,7 @@ class StorageKind(Model):
     # The libvirt pool type, and whether the storage is mounted below MOUNTS.
     POOL: ClassVar[str]
     MOUNTED: ClassVar[bool] = False
-    SECRET: ClassVar[Secret | None] = None
+    SECRET: ClassVar[SecretDescription | None] = None
 
     kind: str
 
@@ -112,7 +112,7 @@ class LvmThin(StorageKind):
         return f"/dev/{self.volume_group}"
 
     def source(self, name: str, server: str) -> Iterator[Element]:
-        yield element("name", self.volume_group)
+        yield xml_element("name", self.volume_group)
 
 
 class Zfs(StorageKind):
@@ -127,7 +127,7 @@ class Zfs(StorageKind):
         return self.dataset
 
     def source(self, name: str, server: str) -> Iterator[Element]:
-        yield element("name", self.dataset)
+        yield xml_element("name", self.dataset)
 
     def has(self, name: str, path: str) -> bool:
         return path.startswith(f"/dev/zvol/{self.dataset}/")
@@ -139,22 +139,22 @@ GuestStorage = Annotated[LvmThin | Zfs | Directory, Field(discriminator="kind")]
 def pool_xml(name: str, storage: StorageKind, server: str = "") -> str:
     """Return the libvirt pool definition of a storage. `server` is the reachable server."""
     pool = Element("pool", type=storage.POOL)
-    pool.append(element("name", name))
+    pool.append(xml_element("name", name))
     # With the same UUID a pool can be defined again, with another server.
-    pool.append(element("uuid", identity("pool", name)))
+    pool.append(xml_element("uuid", libvirt_uuid("pool", name)))
     if source := list(storage.source(name, server)):
         SubElement(pool, "source").extend(source)
     if path := storage.folder(name) or storage.device_folder():
-        SubElement(pool, "target").append(element("path", str(path)))
+        SubElement(pool, "target").append(xml_element("path", str(path)))
     return xml_text(pool)
 
 
-def identity(what: str, name: str) -> str:
+def libvirt_uuid(what: str, name: str) -> str:
     """Return the UUID of a storage's libvirt pool or secret. It is the same on every node."""
     return str(uuid5(NAMESPACE_URL, f"slipway:storage:{name}:{what}"))
 
 
-def element(tag: str, text: str | None = None, **attributes: str) -> Element:
+def xml_element(tag: str, text: str | None = None, **attributes: str) -> Element:
     """Create an XML element without children."""
     made = Element(tag, attributes)
     made.text = text

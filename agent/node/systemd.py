@@ -7,9 +7,9 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
 
-from agent.core.errors import Fatal, Retry, WaitForOperator
-from agent.core.wait import look_until
-from agent.node.bus import GetBus, calls, system_bus
+from agent.core.errors import FatalError, OperatorRequiredError, TransientError
+from agent.core.wait import poll_until
+from agent.node.system_bus import GetBus, retry_on_bus_error, system_bus
 
 SERVICE = "org.freedesktop.systemd1"
 # Emulated machines take minutes for what a real one does in seconds.
@@ -56,11 +56,11 @@ class Systemd:
         units = tuple(Unit(row[0], row[2], row[3], row[4], row[7] != 0) for row in rows)
         for unit in units:
             if unit.load_state == "masked":
-                raise WaitForOperator(
+                raise OperatorRequiredError(
                     f"the unit {unit.name} is masked", hint=f"systemctl unmask {unit.name}"
                 )
             if unit.load_state != "loaded":
-                raise Fatal(
+                raise FatalError(
                     f"the unit {unit.name} cannot be used, it is {unit.load_state}",
                     hint="reinstall the package it belongs to",
                 )
@@ -72,7 +72,7 @@ class Systemd:
         def settled(units: tuple[Unit, ...]) -> bool:
             return all(unit.settled for unit in units)
 
-        return look_until(settled, lambda: self.units(names), SETTLE_SECONDS)
+        return poll_until(settled, lambda: self.units(names), SETTLE_SECONDS)
 
     def missing(self, names: Sequence[str]) -> tuple[str, ...]:
         """Return the reasons why the units are not all enabled and active.
@@ -99,7 +99,7 @@ class Systemd:
         """Wait for the units to become active. Raises Retry, naming those that did not."""
         broken = [unit for unit in self.settle(names) if unit.active_state != "active"]
         if broken:
-            raise Retry(
+            raise TransientError(
                 ", ".join(map(str, broken)),
                 hint="journalctl -b " + " ".join(f"-u {unit.name}" for unit in broken),
             )
@@ -131,6 +131,6 @@ class Systemd:
 
     @contextmanager
     def _calls(self) -> Iterator[Any]:
-        with calls(SERVICE):
+        with retry_on_bus_error(SERVICE):
             self._manager = self._manager or self._bus().get(SERVICE)[f"{SERVICE}.Manager"]
             yield self._manager

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 from xml.sax.saxutils import escape
 
-from agent.core.errors import Retry
+from agent.core.errors import TransientError
 from agent.node.hypervisor import connect, describe_pool
 
 POOL = "<pool type='dir'><name>{}</name><target><path>{}</path></target></pool>"
@@ -37,7 +37,7 @@ def upload(uri: str, path: Path, content: bytes) -> None:
         arrived = b"".join(iter(lambda: stream.recv(CHUNK_BYTES), b""))
         stream.finish()
     if arrived != content:
-        raise Retry("the file differs after it was copied", where=f"{uri}: {path}")
+        raise TransientError("the file differs after it was copied", where=f"{uri}: {path}")
 
 
 @contextmanager

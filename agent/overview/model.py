@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import Any, Literal, get_args
 
-from agent.core.model import Tolerant
+from agent.core.model import LenientModel
 from agent.core.obstacle import Obstacle
 
 # "node": local state. "backups": backup status, which may wait for remote servers. "cluster": state
 # that all members share. "maintenance": the plan for draining this node. "events": this node's
 # event log. "upgrade": this node's upgrade checks and installed versions.
-Subject = Literal["node", "backups", "cluster", "maintenance", "events", "upgrade"]
-SUBJECTS: tuple[Subject, ...] = get_args(Subject)
-Level = Literal["danger", "warning", "info"]
+ReportSubject = Literal["node", "backups", "cluster", "maintenance", "events", "upgrade"]
+SUBJECTS: tuple[ReportSubject, ...] = get_args(ReportSubject)
+AlertLevel = Literal["danger", "warning", "info"]
 _DISPLAY_NAMES = {"danger": "critical", "over": "resolved"}
 
 
@@ -21,7 +21,7 @@ def format_level(level: str) -> str:
     return _DISPLAY_NAMES.get(level, level)
 
 
-class Part(Tolerant):
+class ReportSection(LenientModel):
     """The result of one command in a report.
 
     Attributes:
@@ -35,7 +35,7 @@ class Part(Tolerant):
     obstacle: Obstacle | None = None
 
 
-class Answer(Tolerant):
+class NodeReport(LenientModel):
     """A node's report on one subject.
 
     Attributes:
@@ -43,12 +43,12 @@ class Answer(Tolerant):
         heard: Seconds since the last successful request; None if there was none.
     """
 
-    parts: dict[str, Part] = {}
+    parts: dict[str, ReportSection] = {}
     error: str = ""
     heard: float | None = None
 
 
-class Problem(Tolerant):
+class Problem(LenientModel):
     """A condition that the administrator should know about.
 
     Attributes:
@@ -58,7 +58,7 @@ class Problem(Tolerant):
         since: When the problem began, as a Unix timestamp; None if unknown.
     """
 
-    level: Level
+    level: AlertLevel
     what: str
     todo: str = ""
     node: str = ""
@@ -66,7 +66,7 @@ class Problem(Tolerant):
     since: float | None = None
 
 
-class Overview(Tolerant):
+class Overview(LenientModel):
     """The reports of the cluster and all nodes, and the problems found in them.
 
     Attributes:
@@ -77,6 +77,6 @@ class Overview(Tolerant):
     schema_version: Literal[1] = 1
     node: str
     alone: bool = False
-    cluster: Answer
-    nodes: dict[str, Answer]
+    cluster: NodeReport
+    nodes: dict[str, NodeReport]
     problems: tuple[Problem, ...] = ()

@@ -21,31 +21,31 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from socketserver import ForkingMixIn
 
-from agent.overview.model import SUBJECTS, Answer, Part, Subject
+from agent.overview.model import SUBJECTS, NodeReport, ReportSection, ReportSubject
 
-Collect = Callable[[Subject], dict[str, Part]]
+CollectFunction = Callable[[ReportSubject], dict[str, ReportSection]]
 # systemd creates this directory when the server starts, and deletes it when the server exits.
-FOLDER = Path("/run/slipway-overview")
-FRESH_SECONDS = 3.0
+CACHE_DIR = Path("/run/slipway-overview")
+CACHE_SECONDS = 3.0
 # The backup report is cached longer, because it reads directories on remote servers.
-FRESH_BACKUPS_SECONDS = 300.0
+BACKUP_CACHE_SECONDS = 300.0
 # The server exits after this idle time, and systemd starts it again on the next request. The
 # notifier polls more often than this, because a restart costs more than staying up.
 IDLE_SECONDS = 150.0
 # The timeout for a client that sends nothing.
-CLIENT_SECONDS = 5.0
+CLIENT_TIMEOUT = 5.0
 
 
-def forget(subject: Subject) -> None:
+def delete_cached_report(subject: ReportSubject) -> None:
     """Delete the cached report on a subject. Raises OSError."""
-    (FOLDER / subject).unlink(missing_ok=True)
+    (CACHE_DIR / subject).unlink(missing_ok=True)
 
 
-class Server(ForkingMixIn, HTTPServer):
+class OverviewServer(ForkingMixIn, HTTPServer):
     """An HTTP server on an already listening socket. `folder` is its private cache directory."""
 
-    def __init__(self, listening: socket.socket, collect: Collect, folder: Path) -> None:
-        super().__init__(listening.getsockname()[:2], Handler, bind_and_activate=False)
+    def __init__(self, listening: socket.socket, collect: CollectFunction, folder: Path) -> None:
+        super().__init__(listening.getsockname()[:2], ReportHandler, bind_and_activate=False)
         self.socket.close()
         self.socket = listening
         self.timeout = IDLE_SECONDS
@@ -53,9 +53,9 @@ class Server(ForkingMixIn, HTTPServer):
         self._folder = folder
         self._idle = False
 
-    def answer(self, subject: Subject) -> bytes:
+    def answer(self, subject: ReportSubject) -> bytes:
         """Return the JSON report on a subject, from the cache unless that has expired."""
-        max_age = FRESH_BACKUPS_SECONDS if subject == "backups" else FRESH_SECONDS
+        max_age = BACKUP_CACHE_SECONDS if subject == "backups" else CACHE_SECONDS
         with open(self._folder / subject, "a+b") as cache:
             fcntl.flock(cache, fcntl.LOCK_EX)
             status = os.fstat(cache.fileno())
@@ -63,7 +63,7 @@ class Server(ForkingMixIn, HTTPServer):
             if status.st_size and abs(time.time() - status.st_mtime) < max_age:
                 cache.seek(0)
                 return cache.read()
-            document = Answer(parts=self._collect(subject), heard=0).model_dump_json().encode()
+            document = NodeReport(parts=self._collect(subject), heard=0).model_dump_json().encode()
             cache.truncate(0)
             cache.write(document)
             return document
@@ -80,11 +80,11 @@ class Server(ForkingMixIn, HTTPServer):
             self.collect_children()
 
 
-class Handler(BaseHTTPRequestHandler):
+class ReportHandler(BaseHTTPRequestHandler):
     """Handles one request for a report."""
 
-    timeout = CLIENT_SECONDS
-    server: Server
+    timeout = CLIENT_TIMEOUT
+    server: OverviewServer
 
     def do_GET(self) -> None:
         """Send the report that the path names."""

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from agent.core.lock import locked
-from agent.guests.replication.work import TRANSFER_LOCKS as FOLDER
+from agent.core.lock import file_lock
+from agent.guests.replication.operations import TRANSFER_LOCKS as FOLDER
 from agent.node.guest_lock import lock_guest
 
 __all__ = ["FOLDER", "alone"]
@@ -16,5 +16,5 @@ __all__ = ["FOLDER", "alone"]
 @contextmanager
 def alone(key: str, folder: Path = FOLDER) -> Iterator[None]:
     """Lock the guest with this key, such as vm-web, and its replication. Raises OSError."""
-    with lock_guest(key.partition("-")[2] or key, "another program"), locked(folder / key):
+    with lock_guest(key.partition("-")[2] or key, "another program"), file_lock(folder / key):
         yield

@@ -4,20 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from agent.guest_model.parts import Source
+from agent.guest_model.parts import PartSource
 from agent.node.storage import StorageKind
-from agent.storages.disks import Disk
-from agent.storages.users import is_stored_on
+from agent.storages.disks import VmDisk
+from agent.storages.guest_disks import is_stored_on
 
 
 def is_on(name: str, storage: StorageKind, source: dict[str, str]) -> bool:
     """Return whether a disk, given by the attributes of its <source>, is on the storage."""
     path, pool = source.get("file") or source.get("dev", ""), source.get("pool", "")
-    typed = Source(path, pool, source.get("protocol", ""), source.get("name", ""))
+    typed = PartSource(path, pool, source.get("protocol", ""), source.get("name", ""))
     return is_stored_on(name, storage, typed)
 
 
-def media(disks: Iterable[Disk]) -> list[str]:
+def media(disks: Iterable[VmDisk]) -> list[str]:
     """Return a phrase for each drive with a file that only this node has."""
     own = (disk for disk in disks if not disk.disk and not disk.shared)
     return [f"its drive {disk} has a file of this node" for disk in own]

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 from typing import assert_never
 
-from agent.core.command import run
-from agent.core.errors import CommandFailed, WaitForOperator
+from agent.core.errors import CommandFailed, OperatorRequiredError
+from agent.core.process import run
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 
 # Where pools with a file system are mounted.
@@ -27,7 +27,7 @@ def is_attached(storage: GuestStorage) -> bool:
             assert_never(storage)
 
 
-def attach(storage: GuestStorage) -> None:
+def attach_pool(storage: GuestStorage) -> None:
     """Import or mount the pool. Raises WaitForOperator if its disks prevent that.
 
     ZFS remembers an imported pool. A btrfs pool is in fstab, but systemd does not mount one that
@@ -41,7 +41,7 @@ def attach(storage: GuestStorage) -> None:
                 path.mkdir(parents=True, exist_ok=True)
                 run(["mount", path])
     except CommandFailed as error:
-        raise WaitForOperator(
+        raise OperatorRequiredError(
             f"a pool cannot be activated: {error.output}",
             hint="check the disks, then run: systemctl restart slipway-agent",
         ) from error

@@ -6,17 +6,17 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from agent.guest_model.parts import Kind, Source
+from agent.guest_model.parts import PartKind, PartSource
 from agent.guest_model.vm import DRIVES, Vm
 from agent.node.storage import StorageKind, Zfs
-from agent.storages.model import Remote
-from agent.storages.users import is_stored_on
+from agent.storages.guest_disks import is_stored_on
+from agent.storages.model import RemoteStorage
 
 ZVOLS = Path("/dev/zvol")
 
 
 @dataclass(frozen=True)
-class Disk:
+class VmDisk:
     """A VM's disk, or a medium in one of its drives.
 
     Attributes:
@@ -36,30 +36,30 @@ class Disk:
         return f"{self.target} ({self.place})"
 
 
-def disks_of(xml: str, storages: Mapping[str, StorageKind]) -> tuple[Disk, ...]:
+def list_vm_disks(xml: str, storages: Mapping[str, StorageKind]) -> tuple[VmDisk, ...]:
     """Return a VM's disks that have a source. `storages` are the node's, by pool name."""
     return tuple(
-        Disk(
+        VmDisk(
             target=part.name,
             place=str(part.source),
             shared=is_shared(part.source, storages),
             dataset=_dataset(part.source, storages),
-            disk=part.kind in (Kind.DISK, Kind.NETWORK_DISK),
+            disk=part.kind in (PartKind.DISK, PartKind.NETWORK_DISK),
         )
         for part in Vm(xml).parts_of(*DRIVES)
         if part.source
     )
 
 
-def is_shared(source: Source, storages: Mapping[str, StorageKind]) -> bool:
+def is_shared(source: PartSource, storages: Mapping[str, StorageKind]) -> bool:
     """Return whether every node reaches a source."""
     return bool(source.protocol) or any(
-        isinstance(storage, Remote) and is_stored_on(name, storage, source)
+        isinstance(storage, RemoteStorage) and is_stored_on(name, storage, source)
         for name, storage in storages.items()
     )
 
 
-def _dataset(source: Source, storages: Mapping[str, StorageKind]) -> str:
+def _dataset(source: PartSource, storages: Mapping[str, StorageKind]) -> str:
     storage = storages.get(source.pool)
     if isinstance(storage, Zfs):
         return f"{storage.dataset}/{source.name}"

@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
-from agent.core.command import run
-from agent.core.commands import Command, execute
-from agent.core.errors import WaitForOperator
+from agent.core.command_plan import Command, run_or_print_plan
+from agent.core.errors import OperatorRequiredError
+from agent.core.process import run
 from agent.core.template import render
 from agent.node.storage import LvmThin, StorageKind, Zfs
 
@@ -20,7 +20,7 @@ from agent.node.storage import LvmThin, StorageKind, Zfs
 POOL_PATH = Path("/var/lib/libvirt/images")
 VOLUME = "images"
 # A volume has this name until its file system is complete.
-UNFINISHED = "images.new"
+UNFINISHED_VOLUME = "images.new"
 # ZFS: a record holds one cluster of qcow2, so that a small write does not copy a large record.
 RECORD_SIZE = "64K"
 UNITS = Path("/etc/systemd/system")
@@ -28,7 +28,7 @@ UNITS = Path("/etc/systemd/system")
 MODE = 0o711
 
 
-class Images:
+class ImageFilesystem:
     """A directory for VM disk images that has its own file system.
 
     `storage` backs the file system. Unless it is a thin pool or ZFS, the directory is an ordinary
@@ -54,12 +54,12 @@ class Images:
         """
         if self.missing():
             if self.path.is_dir() and any(self.path.iterdir()) and not self._made():
-                raise WaitForOperator(
+                raise OperatorRequiredError(
                     f"{self.path} has files, and is to become a file system of its own",
                     hint="move them away, run systemctl restart slipway-agent, and move them back",
                 )
             self.path.mkdir(parents=True, exist_ok=True)
-            execute(self.commands())
+            run_or_print_plan(self.commands())
             self.path.chmod(MODE)
 
     def commands(self) -> tuple[Command, ...]:
@@ -90,13 +90,13 @@ class Images:
 
     def _mount(self, device: str) -> Iterator[Command]:
         """Mount the device with a systemd unit, because fstab belongs to the administrator."""
-        unit = unit_of(self.path)
+        unit = mount_unit_name(self.path)
         text = render("agent/etc/systemd/system/images.mount", path=self.path, device=device)
         yield Command(("tee", str(self._units / unit)), input=text)
         yield Command(("systemctl", "enable", "--now", unit))
 
 
-def unit_of(path: Path) -> str:
+def mount_unit_name(path: Path) -> str:
     """Return the name of the systemd mount unit for a path."""
     return run(["systemd-escape", "--path", "--suffix=mount", path]).stdout.strip()
 
@@ -106,7 +106,7 @@ def _make_volume(group: str, pool: str) -> Iterator[Command]:
 
     XFS supports reflink copies (virt-clone --reflink), and needs no fsck after a power failure.
     """
-    volume, unfinished = f"{group}/{VOLUME}", f"{group}/{UNFINISHED}"
+    volume, unfinished = f"{group}/{VOLUME}", f"{group}/{UNFINISHED_VOLUME}"
     if _exists(volume):
         return
     if _exists(unfinished):
@@ -114,7 +114,7 @@ def _make_volume(group: str, pool: str) -> Iterator[Command]:
     # A percentage would refer to the group, which has no space left beside the pool.
     options = ["--noheadings", "--units", "k", "--nosuffix", "--options", "lv_size"]
     kib = int(float(run(["lvs", *options, f"{group}/{pool}"]).stdout))
-    thin = ("--thin", "--virtualsize", f"{kib}k", "--name", UNFINISHED)
+    thin = ("--thin", "--virtualsize", f"{kib}k", "--name", UNFINISHED_VOLUME)
     yield Command(("lvcreate", "--yes", *thin, f"{group}/{pool}"))
     yield Command(("mkfs.xfs", "-q", f"/dev/{unfinished}"))
     yield Command(("lvrename", unfinished, volume))

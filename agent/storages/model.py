@@ -15,27 +15,29 @@ from xml.etree.ElementTree import Element
 from pydantic import AfterValidator, Field, TypeAdapter
 from pydantic.fields import FieldInfo
 
-from agent.core.commands import Command
-from agent.core.values import Host, Port, check_absolute, refuse
+from agent.core.command_plan import Command
+from agent.core.field_types import Host, Port, check_absolute, invalid_value_error
 from agent.node.storage import (
     Directory,
     LvmThin,
-    Secret,
+    SecretDescription,
     StorageKind,
     Zfs,
-    element,
-    identity,
+    libvirt_uuid,
+    xml_element,
 )
 
 
 def _word(value: str) -> str:
     if not re.fullmatch(r"[^\x00-\x20,/-][^\x00-\x1f,/]*", value):
-        raise refuse("a name without commas and slashes, not one that begins with a hyphen")
+        raise invalid_value_error(
+            "a name without commas and slashes, not one that begins with a hyphen"
+        )
     return value
 
 
 # Values end up in arguments, in mount's options and in libvirt's XML.
-Word = Annotated[str, AfterValidator(_word)]
+SafeName = Annotated[str, AfterValidator(_word)]
 VolumeGroup = Annotated[str, Field(pattern=r"^[A-Za-z0-9+_.][A-Za-z0-9+_.-]{0,126}$")]
 Hosts = Annotated[tuple[Host, ...], Field(min_length=1)]
 
@@ -58,7 +60,7 @@ class Lvm(StorageKind):
         return Path(self.device_folder()).glob("*")
 
     def source(self, name: str, server: str) -> Iterator[Element]:
-        yield element("name", self.volume_group)
+        yield xml_element("name", self.volume_group)
 
     def has(self, name: str, path: str) -> bool:
         return path.startswith(f"{self.device_folder()}/")
@@ -77,7 +79,7 @@ class ThinPool(LvmThin):
         yield from ()
 
 
-class Remote(StorageKind):
+class RemoteStorage(StorageKind):
     """Shared storage on a server that every node can reach."""
 
     @abstractmethod
@@ -85,7 +87,7 @@ class Remote(StorageKind):
         """Return the host and TCP port of each server. One reachable server is enough."""
 
 
-class Nfs(Remote):
+class Nfs(RemoteStorage):
     """An NFS export."""
 
     POOL = "netfs"
@@ -107,14 +109,14 @@ class Nfs(Remote):
         return [(self.server, 2049)]
 
     def source(self, name: str, server: str) -> Iterator[Element]:
-        yield element("host", name=self.server)
-        yield element("dir", path=self.export)
-        yield element("format", type="nfs")
+        yield xml_element("host", name=self.server)
+        yield xml_element("dir", path=self.export)
+        yield xml_element("format", type="nfs")
         if self.version:
-            yield element("protocol", ver=self.version)
+            yield xml_element("protocol", ver=self.version)
 
 
-class Share(Remote):
+class MountedShare(RemoteStorage):
     """A file system that libvirt cannot mount. The node mounts it as a directory pool."""
 
     POOL = "dir"
@@ -125,10 +127,10 @@ class Share(Remote):
         """Return the mount command. `secret` is the file with the password."""
 
 
-class Smb(Share):
+class Smb(MountedShare):
     """An SMB share."""
 
-    SECRET = Secret("password", "Password of the account")
+    SECRET = SecretDescription("password", "Password of the account")
     # Disks belong to QEMU's user; SMB has no owners of its own. Byte-range locks stay local
     # (nobrl), or a migrating VM would find its disk locked by the source node.
     OPTIONS: ClassVar[str] = (
@@ -138,9 +140,9 @@ class Smb(Share):
 
     kind: Literal["smb"] = "smb"
     server: Host = Field(description="Address or name of the server")
-    share: Word = Field(description="Name of the share")
-    username: Word | None = Field(None, description="Account name; default: guest access")
-    domain: Word | None = Field(None, description="Domain or workgroup of the account")
+    share: SafeName = Field(description="Name of the share")
+    username: SafeName | None = Field(None, description="Account name; default: guest access")
+    domain: SafeName | None = Field(None, description="Domain or workgroup of the account")
 
     def __str__(self) -> str:
         return f"//{self.server}/{self.share}"
@@ -156,17 +158,17 @@ class Smb(Share):
         return Command(argv, env={"PASSWD_FILE": str(secret)} if self.username else {})
 
 
-class Iscsi(Remote):
+class Iscsi(RemoteStorage):
     """The LUNs of an iSCSI target."""
 
     POOL = "iscsi"
-    SECRET = Secret("password", "CHAP secret", usage="iscsi", holder="target")
+    SECRET = SecretDescription("password", "CHAP secret", usage="iscsi", holder="target")
 
     kind: Literal["iscsi"] = "iscsi"
     portal: Host = Field(description="Address or name of the portal")
     port: Port = Field(3260, description="TCP port of the portal")
-    target: Word = Field(description="Qualified name of the target")
-    username: Word | None = Field(None, description="CHAP account")
+    target: SafeName = Field(description="Qualified name of the target")
+    username: SafeName | None = Field(None, description="CHAP account")
 
     def __str__(self) -> str:
         return f"{self.portal}:{self.port} {self.target}"
@@ -181,8 +183,8 @@ class Iscsi(Remote):
         return (path for path in Path(self.device_folder()).glob("*") if self.has("", str(path)))
 
     def source(self, name: str, server: str) -> Iterator[Element]:
-        yield element("host", name=self.portal, port=str(self.port))
-        yield element("device", path=self.target)
+        yield xml_element("host", name=self.portal, port=str(self.port))
+        yield xml_element("device", path=self.target)
         if self.username:
             yield _auth("chap", self.username, name)
 
@@ -190,18 +192,18 @@ class Iscsi(Remote):
         return f"-iscsi-{self.target}-lun-" in path
 
 
-class Rbd(Remote):
+class Rbd(RemoteStorage):
     """A pool of an existing Ceph cluster."""
 
     POOL = "rbd"
-    SECRET = Secret(
+    SECRET = SecretDescription(
         "key", "Key of the client, as in its keyring", usage="ceph", holder="name", plain=False
     )
 
     kind: Literal["rbd"] = "rbd"
     monitors: Hosts = Field(description="Addresses of the monitors")
-    pool: Word = Field(description="Name of the pool")
-    username: Word = Field("admin", description="Ceph client, without `client.`")
+    pool: SafeName = Field(description="Name of the pool")
+    username: SafeName = Field("admin", description="Ceph client, without `client.`")
 
     def __str__(self) -> str:
         return f"{','.join(self.monitors)} {self.pool}"
@@ -211,22 +213,22 @@ class Rbd(Remote):
         return [(host, port) for host in self.monitors for port in (3300, 6789)]
 
     def source(self, name: str, server: str) -> Iterator[Element]:
-        yield from (element("host", name=monitor) for monitor in self.monitors)
-        yield element("name", self.pool)
+        yield from (xml_element("host", name=monitor) for monitor in self.monitors)
+        yield xml_element("name", self.pool)
         yield _auth("ceph", self.username, name)
 
     def has(self, name: str, path: str) -> bool:
         return path.startswith(f"rbd:{self.pool}/")
 
 
-class Gluster(Remote):
+class Gluster(RemoteStorage):
     """A GlusterFS volume."""
 
     POOL = "gluster"
 
     kind: Literal["gluster"] = "gluster"
     servers: Hosts = Field(description="Servers of the volume; the first reachable one is used")
-    volume: Word = Field(description="Name of the volume")
+    volume: SafeName = Field(description="Name of the volume")
 
     def __str__(self) -> str:
         return f"{','.join(self.servers)} {self.volume}"
@@ -235,9 +237,9 @@ class Gluster(Remote):
         return [(host, 24007) for host in self.servers]
 
     def source(self, name: str, server: str) -> Iterator[Element]:
-        yield element("host", name=server or self.servers[0])
-        yield element("dir", path="/")
-        yield element("name", self.volume)
+        yield xml_element("host", name=server or self.servers[0])
+        yield xml_element("dir", path="/")
+        yield xml_element("name", self.volume)
 
     def has(self, name: str, path: str) -> bool:
         return path.startswith(f"gluster:{self.volume}/")
@@ -254,12 +256,12 @@ KINDS: dict[str, type[StorageKind]] = {
 _ADAPTER: TypeAdapter[Storage] = TypeAdapter(Storage)
 
 
-def parse(values: Mapping[str, object]) -> Storage:
+def parse_storage(values: Mapping[str, object]) -> Storage:
     """Validate a storage's settings from its file or the command line. Raises ValidationError."""
     return _ADAPTER.validate_python(values)
 
 
-def fields_of(kind: str) -> dict[str, FieldInfo]:
+def list_storage_fields(kind: str) -> dict[str, FieldInfo]:
     """Return the settings of this storage type by name."""
     return {name: field for name, field in KINDS[kind].model_fields.items() if name != "kind"}
 
@@ -269,17 +271,17 @@ def needs_secret(storage: StorageKind) -> bool:
     return storage.SECRET is not None and getattr(storage, "username", None) is not None
 
 
-def where(storage: StorageKind) -> str:
+def format_location(storage: StorageKind) -> str:
     """Return the storage's location for display, such as "192.0.2.9:/export/guests"."""
     return str(storage)
 
 
 def secret_id(name: str) -> str:
     """The UUID of a storage's secret in libvirt, the same on every node."""
-    return identity("secret", name)
+    return libvirt_uuid("secret", name)
 
 
 def _auth(kind: str, username: str, name: str) -> Element:
-    made = element("auth", type=kind, username=username)
-    made.append(element("secret", uuid=secret_id(name)))
+    made = xml_element("auth", type=kind, username=username)
+    made.append(xml_element("secret", uuid=secret_id(name)))
     return made

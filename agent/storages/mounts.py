@@ -6,12 +6,12 @@ import re
 from pathlib import Path
 
 from agent.node.storage import MOUNTS
-from agent.storages.model import Share, Storage
+from agent.storages.model import MountedShare, Storage
 
 TABLE = Path("/proc/self/mounts")
 
 
-def devices(table: Path = TABLE) -> dict[Path, str]:
+def read_mount_sources(table: Path = TABLE) -> dict[Path, str]:
     """Return the source of each mount, by mount point."""
     rows = (line.split() for line in table.read_text().splitlines())
     return {Path(_plain(row[1])): _plain(row[0]) for row in rows}
@@ -27,8 +27,8 @@ def is_mounted(name: str, table: Path = TABLE) -> bool:
     return str(MOUNTS / name) in (line.split()[1] for line in table.read_text().splitlines())
 
 
-def is_bare(name: str, storage: Storage | None, table: Path = TABLE) -> bool:
+def is_unmounted_share(name: str, storage: Storage | None, table: Path = TABLE) -> bool:
     """Return whether a share is unmounted. After a boot, libvirt mistakes its empty mount point for
     the pool.
     """
-    return isinstance(storage, Share) and not is_mounted(name, table)
+    return isinstance(storage, MountedShare) and not is_mounted(name, table)

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
-from agent.core.commands import Command
+from agent.core.command_plan import Command
 from agent.node.storage import MOUNTS, LvmThin, StorageKind, pool_xml
-from agent.storages.images import UNITS, unit_of
-from agent.storages.model import Remote, Share, secret_id
-from agent.storages.registry import secret_of
+from agent.storages.images import UNITS, mount_unit_name
+from agent.storages.model import MountedShare, RemoteStorage, secret_id
+from agent.storages.registry import secret_path
 from agent.storages.secret import secret_xml
 
 
@@ -22,31 +22,33 @@ class PoolState:
     mounted: bool = False
 
 
-def connect(name: str, storage: StorageKind, state: PoolState, server: str) -> Iterator[Command]:
+def plan_connect(
+    name: str, storage: StorageKind, state: PoolState, server: str
+) -> Iterator[Command]:
     """Yield the commands that activate a storage whose server is reachable."""
     if secret := secret_xml(name, storage):
         yield Command(("virsh", "secret-define", "/dev/stdin"), input=secret)
-        value = ("--file", str(secret_of(name)))
+        value = ("--file", str(secret_path(name)))
         # libvirt wants base64.
         plain = ("--plain",) if storage.SECRET and storage.SECRET.plain else ()
         yield Command(("virsh", "secret-set-value", secret_id(name), *value, *plain))
     if folder := storage.folder(name):
         yield Command(("mkdir", "-p", str(folder)))
-    if isinstance(storage, Share) and not state.mounted:
+    if isinstance(storage, MountedShare) and not state.mounted:
         if state.active:
             yield Command(("virsh", "pool-destroy", name))
             state = replace(state, active=False)
-        yield storage.mount(name, secret_of(name))
+        yield storage.mount(name, secret_path(name))
     xml = pool_xml(name, storage, server)
     yield Command(("virsh", "pool-define", "/dev/stdin"), input=xml)
     if not state.active:
         yield Command(("virsh", "pool-start", name))
     # With autostart, libvirtd would block on a server that is down, and no guest would start.
-    if not isinstance(storage, Remote):
+    if not isinstance(storage, RemoteStorage):
         yield Command(("virsh", "pool-autostart", name))
 
 
-def disconnect(name: str, storage: StorageKind, state: PoolState) -> Iterator[Command]:
+def plan_disconnect(name: str, storage: StorageKind, state: PoolState) -> Iterator[Command]:
     """Yield the commands that deactivate a storage. Its data is not changed."""
     if state.active:
         yield Command(("virsh", "pool-destroy", name))
@@ -64,6 +66,6 @@ def disconnect(name: str, storage: StorageKind, state: PoolState) -> Iterator[Co
 
 def _delete_mount_unit(name: str) -> Iterator[Command]:
     """Disable and delete the mount unit of a thin pool's file system."""
-    unit = unit_of(MOUNTS / name)
+    unit = mount_unit_name(MOUNTS / name)
     yield Command(("systemctl", "disable", "--now", unit))
     yield Command(("rm", str(UNITS / unit)))

@@ -7,21 +7,21 @@ from pathlib import Path
 
 from pydantic import ValidationError
 
-from agent.core import formats
+from agent.core import schema_version
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.template import render
-from agent.storages.model import Storage, parse
+from agent.storages.model import Storage, parse_storage
 
 FOLDER = Path("/etc/slipway/storages")
 SECRET_MODE = 0o600
 
 
-def path_of(name: str, folder: Path = FOLDER) -> Path:
+def config_path(name: str, folder: Path = FOLDER) -> Path:
     return folder / f"{name}.toml"
 
 
-def secret_of(name: str, folder: Path = FOLDER) -> Path:
+def secret_path(name: str, folder: Path = FOLDER) -> Path:
     """Return the path of the storage's password or key. Only root can read that file."""
     return folder / f"{name}.secret"
 
@@ -41,12 +41,12 @@ def _read(path: Path) -> Storage:
 def parse_file(text: str, path: Path = FOLDER) -> Storage:
     """Parse the text of a storage's file. Raises SlipwayError."""
     try:
-        return parse(formats.opened(tomllib.loads(text), path))
+        return parse_storage(schema_version.strip_schema_version(tomllib.loads(text), path))
     except (tomllib.TOMLDecodeError, ValidationError) as error:
         raise SlipwayError(f"the storage is not valid: {error}", where=str(path)) from error
 
 
-def text_of(storage: Storage) -> str:
+def render_storage(storage: Storage) -> str:
     """Render the storage's configuration file."""
     values = storage.model_dump(mode="json", exclude_none=True)
     return render("agent/etc/slipway/storages/storage.toml", storage=values)
@@ -55,11 +55,11 @@ def text_of(storage: Storage) -> str:
 def save(name: str, storage: Storage, secret: str, folder: Path = FOLDER) -> None:
     """Save a storage. The secret is written first, so a configured storage always has it."""
     if secret:
-        write_atomically(secret_of(name, folder), secret, mode=SECRET_MODE)
-    write_atomically(path_of(name, folder), text_of(storage))
+        write_atomically(secret_path(name, folder), secret, mode=SECRET_MODE)
+    write_atomically(config_path(name, folder), render_storage(storage))
 
 
-def forget(name: str, folder: Path = FOLDER) -> None:
+def delete_storage_config(name: str, folder: Path = FOLDER) -> None:
     """Delete a storage's configuration file and secret."""
-    path_of(name, folder).unlink(missing_ok=True)
-    secret_of(name, folder).unlink(missing_ok=True)
+    config_path(name, folder).unlink(missing_ok=True)
+    secret_path(name, folder).unlink(missing_ok=True)

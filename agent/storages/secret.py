@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from xml.etree.ElementTree import Element, SubElement
 
-from agent.node.storage import StorageKind, element, xml_text
+from agent.node.storage import StorageKind, xml_element, xml_text
 from agent.storages.model import needs_secret, secret_id
 
 
@@ -14,8 +14,8 @@ def secret_xml(name: str, storage: StorageKind) -> str:
     if about is None or not about.usage or not needs_secret(storage):
         return ""
     secret = Element("secret", ephemeral="no", private="yes")
-    secret.append(element("uuid", secret_id(name)))
-    secret.append(element("description", f"storage {name}"))
+    secret.append(xml_element("uuid", secret_id(name)))
+    secret.append(xml_element("description", f"storage {name}"))
     usage = SubElement(secret, "usage", type=about.usage)
-    usage.append(element(about.holder, f"slipway {name}"))
+    usage.append(xml_element(about.holder, f"slipway {name}"))
     return xml_text(secret)

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from agent.core.command import run
+from agent.core.process import run
 
 # Bytes to reserve in addition to those that the system already uses.
-KEPT = 4 << 30
+RESERVED_BYTES = 4 << 30
 
 
 def system_dataset() -> str:
@@ -15,14 +15,14 @@ def system_dataset() -> str:
     return words[1] if words[:1] == ["zfs"] else ""
 
 
-def is_kept(dataset: str) -> bool:
+def has_reservation(dataset: str) -> bool:
     """Return whether the dataset has a reservation of any size."""
     asked = ["zfs", "get", "-H", "-o", "value", "reservation", dataset]
     return run(asked, check=False).stdout.strip() not in ("none", "-", "")
 
 
-def keep(dataset: str) -> None:
+def reserve_space(dataset: str) -> None:
     """Set the dataset's reservation, taking at most half of the free space."""
     said = run(["zfs", "list", "-H", "-p", "-o", "used,available", dataset]).stdout
     used, available = map(int, said.split())
-    run(["zfs", "set", f"reservation={used + min(KEPT, available // 2)}", dataset])
+    run(["zfs", "set", f"reservation={used + min(RESERVED_BYTES, available // 2)}", dataset])

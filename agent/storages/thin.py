@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from agent.core.command import run
-from agent.storages.mounts import TABLE, devices
+from agent.core.process import run
+from agent.storages.mounts import TABLE, read_mount_sources
 
 # The profile in /etc/lvm/profile that sets the threshold at which dmeventd extends a pool.
 PROFILE = "slipway"
@@ -29,17 +29,21 @@ class ThinUsage:
     metadata_used: int
 
 
-def mounted(table: Path = TABLE) -> dict[Path, ThinUsage]:
+def read_mounted_pool_usage(table: Path = TABLE) -> dict[Path, ThinUsage]:
     """Return the usage of the pool behind each mounted thin volume, by mount point."""
-    mapped = {path: name for path, name in devices(table).items() if name.startswith(MAPPER)}
+    mapped = {
+        path: name for path, name in read_mount_sources(table).items() if name.startswith(MAPPER)
+    }
     if not mapped:
         return {}
     options = ["--reportformat", "json", "--units", "b", "--nosuffix", "--options", FIELDS]
     volumes = json.loads(run(["lvs", *options]).stdout)["report"][0]["lv"]
-    return {path: found for path, name in mapped.items() if (found := usage(volumes, name))}
+    return {
+        path: found for path, name in mapped.items() if (found := parse_pool_usage(volumes, name))
+    }
 
 
-def usage(volumes: list[dict[str, Any]], device: str) -> ThinUsage | None:
+def parse_pool_usage(volumes: list[dict[str, Any]], device: str) -> ThinUsage | None:
     """Compute the usage of the pool behind a device from the `lvs` report."""
     volume = next((one for one in volumes if one["lv_dm_path"] == device), None)
     if volume is None or not volume["pool_lv"]:
@@ -55,12 +59,12 @@ def usage(volumes: list[dict[str, Any]], device: str) -> ThinUsage | None:
     )
 
 
-def grows(group: str, pool: str) -> bool:
+def has_autoextend(group: str, pool: str) -> bool:
     """Return whether the pool is extended automatically. Raises CommandFailed."""
     argv = ["lvs", "--noheadings", "--options", "lv_profile", f"{group}/{pool}"]
     return run(argv).stdout.strip() == PROFILE
 
 
-def make_grow(group: str, pool: str) -> None:
+def enable_autoextend(group: str, pool: str) -> None:
     """Enable automatic extension of the pool. Raises CommandFailed."""
     run(["lvchange", "--metadataprofile", PROFILE, f"{group}/{pool}"])

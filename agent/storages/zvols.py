@@ -6,7 +6,7 @@ request, but Cockpit does not.
 
 from __future__ import annotations
 
-from agent.core.command import run
+from agent.core.process import run
 
 PROPERTY = "slipway:thin"
 

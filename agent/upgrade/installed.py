@@ -8,16 +8,16 @@ from collections.abc import Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
 
-from agent.core.command import Result, run
 from agent.core.errors import CommandFailed
-from agent.core.lock import locked
-from agent.core.wait import Tries, persist
+from agent.core.lock import file_lock
+from agent.core.process import ProcessResult, run
+from agent.core.wait import Backoff, retry_with_backoff
 from agent.node.boot.kernels import newest_first
 
 # apt's daily jobs, among them the unattended security updates, hold it while they run.
 DAILY_LOCK = Path("/var/lib/apt/daily_lock")
 LOCKED = re.compile(r"Could not get lock|lock was locked by")
-LOCK_TRIES = Tries(first=0.5, longest=10, total=900)
+LOCK_TRIES = Backoff(first=0.5, longest=10, total=900)
 KERNEL = "linux-image-"
 
 
@@ -27,13 +27,13 @@ class PackagesLocked(CommandFailed):
 
 def pause_daily_jobs() -> AbstractContextManager[None]:
     """Wait for apt's daily jobs to end, and have new ones wait while the context lasts."""
-    return locked(DAILY_LOCK)
+    return file_lock(DAILY_LOCK)
 
 
-def run_unlocked(argv: Sequence[str]) -> Result:
+def run_unlocked(argv: Sequence[str]) -> ProcessResult:
     """Run apt or dpkg as soon as no other program holds their locks. Raises CommandFailed."""
 
-    def attempt() -> Result:
+    def attempt() -> ProcessResult:
         try:
             return run(argv)
         except CommandFailed as error:
@@ -41,7 +41,7 @@ def run_unlocked(argv: Sequence[str]) -> Result:
                 raise PackagesLocked(error.argv, error.status, error.output) from None
             raise
 
-    return persist(attempt, PackagesLocked, lambda _error, _seconds: None, LOCK_TRIES)
+    return retry_with_backoff(attempt, PackagesLocked, lambda _error, _seconds: None, LOCK_TRIES)
 
 
 def read_versions(pattern: str) -> dict[str, str]:

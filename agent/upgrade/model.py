@@ -9,16 +9,16 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Literal
 
-from agent.core.model import Tolerant
+from agent.core.model import LenientModel
 
 UPGRADE, NODE = "upgrade", "upgrade-"
 FOLDER = Path("/var/lib/slipway/upgrade")
 # This marker exists after a rollback, until the node has reported the rollback to the cluster.
-CAME_BACK = FOLDER / "came-back"
+ROLLBACK_MARKER = FOLDER / "came-back"
 
 # "emptying" drains the node, and "filling" ends its maintenance. After "failed", the node is
 # unchanged or as `why` says. "returning" is a requested rollback. "skipped" nodes are left out.
-Step = Literal[
+UpgradeStep = Literal[
     "waiting",
     "checking",
     "fetching",
@@ -31,10 +31,10 @@ Step = Literal[
     "returning",
     "skipped",
 ]
-OVER: tuple[Step, ...] = ("done", "skipped")
+FINAL_STEPS: tuple[UpgradeStep, ...] = ("done", "skipped")
 
 
-class Upgrade(Tolerant):
+class UpgradePlan(LenientModel):
     """The plan of a rolling upgrade.
 
     Attributes:
@@ -53,38 +53,40 @@ class Upgrade(Tolerant):
     begun: int = 0
 
 
-class Progress(Tolerant):
+class UpgradeProgress(LenientModel):
     """A node's upgrade step, its start time in seconds since 1970, and the reason for a failure."""
 
-    step: Step = "waiting"
+    step: UpgradeStep = "waiting"
     time: int = 0
     why: str = ""
 
 
-def upgrade(texts: Mapping[str, str]) -> Upgrade | None:
+def parse_upgrade_plan(texts: Mapping[str, str]) -> UpgradePlan | None:
     """Parse the upgrade plan from the cluster's or the node's records; None if there is none."""
     text = texts.get(UPGRADE)
-    return Upgrade.model_validate_json(text) if text else None
+    return UpgradePlan.model_validate_json(text) if text else None
 
 
-def progress(texts: Mapping[str, str], node: str) -> Progress:
+def parse_upgrade_progress(texts: Mapping[str, str], node: str) -> UpgradeProgress:
     """Parse a node's upgrade progress from the records."""
     text = texts.get(NODE + node)
-    return Progress.model_validate_json(text) if text else Progress()
+    return UpgradeProgress.model_validate_json(text) if text else UpgradeProgress()
 
 
-def goes_on(texts: Mapping[str, str]) -> bool:
+def is_in_progress(texts: Mapping[str, str]) -> bool:
     """Return whether a node is upgrading or about to. If not, another upgrade may start."""
-    what = upgrade(texts)
-    steps = [progress(texts, node).step for node in what.order] if what else []
-    return turn(texts) is not None or "returning" in steps
+    what = parse_upgrade_plan(texts)
+    steps = [parse_upgrade_progress(texts, node).step for node in what.order] if what else []
+    return select_current_node(texts) is not None or "returning" in steps
 
 
-def turn(texts: Mapping[str, str]) -> str | None:
+def select_current_node(texts: Mapping[str, str]) -> str | None:
     """Return the node that upgrades now; None after a failure, in a pause, or at the end."""
-    what = upgrade(texts)
-    steps = [(node, progress(texts, node).step) for node in what.order] if what else []
-    left = [(node, step) for node, step in steps if step not in OVER]
+    what = parse_upgrade_plan(texts)
+    steps = (
+        [(node, parse_upgrade_progress(texts, node).step) for node in what.order] if what else []
+    )
+    left = [(node, step) for node, step in steps if step not in FINAL_STEPS]
     if what is None or not left:
         return None
     node, step = left[0]

@@ -6,23 +6,23 @@ from collections import Counter
 from collections.abc import Collection, Mapping
 from datetime import date
 
-from agent.cluster import local
+from agent.cluster import local_daemons
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.view import read_members
-from agent.guests.definitions.model import claims
+from agent.guests.definitions.model import parse_claims
 
 
-def of_nodes(own: str) -> tuple[str, ...]:
+def read_upgrade_order(own: str) -> tuple[str, ...]:
     """Return the online members in upgrade order, or this standalone node. Raises SlipwayError."""
-    if not local.configured():
+    if not local_daemons.is_cluster_configured():
         return (own,)
     view = read_members(own, Pcsd())
-    guests = Counter(claim.node for claim in claims(Cib().texts()).values())
-    return ordered(view.online, view.leader, guests)
+    guests = Counter(claim.node for claim in parse_claims(Cib().texts()).values())
+    return sort_for_upgrade(view.online, view.leader, guests)
 
 
-def ordered(
+def sort_for_upgrade(
     nodes: Collection[str], leader: str | None, guests: Mapping[str, int]
 ) -> tuple[str, ...]:
     """Sort nodes by their number of guests. Pacemaker's designated controller comes last, because
@@ -31,6 +31,6 @@ def ordered(
     return tuple(sorted(nodes, key=lambda node: (node == leader, guests.get(node, 0), node)))
 
 
-def updates_on(day: date, members: Collection[str]) -> str:
+def select_updating_node(day: date, members: Collection[str]) -> str:
     """Return the member that installs unattended security updates on this day."""
     return sorted(members)[day.toordinal() % len(members)]

@@ -18,19 +18,19 @@ from tempfile import TemporaryDirectory
 import requests
 from pydantic import TypeAdapter, ValidationError
 
-from agent.cluster.packages import PACKAGES as CLUSTER_PACKAGES
+from agent.cluster.package_holds import PACKAGES as CLUSTER_PACKAGES
 from agent.core import ports
-from agent.core.command import run
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.files import write_atomically
-from agent.core.model import Tolerant
+from agent.core.model import LenientModel
+from agent.core.process import run
 from agent.core.template import render
 from agent.upgrade.installed import is_older, read_versions, run_unlocked
 
 INDEX, REPOSITORY = "releases.json", "repository"
 SITE_KEY = Path("/usr/share/keyrings/slipway-site.asc")
 SOURCES = Path("/etc/apt/sources.list.d/slipway.sources")
-# Each member serves this directory to the others, see agent.guests.templates.members.
+# Each member serves this directory to the others, see agent.guests.templates.peer_source.
 SHARED = Path("/var/lib/slipway/templates/.releases")
 TIMEOUT = 30.0
 # The field of a release's InRelease file that names the Debian release of its packages.
@@ -48,7 +48,7 @@ APT = (
     "--option=Acquire::https::Proxy=DIRECT",
 )
 # The cluster's packages are held until the node is drained.
-AHEAD = ("--yes", "--ignore-hold", "--allow-change-held-packages", "dist-upgrade")
+DIST_UPGRADE_ARGUMENTS = ("--yes", "--ignore-hold", "--allow-change-held-packages", "dist-upgrade")
 ADDRESS = re.compile(r"^URIs: (\S+)$", re.MULTILINE)
 REMOVED = re.compile(r"^Remv (\S+)", re.MULTILINE)
 INSTALLED = re.compile(r"^Inst (\S+)", re.MULTILINE)
@@ -62,7 +62,7 @@ FUTURE = re.compile("is not valid yet|Not live until")
 REPLACED = re.compile(r"(zfs-dkms|dkms|linux-headers-\S+|linux-kbuild-\S+)$")
 
 
-class Release(Tolerant):
+class Release(LenientModel):
     """One release in a repository's index.
 
     Attributes:
@@ -93,7 +93,7 @@ class Simulation:
     removed: Sequence[str]
 
 
-class Installation(Tolerant):
+class Installation(LenientModel):
     """What a node reports to the member that starts an upgrade.
 
     version: of slipway-node, or empty; key: the SHA-256 digest of the site key that it trusts.
@@ -106,7 +106,7 @@ class Installation(Tolerant):
 _RELEASES = TypeAdapter(dict[str, tuple[Release, ...]])
 
 
-def listed(repository: str) -> tuple[Release, ...]:
+def fetch_releases(repository: str) -> tuple[Release, ...]:
     """Download the index of a repository, oldest release first. Raises SlipwayError."""
     address = f"{repository.rstrip('/')}/{INDEX}"
     try:
@@ -134,7 +134,7 @@ def last_repository() -> str:
     return found[1].rstrip("/").rpartition("/")[0]
 
 
-def chosen(releases: Sequence[Release], name: str | None) -> Release:
+def select_release(releases: Sequence[Release], name: str | None) -> Release:
     """Return the release with this name, or the newest one. Raises SlipwayError."""
     if not releases:
         raise SlipwayError("the repository has no release", hint="./build.sh makes one")
@@ -147,7 +147,7 @@ def chosen(releases: Sequence[Release], name: str | None) -> Release:
 
 
 @contextmanager
-def medium(place: Path) -> Iterator[Path]:
+def mount_medium(place: Path) -> Iterator[Path]:
     """Mount an ISO or drive, or use a directory, and yield its repository. Raises SlipwayError."""
     if place.is_dir():
         yield place
@@ -160,7 +160,7 @@ def medium(place: Path) -> Iterator[Path]:
             run(["umount", folder])
 
 
-def on_medium(repository: Path) -> tuple[Release, ...]:
+def read_medium_releases(repository: Path) -> tuple[Release, ...]:
     """Read the releases of a medium. Raises SlipwayError."""
     try:
         return _parse((repository / INDEX).read_bytes())
@@ -170,7 +170,7 @@ def on_medium(repository: Path) -> tuple[Release, ...]:
         ) from None
 
 
-def share(release: Path, address: str) -> str:
+def share_release(release: Path, address: str) -> str:
     """Copy a release from a medium to the directory that members download from; return its URL.
 
     `address` is this node's IP address, or empty on a standalone node. Raises OSError.
@@ -179,7 +179,7 @@ def share(release: Path, address: str) -> str:
     new = SHARED / f"{release.name}.new"
     shutil.copytree(release, new)
     new.rename(SHARED / release.name)
-    host = f"http://{ports.endpoint(address, ports.TEMPLATES)}" if address else ""
+    host = f"http://{ports.format_endpoint(address, ports.TEMPLATES)}" if address else ""
     return f"{host}/{SHARED.name}/{release.name}"
 
 
@@ -201,10 +201,10 @@ def simulate(name: str, source: str, *, zfs: bool) -> Simulation:
         options = [f"--option={each}" for each in (*own, f"Dir::Cache={folder}")]
         _update([*APT, *options])
         offered = _read_offered(options)
-        said = run([*APT, *options, *AHEAD, "--simulate", *_wanted(zfs)]).stdout
+        said = run([*APT, *options, *DIST_UPGRADE_ARGUMENTS, "--simulate", *_wanted(zfs)]).stdout
         debian = [x for path in lists.glob("*InRelease") for x in SUITE.findall(path.read_text())]
     # Automatically installed packages are not listed: any package that needs them is removed too.
-    gone = removed(said)
+    gone = parse_removed_packages(said)
     automatic = run(["apt-mark", "showauto", *gone]).stdout.split() if gone else []
     return Simulation(
         offered=offered,
@@ -240,11 +240,11 @@ def list_held() -> set[str]:
     return set(run(["apt-mark", "showhold"]).stdout.split()) - set(CLUSTER_PACKAGES)
 
 
-def prepare(name: str, source: str, *, zfs: bool) -> None:
+def download_release(name: str, source: str, *, zfs: bool) -> None:
     """Download all packages of a release without installing them. Raises SlipwayError."""
     write_atomically(SOURCES, _sources(name, source))
     _update(APT)
-    run_unlocked([*APT, *AHEAD, "--download-only", *_wanted(zfs)])
+    run_unlocked([*APT, *DIST_UPGRADE_ARGUMENTS, "--download-only", *_wanted(zfs)])
 
 
 def disable_source() -> None:
@@ -283,29 +283,29 @@ def _sources(name: str, source: str) -> str:
     return render("agent/upgrade/slipway.sources", release=name, address=address, key=SITE_KEY)
 
 
-def install(*, zfs: bool) -> None:
-    """Install what `prepare` has fetched, and verify it; safe to repeat. Raises SlipwayError."""
+def install_release(*, zfs: bool) -> None:
+    """Install and verify the downloaded release. It is idempotent. Raises SlipwayError."""
     run_unlocked(["dpkg", "--configure", "--pending"])
     run_unlocked([*APT, "--yes", "dist-upgrade", *_wanted(zfs)])
-    verify(zfs=zfs)
+    verify_release(zfs=zfs)
 
 
-def verify(*, zfs: bool) -> None:
-    """Raise SlipwayError unless the node has the release that `prepare` has fetched.
+def verify_release(*, zfs: bool) -> None:
+    """Raise SlipwayError unless the node has the release that `download_release` has fetched.
 
     A package of Debian may be newer than the release's, after a security update.
     """
     offered, present = _read_offered(), read_installation().version
     if offered != present:
         raise SlipwayError(f"{NODE} is {present or 'missing'} after the upgrade to {offered}")
-    said = run([*APT, *AHEAD, "--simulate", *_wanted(zfs)]).stdout
+    said = run([*APT, *DIST_UPGRADE_ARGUMENTS, "--simulate", *_wanted(zfs)]).stdout
     # What a held package depends on stays behind with it.
     held = list_held()
     if (left := set(INSTALLED.findall(said))) and not left & held:
         raise SlipwayError(f"apt has not installed these packages: {', '.join(sorted(left))}")
 
 
-def removed(simulated: str) -> list[str]:
+def parse_removed_packages(simulated: str) -> list[str]:
     """Parse from apt's simulation the packages that it would remove without a replacement."""
     return [name for name in REMOVED.findall(simulated) if not REPLACED.match(name)]
 

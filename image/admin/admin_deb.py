@@ -8,12 +8,18 @@ from pathlib import Path
 
 from agent import __version__
 from agent.__main__ import make_parser as make_node_parser
-from agent.core.command import run
+from agent.core.process import run
 from agent.core.template import render_tree
 from image.admin.parser import INSTALLER, USAGE, make_parser
 from image.media import inspect_iso, prepare
-from image.packaging.deb import MAINTAINER, MANUAL, make_deb
-from image.packaging.manpages import Entry, Page, commands_of, make_entries, write_page
+from image.packaging.deb import MAINTAINER, MANUAL_FILES, build_deb
+from image.packaging.manpages import (
+    ManPage,
+    ManPageSection,
+    list_subcommands,
+    make_man_sections,
+    write_man_page,
+)
 from image.serve import cli as serve
 from installer.__main__ import make_parser as make_installer_parser
 
@@ -21,12 +27,12 @@ SUMMARY = "install servers as a highly available hypervisor cluster"
 PYTHON_PACKAGE = "usr/lib/python3/dist-packages/slipway"
 
 
-def administrator_package_file(folder: Path) -> Path:
+def admin_deb_path(folder: Path) -> Path:
     """Return the path of the package in the directory where it is built."""
     return folder / f"slipway-admin_{__version__}_all.deb"
 
 
-def make_administrator_package(top: Path, wheel: Path, folder: Path) -> None:
+def build_admin_deb(top: Path, wheel: Path, folder: Path) -> None:
     """Repackage the wheel as `folder`/slipway-admin_VERSION_all.deb."""
     tree = folder / "tree"
     # This is PyPI's `installer`: the working directory keeps Slipway's own from shadowing it.
@@ -38,7 +44,7 @@ def make_administrator_package(top: Path, wheel: Path, folder: Path) -> None:
     render_tree("administrator", tree, version=__version__, maintainer=MAINTAINER)
     _link_manual(tree)
     _write_man_page(tree)
-    make_deb(tree, top, administrator_package_file(folder))
+    build_deb(tree, top, admin_deb_path(folder))
 
 
 def make_command_parsers() -> dict[str, argparse.ArgumentParser]:
@@ -48,8 +54,8 @@ def make_command_parsers() -> dict[str, argparse.ArgumentParser]:
     for module in (prepare, inspect_iso, serve):
         module.add_parser(commands)
     programs = (make_parser(), media, make_node_parser("kit"))
-    parsers = {name: parser for x in programs for name, _, parser in commands_of(x)}
-    installer = commands_of(make_installer_parser("slipway"))
+    parsers = {name: parser for x in programs for name, _, parser in list_subcommands(x)}
+    installer = list_subcommands(make_installer_parser("slipway"))
     return parsers | {name: parser for name, _, parser in installer if name in INSTALLER}
 
 
@@ -57,12 +63,12 @@ def _link_manual(tree: Path) -> None:
     """Link to the wheel's copy, which `slipway init` and `slipway build` need in its place."""
     documents = tree / "usr/share/doc/slipway-admin"
     documents.mkdir(parents=True)
-    for name in MANUAL:
+    for name in MANUAL_FILES:
         (documents / name).symlink_to(os.path.relpath(tree / PYTHON_PACKAGE / name, documents))
 
 
 def _write_man_page(tree: Path) -> None:
-    overview = Entry("slipway", USAGE.removeprefix("usage: ").rstrip(), "", ())
+    overview = ManPageSection("slipway", USAGE.removeprefix("usage: ").rstrip(), "", ())
     parsers = sorted(make_command_parsers().items())
-    entries = (entry for _, parser in parsers for entry in make_entries(parser))
-    write_page(Page("slipway", SUMMARY, (overview, *entries)), (), tree, __version__)
+    entries = (entry for _, parser in parsers for entry in make_man_sections(parser))
+    write_man_page(ManPage("slipway", SUMMARY, (overview, *entries)), (), tree, __version__)

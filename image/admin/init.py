@@ -14,7 +14,7 @@ from agent.core.errors import SlipwayError
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
 EXAMPLE_PASSWORD = "correct horse battery"
 # The command that checks each kind of file.
-CHECKS = {"answer": "slipway validate", "site": "slipway serve validate --site"}
+VALIDATE_COMMANDS = {"answer": "slipway validate", "site": "slipway serve validate --site"}
 
 
 def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
@@ -30,7 +30,7 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
         "slipway init site",
     )
     parser.add_argument(
-        "kind", nargs="?", choices=CHECKS, default="answer", help="default: %(default)s"
+        "kind", nargs="?", choices=VALIDATE_COMMANDS, default="answer", help="default: %(default)s"
     )
     parser.add_argument(
         "file", nargs="?", type=Path, metavar="FILE", help="default: answer.toml or site.toml"
@@ -43,7 +43,10 @@ def run_init(options: argparse.Namespace) -> int:
     example = (EXAMPLES / f"{options.kind}.toml").read_text(encoding="utf-8")
     # The password of the examples is public, so it must not reach a server by oversight.
     _create_private_file(path, example.replace(EXAMPLE_PASSWORD, secrets.token_hex(10)))
-    print(f"Wrote {path}. Edit it, then run: {CHECKS[options.kind]} {shlex.quote(str(path))}")
+    print(
+        f"Wrote {path}. Edit it, then run: "
+        f"{VALIDATE_COMMANDS[options.kind]} {shlex.quote(str(path))}"
+    )
     return 0
 
 

@@ -14,15 +14,15 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from image.core.progress import Listener
+from image.core.progress import OutputListener
 
 # Results kept per step. The previous one makes switching between two versions fast.
-KEPT = 2
-SECONDS = "seconds"
+RESULTS_KEPT = 2
+DURATION_FILE = "seconds"
 
 
 @dataclass(frozen=True)
-class Step:
+class BuildStep:
     """One build step.
 
     Attributes:
@@ -32,26 +32,26 @@ class Step:
 
     name: str
     inputs: dict[str, str]
-    make: Callable[[Path, Listener], None]
+    make: Callable[[Path, OutputListener], None]
 
     @property
     def id(self) -> str:
         """The content ID, 16 hexadecimal digits."""
-        return content_id({"step": self.name, **self.inputs})
+        return hash_inputs({"step": self.name, **self.inputs})
 
 
 @dataclass(frozen=True)
-class Cache:
+class StepCache:
     """The directory of cached results, laid out as ROOT/STEP/ID/."""
 
     root: Path
 
-    def find(self, step: Step) -> Path | None:
+    def find(self, step: BuildStep) -> Path | None:
         """Return the directory of the step's finished result, or None."""
         folder = self.root / step.name / step.id
         return folder if folder.is_dir() else None
 
-    def make(self, step: Step, hear: Listener) -> Path:
+    def make(self, step: BuildStep, hear: OutputListener) -> Path:
         """Run the step and return its directory. An interrupted run never counts as finished."""
         folder = self.root / step.name / step.id
         partial = folder.with_suffix(".partial")
@@ -59,13 +59,13 @@ class Cache:
         partial.mkdir(parents=True)
         begin = time.monotonic()
         step.make(partial, hear)
-        (partial / SECONDS).write_text(f"{time.monotonic() - begin:.1f}")
+        (partial / DURATION_FILE).write_text(f"{time.monotonic() - begin:.1f}")
         (partial / "inputs.json").write_text(json.dumps(step.inputs, indent=2, sort_keys=True))
         partial.rename(folder)
         self._delete_old_results(step.name)
         return folder
 
-    def why(self, step: Step) -> str:
+    def why(self, step: BuildStep) -> str:
         """Explain a rebuild: name the inputs that differ from those of the newest result."""
         results = self._newest_first(step.name)
         if not results:
@@ -81,17 +81,17 @@ class Cache:
         return sorted(finished, key=lambda p: p.stat().st_mtime, reverse=True)
 
     def _delete_old_results(self, name: str) -> None:
-        for old in self._newest_first(name)[KEPT:]:
+        for old in self._newest_first(name)[RESULTS_KEPT:]:
             shutil.rmtree(old)
 
 
-def content_id(inputs: dict[str, str]) -> str:
+def hash_inputs(inputs: dict[str, str]) -> str:
     """Return a short hash of a mapping, independent of the order of its keys."""
     text = json.dumps(inputs, sort_keys=True)
     return hashlib.sha256(text.encode()).hexdigest()[:16]
 
 
-def digest_of(paths: Iterable[Path], base: Path) -> str:
+def hash_paths(paths: Iterable[Path], base: Path) -> str:
     """Hash files and directories: their paths below `base`, executable bits and contents."""
     total = hashlib.sha256()
     for path in sorted(paths):
@@ -105,7 +105,7 @@ def digest_of(paths: Iterable[Path], base: Path) -> str:
     return total.hexdigest()
 
 
-def file_sha256(path: Path) -> str:
+def hash_file(path: Path) -> str:
     """Return the SHA-256 of a file in hexadecimal."""
     with path.open("rb") as file:
         return hashlib.file_digest(file, "sha256").hexdigest()

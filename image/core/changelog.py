@@ -13,7 +13,7 @@ HEADING = re.compile(r"^## (\S+) \((\d{4}-\d\d-\d\d)\)\n", re.MULTILINE)
 
 
 @dataclass(frozen=True)
-class Release:
+class ChangelogEntry:
     """A release in the changelog. `changes` is the text below its heading."""
 
     version: str
@@ -21,7 +21,7 @@ class Release:
     changes: str
 
 
-def newest_release(changelog: Path) -> Release:
+def read_newest_release(changelog: Path) -> ChangelogEntry:
     """Return the first release that has a date. Raises SlipwayError if there is none."""
     _, *parts = HEADING.split(changelog.read_text(), maxsplit=1)
     if not parts:
@@ -32,4 +32,4 @@ def newest_release(changelog: Path) -> Release:
         )
     version, day, rest = parts
     changes = rest.partition("\n## ")[0].strip()
-    return Release(version, datetime.fromisoformat(day).replace(tzinfo=UTC), changes)
+    return ChangelogEntry(version, datetime.fromisoformat(day).replace(tzinfo=UTC), changes)

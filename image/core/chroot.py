@@ -7,12 +7,12 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from agent.core.command import Argument, Result, run
 from agent.core.errors import SlipwayError
-from image.core.progress import Listener
+from agent.core.process import Argument, ProcessResult, run
+from image.core.progress import OutputListener
 
 # apt's example sources file, which has the public URLs of Debian's archive.
-PUBLIC_ARCHIVE = "usr/share/doc/apt/examples/debian.sources"
+PUBLIC_SOURCES_FILE = "usr/share/doc/apt/examples/debian.sources"
 # Debian's documentation is excluded from the node, except for the licenses.
 DPKG_OPTIONS = (
     "force-unsafe-io",
@@ -20,18 +20,18 @@ DPKG_OPTIONS = (
     "path-exclude=/usr/share/locale/*",
     "path-exclude=/usr/share/doc/*",
     "path-include=/usr/share/doc/*/copyright",
-    f"path-include=/{PUBLIC_ARCHIVE}",
+    f"path-include=/{PUBLIC_SOURCES_FILE}",
 )
 
 # apt's cache of downloaded packages.
-ARCHIVES = "var/cache/apt/archives"
+APT_CACHE_DIR = "var/cache/apt/archives"
 # Files that package installation leaves behind in a tree.
-PACKAGING = (
+PACKAGING_LEFTOVERS = (
     "etc/apt/apt.conf.d/99mmdebstrap",
     "etc/dpkg/dpkg.cfg.d/99mmdebstrap",
     "var/lib/apt/lists/*",
     "var/cache/apt/*.bin",
-    f"{ARCHIVES}/*.deb",
+    f"{APT_CACHE_DIR}/*.deb",
     "var/lib/dpkg/*-old",
     "var/log/*",
     "tmp/*",
@@ -39,11 +39,11 @@ PACKAGING = (
 # The mounts that a chroot needs: (file system type or bind source, mount point).
 SYSTEM_MOUNTS = (("proc", "proc"), ("sysfs", "sys"), ("/dev", "dev"), ("tmpfs", "run"))
 # A file next to an image that holds the total size of the image's files.
-UNPACKED_BYTES = "unpacked-bytes"
+UNPACKED_SIZE_FILE = "unpacked-bytes"
 
 
 @contextmanager
-def system_mounts(root: Path) -> Iterator[Path]:
+def mount_system_filesystems(root: Path) -> Iterator[Path]:
     """Mount /proc, /sys, /dev and an empty /run below `root` for the duration of the block."""
     with ExitStack() as stack:
         for what, where in SYSTEM_MOUNTS:
@@ -61,7 +61,7 @@ def _place_resolver(root: Path) -> None:
     shutil.copyfile("/etc/resolv.conf", resolver)
 
 
-def mmdebstrap_arguments(
+def make_mmdebstrap_command(
     suite: str, apt: Path, root: Path, packages: Sequence[str], options: Sequence[str] = ()
 ) -> list[str]:
     """Return the command that bootstraps a tree. `apt` holds sources.list and apt.conf."""
@@ -76,7 +76,7 @@ def mmdebstrap_arguments(
 
 
 @contextmanager
-def overlay(lower: Sequence[Path], scratch: Path) -> Iterator[tuple[Path, Path]]:
+def mount_overlay(lower: Sequence[Path], scratch: Path) -> Iterator[tuple[Path, Path]]:
     """Mount a writable overlay on trees, the first on top. Yields (merged tree, upper layer)."""
     merged, upper, work = (scratch / name for name in ("merged", "upper", "work"))
     for folder in (merged, upper, work):
@@ -89,14 +89,14 @@ def overlay(lower: Sequence[Path], scratch: Path) -> Iterator[tuple[Path, Path]]
         run(["umount", merged])
 
 
-def run_inside(
+def run_in_chroot(
     root: Path, argv: Sequence[Argument], *, on_line: Callable[[str], None] | None = None
-) -> Result:
+) -> ProcessResult:
     """Run a program in a chroot. Packages that it installs do not generate an initramfs."""
     return run(["chroot", root, *argv], env={"INITRD": "No"}, on_line=on_line)
 
 
-def apt_install(root: Path, apt: Path, packages: Sequence[str], hear: Listener) -> None:
+def apt_install(root: Path, apt: Path, packages: Sequence[str], hear: OutputListener) -> None:
     """Install packages in a tree, using the build's apt configuration in the directory `apt`."""
     for name in ("apt.conf", "sources.list"):
         shutil.copy(apt / name, root / "tmp" / name)
@@ -104,14 +104,14 @@ def apt_install(root: Path, apt: Path, packages: Sequence[str], hear: Listener) 
     sources = {"SourceList": "/tmp/sources.list", "SourceParts": "-"}
     setting = ["--config-file", "/tmp/apt.conf"]
     setting += [f"--option=Dir::Etc::{name}={value}" for name, value in sources.items()]
-    run_inside(root, ["apt-get", *setting, "update"], on_line=hear)
+    run_in_chroot(root, ["apt-get", *setting, "update"], on_line=hear)
     options = ["--yes", "--no-install-recommends"]
     options += [f"--option=DPkg::Options::=--{option}" for option in DPKG_OPTIONS]
-    run_inside(root, ["apt-get", *setting, *options, "install", *packages], on_line=hear)
+    run_in_chroot(root, ["apt-get", *setting, *options, "install", *packages], on_line=hear)
 
 
 def apt_install_files(
-    root: Path, apt: Path, files: Sequence[Path], hear: Listener, packages: Sequence[str] = ()
+    root: Path, apt: Path, files: Sequence[Path], hear: OutputListener, packages: Sequence[str] = ()
 ) -> None:
     """Install .deb files with their dependencies, and the named `packages` from the archive."""
     for file in files:
@@ -119,7 +119,7 @@ def apt_install_files(
     apt_install(root, apt, [*(f"/tmp/{file.name}" for file in files), *packages], hear)
 
 
-def kernel_version(root: Path) -> str:
+def read_kernel_version(root: Path) -> str:
     """Return the version of the tree's kernel. Raises SlipwayError unless there is exactly one."""
     kernels = [path.name.removeprefix("vmlinuz-") for path in (root / "boot").glob("vmlinuz-*")]
     if len(kernels) != 1:
@@ -129,7 +129,7 @@ def kernel_version(root: Path) -> str:
     return kernels[0]
 
 
-def remove(root: Path, patterns: Iterable[str]) -> None:
+def delete_matching_paths(root: Path, patterns: Iterable[str]) -> None:
     """Delete the files and directories below `root` that match the glob patterns."""
     for pattern in patterns:
         for path in root.glob(pattern):
@@ -139,7 +139,9 @@ def remove(root: Path, patterns: Iterable[str]) -> None:
                 path.unlink()
 
 
-def write_image(tree: Path, image: Path, hear: Listener, excluded: Sequence[str] = ()) -> None:
+def write_squashfs(
+    tree: Path, image: Path, hear: OutputListener, excluded: Sequence[str] = ()
+) -> None:
     """Pack a tree as a squashfs image, and write its unpacked size next to it.
 
     Args:
@@ -147,11 +149,11 @@ def write_image(tree: Path, image: Path, hear: Listener, excluded: Sequence[str]
     """
     left_out = [f"--exclude={tree / pattern}" for pattern in excluded]
     size = run(["du", "--summarize", "--bytes", *left_out, tree]).stdout.split()[0]
-    image.with_name(UNPACKED_BYTES).write_text(size)
-    run(squashfs_arguments(tree, image, excluded), on_line=hear)
+    image.with_name(UNPACKED_SIZE_FILE).write_text(size)
+    run(make_mksquashfs_command(tree, image, excluded), on_line=hear)
 
 
-def squashfs_arguments(source: Path, output: Path, excluded: Sequence[str] = ()) -> list[str]:
+def make_mksquashfs_command(source: Path, output: Path, excluded: Sequence[str] = ()) -> list[str]:
     """Return the mksquashfs command.
 
     The `excluded` patterns come last, because mksquashfs treats everything after -e as a pattern.

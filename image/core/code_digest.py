@@ -15,7 +15,7 @@ from functools import cache
 from pathlib import Path
 
 
-def digest_of_code(function: Callable[..., object], top: Path) -> str:
+def hash_reachable_code(function: Callable[..., object], top: Path) -> str:
     """Return the SHA-256 of a function and of all code that it reaches in the source at `top`."""
     todo, dumps = [(function.__module__, function.__name__)], dict[tuple[str, str], str]()
     while todo:

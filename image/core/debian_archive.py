@@ -8,15 +8,15 @@ from email.utils import parsedate_to_datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from agent.core.command import run
-from agent.node.stack import Stack
+from agent.core.process import run
+from agent.node.stack import SoftwareStack
 
-LISTS = "var/lib/apt/lists"
+APT_LISTS_DIR = "var/lib/apt/lists"
 DATE = re.compile(r"^Date: (.+)$", re.MULTILINE)
-SELECTED = re.compile(r"^Inst (\S+) \((\S+) ", re.MULTILINE)
+APT_INSTALL_LINE = re.compile(r"^Inst (\S+) \((\S+) ", re.MULTILINE)
 
 
-def package_names(stack: Stack) -> Sequence[str]:
+def list_stack_packages(stack: SoftwareStack) -> Sequence[str]:
     """Return the sorted names of the packages that the stack file lists for a node."""
     names = {stack.kernel}
     for role in stack.roles:
@@ -26,21 +26,21 @@ def package_names(stack: Stack) -> Sequence[str]:
 
 def read_archive_date(root: Path) -> int:
     """Return when Debian signed the newest package list of a tree, in seconds since 1970."""
-    texts = (path.read_text() for path in (root / LISTS).glob("*Release"))
+    texts = (path.read_text() for path in (root / APT_LISTS_DIR).glob("*Release"))
     dates = (date for text in texts for date in DATE.findall(text))
     return max(int(parsedate_to_datetime(date).timestamp()) for date in dates)
 
 
-def select_built(root: Path, apt: Path, names: Collection[str]) -> dict[str, str]:
+def read_tree_versions(root: Path, apt: Path, names: Collection[str]) -> dict[str, str]:
     """Return the versions of these packages and their dependencies in a tree's package lists.
 
     Args:
         apt: The directory with sources.list and apt.conf.
     """
-    return _select(root / LISTS, apt, names)
+    return _select(root / APT_LISTS_DIR, apt, names)
 
 
-def select_newest(apt: Path, names: Collection[str]) -> dict[str, str]:
+def fetch_newest_versions(apt: Path, names: Collection[str]) -> dict[str, str]:
     """Return the versions that the archive offers now. Raises CommandFailed."""
     with TemporaryDirectory() as folder:
         # apt downloads as another user.
@@ -52,7 +52,7 @@ def select_newest(apt: Path, names: Collection[str]) -> dict[str, str]:
 def _select(lists: Path, apt: Path, names: Collection[str]) -> dict[str, str]:
     # mmdebstrap adds the packages of this priority to every tree.
     install = ["--simulate", "install", "?essential", "?priority(required)", *names]
-    return dict(SELECTED.findall(run([*_make_command(lists, apt), *install]).stdout))
+    return dict(APT_INSTALL_LINE.findall(run([*_make_command(lists, apt), *install]).stdout))
 
 
 def _make_command(lists: Path, apt: Path) -> list[str]:

@@ -6,7 +6,7 @@ import os
 import shutil
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 
 
 def link_or_copy(source: Path, target: Path) -> None:

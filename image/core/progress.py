@@ -14,11 +14,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TextIO
 
-Listener = Callable[[str], None]
+OutputListener = Callable[[str], None]
 
 
 @dataclass
-class Progress:
+class BuildProgress:
     """Prints the build's progress.
 
     Attributes:
@@ -32,7 +32,7 @@ class Progress:
     started: float = field(default_factory=time.monotonic)
 
     @contextmanager
-    def stage(self, name: str, detail: str) -> Iterator[Listener]:
+    def stage(self, name: str, detail: str) -> Iterator[OutputListener]:
         """Show a step while it runs. Yields the listener for its tools' output lines."""
         self.logs.mkdir(parents=True, exist_ok=True)
         begin = time.monotonic()

@@ -12,11 +12,11 @@ from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 
 # With this extended key usage, shim accepts the certificate only for kernel modules.
-FOR_MODULES = "codeSigning,1.3.6.1.4.1.2312.16.1.2"
-DAYS = 36500
+MODULE_SIGNING_KEY_USAGE = "codeSigning,1.3.6.1.4.1.2312.16.1.2"
+VALIDITY_DAYS = 36500
 
 
 @dataclass(frozen=True)
@@ -72,8 +72,8 @@ class SiteKeys:
 
     def _make_certificate(self, name: str) -> None:
         new = self.certificate.with_suffix(".new")
-        subject = ["-subj", f"/CN={name}", "-days", str(DAYS)]
-        purpose = ["-addext", f"extendedKeyUsage={FOR_MODULES}"]
+        subject = ["-subj", f"/CN={name}", "-days", str(VALIDITY_DAYS)]
+        purpose = ["-addext", f"extendedKeyUsage={MODULE_SIGNING_KEY_USAGE}"]
         key_options = ["-newkey", "rsa:2048", "-noenc", "-keyout", str(self.key), "-out", str(new)]
         run(["openssl", "req", "-new", "-x509", *subject, *purpose, *key_options])
         new.rename(self.certificate)

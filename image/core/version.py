@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from agent import __version__
-from agent.core.command import run
+from agent.core.process import run
 
 # Everything that decides what the packages of a release contain.
 SOURCES = ("CHANGELOG.md", "README.md", "agent", "config-templates", "docs", "examples", "image")

@@ -11,17 +11,23 @@ import tomlkit
 
 from agent.core.cli_help import add_command
 from agent.core.errors import SlipwayError
-from image.media.iso_reader import FinishedIso, read_iso
+from image.media.iso_reader import IsoImage, read_iso
 from installer.answers.load import load_answer
-from installer.answers.places import FILE_NAME, Web
-from installer.answers.prepared import FIRST_BOOT, FOLDER, SOURCE, parse
+from installer.answers.locations import ANSWER_FILE_NAME, AnswerServer
+from installer.answers.prepared_iso import (
+    FIRST_BOOT_PATH,
+    PREPARED_DIR,
+    SOURCE_PATH,
+    parse_prepared_source,
+)
 
-MENU = "/boot/grub/grub.cfg"
+BOOT_MENU_FILE = "/boot/grub/grub.cfg"
 # Each of these directories is listed as a single entry.
-FOLDERS = ("/boot", "/repository")
-ENTRY = re.compile(r'^menuentry "(.*?)".* \{$', re.MULTILINE)
-ANSWER_FILE, SOURCE_FILE, PROGRAM = (
-    f"/{FOLDER.name}/{name}" for name in (FILE_NAME, SOURCE.name, FIRST_BOOT.name)
+SUMMED_DIRS = ("/boot", "/repository")
+MENU_ENTRY = re.compile(r'^menuentry "(.*?)".* \{$', re.MULTILINE)
+ANSWER_FILE, SOURCE_FILE, FIRST_BOOT_FILE = (
+    f"/{PREPARED_DIR.name}/{name}"
+    for name in (ANSWER_FILE_NAME, SOURCE_PATH.name, FIRST_BOOT_PATH.name)
 )
 
 
@@ -40,43 +46,45 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
 
 
 def _run(options: argparse.Namespace) -> int:
-    print("\n".join(describe(read_iso(options.iso), options.show_secrets)))
+    print("\n".join(describe_iso(read_iso(options.iso), options.show_secrets)))
     return 0
 
 
-def describe(iso: FinishedIso, show_secrets: bool) -> Iterator[str]:
+def describe_iso(iso: IsoImage, show_secrets: bool) -> Iterator[str]:
     """Yield the lines of the report on an ISO image."""
     yield f"{iso.path.name}: Slipway {iso.version}, {_format_size(iso.path.stat().st_size)}"
     cd, usb = _format_firmware(iso.cd), _format_firmware(iso.usb)
     yield f"boots from a CD in {cd}, from a USB drive in {usb}"
     yield ""
     yield "boot menu:"
-    yield from (f"  {title}" for title in ENTRY.findall(iso.read(MENU).decode()))
+    yield from (f"  {title}" for title in MENU_ENTRY.findall(iso.read(BOOT_MENU_FILE).decode()))
     yield ""
     yield "files:"
-    yield from (f"  {_format_size(size):>10}  {name}" for name, size in sizes(iso.files).items())
+    yield from (
+        f"  {_format_size(size):>10}  {name}" for name, size in summarize_sizes(iso.files).items()
+    )
     yield ""
     yield from _describe_preparation(iso, show_secrets)
 
 
-def sizes(files: Mapping[str, int]) -> dict[str, int]:
-    """Return the size in bytes by path, summing each of `FOLDERS` and omitting empty files."""
+def summarize_sizes(files: Mapping[str, int]) -> dict[str, int]:
+    """Return the size in bytes by path, summing each of `SUMMED_DIRS` and omitting empty files."""
     summed: dict[str, int] = {}
     for path, size in files.items():
         top = f"/{path.split('/')[1]}"
-        name = top if top in FOLDERS else path
+        name = top if top in SUMMED_DIRS else path
         if size:
             summed[name] = summed.get(name, 0) + size
     return summed
 
 
-def _describe_preparation(iso: FinishedIso, show_secrets: bool) -> Iterator[str]:
-    if not iso.files.keys() & {ANSWER_FILE, SOURCE_FILE, PROGRAM}:
+def _describe_preparation(iso: IsoImage, show_secrets: bool) -> Iterator[str]:
+    if not iso.files.keys() & {ANSWER_FILE, SOURCE_FILE, FIRST_BOOT_FILE}:
         yield "not prepared"
         return
     yield "prepared with:"
-    if PROGRAM in iso.files:
-        yield f"  a program for the first boot, {iso.files[PROGRAM]} bytes"
+    if FIRST_BOOT_FILE in iso.files:
+        yield f"  a program for the first boot, {iso.files[FIRST_BOOT_FILE]} bytes"
     for name, show in ((SOURCE_FILE, _describe_source), (ANSWER_FILE, _describe_answer)):
         if name in iso.files:
             try:
@@ -86,11 +94,11 @@ def _describe_preparation(iso: FinishedIso, show_secrets: bool) -> Iterator[str]
 
 
 def _describe_source(content: bytes, name: str, show_secrets: bool) -> Iterator[str]:
-    source = parse(content, name)
+    source = parse_prepared_source(content, name)
     if source.label:
         yield f"  answer volume: {source.label}"
     if source.url:
-        yield f"  answer server: {source.url if show_secrets else Web(source.url)}"
+        yield f"  answer server: {source.url if show_secrets else AnswerServer(source.url)}"
     if source.fingerprint:
         yield f"  certificate:   {source.fingerprint}"
     if source.token:

@@ -12,19 +12,19 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from agent import __version__
-from agent.core.command import run
+from agent.core.process import run
 from agent.core.template import render_tree
-from image.core.progress import Listener
-from image.media.iso_id import LIVE_BOOT, NAME_START, mark_of
+from image.core.progress import OutputListener
+from image.media.iso_id import ID_FILE_PREFIX, LIVE_UUID_FILE, derive_iso_id
 from image.serve.netboot_scripts import KERNEL_PARAMETERS, SERIAL_LINES
 
-GRUB = Path("/usr/lib/grub/i386-pc")
-SIGNED = Path("/usr/lib/grub/x86_64-efi-signed/gcdx64.efi.signed")
+GRUB_BIOS_DIR = Path("/usr/lib/grub/i386-pc")
+SIGNED_GRUB = Path("/usr/lib/grub/x86_64-efi-signed/gcdx64.efi.signed")
 SHIM = Path("/usr/lib/shim/shimx64.efi.signed")
 # MokManager. shim runs it when a key enrolment is pending, and powers off if it is missing.
-KEY_MANAGER = Path("/usr/lib/shim/mmx64.efi.signed")
+MOK_MANAGER = Path("/usr/lib/shim/mmx64.efi.signed")
 # The keys are the file names that the firmware and shim load.
-EFI_FILES = {"bootx64.efi": SHIM, "grubx64.efi": SIGNED, "mmx64.efi": KEY_MANAGER}
+EFI_FILES = {"bootx64.efi": SHIM, "grubx64.efi": SIGNED_GRUB, "mmx64.efi": MOK_MANAGER}
 # The modules that GRUB needs before it can read the module directory on the image.
 BIOS_MODULES = (
     *("biosdisk", "iso9660", "part_gpt", "part_msdos", "search", "search_fs_file"),
@@ -33,7 +33,7 @@ BIOS_MODULES = (
 
 
 @dataclass(frozen=True)
-class Contents:
+class IsoContents:
     """The contents of an ISO image.
 
     Attributes:
@@ -49,12 +49,12 @@ class Contents:
     @property
     def mark(self) -> str:
         """The unique ID of this image; see image.media.iso_id."""
-        return mark_of(self.epoch, __version__, self.build)
+        return derive_iso_id(self.epoch, __version__, self.build)
 
     @property
     def marker(self) -> str:
         """The name of the file by which GRUB finds this image."""
-        return Path(f"{NAME_START}{self.mark}").name
+        return Path(f"{ID_FILE_PREFIX}{self.mark}").name
 
 
 def esp_size_kib(files: list[Path]) -> int:
@@ -63,8 +63,8 @@ def esp_size_kib(files: list[Path]) -> int:
     return (needed + 63) // 64 * 64
 
 
-def make_esp(
-    esp: Path, shim: Path, grub: Path, stub: Path, key_manager: Path = KEY_MANAGER
+def build_esp(
+    esp: Path, shim: Path, grub: Path, stub: Path, key_manager: Path = MOK_MANAGER
 ) -> None:
     """Write a reproducible FAT image with the signed boot loaders."""
     size = esp_size_kib([shim, grub, key_manager, stub])
@@ -80,16 +80,16 @@ def make_esp(
         run(["mcopy", "-m", "-i", esp, source, target])
 
 
-def make_bios_image(output: Path) -> None:
+def build_bios_boot_image(output: Path) -> None:
     """Write GRUB's El Torito image for BIOS: cdboot.img followed by a core image."""
     core = output.with_suffix(".core")
-    target = ["-O", "i386-pc", "-d", str(GRUB), "-p", "/boot/grub", "-o", str(core)]
+    target = ["-O", "i386-pc", "-d", str(GRUB_BIOS_DIR), "-p", "/boot/grub", "-o", str(core)]
     run(["grub-mkimage", *target, *BIOS_MODULES])
-    output.write_bytes((GRUB / "cdboot.img").read_bytes() + core.read_bytes())
+    output.write_bytes((GRUB_BIOS_DIR / "cdboot.img").read_bytes() + core.read_bytes())
     core.unlink()
 
 
-def xorriso_arguments(contents: Contents, tree: Path, esp: Path, output: Path) -> list[str]:
+def make_xorriso_command(contents: IsoContents, tree: Path, esp: Path, output: Path) -> list[str]:
     """Return the xorriso command. Large files are grafted in place, not copied first."""
     grafts = [f"{path}={source}" for path, source in sorted(contents.files.items())]
     return [
@@ -99,7 +99,7 @@ def xorriso_arguments(contents: Contents, tree: Path, esp: Path, output: Path) -
         f"--modification-date={contents.mark}",
         *("-b", "boot/grub/i386-pc/eltorito.img", "-no-emul-boot", "-boot-load-size", "4"),
         *("-boot-info-table", "--grub2-boot-info"),
-        *("--grub2-mbr", str(GRUB / "boot_hybrid.img"), "--mbr-force-bootable"),
+        *("--grub2-mbr", str(GRUB_BIOS_DIR / "boot_hybrid.img"), "--mbr-force-bootable"),
         *("-partition_offset", "16", "-append_partition", "2", "0xef", str(esp)),
         *("-appended_part_as_gpt", "-eltorito-alt-boot"),
         *("-e", "--interval:appended_partition_2:all::", "-no-emul-boot"),
@@ -107,7 +107,7 @@ def xorriso_arguments(contents: Contents, tree: Path, esp: Path, output: Path) -
     ]
 
 
-def make_iso(contents: Contents, output: Path, hear: Listener) -> None:
+def build_iso(contents: IsoContents, output: Path, hear: OutputListener) -> None:
     """Write the ISO image. Temporary files are created next to `output`."""
     tree, esp = output.with_name("tree"), output.with_name("esp.img")
     render_tree(
@@ -121,9 +121,9 @@ def make_iso(contents: Contents, output: Path, hear: Listener) -> None:
     )
     bios = tree / "boot/grub/i386-pc"
     bios.mkdir(parents=True)
-    for module in (*GRUB.glob("*.mod"), *GRUB.glob("*.lst")):
+    for module in (*GRUB_BIOS_DIR.glob("*.mod"), *GRUB_BIOS_DIR.glob("*.lst")):
         shutil.copy(module, bios)
-    make_bios_image(bios / "eltorito.img")
+    build_bios_boot_image(bios / "eltorito.img")
     # A USB drive that the files were copied to boots from here, since a file copy omits the ESP.
     efi = tree / "EFI/boot"
     efi.mkdir(parents=True)
@@ -131,11 +131,11 @@ def make_iso(contents: Contents, output: Path, hear: Listener) -> None:
         shutil.copy(source, efi / name)
     (tree / ".disk").mkdir()
     (tree / ".disk" / contents.marker).touch()
-    (tree / LIVE_BOOT).write_text(f"{contents.mark}\n")
+    (tree / LIVE_UUID_FILE).write_text(f"{contents.mark}\n")
     touch = ["touch", "--no-dereference", f"--date=@{contents.epoch}", "{}", "+"]
     run(["find", tree, "-exec", *touch])
-    make_esp(esp, SHIM, SIGNED, tree / "boot/grub/stub.cfg")
+    build_esp(esp, SHIM, SIGNED_GRUB, tree / "boot/grub/stub.cfg")
     epoch = {"SOURCE_DATE_EPOCH": str(contents.epoch)}
-    run(xorriso_arguments(contents, tree, esp, output), env=epoch, on_line=hear)
+    run(make_xorriso_command(contents, tree, esp, output), env=epoch, on_line=hear)
     shutil.rmtree(tree)
     esp.unlink()

@@ -11,12 +11,12 @@ import hashlib
 from datetime import UTC, datetime, timedelta
 
 # GRUB finds the image by the name of the first file, live-boot by the content of the second.
-NAME_START = ".disk/slipway-"
-LIVE_BOOT = ".disk/live-uuid"
+ID_FILE_PREFIX = ".disk/slipway-"
+LIVE_UUID_FILE = ".disk/live-uuid"
 HUNDREDTHS_OF_A_DAY = 24 * 60 * 60 * 100
 
 
-def mark_of(epoch: int, *contents: str) -> str:
+def derive_iso_id(epoch: int, *contents: str) -> str:
     """Return the 16-digit ID of an image with these contents, built on the day of `epoch`."""
     digest = hashlib.sha256("\0".join([str(epoch), *contents]).encode()).digest()
     since_midnight = int.from_bytes(digest) % HUNDREDTHS_OF_A_DAY

@@ -11,9 +11,9 @@ from pathlib import Path
 
 from agent import __version__
 from agent.core.template import render_tree
-from image.core.cache import file_sha256
+from image.core.cache import hash_file
 from image.core.hard_links import link_or_copy
-from image.media.iso import KEY_MANAGER, SHIM
+from image.media.iso import MOK_MANAGER, SHIM
 from image.rootfs.live import INSTALLER_FILE
 from image.serve.netboot_scripts import (
     KERNEL_PARAMETERS,
@@ -22,28 +22,28 @@ from image.serve.netboot_scripts import (
     WAIT_SECONDS,
     tree_digest,
 )
-from installer.core.medium import FILE_NAMES, NODE_IMAGE
+from installer.core.medium import NODE_IMAGE, PATHS_ON_MEDIUM
 
-TREE = "tree"
-SUMS = "SHA256SUMS"
+TREE_DIR = "tree"
+CHECKSUMS_FILE = "SHA256SUMS"
 # The boot loaders, by the file names that the firmware and shim request.
 FIRMWARE_FILES = {
     "shimx64.efi": SHIM,
     "grubx64.efi": Path("/usr/lib/grub/x86_64-efi-signed/grubnetx64.efi.signed"),
-    "mmx64.efi": KEY_MANAGER,
+    "mmx64.efi": MOK_MANAGER,
     "undionly.kpxe": Path("/usr/lib/ipxe/undionly.kpxe"),
     "ipxe.efi": Path("/usr/lib/ipxe/ipxe.efi"),
 }
 # The images that live-boot stacks, in this order.
-LIVE_IMAGES = (FILE_NAMES[NODE_IMAGE], INSTALLER_FILE)
+LIVE_IMAGES = (PATHS_ON_MEDIUM[NODE_IMAGE], INSTALLER_FILE)
 
 
-def make_netboot(files: Mapping[str, Path], folder: Path) -> None:
+def build_netboot_tree(files: Mapping[str, Path], folder: Path) -> None:
     """Fill `folder`/tree. `files` maps paths on the ISO image to files, which are hard-linked."""
-    tree = folder / TREE
+    tree = folder / TREE_DIR
     for path, source in {**files, **FIRMWARE_FILES}.items():
         link_or_copy(source, tree / path)
-    (tree / LIVE_SUMS).write_text(sums(LIVE_IMAGES, tree, below="live"))
+    (tree / LIVE_SUMS).write_text(compute_checksum_lines(LIVE_IMAGES, tree, below="live"))
     render_tree(
         "netboot/tree",
         tree,
@@ -54,12 +54,12 @@ def make_netboot(files: Mapping[str, Path], folder: Path) -> None:
         seconds=WAIT_SECONDS,
     )
     paths = sorted(str(path.relative_to(tree)) for path in tree.rglob("*") if path.is_file())
-    (tree / SUMS).write_text(sums(paths, tree))
+    (tree / CHECKSUMS_FILE).write_text(compute_checksum_lines(paths, tree))
 
 
-def sums(paths: Iterable[str], folder: Path, below: str = "") -> str:
+def compute_checksum_lines(paths: Iterable[str], folder: Path, below: str = "") -> str:
     """Return lines for `sha256sum -c`, with paths relative to `folder`/`below`."""
     start = Path(below)
     return "".join(
-        f"{file_sha256(folder / path)}  {Path(path).relative_to(start)}\n" for path in paths
+        f"{hash_file(folder / path)}  {Path(path).relative_to(start)}\n" for path in paths
     )

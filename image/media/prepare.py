@@ -18,50 +18,56 @@ from pydantic import SecretStr
 
 from agent.core.bounded import TooLarge, read_bounded
 from agent.core.cli_help import add_command
-from agent.core.command import run
 from agent.core.errors import CommandFailed, SlipwayError
+from agent.core.process import run
 from agent.core.template import render
 from agent.core.urls import split_credentials
-from image.media.iso_id_rewrite import mark_arguments, mark_esp, new_mark
-from image.media.iso_reader import XORRISO, FinishedIso, indev, read_iso
-from installer.answers.load import load_answer, read_answer
-from installer.answers.places import FILE_NAME, Preparation, Request, SourceError, web_place
-from installer.answers.plain_text import plain_script
-from installer.answers.positions import KeyPath
-from installer.answers.prepared import (
-    FIRST_BOOT,
-    FOLDER,
-    MAXIMUM_PROGRAM_BYTES,
-    SOURCE,
-    check_program,
-    program_too_large,
+from image.media.iso_id_rewrite import derive_copy_id, prepare_id_arguments, write_id_to_esp
+from image.media.iso_reader import XORRISO, IsoImage, make_input_arguments, read_iso
+from installer.answers.load import load_answer, read_answer_bytes
+from installer.answers.locations import (
+    ANSWER_FILE_NAME,
+    AnswerBootParameters,
+    AnswerSourceError,
+    PreparedSource,
+    make_answer_server,
 )
-from installer.answers.problems import key_text
+from installer.answers.positions import KeyPath
+from installer.answers.prepared_iso import (
+    FIRST_BOOT_PATH,
+    MAXIMUM_PROGRAM_BYTES,
+    PREPARED_DIR,
+    SOURCE_PATH,
+    check_first_boot_program,
+    program_too_large_error,
+)
+from installer.answers.problems import format_key_path
 from installer.answers.schema import Answer
-from installer.validate import validate_now
+from installer.answers.text_encoding import normalize_script
+from installer.validate import validate_at_current_time
 
-ON_ISO = f"/{FOLDER.name}"
+ISO_SETTINGS_DIR = f"/{PREPARED_DIR.name}"
 # ISO 9660 has the longest labels of the supported file systems.
 LABEL = re.compile(r"[ -~]{1,32}")
 # The native xorriso form of the mkisofs options in image/media/iso.py. With them, an unmodified
 # copy is identical to the original.
-SAME = (
+IDENTICAL_COPY_OPTIONS = (
     *("-boot_image", "any", "replay", "-joliet", "on", "-padding", "included"),
     *("-compliance", "allow_dir_id_ext:joliet_long_names:no_emul_toc"),
 )
 
 
 @dataclass(frozen=True)
-class Wanted:
+class PrepareOptions:
     """The settings for preparing an image. `answer` and `first_boot` are local files."""
 
     answer: Path | None = None
-    source: Preparation = Preparation()
+    source: PreparedSource = PreparedSource()
     first_boot: Path | None = None
 
 
 @dataclass(frozen=True)
-class Prepared:
+class PreparedFiles:
     """The files for /slipway on the image, as content by name, and warnings for the user."""
 
     files: dict[str, bytes]
@@ -99,14 +105,14 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
 
 def _run(options: argparse.Namespace) -> int:
     output = options.output or options.iso.with_name(f"{options.iso.stem}-prepared.iso")
-    wanted = Wanted(options.answer, source_settings(options), options.first_boot)
-    for warning in prepare(options.iso, wanted, output):
+    wanted = PrepareOptions(options.answer, parse_source_options(options), options.first_boot)
+    for warning in prepare_iso(options.iso, wanted, output):
         print(f"warning: {warning}", file=sys.stderr)
     print(f"{output}: {output.stat().st_size / 1e6:.0f} MB")
     return 0
 
 
-def prepare(source: Path, wanted: Wanted, output: Path) -> tuple[str, ...]:
+def prepare_iso(source: Path, wanted: PrepareOptions, output: Path) -> tuple[str, ...]:
     """Write the prepared image, and return warnings for the user. Raises SlipwayError.
 
     `output` must not exist. It appears only when it is complete.
@@ -123,60 +129,60 @@ def prepare(source: Path, wanted: Wanted, output: Path) -> tuple[str, ...]:
     return prepared.warnings
 
 
-def source_settings(options: argparse.Namespace) -> Preparation:
+def parse_source_options(options: argparse.Namespace) -> PreparedSource:
     """Return the answer source that the command line names. Raises SlipwayError."""
     if options.fetch is not None:
         token = None if options.token is None else SecretStr(options.token)
-        return fetch_settings(options.fetch, options.fingerprint or "", token)
+        return make_fetch_settings(options.fetch, options.fingerprint or "", token)
     if options.fingerprint is not None or options.token is not None:
         raise SlipwayError("--fingerprint and --token require --fetch")
     if options.label is not None and not LABEL.fullmatch(options.label):
         raise SlipwayError("a label must have 1 to 32 ASCII characters", where="--label")
-    return Preparation(label=options.label or "")
+    return PreparedSource(label=options.label or "")
 
 
-def fetch_settings(url: str, fingerprint: str, token: SecretStr | None) -> Preparation:
+def make_fetch_settings(url: str, fingerprint: str, token: SecretStr | None) -> PreparedSource:
     """Return the settings for an answer server. Raises SlipwayError if they are insecure."""
     try:
-        server = web_place(url, Request(), fingerprint, token)
-    except SourceError as error:
+        server = make_answer_server(url, AnswerBootParameters(), fingerprint, token)
+    except AnswerSourceError as error:
         hint = "Use a URL that starts with https://, and pass a secret with --token."
         raise SlipwayError(error.message, where="--fetch", hint=hint) from None
-    return Preparation(url=url, fingerprint=server.fingerprint, token=server.token)
+    return PreparedSource(url=url, fingerprint=server.fingerprint, token=server.token)
 
 
-def prepare_files(wanted: Wanted) -> Prepared:
+def prepare_files(wanted: PrepareOptions) -> PreparedFiles:
     """Read and validate the files to add to the image. Raises SlipwayError."""
     files: dict[str, bytes] = {}
     warnings: list[str] = []
     if wanted.first_boot:
-        files[FIRST_BOOT.name] = read_program(wanted.first_boot)
+        files[FIRST_BOOT_PATH.name] = read_first_boot_program(wanted.first_boot)
     if wanted.answer:
-        files[FILE_NAME] = read_answer(wanted.answer)
-        loaded = load_answer(files[FILE_NAME], str(wanted.answer))
+        files[ANSWER_FILE_NAME] = read_answer_bytes(wanted.answer)
+        loaded = load_answer(files[ANSWER_FILE_NAME], str(wanted.answer))
         warnings += [*loaded.warnings, *check_answer(loaded.answer, wanted.first_boot is not None)]
     settings = wanted.source.model_dump(exclude_defaults=True)
     if wanted.source.token:
         settings["token"] = wanted.source.token.get_secret_value()
         warnings.append("anyone with the ISO image can read its token")
     if settings:
-        files[SOURCE.name] = render("prepared/slipway/source.toml", settings=settings).encode()
-    return Prepared(files, tuple(warnings))
+        files[SOURCE_PATH.name] = render("prepared/slipway/source.toml", settings=settings).encode()
+    return PreparedFiles(files, tuple(warnings))
 
 
-def read_program(path: Path) -> bytes:
+def read_first_boot_program(path: Path) -> bytes:
     """Read the first-boot script. Raises SlipwayError if it is too large or not executable."""
     try:
-        content = plain_script(read_bounded(path, MAXIMUM_PROGRAM_BYTES))
+        content = normalize_script(read_bounded(path, MAXIMUM_PROGRAM_BYTES))
     except TooLarge:
-        raise program_too_large(str(path)) from None
-    check_program(content, str(path))
+        raise program_too_large_error(str(path)) from None
+    check_first_boot_program(content, str(path))
     return content
 
 
 def check_answer(answer: Answer, with_program: bool) -> Iterator[str]:
     """Validate an answer for use on an image, and yield warnings. Raises SlipwayError."""
-    yield from validate_now(answer)
+    yield from validate_at_current_time(answer)
     runs = answer.first_boot is not None and answer.first_boot.source == "from-iso"
     if runs and not with_program:
         raise SlipwayError(
@@ -186,40 +192,47 @@ def check_answer(answer: Answer, with_program: bool) -> Iterator[str]:
         )
     if with_program and not runs:
         yield 'the program is not run: the answer file has no [first-boot] with source "from-iso"'
-    keys = ", ".join(secret_keys(answer.model_dump(by_alias=True)))
+    keys = ", ".join(find_secret_keys(answer.model_dump(by_alias=True)))
     yield f"anyone with the ISO image can read the secrets in its answer file: {keys}"
 
 
-def secret_keys(value: object, path: KeyPath = ()) -> Iterator[str]:
+def find_secret_keys(value: object, path: KeyPath = ()) -> Iterator[str]:
     """Yield the keys of an answer whose values are secrets."""
     if isinstance(value, SecretStr) or (isinstance(value, str) and split_credentials(value)[1]):
-        yield key_text(path)
+        yield format_key_path(path)
     elif isinstance(value, dict):
         for key, item in value.items():
-            yield from secret_keys(item, (*path, key))
+            yield from find_secret_keys(item, (*path, key))
     elif isinstance(value, (list, tuple)):
         for number, item in enumerate(value):
-            yield from secret_keys(item, (*path, number))
+            yield from find_secret_keys(item, (*path, number))
 
 
-def copy_arguments(iso: FinishedIso, output: Path) -> list[str]:
+def make_copy_command(iso: IsoImage, output: Path) -> list[str]:
     """Return the xorriso command for a bootable copy. The caller appends its changes."""
     date = ["-volume_date", "uuid", iso.mark] if iso.mark else []
-    return [*XORRISO, *indev(iso.path), "-outdev", f"stdio:{output.absolute()}", *SAME, *date]
-
-
-def folder_arguments(iso: FinishedIso, folder: Path) -> list[str]:
-    """Return the xorriso arguments that add `folder` as /slipway, replacing an existing one."""
-    earlier = any(name.startswith(f"{ON_ISO}/") for name in iso.files)
     return [
-        *(["-rm_r", ON_ISO, "--"] if earlier else []),
-        *("-map", str(folder.absolute()), ON_ISO),
-        *("-chown_r", "0", ON_ISO, "--", "-chgrp_r", "0", ON_ISO, "--"),
-        *("-alter_date_r", "b-c", f"={iso.epoch}", ON_ISO, "--"),
+        *XORRISO,
+        *make_input_arguments(iso.path),
+        "-outdev",
+        f"stdio:{output.absolute()}",
+        *IDENTICAL_COPY_OPTIONS,
+        *date,
     ]
 
 
-def write_iso(iso: FinishedIso, files: dict[str, bytes], output: Path) -> None:
+def make_add_directory_arguments(iso: IsoImage, folder: Path) -> list[str]:
+    """Return the xorriso arguments that add `folder` as /slipway, replacing an existing one."""
+    earlier = any(name.startswith(f"{ISO_SETTINGS_DIR}/") for name in iso.files)
+    return [
+        *(["-rm_r", ISO_SETTINGS_DIR, "--"] if earlier else []),
+        *("-map", str(folder.absolute()), ISO_SETTINGS_DIR),
+        *("-chown_r", "0", ISO_SETTINGS_DIR, "--", "-chgrp_r", "0", ISO_SETTINGS_DIR, "--"),
+        *("-alter_date_r", "b-c", f"={iso.epoch}", ISO_SETTINGS_DIR, "--"),
+    ]
+
+
+def write_iso(iso: IsoImage, files: dict[str, bytes], output: Path) -> None:
     """Copy the image with these files in /slipway. Only its owner can read the copy."""
     try:
         with TemporaryDirectory(prefix=".slipway-", dir=output.parent) as scratch:
@@ -228,17 +241,17 @@ def write_iso(iso: FinishedIso, files: dict[str, bytes], output: Path) -> None:
             for name, content in files.items():
                 path = folder / name
                 path.write_bytes(content)
-                path.chmod(0o700 if name == FIRST_BOOT.name else 0o600)
-            mark = new_mark(iso, files)
-            id_arguments = mark_arguments(iso, mark, Path(scratch)) if mark else []
-            changes = [*folder_arguments(iso, folder), *id_arguments, "-commit"]
+                path.chmod(0o700 if name == FIRST_BOOT_PATH.name else 0o600)
+            mark = derive_copy_id(iso, files)
+            id_arguments = prepare_id_arguments(iso, mark, Path(scratch)) if mark else []
+            changes = [*make_add_directory_arguments(iso, folder), *id_arguments, "-commit"]
             epoch = {"SOURCE_DATE_EPOCH": str(iso.epoch)}
-            run([*copy_arguments(iso, new), *changes], env=epoch)
+            run([*make_copy_command(iso, new), *changes], env=epoch)
             copy = read_iso(new)
             if (copy.cd, copy.usb) != (iso.cd, iso.usb):
                 raise SlipwayError("this version of xorriso cannot create a bootable copy")
             if mark:
-                mark_esp(copy, iso.mark)
+                write_id_to_esp(copy, iso.mark)
             new.chmod(0o600)
             new.rename(output)
     except CommandFailed as error:

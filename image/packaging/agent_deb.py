@@ -7,22 +7,22 @@ from pathlib import Path
 
 from agent import __version__
 from agent.core import ports
-from agent.core.command import run
+from agent.core.process import run
 from agent.core.template import TEMPLATES, render_tree
 from agent.node.secure_boot import CERTIFICATE
 from agent.node.stack import load
 from agent.upgrade.releases import ADDRESS, SITE_KEY
-from image.core.chroot import PUBLIC_ARCHIVE
-from image.core.debian_archive import package_names
+from image.core.chroot import PUBLIC_SOURCES_FILE
+from image.core.debian_archive import list_stack_packages
 from image.core.site_keys import SiteKeys
-from image.packaging.deb import MAINTAINER, MANUAL, make_deb
-from image.packaging.manpages import write_pages
-from image.packaging.metapackage import Metapackage, make_metapackage
+from image.packaging.deb import MAINTAINER, MANUAL_FILES, build_deb
+from image.packaging.manpages import write_man_pages
+from image.packaging.metapackage import Metapackage, build_metapackage
 
-LIBRARY = Path("usr/lib/slipway")
-DOCUMENTS = Path("usr/share/doc/slipway")
+LIBRARY_DIR = Path("usr/lib/slipway")
+DOC_DIR = Path("usr/share/doc/slipway")
 # The dashboard's location on a node, where Cockpit finds it, and in the checkout.
-PAGE, PAGE_SOURCES = Path("usr/share/cockpit/slipway"), Path("agent/page")
+DASHBOARD_DIR, DASHBOARD_SOURCES = Path("usr/share/cockpit/slipway"), Path("agent/page")
 # The directories of config-templates that the agent renders on the node.
 NODE_TEMPLATES = ("agent", "boot")
 # The directories of config-templates that are rendered into the package.
@@ -38,12 +38,12 @@ def copy_sources(names: tuple[str, ...], top: Path, target: Path) -> None:
 
 def copy_agent(top: Path, tree: Path) -> None:
     """Copy the agent and its Cockpit dashboard from the checkout into a tree."""
-    copy_sources(("agent",), top, tree / LIBRARY)
-    shutil.rmtree(tree / LIBRARY / PAGE_SOURCES)
-    shutil.copytree(top / PAGE_SOURCES, tree / PAGE, dirs_exist_ok=True)
+    copy_sources(("agent",), top, tree / LIBRARY_DIR)
+    shutil.rmtree(tree / LIBRARY_DIR / DASHBOARD_SOURCES)
+    shutil.copytree(top / DASHBOARD_SOURCES, tree / DASHBOARD_DIR, dirs_exist_ok=True)
 
 
-def render_package(tree: Path, version: str = __version__) -> None:
+def render_package_files(tree: Path, version: str = __version__) -> None:
     """Render the package's configuration files, units and scripts into a tree."""
     for name in PACKAGE_TEMPLATES:
         render_tree(name, tree, version=version, ports=ports, maintainer=MAINTAINER)
@@ -51,12 +51,12 @@ def render_package(tree: Path, version: str = __version__) -> None:
     (tree / "etc/sudoers.d/slipway-roles").chmod(0o440)
 
 
-def package_file(folder: Path) -> Path:
+def agent_deb_path(folder: Path) -> Path:
     """Return the path of the package in the directory where it is built."""
     return folder / f"slipway_{__version__}_all.deb"
 
 
-def make_packages(
+def build_node_debs(
     top: Path,
     stack: Path,
     keys: SiteKeys,
@@ -71,13 +71,13 @@ def make_packages(
         version: The version of both packages; see image.core.version.
         debian: A Debian tree, from which the URLs of the public archive are read.
     """
-    make_package(top, stack, folder, keys, version, debian)
+    build_agent_deb(top, stack, folder, keys, version, debian)
     about = Metapackage("slipway-node", version, "all packages of a Slipway node")
-    needed = (f"slipway (= {version})", *package_names(load(stack)))
-    make_metapackage(about, needed, top, folder)
+    needed = (f"slipway (= {version})", *list_stack_packages(load(stack)))
+    build_metapackage(about, needed, top, folder)
 
 
-def make_package(
+def build_agent_deb(
     top: Path,
     stack: Path,
     folder: Path,
@@ -88,24 +88,24 @@ def make_package(
     """Build `folder`/slipway_VERSION_all.deb. Nodes will trust releases signed with `keys`."""
     tree = folder / "tree"
     copy_agent(top, tree)
-    shutil.copy(stack, tree / LIBRARY / "stack.toml")
+    shutil.copy(stack, tree / LIBRARY_DIR / "stack.toml")
     if keys:
         _add_keys(keys, tree)
     for name in NODE_TEMPLATES:
-        shutil.copytree(TEMPLATES / name, tree / LIBRARY / "config-templates" / name)
-    render_package(tree, version)
+        shutil.copytree(TEMPLATES / name, tree / LIBRARY_DIR / "config-templates" / name)
+    render_package_files(tree, version)
     if debian:
-        archive, security = ADDRESS.findall((debian / PUBLIC_ARCHIVE).read_text())
+        archive, security = ADDRESS.findall((debian / PUBLIC_SOURCES_FILE).read_text())
         render_tree("sources", tree, suite=load(stack).suite, archive=archive, security=security)
     _list_conffiles(tree)
-    write_pages(tree, __version__)
-    _copy_manual(top, tree / DOCUMENTS)
-    make_deb(tree, top, package_file(folder))
+    write_man_pages(tree, __version__)
+    _copy_manual(top, tree / DOC_DIR)
+    build_deb(tree, top, agent_deb_path(folder))
 
 
 def _copy_manual(top: Path, target: Path) -> None:
     target.mkdir(parents=True)
-    for name in MANUAL:
+    for name in MANUAL_FILES:
         if (top / name).is_dir():
             shutil.copytree(top / name, target / name)
         else:

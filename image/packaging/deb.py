@@ -6,18 +6,18 @@ import shutil
 from email.utils import format_datetime
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 from agent.core.template import render_tree
-from image.core.changelog import newest_release
-from image.packaging.manpages import FOLDER
+from image.core.changelog import read_newest_release
+from image.packaging.manpages import MAN_DIR
 
 MAINTAINER = "The Slipway developers <slipway@example.org>"
 # The manual keeps the layout of the checkout, so that its links work. It is not compressed, so
 # that grep can search it.
-MANUAL = ("README.md", "CHANGELOG.md", "docs", "examples")
+MANUAL_FILES = ("README.md", "CHANGELOG.md", "docs", "examples")
 
 
-def make_deb(tree: Path, top: Path, file: Path) -> None:
+def build_deb(tree: Path, top: Path, file: Path) -> None:
     """Add the license and the changelog, compress the man pages, build, and delete the tree.
 
     Args:
@@ -26,10 +26,10 @@ def make_deb(tree: Path, top: Path, file: Path) -> None:
     """
     name = file.name.partition("_")[0]
     documents = tree / "usr/share/doc" / name
-    release = newest_release(top / "CHANGELOG.md")
+    release = read_newest_release(top / "CHANGELOG.md")
     date = format_datetime(release.date)
     render_tree("deb", documents, name=name, release=release, date=date, maintainer=MAINTAINER)
-    pages = sorted((tree / FOLDER).glob("*"))
+    pages = sorted((tree / MAN_DIR).glob("*"))
     run(["gzip", "--best", "--no-name", documents / "changelog", *pages])
     # The package is reproducible, so an unchanged build keeps its release name.
     epoch = {"SOURCE_DATE_EPOCH": str(int(release.date.timestamp()))}

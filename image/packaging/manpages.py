@@ -10,13 +10,13 @@ from pathlib import Path
 from agent.__main__ import make_parser
 from agent.core.template import render
 
-FOLDER = Path("usr/share/man/man8")
+MAN_DIR = Path("usr/share/man/man8")
 # The width of usage lines, independent of the terminal that the build runs in.
 WIDTH = 78
 
 
 @dataclass(frozen=True)
-class Entry:
+class ManPageSection:
     """The section for one command. `arguments` holds pairs of argument and help text."""
 
     name: str
@@ -27,37 +27,37 @@ class Entry:
 
 
 @dataclass(frozen=True)
-class Page:
+class ManPage:
     """One man page. The first entry is the command itself, and the others are its subcommands."""
 
     title: str
     summary: str
-    entries: tuple[Entry, ...]
+    entries: tuple[ManPageSection, ...]
 
 
-def write_pages(tree: Path, version: str) -> None:
+def write_man_pages(tree: Path, version: str) -> None:
     """Write the man pages of the node's commands into a package tree."""
-    pages = list(pages_of(make_parser()))
+    pages = list(make_man_pages(make_parser()))
     for page in pages:
         others = sorted(other.title for other in pages if other != page)
-        write_page(page, others, tree, version)
+        write_man_page(page, others, tree, version)
 
 
-def write_page(page: Page, others: Sequence[str], tree: Path, version: str) -> None:
+def write_man_page(page: ManPage, others: Sequence[str], tree: Path, version: str) -> None:
     """Write one man page into a package tree. `others` are the titles under SEE ALSO."""
-    (tree / FOLDER).mkdir(parents=True, exist_ok=True)
+    (tree / MAN_DIR).mkdir(parents=True, exist_ok=True)
     text = render("manual/slipway.8", page=page, others=others, version=version)
-    (tree / FOLDER / f"{page.title}.8").write_text(text)
+    (tree / MAN_DIR / f"{page.title}.8").write_text(text)
 
 
-def pages_of(parser: argparse.ArgumentParser) -> Iterator[Page]:
+def make_man_pages(parser: argparse.ArgumentParser) -> Iterator[ManPage]:
     """Yield the page of the program, then one page per command."""
-    yield Page(parser.prog, parser.description or "", (_make_entry(parser),))
-    for name, summary, command in commands_of(parser):
-        yield Page(f"{parser.prog}-{name}", summary, tuple(make_entries(command)))
+    yield ManPage(parser.prog, parser.description or "", (_make_entry(parser),))
+    for name, summary, command in list_subcommands(parser):
+        yield ManPage(f"{parser.prog}-{name}", summary, tuple(make_man_sections(command)))
 
 
-def commands_of(
+def list_subcommands(
     parser: argparse.ArgumentParser,
 ) -> Iterator[tuple[str, str, argparse.ArgumentParser]]:
     """Yield the name, summary and parser of each subcommand that `--help` lists."""
@@ -68,14 +68,14 @@ def commands_of(
                 yield name, summary, action.choices[name]
 
 
-def make_entries(parser: argparse.ArgumentParser) -> Iterator[Entry]:
+def make_man_sections(parser: argparse.ArgumentParser) -> Iterator[ManPageSection]:
     """Yield the entry of a command, then those of its subcommands."""
     yield _make_entry(parser)
-    for _, _, action in commands_of(parser):
-        yield from make_entries(action)
+    for _, _, action in list_subcommands(parser):
+        yield from make_man_sections(action)
 
 
-def _make_entry(parser: argparse.ArgumentParser) -> Entry:
+def _make_entry(parser: argparse.ArgumentParser) -> ManPageSection:
     formatter = argparse.HelpFormatter(parser.prog, width=WIDTH)
     formatter.add_usage(parser.usage, parser._actions, parser._mutually_exclusive_groups)
     usage = formatter.format_help().removeprefix("usage: ").rstrip()
@@ -85,9 +85,9 @@ def _make_entry(parser: argparse.ArgumentParser) -> Entry:
         if not isinstance(action, argparse._SubParsersAction | argparse._HelpAction)
         and action.help != argparse.SUPPRESS
     )
-    commands = tuple((name, summary) for name, summary, _ in commands_of(parser))
+    commands = tuple((name, summary) for name, summary, _ in list_subcommands(parser))
     description, examples = parser.description or "", parser.epilog or ""
-    return Entry(parser.prog, usage, description, (*arguments, *commands), examples)
+    return ManPageSection(parser.prog, usage, description, (*arguments, *commands), examples)
 
 
 def _format_invocation(action: argparse.Action) -> str:

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from agent.core.template import render_tree
-from image.packaging.deb import MAINTAINER, make_deb
+from image.packaging.deb import MAINTAINER, build_deb
 
 
 @dataclass(frozen=True)
@@ -23,7 +23,7 @@ class Metapackage:
         return f"{self.name}_{self.version}_all.deb"
 
 
-def make_metapackage(
+def build_metapackage(
     about: Metapackage, depends: Iterable[str], top: Path, folder: Path, templates: str = ""
 ) -> Path:
     """Build a metapackage into `folder`, and return the path of its .deb file.
@@ -44,5 +44,5 @@ def make_metapackage(
     )
     if templates:
         render_tree(templates, tree)
-    make_deb(tree, top, folder / about.file)
+    build_deb(tree, top, folder / about.file)
     return folder / about.file

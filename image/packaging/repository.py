@@ -17,25 +17,27 @@ from pathlib import Path
 from typing import Any
 
 from agent import __version__
-from agent.core.command import run
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
+from agent.core.process import run
 from agent.upgrade.releases import DEBIAN_SUITE, INDEX, NODE, REPOSITORY
-from image.core.cache import content_id, file_sha256
+from image.core.cache import hash_file, hash_inputs
 from image.core.hard_links import link_or_copy
 from image.core.site_keys import SiteKeys
 
-ABOUT = "release.json"
-PACKAGES = "main/binary-amd64/Packages"
-BUILD = re.compile(rf"^Package: {NODE}\n(?:.+\n)*?Version: [\d.]+\+(\d+)$", re.MULTILINE)
+RELEASE_METADATA_FILE = "release.json"
+PACKAGES_INDEX = "main/binary-amd64/Packages"
+BUILD_NUMBER_PATTERN = re.compile(
+    rf"^Package: {NODE}\n(?:.+\n)*?Version: [\d.]+\+(\d+)$", re.MULTILINE
+)
 
 
-def derive_name(debs: Sequence[Path]) -> str:
+def derive_release_name(debs: Sequence[Path]) -> str:
     """Return the name of the release that consists of these packages, such as 0.3.0-3f9a1c04."""
-    return f"{__version__}-{content_id({deb.name: file_sha256(deb) for deb in debs})[:8]}"
+    return f"{__version__}-{hash_inputs({deb.name: hash_file(deb) for deb in debs})[:8]}"
 
 
-def make_release(
+def build_release(
     name: str, debs: Sequence[Path], keys: SiteKeys, folder: Path, debian: str = ""
 ) -> None:
     """Create `folder`/repository with this one release in it.
@@ -48,7 +50,7 @@ def make_release(
     for deb in debs:
         link_or_copy(deb, release / "pool" / deb.name)
     suite = release / "dists" / name
-    index = suite / PACKAGES
+    index = suite / PACKAGES_INDEX
     index.parent.mkdir(parents=True)
     index.write_text(run(["apt-ftparchive", "packages", "pool"], cwd=release).stdout)
     # apt reads the plain index from local media, and the compressed one from web servers.
@@ -65,15 +67,17 @@ def make_release(
     plain.write_text(f"{lines}SHA256:{sha256_lines}\n")
     (suite / "InRelease").write_text(keys.sign(plain))
     plain.unlink()
-    build = int(match[1]) if (match := BUILD.search(index.read_text())) else 0
+    build = int(match[1]) if (match := BUILD_NUMBER_PATTERN.search(index.read_text())) else 0
     about = {"name": name, "version": __version__, "build": build, "date": date.isoformat()}
-    (release / ABOUT).write_text(json.dumps(about) + "\n")
-    write_index(repository)
+    (release / RELEASE_METADATA_FILE).write_text(json.dumps(about) + "\n")
+    write_release_index(repository)
 
 
-def write_index(repository: Path) -> None:
+def write_release_index(repository: Path) -> None:
     """Write releases.json, which lists the repository's releases from oldest to newest."""
-    releases = [json.loads(path.read_text()) for path in repository.glob(f"*/{ABOUT}")]
+    releases = [
+        json.loads(path.read_text()) for path in repository.glob(f"*/{RELEASE_METADATA_FILE}")
+    ]
     releases.sort(key=_rank_release)
     write_atomically(repository / INDEX, json.dumps({"releases": releases}, indent=2) + "\n")
 
@@ -85,12 +89,12 @@ def _rank_release(about: dict[str, Any]) -> tuple[object, ...]:
 
 
 def publish_release(made: Path, repository: Path) -> None:
-    """Add a release to the published repository. `made` is the output of `make_release`.
+    """Add a release to the published repository. `made` is the output of `build_release`.
 
     Raises:
         SlipwayError: A release with the same name but different packages is already published.
     """
-    (release,) = (path.parent for path in (made / REPOSITORY).glob(f"*/{ABOUT}"))
+    (release,) = (path.parent for path in (made / REPOSITORY).glob(f"*/{RELEASE_METADATA_FILE}"))
     target = repository / release.name
     if not target.exists():
         new = target.with_name(f"{target.name}.new")
@@ -99,11 +103,11 @@ def publish_release(made: Path, repository: Path) -> None:
             if path.is_file():
                 link_or_copy(path, new / path.relative_to(release))
         new.rename(target)
-    index = f"dists/{release.name}/{PACKAGES}"
+    index = f"dists/{release.name}/{PACKAGES_INDEX}"
     if (target / index).read_bytes() != (release / index).read_bytes():
         raise SlipwayError(
             "a release of this name was published with other packages",
             where=str(target),
             hint="Move that directory away, then build again.",
         )
-    write_index(repository)
+    write_release_index(repository)

@@ -9,34 +9,39 @@ from __future__ import annotations
 from pathlib import Path
 
 from agent.core.files import write_atomically
-from agent.node.stack import Stack
+from agent.node.stack import SoftwareStack
 from image.core import debian_archive
-from image.core.cache import Cache, content_id
-from image.core.debian_archive import package_names
+from image.core.cache import StepCache, hash_inputs
+from image.core.debian_archive import list_stack_packages
 from image.rootfs import debian_template, live, zfs
 
-DIGEST = "packages/refreshed"
+DIGEST_FILE = "packages/refreshed"
 
 
-def read_digest(cache: Cache) -> str:
+def read_digest(cache: StepCache) -> str:
     """Return the digest that the last refresh stored; it is empty before the first one."""
-    path = cache.root / DIGEST
+    path = cache.root / DIGEST_FILE
     return path.read_text() if path.exists() else ""
 
 
-def list_packages(stack: Stack) -> list[str]:
+def list_packages(stack: SoftwareStack) -> list[str]:
     """Return the packages that the build installs by name in any of its trees."""
-    return [*package_names(stack), *zfs.TOOLS, *live.PACKAGES, *debian_template.PACKAGES]
+    return [
+        *list_stack_packages(stack),
+        *zfs.TOOL_PACKAGES,
+        *live.PACKAGES,
+        *debian_template.PACKAGES,
+    ]
 
 
-def refresh_packages(cache: Cache, root: Path, apt: Path, names: list[str]) -> list[str]:
+def refresh_packages(cache: StepCache, root: Path, apt: Path, names: list[str]) -> list[str]:
     """Return the packages that have changed since a tree was built, and store their digest.
 
     If nothing has changed, the tree stays in use. Raises CommandFailed.
     """
-    built = debian_archive.select_built(root, apt, names)
-    newest = debian_archive.select_newest(apt, names)
+    built = debian_archive.read_tree_versions(root, apt, names)
+    newest = debian_archive.fetch_newest_versions(apt, names)
     changed = sorted({name for name, _ in built.items() ^ newest.items()})
     if changed:
-        write_atomically(cache.root / DIGEST, content_id(newest))
+        write_atomically(cache.root / DIGEST_FILE, hash_inputs(newest))
     return changed

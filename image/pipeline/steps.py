@@ -14,20 +14,20 @@ from pathlib import Path
 
 from agent import __version__
 from agent.core.template import TEMPLATES
-from agent.node.stack import Stack
+from agent.node.stack import SoftwareStack
 from agent.upgrade.releases import REPOSITORY
 from image.admin import admin_deb, wheel
-from image.core.cache import SECONDS, Step, content_id, digest_of, file_sha256
-from image.core.changelog import newest_release
-from image.core.chroot import ARCHIVES, kernel_version
-from image.core.code_digest import digest_of_code
-from image.core.debian_archive import package_names, read_archive_date
-from image.core.progress import Listener
+from image.core.cache import DURATION_FILE, BuildStep, hash_file, hash_inputs, hash_paths
+from image.core.changelog import read_newest_release
+from image.core.chroot import APT_CACHE_DIR, read_kernel_version
+from image.core.code_digest import hash_reachable_code
+from image.core.debian_archive import list_stack_packages, read_archive_date
+from image.core.progress import OutputListener
 from image.core.site_keys import SiteKeys
 from image.core.version import compose_version, read_source_date
 from image.media import iso, netboot
 from image.packaging import agent_deb, repository
-from image.packaging.deb import MANUAL
+from image.packaging.deb import MANUAL_FILES
 from image.rootfs import base, debian_template, live, node, zfs
 from installer.core import medium
 
@@ -35,7 +35,7 @@ ISO_NAME = f"slipway-{__version__}-amd64.iso"
 
 
 @dataclass(frozen=True)
-class Made:
+class StepResult:
     """The result of a step: its name, its content ID and its directory in the cache."""
 
     name: str
@@ -45,11 +45,11 @@ class Made:
     @property
     def seconds(self) -> float:
         """The time that the step took."""
-        return float((self.folder / SECONDS).read_text())
+        return float((self.folder / DURATION_FILE).read_text())
 
 
 @dataclass(frozen=True)
-class Steps:
+class BuildSteps:
     """Defines the build steps. Each method takes the results that its step depends on.
 
     Attributes:
@@ -63,27 +63,27 @@ class Steps:
     apt: Path
     keys: SiteKeys
     stack_file: Path
-    stack: Stack
+    stack: SoftwareStack
     epoch: int
     refreshed: str = ""
 
-    def packages(self) -> Step:
+    def packages(self) -> BuildStep:
         """The base tree with the stack's packages."""
-        names = package_names(self.stack)
+        names = list_stack_packages(self.stack)
         inputs = {
             "packages": " ".join(names),
             "sources": (self.apt / "sources.list").read_text(),
-            "code": self._hash_code(base.make_packages),
+            "code": self._hash_code(base.build_base_tree),
             "locale": _hash_templates("locale"),
             **self._describe_refresh(),
         }
-        return Step(
+        return BuildStep(
             "packages",
             inputs,
-            lambda folder, hear: base.make_packages(self.stack, self.apt, folder, hear),
+            lambda folder, hear: base.build_base_tree(self.stack, self.apt, folder, hear),
         )
 
-    def zfs_modules(self, tree: Made) -> Step:
+    def zfs_modules(self, tree: StepResult) -> BuildStep:
         """The OpenZFS kernel modules, recompiled only for a new kernel or OpenZFS version.
 
         The step's code is not an input: it does not affect the modules, and compiling takes
@@ -91,29 +91,29 @@ class Steps:
         """
         root = tree.folder / "root"
         inputs = {
-            "kernel": kernel_version(root),
-            "zfs": (tree.folder / base.ZFS_VERSION).read_text(),
+            "kernel": read_kernel_version(root),
+            "zfs": (tree.folder / base.ZFS_VERSION_FILE).read_text(),
         }
-        return Step(
+        return BuildStep(
             "zfs-modules",
             inputs,
-            lambda folder, hear: zfs.make_zfs_modules(root, self.apt, folder, hear),
+            lambda folder, hear: zfs.compile_zfs_modules(root, self.apt, folder, hear),
         )
 
-    def zfs_packages(self, tree: Made, modules: Made) -> Step:
+    def zfs_packages(self, tree: StepResult, modules: StepResult) -> BuildStep:
         """The packages with the OpenZFS modules, signed with the site's key."""
         inputs = {
             "zfs-modules": modules.id,
             "certificate": self.keys.certificate.read_text(),
             "templates": _hash_templates("deb", "metapackage", "zfs", "zfs-modules"),
-            "code": self._hash_code(zfs.make_zfs_packages),
+            "code": self._hash_code(zfs.build_zfs_debs),
         }
-        version = (tree.folder / base.ZFS_VERSION).read_text()
-        return Step(
+        version = (tree.folder / base.ZFS_VERSION_FILE).read_text()
+        return BuildStep(
             "zfs-packages",
             inputs,
-            lambda folder, _: zfs.make_zfs_packages(
-                zfs.Compiled(tree.folder / "root", modules.folder, version),
+            lambda folder, _: zfs.build_zfs_debs(
+                zfs.CompiledModules(tree.folder / "root", modules.folder, version),
                 self.keys,
                 self.apt,
                 self.top,
@@ -121,23 +121,23 @@ class Steps:
             ),
         )
 
-    def live(self, tree: Made, zfs_packages: Made) -> Step:
+    def live(self, tree: StepResult, zfs_packages: StepResult) -> BuildStep:
         """The live system's layer, the kernel and the initrd."""
         inputs = {
             "packages": tree.id,
             "zfs-packages": zfs_packages.id,
-            "initramfs": _hash_templates(*live.INITRAMFS),
-            "code": self._hash_code(live.make_live),
+            "initramfs": _hash_templates(*live.INITRAMFS_TEMPLATES),
+            "code": self._hash_code(live.build_live_layer),
         }
-        return Step(
+        return BuildStep(
             "live",
             inputs,
-            lambda folder, hear: live.make_live(
+            lambda folder, hear: live.build_live_layer(
                 tree.folder / "root", zfs_packages.folder, self.apt, folder, hear
             ),
         )
 
-    def package(self, tree: Made | None = None) -> Step:
+    def package(self, tree: StepResult | None = None) -> BuildStep:
         """The Debian packages `slipway` and `slipway-node`.
 
         Args:
@@ -149,9 +149,9 @@ class Steps:
         version = compose_version(read_source_date(self.top), archive_date, self.keys.read_date())
         inputs = {
             "version": version,
-            "agent": digest_of([self.top / "agent"], self.top),
-            "manual": digest_of([self.top / name for name in MANUAL], self.top),
-            "stack": file_sha256(self.stack_file),
+            "agent": hash_paths([self.top / "agent"], self.top),
+            "manual": hash_paths([self.top / name for name in MANUAL_FILES], self.top),
+            "stack": hash_file(self.stack_file),
             "keys": self.keys.packages.read_text() + self.keys.certificate.read_text(),
             "templates": _hash_templates(
                 "deb",
@@ -161,51 +161,51 @@ class Steps:
                 *agent_deb.PACKAGE_TEMPLATES,
                 *agent_deb.NODE_TEMPLATES,
             ),
-            "release": repr(newest_release(self.top / "CHANGELOG.md")),
-            "code": self._hash_code(agent_deb.make_packages),
+            "release": repr(read_newest_release(self.top / "CHANGELOG.md")),
+            "code": self._hash_code(agent_deb.build_node_debs),
         }
-        return Step(
+        return BuildStep(
             "package",
             inputs,
-            lambda folder, _: agent_deb.make_packages(
+            lambda folder, _: agent_deb.build_node_debs(
                 self.top, self.stack_file, self.keys, folder, version, debian
             ),
         )
 
-    def wheel(self) -> Step:
+    def wheel(self) -> BuildStep:
         """The workstation's Python package."""
         inputs = {
-            "sources": digest_of(wheel.sources(self.top), self.top),
-            "code": self._hash_code(wheel.make_wheel),
+            "sources": hash_paths(wheel.list_wheel_sources(self.top), self.top),
+            "code": self._hash_code(wheel.build_wheel),
         }
-        return Step("wheel", inputs, lambda folder, _: wheel.make_wheel(self.top, folder))
+        return BuildStep("wheel", inputs, lambda folder, _: wheel.build_wheel(self.top, folder))
 
-    def administrator(self, python_package: Made) -> Step:
+    def administrator(self, python_package: StepResult) -> BuildStep:
         """The workstation's Debian package, `slipway-admin`."""
-        make = admin_deb.make_administrator_package
-        file = wheel.wheel_file(python_package.folder)
+        make = admin_deb.build_admin_deb
+        file = wheel.wheel_path(python_package.folder)
         inputs = {"wheel": python_package.id, "code": self._hash_code(make)}
-        return Step("administrator", inputs, lambda folder, _: make(self.top, file, folder))
+        return BuildStep("administrator", inputs, lambda folder, _: make(self.top, file, folder))
 
-    def node(self, tree: Made, deb: Made) -> Step:
+    def node(self, tree: StepResult, deb: StepResult) -> BuildStep:
         """The node image."""
         inputs = {
             "packages": tree.id,
             "package": deb.id,
-            "stack": file_sha256(self.stack_file),
+            "stack": hash_file(self.stack_file),
             "templates": _hash_templates("image"),
-            "code": self._hash_code(node.make_node),
+            "code": self._hash_code(node.build_node_image),
         }
-        file = agent_deb.package_file(deb.folder)
-        return Step(
+        file = agent_deb.agent_deb_path(deb.folder)
+        return BuildStep(
             "node",
             inputs,
-            lambda folder, hear: node.make_node(
+            lambda folder, hear: node.build_node_image(
                 self.stack, tree.folder / "root", file, folder, hear
             ),
         )
 
-    def zfs(self, tree: Made, zfs_packages: Made, node_image: Made) -> Step:
+    def zfs(self, tree: StepResult, zfs_packages: StepResult, node_image: StepResult) -> BuildStep:
         """The layer for nodes with ZFS.
 
         It depends on the node image because it contains the whole dpkg database, including the
@@ -215,18 +215,20 @@ class Steps:
             "packages": tree.id,
             "zfs-packages": zfs_packages.id,
             "node": node_image.id,
-            "code": self._hash_code(zfs.make_zfs_layer),
+            "code": self._hash_code(zfs.build_zfs_layer),
         }
         lower = [node_image.folder / "layer", tree.folder / "root"]
-        return Step(
+        return BuildStep(
             "zfs",
             inputs,
-            lambda folder, hear: zfs.make_zfs_layer(
+            lambda folder, hear: zfs.build_zfs_layer(
                 lower, zfs_packages.folder, self.apt, folder, hear
             ),
         )
 
-    def release(self, tree: Made, zfs_packages: Made, zfs_layer: Made, deb: Made) -> Step:
+    def release(
+        self, tree: StepResult, zfs_packages: StepResult, zfs_layer: StepResult, deb: StepResult
+    ) -> BuildStep:
         """The signed repository with all node packages, for upgrades."""
         inputs = {
             "packages": tree.id,
@@ -234,23 +236,23 @@ class Steps:
             "zfs": zfs_layer.id,
             "package": deb.id,
             "key": self.keys.packages.read_text(),
-            "code": self._hash_code(repository.make_release),
+            "code": self._hash_code(repository.build_release),
         }
         directories = (
-            tree.folder / "root" / ARCHIVES,
-            zfs_layer.folder / zfs.ARCHIVED,
+            tree.folder / "root" / APT_CACHE_DIR,
+            zfs_layer.folder / zfs.DEBS_DIR,
             zfs_packages.folder,
             deb.folder,
         )
 
-        def make(folder: Path, _hear: Listener) -> None:
+        def make(folder: Path, _hear: OutputListener) -> None:
             debs = sorted(deb for directory in directories for deb in directory.glob("*.deb"))
-            name = repository.derive_name(debs)
-            repository.make_release(name, debs, self.keys, folder, self.stack.suite)
+            name = repository.derive_release_name(debs)
+            repository.build_release(name, debs, self.keys, folder, self.stack.suite)
 
-        return Step("release", inputs, make)
+        return BuildStep("release", inputs, make)
 
-    def debian_template(self) -> Step:
+    def debian_template(self) -> BuildStep:
         """The layer with the Debian container template."""
         inputs = {
             "stack": self.stack.suite,
@@ -258,75 +260,87 @@ class Steps:
             "templates": _hash_templates("debian-template"),
             "epoch": str(self.epoch),
             **self._describe_refresh(),
-            "code": self._hash_code(debian_template.make_debian_template),
+            "code": self._hash_code(debian_template.build_debian_template),
         }
-        return Step(
+        return BuildStep(
             "debian-template",
             inputs,
-            lambda folder, hear: debian_template.make_debian_template(
+            lambda folder, hear: debian_template.build_debian_template(
                 self.stack, self.apt, self.epoch, folder, hear
             ),
         )
 
     def installer(
-        self, live_system: Made, node_image: Made, zfs_layer: Made, template: Made
-    ) -> Step:
+        self,
+        live_system: StepResult,
+        node_image: StepResult,
+        zfs_layer: StepResult,
+        template: StepResult,
+    ) -> BuildStep:
         """The live system's image with the installer."""
         inputs = {
             "live": live_system.id,
             "node": node_image.id,
             "zfs": zfs_layer.id,
             "debian-template": template.id,
-            "installer": digest_of([self.top / "installer"], self.top),
+            "installer": hash_paths([self.top / "installer"], self.top),
             "templates": _hash_templates("."),
-            "code": self._hash_code(live.make_installer),
+            "code": self._hash_code(live.build_installer_image),
         }
         images = (
             node_image.folder / medium.NODE_IMAGE,
             zfs_layer.folder / medium.ZFS_IMAGE,
             template.folder / medium.TEMPLATE_IMAGE,
         )
-        return Step(
+        return BuildStep(
             "installer",
             inputs,
-            lambda folder, hear: live.make_installer(
+            lambda folder, hear: live.build_installer_image(
                 self.top, live_system.folder, images, folder, hear
             ),
         )
 
-    def iso(self, files: dict[str, Path], upgrades: Made, parts: Sequence[Made]) -> Step:
-        """The ISO image. `files` is from `medium_files`; `parts` are the steps behind them."""
+    def iso(
+        self, files: dict[str, Path], upgrades: StepResult, parts: Sequence[StepResult]
+    ) -> BuildStep:
+        """The ISO image. `files` is from `collect_medium_files`; `parts` are their steps."""
         inputs = {
             **{part.name: part.id for part in parts},
             "templates": _hash_templates("iso", "boot"),
-            "code": self._hash_code(iso.make_iso),
+            "code": self._hash_code(iso.build_iso),
             "epoch": str(self.epoch),
             "release": upgrades.id,
         }
         repository = {REPOSITORY: upgrades.folder / REPOSITORY}
-        contents = iso.Contents(files | repository, self.epoch, content_id(inputs))
-        return Step(
-            "iso", inputs, lambda folder, hear: iso.make_iso(contents, folder / ISO_NAME, hear)
+        contents = iso.IsoContents(files | repository, self.epoch, hash_inputs(inputs))
+        return BuildStep(
+            "iso", inputs, lambda folder, hear: iso.build_iso(contents, folder / ISO_NAME, hear)
         )
 
-    def netboot(self, files: dict[str, Path], parts: Sequence[Made]) -> Step:
+    def netboot(self, files: dict[str, Path], parts: Sequence[StepResult]) -> BuildStep:
         """The netboot tree, which shares its large files with the ISO image."""
         inputs = {
             **{part.name: part.id for part in parts},
             "templates": _hash_templates("netboot", "boot"),
-            "code": self._hash_code(netboot.make_netboot),
+            "code": self._hash_code(netboot.build_netboot_tree),
         }
-        return Step("netboot", inputs, lambda folder, _: netboot.make_netboot(files, folder))
+        return BuildStep(
+            "netboot", inputs, lambda folder, _: netboot.build_netboot_tree(files, folder)
+        )
 
     def _describe_refresh(self) -> dict[str, str]:
         return {"refreshed": self.refreshed} if self.refreshed else {}
 
     def _hash_code(self, make: Callable[..., None]) -> str:
-        return digest_of_code(make, self.top)
+        return hash_reachable_code(make, self.top)
 
 
-def medium_files(
-    live_system: Made, node_image: Made, zfs_layer: Made, template: Made, installer: Made
+def collect_medium_files(
+    live_system: StepResult,
+    node_image: StepResult,
+    zfs_layer: StepResult,
+    template: StepResult,
+    installer: StepResult,
 ) -> dict[str, Path]:
     """Return the large files that the ISO image and the netboot tree share: source by path."""
     producers = {
@@ -337,10 +351,12 @@ def medium_files(
         medium.TEMPLATE_IMAGE: template,
     }
     return {
-        **{medium.FILE_NAMES[name]: result.folder / name for name, result in producers.items()},
+        **{
+            medium.PATHS_ON_MEDIUM[name]: result.folder / name for name, result in producers.items()
+        },
         live.INSTALLER_FILE: installer.folder / live.INSTALLER_IMAGE,
     }
 
 
 def _hash_templates(*folders: str) -> str:
-    return digest_of([TEMPLATES / name for name in folders], TEMPLATES)
+    return hash_paths([TEMPLATES / name for name in folders], TEMPLATES)

@@ -9,13 +9,13 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 from agent.core.template import render_tree
-from agent.guests.templates.store import FOLDER, Store
-from agent.node.stack import Stack
+from agent.guests.templates.store import STORE_DIR, TemplateStore
+from agent.node.stack import SoftwareStack
 from image.core import chroot
-from image.core.chroot import PACKAGING, remove, write_image
-from image.core.progress import Listener
+from image.core.chroot import PACKAGING_LEFTOVERS, delete_matching_paths, write_squashfs
+from image.core.progress import OutputListener
 from image.rootfs.node import use_public_archive
 from installer.core.medium import TEMPLATE_IMAGE
 
@@ -32,11 +32,11 @@ PACKAGES = (
     "systemd-resolved",
     "systemd-sysv",
 )
-ENABLED = ("systemd-networkd.service",)
+ENABLED_UNITS = ("systemd-networkd.service",)
 # These units need privileges that a container lacks, and would be reported as failed.
-MASKED = ("sys-kernel-config.mount", "sys-kernel-debug.mount", "systemd-modules-load.service")
-REMOVED = (
-    *PACKAGING,
+MASKED_UNITS = ("sys-kernel-config.mount", "sys-kernel-debug.mount", "systemd-modules-load.service")
+DELETED_PATHS = (
+    *PACKAGING_LEFTOVERS,
     *("etc/hostname", "etc/resolv.conf.dpkg*", "etc/.resolv.conf.*.bak"),
     *("var/cache/ldconfig/*", "dev/*", "run/*"),
 )
@@ -44,12 +44,12 @@ REMOVED = (
 COMPRESSION = "zstd -9 -T0"
 
 
-def mmdebstrap_arguments(stack: Stack, apt: Path, root: Path) -> list[str]:
+def make_bootstrap_command(stack: SoftwareStack, apt: Path, root: Path) -> list[str]:
     """Return the command that bootstraps the template. `apt` holds sources.list and apt.conf."""
-    return chroot.mmdebstrap_arguments(stack.suite, apt, root, PACKAGES)
+    return chroot.make_mmdebstrap_command(stack.suite, apt, root, PACKAGES)
 
 
-def tar_arguments(root: Path, epoch: int, output: Path) -> list[str]:
+def make_tar_command(root: Path, epoch: int, output: Path) -> list[str]:
     """Return a reproducible tar command. File times are clamped to `epoch`, in seconds."""
     return [
         *("tar", "--create", "--numeric-owner", "--xattrs", "--xattrs-include=*"),
@@ -58,25 +58,27 @@ def tar_arguments(root: Path, epoch: int, output: Path) -> list[str]:
     ]
 
 
-def make_debian_template(stack: Stack, apt: Path, epoch: int, folder: Path, hear: Listener) -> None:
+def build_debian_template(
+    stack: SoftwareStack, apt: Path, epoch: int, folder: Path, hear: OutputListener
+) -> None:
     """Write `folder`/debian-template.squashfs, a template store with the Debian template."""
     root, archive, layer = folder / "root", folder / "archive", folder / "layer"
-    run(mmdebstrap_arguments(stack, apt, root), on_line=hear)
+    run(make_bootstrap_command(stack, apt, root), on_line=hear)
     render_tree("debian-template", root)
     use_public_archive(root)
-    run(["systemctl", f"--root={root}", "enable", *ENABLED], on_line=hear)
-    run(["systemctl", f"--root={root}", "mask", *MASKED], on_line=hear)
-    remove(root, REMOVED)
-    run(tar_arguments(root, epoch, archive), on_line=hear)
-    store = Store(layer / FOLDER.relative_to("/"))
-    store.keep(f"debian/{debian_version(root)}/amd64", ".tar.zst", archive)
-    remove(store.folder, [".lock"])
-    write_image(layer, folder / TEMPLATE_IMAGE, hear)
+    run(["systemctl", f"--root={root}", "enable", *ENABLED_UNITS], on_line=hear)
+    run(["systemctl", f"--root={root}", "mask", *MASKED_UNITS], on_line=hear)
+    delete_matching_paths(root, DELETED_PATHS)
+    run(make_tar_command(root, epoch, archive), on_line=hear)
+    store = TemplateStore(layer / STORE_DIR.relative_to("/"))
+    store.keep(f"debian/{read_debian_version(root)}/amd64", ".tar.zst", archive)
+    delete_matching_paths(store.folder, [".lock"])
+    write_squashfs(layer, folder / TEMPLATE_IMAGE, hear)
     for tree in (root, layer):
         shutil.rmtree(tree)
 
 
-def debian_version(root: Path) -> str:
+def read_debian_version(root: Path) -> str:
     """Return the Debian version of a tree, such as "13"."""
     lines = (root / "etc/os-release").read_text().splitlines()
     return next(line.partition("=")[2].strip('"') for line in lines if "VERSION_ID=" in line)

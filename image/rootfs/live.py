@@ -8,23 +8,23 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from agent import __version__
-from agent.core.command import run
+from agent.core.process import run
 from agent.core.template import TEMPLATES, render_tree
-from image.core.cache import file_sha256
+from image.core.cache import hash_file
 from image.core.chroot import (
-    PACKAGING,
-    UNPACKED_BYTES,
+    PACKAGING_LEFTOVERS,
+    UNPACKED_SIZE_FILE,
     apt_install_files,
-    kernel_version,
-    overlay,
-    remove,
-    run_inside,
-    squashfs_arguments,
-    system_mounts,
+    delete_matching_paths,
+    make_mksquashfs_command,
+    mount_overlay,
+    mount_system_filesystems,
+    read_kernel_version,
+    run_in_chroot,
 )
-from image.core.progress import Listener
-from image.packaging.agent_deb import LIBRARY, copy_sources
-from image.rootfs.zfs import modules_package
+from image.core.progress import OutputListener
+from image.packaging.agent_deb import LIBRARY_DIR, copy_sources
+from image.rootfs.zfs import format_modules_package_name
 from installer.core.medium import INITRD, KERNEL
 
 # Only the live system needs these packages; they are not installed on nodes.
@@ -41,13 +41,15 @@ PACKAGES = (
     "zfsutils-linux",
 )
 # The templates that configure the live initrd. Nodes build their initrds with only the first.
-INITRAMFS = ("initramfs", "initramfs-live")
+INITRAMFS_TEMPLATES = ("initramfs", "initramfs-live")
 INSTALLER_IMAGE = "installer.squashfs"
 # The path on the ISO image. live-boot stacks this layer on the node image.
 INSTALLER_FILE = f"live/20-{INSTALLER_IMAGE}"
 
 
-def make_live(packages: Path, modules: Path, apt: Path, folder: Path, hear: Listener) -> None:
+def build_live_layer(
+    packages: Path, modules: Path, apt: Path, folder: Path, hear: OutputListener
+) -> None:
     """Fill `folder` with the kernel, the initrd and `layer`, which the live system adds.
 
     The initrd includes live-boot and the drivers for every supported root file system, so it boots
@@ -56,23 +58,23 @@ def make_live(packages: Path, modules: Path, apt: Path, folder: Path, hear: List
     Args:
         modules: The directory with the OpenZFS packages.
     """
-    with overlay([packages], folder / "overlay") as (root, upper):
-        version = kernel_version(root)
-        with system_mounts(root):
-            module_debs = sorted(modules.glob(f"{modules_package(version)}_*.deb"))
+    with mount_overlay([packages], folder / "overlay") as (root, upper):
+        version = read_kernel_version(root)
+        with mount_system_filesystems(root):
+            module_debs = sorted(modules.glob(f"{format_modules_package_name(version)}_*.deb"))
             apt_install_files(root, apt, module_debs, hear, PACKAGES)
-            for templates in INITRAMFS:
+            for templates in INITRAMFS_TEMPLATES:
                 render_tree(templates, root)
-            run_inside(root, ["mkinitramfs", "-o", f"/tmp/{INITRD}", version], on_line=hear)
+            run_in_chroot(root, ["mkinitramfs", "-o", f"/tmp/{INITRD}", version], on_line=hear)
         shutil.copy(root / "boot" / f"vmlinuz-{version}", folder / KERNEL)
         shutil.copy(root / "tmp" / INITRD, folder / INITRD)
         (folder / "kernel-version").write_text(version)
-        remove(upper, (*PACKAGING, "boot/initrd*"))
+        delete_matching_paths(upper, (*PACKAGING_LEFTOVERS, "boot/initrd*"))
         run(["cp", "--archive", upper, folder / "layer"])
     shutil.rmtree(folder / "overlay")
 
 
-def medium_description(live: Path, images: Sequence[Path]) -> dict[str, object]:
+def build_medium_manifest(live: Path, images: Sequence[Path]) -> dict[str, object]:
     """Return the sizes and SHA-256 digests with which the installer verifies the ISO image.
 
     Args:
@@ -88,37 +90,37 @@ def medium_description(live: Path, images: Sequence[Path]) -> dict[str, object]:
 
 
 def _describe(path: Path) -> dict[str, object]:
-    unpacked = path.with_name(UNPACKED_BYTES)
+    unpacked = path.with_name(UNPACKED_SIZE_FILE)
     return {
         "size_bytes": path.stat().st_size,
-        "sha256": file_sha256(path),
+        "sha256": hash_file(path),
         "unpacked_bytes": int(unpacked.read_text()) if unpacked.exists() else 0,
     }
 
 
-def make_installer(
-    top: Path, live: Path, images: Sequence[Path], folder: Path, hear: Listener
+def build_installer_image(
+    top: Path, live: Path, images: Sequence[Path], folder: Path, hear: OutputListener
 ) -> None:
     """Write `folder`/installer.squashfs: the live layer with this checkout's installer."""
     layer = folder / "layer"
     run(["cp", "--archive", "--reflink=auto", live / "layer", layer])
-    copy_sources(("installer",), top, layer / LIBRARY)
-    compile_texts(layer / LIBRARY / "installer" / "locale")
-    shutil.copytree(TEMPLATES, layer / LIBRARY / "config-templates", symlinks=True)
+    copy_sources(("installer",), top, layer / LIBRARY_DIR)
+    compile_translations(layer / LIBRARY_DIR / "installer" / "locale")
+    shutil.copytree(TEMPLATES, layer / LIBRARY_DIR / "config-templates", symlinks=True)
     render_tree("live", layer, version=__version__)
     # Without the prefix, compiled files and tracebacks would name the build host's folder.
     prefix = ("-s", layer, "-p", "/")
-    run(["python3", "-m", "compileall", "-q", *prefix, layer / LIBRARY / "installer"])
-    description = json.dumps(medium_description(live, images), indent=2)
-    (layer / LIBRARY / "medium.json").write_text(description)
+    run(["python3", "-m", "compileall", "-q", *prefix, layer / LIBRARY_DIR / "installer"])
+    description = json.dumps(build_medium_manifest(live, images), indent=2)
+    (layer / LIBRARY_DIR / "medium.json").write_text(description)
     # An empty machine-id tells systemd that this is not a first boot. Otherwise it would apply
     # Debian's presets and enable their units at every boot.
     (layer / "etc/machine-id").write_text("")
-    run(squashfs_arguments(layer, folder / INSTALLER_IMAGE), on_line=hear)
+    run(make_mksquashfs_command(layer, folder / INSTALLER_IMAGE), on_line=hear)
     shutil.rmtree(layer)
 
 
-def compile_texts(folder: Path) -> None:
+def compile_translations(folder: Path) -> None:
     """Replace each .po file below the directory with its compiled .mo file."""
     for source in sorted(folder.rglob("*.po")):
         run(["msgfmt", "--check", "--output-file", source.with_suffix(".mo"), source])

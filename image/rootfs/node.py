@@ -6,28 +6,28 @@ import shutil
 from pathlib import Path
 
 from agent import __version__
-from agent.core.command import run
+from agent.core.process import run
 from agent.core.template import render_tree
-from agent.node.stack import Stack
+from agent.node.stack import SoftwareStack
 from image.core.chroot import (
-    PACKAGING,
-    PUBLIC_ARCHIVE,
-    overlay,
-    remove,
-    run_inside,
-    system_mounts,
-    write_image,
+    PACKAGING_LEFTOVERS,
+    PUBLIC_SOURCES_FILE,
+    delete_matching_paths,
+    mount_overlay,
+    mount_system_filesystems,
+    run_in_chroot,
+    write_squashfs,
 )
-from image.core.progress import Listener
+from image.core.progress import OutputListener
 from installer.core.medium import NODE_IMAGE
 
 # mmdebstrap's copy of the build's sources.list.
 BUILD_SOURCES = "etc/apt/sources.list.d/0000sources.list"
 # Slipway's package has its own files for these.
-REPLACED = (BUILD_SOURCES, "etc/cockpit/disallowed-users")
+REPLACED_PATHS = (BUILD_SOURCES, "etc/cockpit/disallowed-users")
 # Build leftovers that a node does not need.
-REMOVED = (
-    *PACKAGING,
+DELETED_PATHS = (
+    *PACKAGING_LEFTOVERS,
     "usr/sbin/policy-rc.d",
     "var/cache/ldconfig/*",
     "var/cache/debconf/*-old",
@@ -39,36 +39,40 @@ REMOVED = (
     "etc/rc?.d/*",
 )
 # The tree's dpkg configuration excludes documentation. These options let Slipway's own through.
-MANUAL = "--path-include=/usr/share/man*"
-DOCUMENTS = "--path-include=/usr/share/doc/slipway/*"
+INCLUDE_MAN_PAGES = "--path-include=/usr/share/man*"
+INCLUDE_MANUAL = "--path-include=/usr/share/doc/slipway/*"
 # The installer copies the kernel and the initrd from the ISO image, which saves 55 of 235 MB.
-EXCLUDED = ("boot/vmlinuz*", "boot/initrd*", "proc/*", "sys/*", "dev/*", "run/*")
+EXCLUDED_PATHS = ("boot/vmlinuz*", "boot/initrd*", "proc/*", "sys/*", "dev/*", "run/*")
 
 
-def make_node(stack: Stack, packages: Path, deb: Path, folder: Path, hear: Listener) -> None:
+def build_node_image(
+    stack: SoftwareStack, packages: Path, deb: Path, folder: Path, hear: OutputListener
+) -> None:
     """Write `folder`/node.squashfs from the base tree and the `slipway` package.
 
     `folder`/layer keeps the differences from the base tree, for layers that build on the node.
     """
-    with overlay([packages], folder / "overlay") as (root, upper):
+    with mount_overlay([packages], folder / "overlay") as (root, upper):
         render_tree("image", root, version=__version__)
-        remove(root, REPLACED)
-        install(deb, root, hear)
+        delete_matching_paths(root, REPLACED_PATHS)
+        install_deb(deb, root, hear)
         for metapackage in sorted(deb.parent.glob("slipway-node_*.deb")):
-            install(metapackage, root, hear)
+            install_deb(metapackage, root, hear)
         # mdadm's package lists the arrays of the build host.
         run(["sed", "--in-place", "/^ARRAY/d", root / "etc/mdadm/mdadm.conf"])
-        disable(stack, root, hear)
-        remove(root, [*REMOVED, *(path for role in stack.roles for path in role.removed)])
-        remove_idle_profiles(root)
+        disable_unwanted_services(stack, root, hear)
+        delete_matching_paths(
+            root, [*DELETED_PATHS, *(path for role in stack.roles for path in role.removed)]
+        )
+        delete_unconfined_profiles(root)
         (root / "etc/machine-id").write_text("uninitialized\n")
-        mark_updated(root)
-        write_image(root, folder / NODE_IMAGE, hear, EXCLUDED)
+        mark_update_done(root)
+        write_squashfs(root, folder / NODE_IMAGE, hear, EXCLUDED_PATHS)
     upper.rename(folder / "layer")
     shutil.rmtree(folder / "overlay")
 
 
-def remove_idle_profiles(root: Path) -> None:
+def delete_unconfined_profiles(root: Path) -> None:
     """Delete the AppArmor profiles that confine nothing.
 
     Debian ships about 75 of them, for desktop programs on kernels that restrict user namespaces. A
@@ -79,7 +83,7 @@ def remove_idle_profiles(root: Path) -> None:
             profile.unlink()
 
 
-def mark_updated(root: Path) -> None:
+def mark_update_done(root: Path) -> None:
     """Mark /etc and /var as up to date, so that systemd rebuilds no caches at boot.
 
     See systemd-update-done(8).
@@ -88,22 +92,26 @@ def mark_updated(root: Path) -> None:
     run(["touch", "--reference", root / "usr", *markers])
 
 
-def install(deb: Path, root: Path, hear: Listener) -> None:
+def install_deb(deb: Path, root: Path, hear: OutputListener) -> None:
     """Install a .deb file in the tree, including Slipway's man pages and manual."""
     shutil.copy(deb, root / "tmp" / deb.name)
-    with system_mounts(root):
-        run_inside(root, ["dpkg", MANUAL, DOCUMENTS, "--install", f"/tmp/{deb.name}"], on_line=hear)
+    with mount_system_filesystems(root):
+        run_in_chroot(
+            root,
+            ["dpkg", INCLUDE_MAN_PAGES, INCLUDE_MANUAL, "--install", f"/tmp/{deb.name}"],
+            on_line=hear,
+        )
 
 
 def use_public_archive(root: Path) -> None:
     """Point a tree's apt at Debian's public archive instead of the build's mirror."""
     (root / BUILD_SOURCES).unlink()
-    shutil.copy(root / PUBLIC_ARCHIVE, root / "etc/apt/sources.list.d")
+    shutil.copy(root / PUBLIC_SOURCES_FILE, root / "etc/apt/sources.list.d")
 
 
-def disable(stack: Stack, root: Path, hear: Listener) -> None:
+def disable_unwanted_services(stack: SoftwareStack, root: Path, hear: OutputListener) -> None:
     """Disable the units and PAM profiles that packages enabled but the stack does not want."""
     units = [unit for role in stack.roles for unit in role.disabled]
     run(["systemctl", f"--root={root}", "disable", *units], on_line=hear)
     profiles = [profile for role in stack.roles for profile in role.disabled_pam]
-    run_inside(root, ["pam-auth-update", "--disable", *profiles], on_line=hear)
+    run_in_chroot(root, ["pam-auth-update", "--disable", *profiles], on_line=hear)

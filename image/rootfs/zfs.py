@@ -10,68 +10,68 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 from agent.core.template import render_tree
 from image.core.chroot import (
-    ARCHIVES,
-    PACKAGING,
+    APT_CACHE_DIR,
+    PACKAGING_LEFTOVERS,
     apt_install,
     apt_install_files,
-    kernel_version,
-    overlay,
-    remove,
-    run_inside,
-    system_mounts,
-    write_image,
+    delete_matching_paths,
+    mount_overlay,
+    mount_system_filesystems,
+    read_kernel_version,
+    run_in_chroot,
+    write_squashfs,
 )
-from image.core.progress import Listener
+from image.core.progress import OutputListener
 from image.core.site_keys import SiteKeys
-from image.packaging.deb import MAINTAINER, make_deb
-from image.packaging.metapackage import Metapackage, make_metapackage
+from image.packaging.deb import MAINTAINER, build_deb
+from image.packaging.metapackage import Metapackage, build_metapackage
 from installer.core.medium import ZFS_IMAGE
 
-TOOLS = (
+TOOL_PACKAGES = (
     "zfsutils-linux",
     "zfs-zed",
     "zfs-initramfs",
     "libvirt-daemon-driver-storage-zfs",
     "sanoid",
 )
-SOURCE = "zfs-dkms"
+DKMS_PACKAGE = "zfs-dkms"
 # Deleted from the layer. The host ID must not be the same on every node.
-REMOVED = (*PACKAGING, "etc/hostid")
+DELETED_PATHS = (*PACKAGING_LEFTOVERS, "etc/hostid")
 # The directory next to the layer that holds its .deb files, for upgrades.
-ARCHIVED = "archives"
+DEBS_DIR = "archives"
 
 
-def make_zfs_modules(packages: Path, apt: Path, folder: Path, hear: Listener) -> None:
+def compile_zfs_modules(packages: Path, apt: Path, folder: Path, hear: OutputListener) -> None:
     """Compile the kernel modules in a temporary overlay, and copy them to `folder`/modules."""
-    with overlay([packages], folder / "overlay") as (root, _):
-        kernel = kernel_version(root)
-        with system_mounts(root):
-            apt_install(root, apt, [f"linux-headers-{kernel}", SOURCE], hear)
-        shutil.copytree(root / modules_folder(kernel), folder / "modules")
+    with mount_overlay([packages], folder / "overlay") as (root, _):
+        kernel = read_kernel_version(root)
+        with mount_system_filesystems(root):
+            apt_install(root, apt, [f"linux-headers-{kernel}", DKMS_PACKAGE], hear)
+        shutil.copytree(root / dkms_modules_dir(kernel), folder / "modules")
     shutil.rmtree(folder / "overlay")
 
 
-def modules_folder(kernel: str) -> str:
+def dkms_modules_dir(kernel: str) -> str:
     """Return the directory, relative to the root, where DKMS installs modules."""
     return f"usr/lib/modules/{kernel}/updates/dkms"
 
 
 def add_modules(modules: Path, root: Path, kernel: str) -> None:
     """Copy compiled modules into a tree, and run depmod there."""
-    shutil.copytree(modules / "modules", root / modules_folder(kernel), dirs_exist_ok=True)
-    run_inside(root, ["depmod", kernel])
+    shutil.copytree(modules / "modules", root / dkms_modules_dir(kernel), dirs_exist_ok=True)
+    run_in_chroot(root, ["depmod", kernel])
 
 
 @dataclass(frozen=True)
-class Compiled:
+class CompiledModules:
     """Compiled OpenZFS kernel modules.
 
     Attributes:
         packages: The base tree that they were compiled for.
-        folder: The output directory of `make_zfs_modules`.
+        folder: The output directory of `compile_zfs_modules`.
         version: The OpenZFS version.
     """
 
@@ -80,33 +80,33 @@ class Compiled:
     version: str
 
 
-def make_zfs_packages(
-    compiled: Compiled, keys: SiteKeys, apt: Path, top: Path, folder: Path
+def build_zfs_debs(
+    compiled: CompiledModules, keys: SiteKeys, apt: Path, top: Path, folder: Path
 ) -> None:
     """Build the package of signed modules, and a metapackage for it and the ZFS tools."""
     # Modules that are signed with a newer certificate replace those of the same OpenZFS.
     version = f"{compiled.version}+{keys.read_certificate_date()}"
-    with overlay([compiled.packages], folder / "overlay") as (root, _):
-        kernel = kernel_version(root)
+    with mount_overlay([compiled.packages], folder / "overlay") as (root, _):
+        kernel = read_kernel_version(root)
         tree = folder / "tree"
         target = tree / f"usr/lib/modules/{kernel}/updates/slipway"
         shutil.copytree(compiled.folder / "modules", target)
-        with system_mounts(root):
+        with mount_system_filesystems(root):
             apt_install(root, apt, [f"linux-kbuild-{kernel.partition('-')[0]}"], lambda _: None)
             sign_modules(target, root, keys)
     shutil.rmtree(folder / "overlay")
-    name = modules_package(kernel)
+    name = format_modules_package_name(kernel)
     values = {"name": name, "version": version, "kernel": kernel, "maintainer": MAINTAINER}
     render_tree("zfs-modules", tree, **values)
-    make_deb(tree, top, folder / f"{name}_{version}_amd64.deb")
+    build_deb(tree, top, folder / f"{name}_{version}_amd64.deb")
     # The version includes the kernel's, so that an upgrade installs the new kernel's modules.
     newest = Metapackage(
         "slipway-zfs", f"{kernel}+{version}".replace("-", "+"), "OpenZFS of a Slipway node"
     )
-    make_metapackage(newest, (f"{name} (= {version})", *TOOLS), top, folder, "zfs")
+    build_metapackage(newest, (f"{name} (= {version})", *TOOL_PACKAGES), top, folder, "zfs")
 
 
-def modules_package(kernel: str) -> str:
+def format_modules_package_name(kernel: str) -> str:
     """Return the name of the package with the modules for a kernel."""
     return f"slipway-zfs-{kernel}"
 
@@ -125,24 +125,24 @@ def sign_modules(folder: Path, root: Path, keys: SiteKeys) -> None:
         module = packed.with_suffix("")
         shutil.copy(module, signing_dir)
         target = f"/run/signing/{module.name}"
-        run_inside(root, [f"/{program.relative_to(root)}", "sha256", *signer, target])
+        run_in_chroot(root, [f"/{program.relative_to(root)}", "sha256", *signer, target])
         shutil.copy(signing_dir / module.name, module)
         # The kernel's own decompressor supports only these xz settings.
         run(["xz", "--check=crc32", "--lzma2=dict=1MiB", module])
 
 
-def make_zfs_layer(
-    lower: Sequence[Path], modules: Path, apt: Path, folder: Path, hear: Listener
+def build_zfs_layer(
+    lower: Sequence[Path], modules: Path, apt: Path, folder: Path, hear: OutputListener
 ) -> None:
     """Write `folder`/zfs.squashfs, the layer that adds ZFS to the node in `lower`.
 
     Args:
-        modules: The output directory of `make_zfs_packages`.
+        modules: The output directory of `build_zfs_debs`.
     """
-    with overlay(lower, folder / "overlay") as (root, upper):
-        with system_mounts(root):
+    with mount_overlay(lower, folder / "overlay") as (root, upper):
+        with mount_system_filesystems(root):
             apt_install_files(root, apt, sorted(modules.glob("*.deb")), hear)
-        shutil.copytree(upper / ARCHIVES, folder / ARCHIVED)
-        remove(root, REMOVED)
-        write_image(upper, folder / ZFS_IMAGE, hear)
+        shutil.copytree(upper / APT_CACHE_DIR, folder / DEBS_DIR)
+        delete_matching_paths(root, DELETED_PATHS)
+        write_squashfs(upper, folder / ZFS_IMAGE, hear)
     shutil.rmtree(folder / "overlay")

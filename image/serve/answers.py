@@ -13,23 +13,23 @@ from ipaddress import ip_interface
 from typing import Any
 
 from agent.core.errors import SlipwayError
-from image.serve import kits, machines, numbers, templates
-from image.serve.facts import Facts
+from image.serve import allocation, kits, machines, templates
+from image.serve.facts import MachineFacts
 from image.serve.load_site import LoadedSite
 from image.serve.machines import Machine
-from image.serve.match import Matched, index_tables
+from image.serve.match import MatchedTables, index_tables
 from image.serve.templates import TemplateProblem
-from installer.answers.load import allowed_in_answers, load_answer
+from installer.answers.load import answer_schema_index, load_answer
 from installer.answers.positions import KeyPath
 from installer.answers.problems import AnswerError
 from installer.answers.schema import Answer
 from installer.plan.validation import validate_answer
 
 # The number of served answers that are kept for each machine.
-SERVED = 100
+MAXIMUM_SERVED_ANSWERS = 100
 
 
-class AnswerProblem(SlipwayError):
+class AnswerRenderError(SlipwayError):
     """The site file does not produce a valid answer file for this machine."""
 
 
@@ -43,7 +43,7 @@ class Webhook:
 
 
 @dataclass(frozen=True)
-class Rendered:
+class RenderedAnswer:
     """An answer file as the JSON that is served, and as the installer will parse it."""
 
     content: bytes
@@ -58,23 +58,23 @@ class Rendered:
 def render_answer(
     db: sqlite3.Connection,
     loaded: LoadedSite,
-    matched: Matched,
+    matched: MatchedTables,
     machine: Machine,
-    facts: Facts,
+    facts: MachineFacts,
     webhook: Webhook | None,
-) -> Rendered:
+) -> RenderedAnswer:
     """Render the machine's answer file. Allocated numbers stay allocated. Raises AnswerProblem."""
     try:
-        content = content_of(db, loaded, matched, machine, facts)
+        content = render_content(db, loaded, matched, machine, facts)
     except TemplateProblem as error:
-        raise AnswerProblem(loaded.document.lines([error.problem])[0]) from None
-    except kits.NotANode as error:
-        raise AnswerProblem(error.message, where=error.where, hint=error.hint) from None
-    if machines.begun_again(db, machine):
+        raise AnswerRenderError(loaded.document.lines([error.problem])[0]) from None
+    except kits.NotAClusterNodeError as error:
+        raise AnswerRenderError(error.message, where=error.where, hint=error.hint) from None
+    if machines.count_restarts(db, machine):
         # If the interrupted installation did finish, its node is not erased, and boots.
         content |= {"wipe": "unfinished"}
         content["global"] = content.get("global", {}) | {"reboot-on-error": True}
-    elif machines.disks_given_up(db, machine):
+    elif machines.is_erase_confirmed(db, machine):
         content |= {"wipe": "selected"}
     if webhook:
         content["webhook"] = {
@@ -86,36 +86,40 @@ def render_answer(
     try:
         return check_rendered(text, f"answer of {machine.name}")
     except AnswerError as error:
-        raise AnswerProblem(
+        raise AnswerRenderError(
             f"the site file gives {machine.name} an answer that is not valid",
             hint="\n".join(_lines(loaded, matched, error)) or error.hint,
         ) from None
     except SlipwayError as error:
-        raise AnswerProblem(error.message, where=error.where, hint=error.hint) from None
+        raise AnswerRenderError(error.message, where=error.where, hint=error.hint) from None
 
 
-def check_rendered(text: bytes, name: str) -> Rendered:
+def check_rendered(text: bytes, name: str) -> RenderedAnswer:
     """Read and validate an answer as its installer will. Raises AnswerError or SlipwayError."""
     answer = load_answer(text, name, "json").answer
     validate_answer(answer, datetime.now(UTC))
-    return Rendered(text, answer)
+    return RenderedAnswer(text, answer)
 
 
-def _lines(loaded: LoadedSite, matched: Matched, error: AnswerError) -> list[str]:
+def _lines(loaded: LoadedSite, matched: MatchedTables, error: AnswerError) -> list[str]:
     """Format an answer's errors with their positions in the site file."""
-    tree = templates.merge(layers(loaded, matched))
-    return loaded.document.lines(tuple(templates.placed(error.problems, tree, ())))
+    tree = templates.merge_layers(list_answer_layers(loaded, matched))
+    return loaded.document.lines(tuple(templates.locate_problems(error.problems, tree, ())))
 
 
-def content_of(
-    db: sqlite3.Connection, loaded: LoadedSite, matched: Matched, machine: Machine, facts: Facts
+def render_content(
+    db: sqlite3.Connection,
+    loaded: LoadedSite,
+    matched: MatchedTables,
+    machine: Machine,
+    facts: MachineFacts,
 ) -> dict[str, Any]:
     """Render the site file's tables for a machine, unvalidated. Raises TemplateProblem,
     NotANode.
     """
-    tree = templates.merge(layers(loaded, matched))
+    tree = templates.merge_layers(list_answer_layers(loaded, matched))
     values = _values(db, loaded, matched, machine, facts)
-    content = templates.render_tree(tree, values, allowed_in_answers())
+    content = templates.render_tree(tree, values, answer_schema_index())
     settings, own = content.get("global"), content.get("cluster", {})
     if matched.group and matched.group.cluster and isinstance(own, dict):
         name = settings.get("fqdn") if isinstance(settings, dict) else None
@@ -128,7 +132,9 @@ def content_of(
     return content
 
 
-def layers(loaded: LoadedSite, matched: Matched) -> list[tuple[KeyPath, Mapping[str, Any]]]:
+def list_answer_layers(
+    loaded: LoadedSite, matched: MatchedTables
+) -> list[tuple[KeyPath, Mapping[str, Any]]]:
     """Return the `answer` tables that apply to a machine, with their key paths. The last wins."""
     site = loaded.site
     found: list[tuple[KeyPath, Mapping[str, Any]]] = [(("answer",), site.answer)]
@@ -141,8 +147,12 @@ def layers(loaded: LoadedSite, matched: Matched) -> list[tuple[KeyPath, Mapping[
     return found
 
 
-def record(
-    db: sqlite3.Connection, machine: Machine, matched: Matched, rendered: Rendered, client: str
+def record_served_answer(
+    db: sqlite3.Connection,
+    machine: Machine,
+    matched: MatchedTables,
+    rendered: RenderedAnswer,
+    client: str,
 ) -> None:
     """Record a served answer. Raises AnswerProblem if another machine has its name or address."""
     table = matched.machine.name if matched.machine else None
@@ -153,12 +163,12 @@ def record(
             f"SELECT id FROM machines WHERE {column} = ? AND id != ?", (value, machine.id)
         ).fetchone()
         if row:
-            other = machines.get(db, row["id"])
-            raise AnswerProblem(
+            other = machines.read_machine(db, row["id"])
+            raise AnswerRenderError(
                 f"{value} was given to another machine already: {', '.join(other.macs)}",
                 hint="Forget that machine on the page if it has been retired.",
             )
-    _claim_addresses(db, machine, addresses_in(rendered.answer))
+    _claim_addresses(db, machine, list_static_addresses(rendered.answer))
     db.execute(
         "UPDATE machines SET site_machine = ?, fqdn = ? WHERE id = ?", (table, name, machine.id)
     )
@@ -174,11 +184,11 @@ def record(
     db.execute(
         "DELETE FROM served WHERE id = "
         "(SELECT id FROM served WHERE machine = ? ORDER BY id DESC LIMIT 1 OFFSET ?)",
-        (machine.id, SERVED),
+        (machine.id, MAXIMUM_SERVED_ANSWERS),
     )
 
 
-def addresses_in(answer: Answer) -> list[str]:
+def list_static_addresses(answer: Answer) -> list[str]:
     """The static addresses of the node, without prefix lengths."""
     links = [answer.network, *answer.network.bonds, *answer.network.vlans, *answer.network.bridges]
     return [_plain(text) for link in links for text in getattr(link, "cidr", None) or ()]
@@ -193,21 +203,25 @@ def _claim_addresses(db: sqlite3.Connection, machine: Machine, given: Iterable[s
     for text in given:
         row = db.execute("SELECT machine FROM addresses WHERE address = ?", (text,)).fetchone()
         if row:
-            other = machines.get(db, row["machine"])
-            raise AnswerProblem(f"the address {text} was given to {other.name} already")
+            other = machines.read_machine(db, row["machine"])
+            raise AnswerRenderError(f"the address {text} was given to {other.name} already")
         db.execute("INSERT INTO addresses VALUES (?, ?)", (text, machine.id))
 
 
 def _values(
-    db: sqlite3.Connection, loaded: LoadedSite, matched: Matched, machine: Machine, facts: Facts
+    db: sqlite3.Connection,
+    loaded: LoadedSite,
+    matched: MatchedTables,
+    machine: Machine,
+    facts: MachineFacts,
 ) -> dict[str, object]:
     """Return the variables and functions that templates can use."""
 
     def counter(name: str, first: int = 1) -> int:
-        return numbers.counter(db, name, machine.id, first)
+        return allocation.allocate_number(db, name, machine.id, first)
 
     def address(network: str, first: int = 1) -> str:
-        return numbers.address(db, network, machine.id, first, loaded.reserved)
+        return allocation.allocate_address(db, network, machine.id, first, loaded.reserved)
 
     scopes = [scope for scope in (matched.group, matched.machine) if scope]
     variables = {**loaded.site.variables}

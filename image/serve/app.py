@@ -12,7 +12,7 @@ from image.serve.machine_api import MachineApi
 from image.serve.web import STATUS, on_error
 
 
-def application(machine_api: MachineApi, *more: BaseRoute) -> Starlette:
+def create_application(machine_api: MachineApi, *more: BaseRoute) -> Starlette:
     """Create the application from the machine API and the routes of the web UI."""
     routes = [*machine_api.routes(), Route("/healthz", healthz), *more]
     handlers = {error: on_error for error in (*STATUS, SlipwayError, Exception)}

@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from pydantic import SecretStr
 
 from image.serve import machines, match, tokens
-from image.serve.facts import Facts
+from image.serve.facts import MachineFacts
 from image.serve.load_site import LoadedSite
 from image.serve.machines import Machine
-from image.serve.match import Ambiguous, Matched
+from image.serve.match import AmbiguousMatchError, MatchedTables
 from image.serve.site import Approval, Group, Site
 from image.serve.states import Boot
 
@@ -24,11 +24,11 @@ MAC_ALONE = (
 )
 RESTARTED = "restarted before it told that it is installed; its disk decides"
 # The maximum number of automatic restarts of an interrupted installation.
-MOST_AGAIN = 3
+MAXIMUM_RESTARTS = 3
 
 
 @dataclass(frozen=True)
-class Decision:
+class BootDecision:
     """A boot decision. The tokens are set only if the machine is to install."""
 
     machine: Machine
@@ -37,53 +37,55 @@ class Decision:
     events_token: SecretStr = SecretStr("")
 
 
-def decide(db: sqlite3.Connection, loaded: LoadedSite, facts: Facts, client: str) -> Decision:
+def decide_boot(
+    db: sqlite3.Connection, loaded: LoadedSite, facts: MachineFacts, client: str
+) -> BootDecision:
     """Record a machine's boot request, and return the decision."""
     machine = machines.find_or_add(db, facts, client)
     if machine.state == "installing":
         # GRUB cannot send the serial number, so either number will do.
         if machine.uuid and not (facts.uuid or (facts.serial and machine.serial)):
-            machines.explain(db, machine, MAC_ALONE)
-            return _plain(machines.get(db, machine.id))
-        if machines.begun_again(db, machine) == MOST_AGAIN:
-            return _plain(machines.advance(db, machine, "restarted", RESTARTED))
-        return _install(db, machines.begin_again(db, machine))
+            machines.record_refusal(db, machine, MAC_ALONE)
+            return _plain(machines.read_machine(db, machine.id))
+        if machines.count_restarts(db, machine) == MAXIMUM_RESTARTS:
+            return _plain(machines.apply_transition(db, machine, "restarted", RESTARTED))
+        return _install(db, machines.restart_installation(db, machine))
     boot = machine.boot
     if machine.state == "seen":
         machine, boot = _new(db, loaded.site, machine, facts)
     if boot != "install":
-        return Decision(machine, boot)
+        return BootDecision(machine, boot)
     return _install(db, machine)
 
 
-def _install(db: sqlite3.Connection, machine: Machine) -> Decision:
-    return Decision(
+def _install(db: sqlite3.Connection, machine: Machine) -> BootDecision:
+    return BootDecision(
         machine,
         "install",
-        SecretStr(tokens.issue(db, machine, "answer")),
-        SecretStr(tokens.issue(db, machine, "events")),
+        SecretStr(tokens.issue_token(db, machine, "answer")),
+        SecretStr(tokens.issue_token(db, machine, "events")),
     )
 
 
-def _plain(machine: Machine) -> Decision:
-    return Decision(machine, machine.boot)
+def _plain(machine: Machine) -> BootDecision:
+    return BootDecision(machine, machine.boot)
 
 
 def _new(
-    db: sqlite3.Connection, site: Site, machine: Machine, facts: Facts
+    db: sqlite3.Connection, site: Site, machine: Machine, facts: MachineFacts
 ) -> tuple[Machine, Boot]:
     """Decide for a machine that has been neither approved nor held."""
     try:
         matched = match.matching_tables(site, facts)
-        approval = approved(site, matched, facts)
-    except Ambiguous as error:
-        machines.explain(db, machine, error.message)
-        return machines.get(db, machine.id), "hold"
+        approval = is_approved_by_site(site, matched, facts)
+    except AmbiguousMatchError as error:
+        machines.record_refusal(db, machine, error.message)
+        return machines.read_machine(db, machine.id), "hold"
     if not matched.machine and (twin := _twin(db, machine)):
-        machines.explain(db, machine, SAME_CARD.format(twin.name))
-        return machines.get(db, machine.id), "hold"
+        machines.record_refusal(db, machine, SAME_CARD.format(twin.name))
+        return machines.read_machine(db, machine.id), "hold"
     if approval:
-        machine = machines.advance(db, machine, "approve", "approved by the site file")
+        machine = machines.apply_transition(db, machine, "approve", "approved by the site file")
         return machine, machine.boot
     # If approval depends on the hardware inventory, the installer must boot to report it.
     return machine, "install" if approval is None else "hold"
@@ -91,11 +93,11 @@ def _new(
 
 def _twin(db: sqlite3.Connection, machine: Machine) -> Machine | None:
     """Find a machine with the same NIC. It may be this machine before a mainboard replacement."""
-    others = (x for x in machines.owners(db, machine.macs) if x.id != machine.id)
+    others = (x for x in machines.find_by_macs(db, machine.macs) if x.id != machine.id)
     return next((x for x in others if x.state not in ("seen", "approved")), None)
 
 
-def approved(site: Site, matched: Matched, facts: Facts) -> bool | None:
+def is_approved_by_site(site: Site, matched: MatchedTables, facts: MachineFacts) -> bool | None:
     """Return whether the site file approves the machine; None if that depends on more facts."""
     policy = _policy(site, matched.group)
     if policy == "on-sight" or (policy == "listed" and matched.machine):

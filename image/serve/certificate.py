@@ -17,9 +17,9 @@ from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 
 # Machines pin the fingerprint, so the expiry date only exists because X.509 requires one.
-VALID = timedelta(days=3650)
+VALIDITY = timedelta(days=3650)
 # The clock of a new machine may be far behind.
-BEFORE = timedelta(days=365)
+BACKDATING = timedelta(days=365)
 
 
 @dataclass(frozen=True)
@@ -31,7 +31,7 @@ class Certificate:
     fingerprint: str
 
 
-def read(certificate: Path, key: Path) -> Certificate:
+def load_certificate(certificate: Path, key: Path) -> Certificate:
     """Load a certificate and check that the key matches. Raises SlipwayError."""
     try:
         loaded = x509.load_pem_x509_certificate(certificate.read_bytes())
@@ -47,12 +47,12 @@ def read(certificate: Path, key: Path) -> Certificate:
     return Certificate(certificate, key, _fingerprint(loaded))
 
 
-def own(folder: Path, address: str) -> Certificate:
+def load_self_signed(folder: Path, address: str) -> Certificate:
     """Load the self-signed certificate for this address, creating it on first use."""
     certificate, key = folder / f"{address}.crt.pem", folder / f"{address}.key.pem"
     if not (certificate.exists() and key.exists()):
         _make(certificate, key, address)
-    return read(certificate, key)
+    return load_certificate(certificate, key)
 
 
 def _make(certificate: Path, key: Path, address: str) -> None:
@@ -65,8 +65,8 @@ def _make(certificate: Path, key: Path, address: str) -> None:
         .issuer_name(name)
         .public_key(private.public_key())
         .serial_number(x509.random_serial_number())
-        .not_valid_before(now - BEFORE)
-        .not_valid_after(now + VALID)
+        .not_valid_before(now - BACKDATING)
+        .not_valid_after(now + VALIDITY)
         .add_extension(x509.SubjectAlternativeName([_name(address)]), critical=False)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH]), critical=False)

@@ -88,11 +88,11 @@ def _become_root() -> None:
 
 def _validate(options: argparse.Namespace) -> int:
     from image.serve.load_site import load_site, site_error
-    from image.serve.trial import problems
+    from image.serve.site_check import find_site_problems
 
     _require_site(options)
     loaded = load_site(options.site)
-    if found := problems(loaded):
+    if found := find_site_problems(loaded):
         raise site_error(loaded.document.error(found), options.site)
     print(f"{options.site}: the site file is valid")
     return 0
@@ -100,12 +100,12 @@ def _validate(options: argparse.Namespace) -> int:
 
 def _render(options: argparse.Namespace) -> int:
     from image.serve.load_site import load_site
-    from image.serve.preview import preview
+    from image.serve.preview import preview_answer
     from image.serve.server import STATE, state_folder
 
     _require_site(options)
     loaded = load_site(options.site)
-    rendered, matched = preview(loaded, state_folder(loaded) / STATE, options.machine)
+    rendered, matched = preview_answer(loaded, state_folder(loaded) / STATE, options.machine)
     for kind, scope in (("group", matched.group), ("machine", matched.machine)):
         print(f"# {kind}: {scope.name if scope else 'none'}")
     print(rendered.shown)

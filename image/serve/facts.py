@@ -28,12 +28,12 @@ PLACEHOLDERS = (
 )
 
 
-class BadFacts(SlipwayError):
+class InvalidFactsError(SlipwayError):
     """A machine reported invalid facts about itself."""
 
 
 @dataclass(frozen=True)
-class Facts:
+class MachineFacts:
     """What a machine has reported about itself.
 
     Attributes:
@@ -61,7 +61,7 @@ class Facts:
         return {str(x.get("name")): str(x["node"]) for x in disks if not x.get("unfinished")}
 
 
-def nodes_in(identity: Mapping[str, Any] | None) -> frozenset[str]:
+def list_node_ids(identity: Mapping[str, Any] | None) -> frozenset[str]:
     """Return the IDs of all nodes in an installer's identity, including unfinished ones. Right
     after an installation, the live system may still report the node as unfinished.
     """
@@ -75,25 +75,25 @@ def _disks_with_nodes(identity: Mapping[str, Any] | None) -> Iterator[Mapping[st
             yield disk
 
 
-def boot_facts(query: Mapping[str, str]) -> Facts:
+def parse_boot_query(query: Mapping[str, str]) -> MachineFacts:
     """Parse a boot loader's query. Raises BadFacts if it has no MAC address."""
-    return Facts(
+    return MachineFacts(
         (_mac(query.get("mac", "")),), _real(query.get("serial")), _uuid(query.get("uuid"))
     )
 
 
-def posted_facts(identity: object) -> Facts:
+def parse_identity(identity: object) -> MachineFacts:
     """Parse the identity that an installer posted. Raises BadFacts if it is malformed."""
     if not isinstance(identity, dict):
-        raise BadFacts("the identity is not a JSON object")
+        raise InvalidFactsError("the identity is not a JSON object")
     nics = identity.get("network_interfaces")
     if not isinstance(nics, list) or not nics:
-        raise BadFacts("network_interfaces is not a list of NICs")
+        raise InvalidFactsError("network_interfaces is not a list of NICs")
     macs = [_mac(nic.get("mac") if isinstance(nic, dict) else None) for nic in nics]
     dmi = identity.get("dmi")
     system = dmi.get("system") if isinstance(dmi, dict) else None
     system = system if isinstance(system, dict) else {}
-    return Facts(
+    return MachineFacts(
         tuple(dict.fromkeys(macs)), _real(system.get("serial")), _uuid(system.get("uuid")), identity
     )
 
@@ -103,7 +103,7 @@ def _mac(value: object) -> str:
     text = str(value or "").strip().lower().replace("-", ":")
     text = text.removeprefix("01:") if len(text) == 20 else text
     if not MAC.fullmatch(text):
-        raise BadFacts(
+        raise InvalidFactsError(
             "there is no hardware address of 6 bytes", hint="Expected mac=52:54:00:12:34:56."
         )
     return text

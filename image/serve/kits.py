@@ -10,20 +10,20 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from agent.cluster import kit
-from agent.cluster.trust.token import Record, Token
+from agent.cluster.trust.token import JoinToken, TokenRecord
 from agent.core.errors import SlipwayError
 from image.serve.machines import Machine
 from image.serve.site import Group
-from installer.plan.validation import SHORT_LIFETIME
+from installer.plan.validation import EXPIRY_WARNING_PERIOD
 
 log = logging.getLogger(__name__)
 
 
-class NotANode(SlipwayError):
+class NotAClusterNodeError(SlipwayError):
     """The machine's hostname is not a node of its group's cluster."""
 
 
-class KitExpired(NotANode):
+class KitExpired(NotAClusterNodeError):
     """The node's part of the kit has expired, and the kit is in use."""
 
 
@@ -36,14 +36,18 @@ def cluster_table(db: sqlite3.Connection, group: Group, fqdn: object) -> dict[st
         return {}
     node = str(fqdn).partition(".")[0] if isinstance(fqdn, str) else ""
     if node not in group.nodes:
-        raise NotANode(
+        raise NotAClusterNodeError(
             f"{node or 'a machine without a name'} is none of the nodes of the cluster "
             f"{group.cluster}",
             where=f"group {group.name}",
             hint=f"They are {', '.join(group.nodes)}.",
         )
     row = _kept(db, group.cluster, node)
-    if row and _expires_within(row["answer"], SHORT_LIFETIME) and _is_renewable(db, group, node):
+    if (
+        row
+        and _expires_within(row["answer"], EXPIRY_WARNING_PERIOD)
+        and _is_renewable(db, group, node)
+    ):
         log.warning("the kit of the cluster %s has expired and is replaced", group.cluster)
         db.execute("DELETE FROM kits WHERE cluster = ?", (group.cluster,))
         row = None
@@ -51,13 +55,13 @@ def cluster_table(db: sqlite3.Connection, group: Group, fqdn: object) -> dict[st
         _make(db, group.cluster, group.nodes)
         row = _kept(db, group.cluster, node)
     if row is None:
-        raise NotANode(
+        raise NotAClusterNodeError(
             f"{node} was added to the cluster {group.cluster} after its kit was made",
             where=f"group {group.name}",
             hint="Give its answer a token of a member: slipway token create.",
         )
     if not row["answer"]:
-        raise NotANode(
+        raise NotAClusterNodeError(
             f"{node} has had its part of the kit of the cluster {group.cluster}, which is gone",
             where=f"group {group.name}",
             hint="Give its answer a token of a member: slipway token create --node NAME --replace.",
@@ -74,12 +78,12 @@ def cluster_table(db: sqlite3.Connection, group: Group, fqdn: object) -> dict[st
     return table
 
 
-def clusters(groups: Iterable[Group]) -> dict[str, str]:
+def map_groups_to_clusters(groups: Iterable[Group]) -> dict[str, str]:
     """Return the names of a site's clusters, by group name."""
     return {group.name: group.cluster for group in groups if group.cluster}
 
 
-def give_up(db: sqlite3.Connection, machine: Machine, clusters: Mapping[str, str]) -> None:
+def erase_kit_part(db: sqlite3.Connection, machine: Machine, clusters: Mapping[str, str]) -> None:
     """Erase a ready node's part of the kit, which may hold the CA's private key. `clusters` maps
     group names to cluster names.
     """
@@ -94,8 +98,8 @@ def give_up(db: sqlite3.Connection, machine: Machine, clusters: Mapping[str, str
 def _expires_within(part: str, margin: datetime.timedelta) -> bool:
     """Whether a join token in a node's part of a kit expires within this time from now."""
     table = tomllib.loads(part).get("cluster", {})
-    ends = [Record.parse(text).expires for text in table.get("tokens", ())]
-    ends += [Token.decode(table["token"]).expires] if "token" in table else []
+    ends = [TokenRecord.parse(text).expires for text in table.get("tokens", ())]
+    ends += [JoinToken.decode(table["token"]).expires] if "token" in table else []
     return any(end <= (datetime.datetime.now(datetime.UTC) + margin).timestamp() for end in ends)
 
 
@@ -131,5 +135,5 @@ def _make(db: sqlite3.Connection, cluster: str, nodes: dict[str, str]) -> None:
         return
     addresses = {node: address for node, address in nodes.items() if address}
     now = datetime.datetime.now(datetime.UTC)
-    for node, part in kit.make(cluster, list(nodes), addresses, now).items():
+    for node, part in kit.create_kit(cluster, list(nodes), addresses, now).items():
         db.execute("INSERT INTO kits VALUES (?, ?, ?)", (cluster, node, part.table()))

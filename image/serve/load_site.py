@@ -14,15 +14,15 @@ from pydantic import ValidationError
 
 from agent.core.bounded import read_bounded
 from agent.core.errors import SlipwayError
-from image.serve.reserved import Reserved, reserved
+from image.serve.reserved import ReservedAddresses, collect_reserved_addresses
 from image.serve.site import Site
 from image.serve.templates import ENVIRONMENT
-from installer.answers.allowed import Allowed
-from installer.answers.load import allowed_in_answers, explain_all
-from installer.answers.parse import Document, parse
+from installer.answers.load import answer_schema_index, build_answer_error
+from installer.answers.normalize import normalize_values
+from installer.answers.parse import ParsedDocument, parse_document
 from installer.answers.positions import KeyPath
-from installer.answers.problems import AnswerError, Problem, suggestion
-from installer.answers.spelling import respell
+from installer.answers.problems import AnswerError, KeyProblem, suggest_close_match
+from installer.answers.schema_index import SchemaIndex
 
 # Enough for 10,000 machine tables of 800 bytes each.
 MAXIMUM_BYTES = 8 << 20
@@ -39,15 +39,15 @@ class LoadedSite:
     """A validated site file. `document` is its text, for errors that refer to a position in it."""
 
     site: Site
-    document: Document
+    document: ParsedDocument
     path: Path
 
     @cached_property
-    def reserved(self) -> Reserved:
+    def reserved(self) -> ReservedAddresses:
         """Addresses that no machine gets from a pool."""
-        return reserved(self.site)
+        return collect_reserved_addresses(self.site)
 
-    def error(self, problem: Problem) -> SiteError:
+    def error(self, problem: KeyProblem) -> SiteError:
         """Create the error for a problem that appears only when a machine requests its answer."""
         return SiteError(self.document.lines([problem])[0], hint="Correct it, and restart.")
 
@@ -82,18 +82,18 @@ def json_schema() -> dict[str, Any]:
 
 
 @cache
-def _allowed() -> Allowed:
-    return Allowed(json_schema())
+def _allowed() -> SchemaIndex:
+    return SchemaIndex(json_schema())
 
 
 def _load(content: bytes, path: Path) -> LoadedSite:
-    document = parse(content, str(path), "toml", MAXIMUM_BYTES)
+    document = parse_document(content, str(path), "toml", MAXIMUM_BYTES)
     allowed = _allowed()
     try:
-        data = respell(document.data, allowed)
+        data = normalize_values(document.data, allowed)
         site = Site.model_validate_json(json.dumps(data), strict=False)
     except ValidationError as error:
-        raise explain_all(error, document, allowed) from None
+        raise build_answer_error(error, document, allowed) from None
     problems = [problem for path_ in _answers(site) for problem in _check(document, path_)]
     if problems:
         raise document.error(problems)
@@ -107,25 +107,27 @@ def _answers(site: Site) -> Iterator[KeyPath]:
             yield (kind, number, "answer")
 
 
-def _check(document: Document, path: KeyPath) -> Iterator[Problem]:
+def _check(document: ParsedDocument, path: KeyPath) -> Iterator[KeyProblem]:
     value = document.data
     for step in path:
         value = value.get(step, {}) if isinstance(value, dict) else value[step]
     for own in OWN_TABLES:
         if own in value:
-            yield Problem((*path, own), "is set by the server itself")
-    yield from _check_keys(value, (), path, allowed_in_answers())
+            yield KeyProblem((*path, own), "is set by the server itself")
+    yield from _check_keys(value, (), path, answer_schema_index())
 
 
-def _check_keys(value: Any, key: KeyPath, prefix: KeyPath, allowed: Allowed) -> Iterator[Problem]:
+def _check_keys(
+    value: Any, key: KeyPath, prefix: KeyPath, allowed: SchemaIndex
+) -> Iterator[KeyProblem]:
     """Yield unknown answer file keys, and strings that are invalid templates."""
     if isinstance(value, dict):
         known = allowed.keys(key)
         for name, item in value.items():
             path = (*key, name)
             if known and name not in known:
-                hint = suggestion(name, known)
-                yield Problem((*prefix, *path), f"is not a known key of answer files{hint}")
+                hint = suggest_close_match(name, known)
+                yield KeyProblem((*prefix, *path), f"is not a known key of answer files{hint}")
             else:
                 yield from _check_keys(item, path, prefix, allowed)
     elif isinstance(value, list):
@@ -135,4 +137,4 @@ def _check_keys(value: Any, key: KeyPath, prefix: KeyPath, allowed: Allowed) -> 
         try:
             ENVIRONMENT.parse(value)
         except jinja2.TemplateSyntaxError as error:
-            yield Problem((*prefix, *key), f"is not a valid template: {error.message}")
+            yield KeyProblem((*prefix, *key), f"is not a valid template: {error.message}")

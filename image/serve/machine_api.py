@@ -19,27 +19,27 @@ from starlette.routing import Route
 from agent.core.errors import SlipwayError
 from agent.core.template import render
 from image.serve import (
+    address_probe,
+    allocation,
+    answer_access,
     boot,
     facts,
     kits,
     machines,
-    neighbours,
     netboot_scripts,
-    numbers,
     reports,
-    serving,
     tokens,
 )
-from image.serve.answers import AnswerProblem
-from image.serve.boot import Decision
+from image.serve.answer_access import ApprovalPendingError, RequestDeniedError
+from image.serve.answers import AnswerRenderError
+from image.serve.boot import BootDecision
 from image.serve.documents import parse_json
-from image.serve.facts import Facts
+from image.serve.facts import MachineFacts
 from image.serve.load_site import LoadedSite
-from image.serve.match import Ambiguous
-from image.serve.serving import Denied, Waiting
+from image.serve.match import AmbiguousMatchError
 from image.serve.store import Store
-from image.serve.web import BadRequest, bearer, body, client
-from installer.answers.fetch import HAS_NODE, START_FROM_DISK
+from image.serve.web import BadRequest, client_address, read_bearer_token, read_body
+from installer.answers.fetch import ALREADY_INSTALLED_STATUS, BOOT_FROM_DISK_BODY
 
 IDENTITY_BYTES = 1 << 20
 EVENTS_BYTES = 4 << 20
@@ -51,7 +51,7 @@ log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
-class Addresses:
+class ServerUrls:
     """The URLs at which machines reach the server.
 
     Attributes:
@@ -70,13 +70,13 @@ class MachineApi:
     """The request handlers for boot loaders, installers and agents."""
 
     def __init__(
-        self, store: Store, loaded: LoadedSite, addresses: Addresses, netboot: Path
+        self, store: Store, loaded: LoadedSite, addresses: ServerUrls, netboot: Path
     ) -> None:
         self._store = store
         self._loaded = loaded
         self._addresses = addresses
         self._netboot = netboot
-        self._clusters = kits.clusters(loaded.site.groups)
+        self._clusters = kits.map_groups_to_clusters(loaded.site.groups)
 
     def routes(self) -> list[Route]:
         """Return the routes of the handlers."""
@@ -125,33 +125,40 @@ class MachineApi:
 
     async def answer(self, request: Request) -> Response:
         """The answer of the machine whose identity is posted."""
-        token = bearer(request)
-        known = facts.posted_facts(_parse(await body(request, IDENTITY_BYTES)))
+        token = read_bearer_token(request)
+        known = facts.parse_identity(_parse(await read_body(request, IDENTITY_BYTES)))
         hook = (f"{self._addresses.https}/events", self._addresses.fingerprint)
         try:
-            content = await self._serve(known, token, client(request), hook)
-        except (Denied, Waiting, AnswerProblem, Ambiguous) as error:
+            content = await self._serve(known, token, client_address(request), hook)
+        except (
+            RequestDeniedError,
+            ApprovalPendingError,
+            AnswerRenderError,
+            AmbiguousMatchError,
+        ) as error:
             why = ": ".join(filter(None, (error.message, error.hint)))
             await self._change(lambda db: _explain(db, token, why))
             raise
         if content is None:
-            return JSONResponse(START_FROM_DISK, HAS_NODE)
+            return JSONResponse(BOOT_FROM_DISK_BODY, ALREADY_INSTALLED_STATUS)
         return Response(content, media_type="application/json")
 
     async def _serve(
-        self, known: Facts, token: str, address: str, hook: tuple[str, str]
+        self, known: MachineFacts, token: str, address: str, hook: tuple[str, str]
     ) -> bytes | None:
         """Render an answer whose IP addresses are unused; None if the machine keeps its node."""
 
         def give(db: Connection, others: Collection[str]) -> tuple[bytes | None, frozenset[str]]:
-            numbers.give_up(db, others)
-            content = serving.serve(db, self._loaded, known, token, address, hook)
-            return content, numbers.addresses(db, tokens.check(db, token, "answer").machine)
+            allocation.withdraw_addresses(db, others)
+            content = answer_access.serve_answer(db, self._loaded, known, token, address, hook)
+            return content, allocation.list_allocated_addresses(
+                db, tokens.check_token(db, token, "answer").machine
+            )
 
         others: frozenset[str] = frozenset()
         while True:
             content, given = await self._change(partial(give, others=others))
-            others = await neighbours.at_others(given, known.macs)
+            others = await address_probe.addresses_in_use(given, known.macs)
             if not others:
                 return content
             log.warning(
@@ -160,29 +167,31 @@ class MachineApi:
 
     async def events(self, request: Request) -> Response:
         """Receive the reports of an installer or an agent."""
-        token = bearer(request)
-        news = reports.parse(await body(request, EVENTS_BYTES))
-        await self._change(lambda db: reports.apply(db, token, news, self._clusters))
+        token = read_bearer_token(request)
+        news = reports.parse_reports(await read_body(request, EVENTS_BYTES))
+        await self._change(lambda db: reports.apply_reports(db, token, news, self._clusters))
         return Response(status_code=204)
 
     async def logs(self, request: Request) -> Response:
         """Receive a log as text. The `source` parameter names the program that wrote it."""
-        token = bearer(request)
-        text = (await body(request, LOG_BYTES)).decode(errors="replace")
+        token = read_bearer_token(request)
+        text = (await read_body(request, LOG_BYTES)).decode(errors="replace")
         source = request.query_params.get("source", "installer")[:40]
         await self._change(lambda db: reports.add_log(db, token, source, text))
         return Response(status_code=204)
 
-    async def _decide(self, request: Request) -> Decision:
-        known = facts.boot_facts(request.query_params)
-        return await self._change(lambda db: boot.decide(db, self._loaded, known, client(request)))
+    async def _decide(self, request: Request) -> BootDecision:
+        known = facts.parse_boot_query(request.query_params)
+        return await self._change(
+            lambda db: boot.decide_boot(db, self._loaded, known, client_address(request))
+        )
 
     async def _change(self, change: Callable[[Connection], T]) -> T:
         return await asyncio.wrap_future(self._store.change(change))
 
-    def _tree(self) -> netboot_scripts.Tree:
+    def _tree(self) -> netboot_scripts.NetbootTree:
         try:
-            return netboot_scripts.tree_of(self._netboot, self._addresses.static)
+            return netboot_scripts.read_netboot_tree(self._netboot, self._addresses.static)
         except OSError as error:
             raise SlipwayError(
                 f"cannot be read: {error.strerror}",
@@ -190,7 +199,7 @@ class MachineApi:
                 hint="Build the netboot files with: slipway build",
             ) from None
 
-    def _parameters(self, decision: Decision) -> tuple[str, ...]:
+    def _parameters(self, decision: BootDecision) -> tuple[str, ...]:
         """Return the kernel parameters that point the installer to this server."""
         here, fingerprint = self._addresses.https, self._addresses.fingerprint
         return (
@@ -214,7 +223,7 @@ def _parse(content: bytes) -> object:
 def _explain(db: Connection, token: str, why: str) -> None:
     """Show on the page why the machine has no answer."""
     try:
-        number = tokens.check(db, token, "answer").machine
-    except tokens.WrongToken:
+        number = tokens.check_token(db, token, "answer").machine
+    except tokens.InvalidTokenError:
         return
-    machines.explain(db, machines.get(db, number), why)
+    machines.record_refusal(db, machines.read_machine(db, number), why)

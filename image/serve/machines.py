@@ -16,15 +16,15 @@ from typing import Any
 
 from agent.core.errors import SlipwayError
 from image.serve import states
-from image.serve.facts import Facts, uuid_forms
-from image.serve.news import INSTALLED
-from image.serve.states import Boot, Standing, State
+from image.serve.facts import MachineFacts, uuid_forms
+from image.serve.report_parser import INSTALLED
+from image.serve.states import Boot, MachineStatus, State
 
 # Any client can invent MAC addresses, so the number of new machines is limited. The limit is far
 # above the size of a rack that is powered on at once.
 MAXIMUM_NEW = 20_000
 # The number of events that are kept for a machine, and for one that was never approved.
-EVENTS = 1000
+MAXIMUM_EVENTS = 1000
 UNAPPROVED_EVENTS = 20
 # What a machine says about itself is kept up to this length.
 TEXT_CHARACTERS = 2000
@@ -33,7 +33,7 @@ NUMBER_DIGITS = 12
 log = logging.getLogger(__name__)
 
 
-class NoMachine(SlipwayError):
+class MachineNotFoundError(SlipwayError):
     """There is no machine of this number or name."""
 
 
@@ -58,9 +58,9 @@ class Machine:
     address: str
 
     @property
-    def standing(self) -> Standing:
+    def standing(self) -> MachineStatus:
         """Its state and boot target."""
-        return Standing(self.state, self.boot)
+        return MachineStatus(self.state, self.boot)
 
     @property
     def name(self) -> str:
@@ -99,11 +99,11 @@ def _machine(row: sqlite3.Row) -> Machine:
     return Machine(**{**fields, "macs": tuple((fields["macs"] or "").split())})
 
 
-def get(db: sqlite3.Connection, number: int) -> Machine:
+def read_machine(db: sqlite3.Connection, number: int) -> Machine:
     """One machine. Raises NoMachine."""
     row = db.execute(f"{COLUMNS} WHERE id = ?", (number,)).fetchone()
     if row is None:
-        raise NoMachine("there is no such machine")
+        raise MachineNotFoundError("there is no such machine")
     return _machine(row)
 
 
@@ -112,24 +112,24 @@ def all_machines(db: sqlite3.Connection) -> list[Machine]:
     return sorted(map(_machine, db.execute(COLUMNS)), key=lambda machine: machine.place)
 
 
-def owners(db: sqlite3.Connection, macs: Iterable[str]) -> list[Machine]:
+def find_by_macs(db: sqlite3.Connection, macs: Iterable[str]) -> list[Machine]:
     """Return the machines that have any of these MAC addresses, oldest first."""
     found = {number for mac in macs for number in _owners(db, mac)}
-    return [get(db, number) for number in sorted(found)]
+    return [read_machine(db, number) for number in sorted(found)]
 
 
 def _owners(db: sqlite3.Connection, mac: str) -> list[int]:
     return [row["machine"] for row in db.execute("SELECT machine FROM macs WHERE mac = ?", (mac,))]
 
 
-def is_another(machine: Machine, facts: Facts) -> bool:
+def is_different_machine(machine: Machine, facts: MachineFacts) -> bool:
     """Return whether the serial number or UUID differs from the record's."""
     serials = machine.serial and facts.serial and machine.serial != facts.serial
     uuids = machine.uuid and facts.uuid and machine.uuid not in uuid_forms(facts.uuid)
     return bool(serials or uuids)
 
 
-def lacks_numbers(machine: Machine, facts: Facts) -> bool:
+def lacks_recorded_identifiers(machine: Machine, facts: MachineFacts) -> bool:
     """Whether the facts leave out a serial number or UUID that the machine is known to have."""
     return bool((machine.serial and not facts.serial) or (machine.uuid and not facts.uuid))
 
@@ -144,7 +144,7 @@ def was_approved(db: sqlite3.Connection, machine: Machine) -> bool:
     return machine.state == "approved" or found.fetchone() is not None
 
 
-def known_as(db: sqlite3.Connection, facts: Facts) -> list[Machine]:
+def find_matching_records(db: sqlite3.Connection, facts: MachineFacts) -> list[Machine]:
     """Return the records that may belong to this machine, oldest first.
 
     A MAC address that several machines share counts only if a serial number or UUID is reported
@@ -152,15 +152,17 @@ def known_as(db: sqlite3.Connection, facts: Facts) -> list[Machine]:
     """
     numbered = bool(facts.serial or facts.uuid)
     macs = (mac for mac in facts.own_macs if numbered or len(_owners(db, mac)) == 1)
-    return [machine for machine in owners(db, macs) if not is_another(machine, facts)]
+    return [
+        machine for machine in find_by_macs(db, macs) if not is_different_machine(machine, facts)
+    ]
 
 
-def find_or_add(db: sqlite3.Connection, facts: Facts, client: str) -> Machine:
+def find_or_add(db: sqlite3.Connection, facts: MachineFacts, client: str) -> Machine:
     """Return the record of the machine that booted from this NIC, creating it if necessary."""
-    known = known_as(db, facts)
+    known = find_matching_records(db, facts)
     if known:
-        keep_facts(db, known[0], facts)
-        return get(db, known[0].id)
+        store_facts(db, known[0], facts)
+        return read_machine(db, known[0].id)
     _make_room(db)
     now = time.time()
     number = db.execute(
@@ -168,10 +170,10 @@ def find_or_add(db: sqlite3.Connection, facts: Facts, client: str) -> Machine:
         (states.NEW.state, states.NEW.boot, client, now, now),
     ).lastrowid
     assert number is not None
-    machine = get(db, number)
-    keep_facts(db, machine, facts)
+    machine = read_machine(db, number)
+    store_facts(db, machine, facts)
     add_event(db, machine, "seen", f"seen for the first time, at {client}")
-    return get(db, number)
+    return read_machine(db, number)
 
 
 def _make_room(db: sqlite3.Connection) -> None:
@@ -180,12 +182,12 @@ def _make_room(db: sqlite3.Connection) -> None:
     if db.execute(f"SELECT count(*) {new}").fetchone()[0] < MAXIMUM_NEW:
         return
     row = db.execute(f"SELECT id {new} ORDER BY state = 'approved', id LIMIT 1").fetchone()
-    oldest = get(db, row["id"])
-    forget(db, oldest)
+    oldest = read_machine(db, row["id"])
+    delete_machine(db, oldest)
     log.warning("too many new machines: %s is forgotten, which was %s", oldest.name, oldest.state)
 
 
-def keep_facts(db: sqlite3.Connection, machine: Machine, facts: Facts) -> None:
+def store_facts(db: sqlite3.Connection, machine: Machine, facts: MachineFacts) -> None:
     """Store the MAC addresses, serial number and UUID that the machine reported."""
     for mac in facts.own_macs:
         db.execute("INSERT OR IGNORE INTO macs VALUES (?, ?)", (mac, machine.id))
@@ -198,14 +200,14 @@ def keep_facts(db: sqlite3.Connection, machine: Machine, facts: Facts) -> None:
     )
 
 
-def identity(db: sqlite3.Connection, machine: Machine) -> Mapping[str, Any] | None:
+def read_identity(db: sqlite3.Connection, machine: Machine) -> Mapping[str, Any] | None:
     """Return the identity that the machine's installer posted, if any."""
     row = db.execute("SELECT identity FROM machines WHERE id = ?", (machine.id,)).fetchone()
     found: Mapping[str, Any] | None = json.loads(row["identity"] or "null")
     return found
 
 
-def keep_identity(
+def store_identity(
     db: sqlite3.Connection, machine: Machine, posted: Mapping[str, Any] | None
 ) -> None:
     """Store the installer's identity. The nodes in it are known from now on, so a reinstallation
@@ -214,22 +216,24 @@ def keep_identity(
     db.execute("UPDATE machines SET identity = ? WHERE id = ?", (json.dumps(posted), machine.id))
 
 
-def merge(db: sqlite3.Connection, machine: Machine, other: Machine) -> None:
+def merge_records(db: sqlite3.Connection, machine: Machine, other: Machine) -> None:
     """Merge a duplicate record, which has never been installed, into the machine's record."""
     db.execute("UPDATE OR IGNORE macs SET machine = ? WHERE machine = ?", (machine.id, other.id))
     db.execute("DELETE FROM machines WHERE id = ?", (other.id,))
 
 
-def forget(db: sqlite3.Connection, machine: Machine) -> None:
+def delete_machine(db: sqlite3.Connection, machine: Machine) -> None:
     """Delete the machine's record, which frees its name. Raises states.Refused."""
     if machine.state == "installing":
-        raise states.Refused("a machine that is installing cannot be forgotten")
+        raise states.TransitionRefusedError("a machine that is installing cannot be forgotten")
     db.execute("DELETE FROM machines WHERE id = ?", (machine.id,))
 
 
-def advance(db: sqlite3.Connection, machine: Machine, what: states.Input, text: str) -> Machine:
+def apply_transition(
+    db: sqlite3.Connection, machine: Machine, what: states.Input, text: str
+) -> Machine:
     """Apply an input to the machine. Raises states.Refused."""
-    new = states.next_standing(machine.standing, what)
+    new = states.next_status(machine.standing, what)
     if new == machine.standing:
         return machine
     attempt = machine.attempt + (what == "retry")
@@ -242,31 +246,31 @@ def advance(db: sqlite3.Connection, machine: Machine, what: states.Input, text: 
         "changed_at = ? WHERE id = ?",
         (new.state, new.boot, attempt, percent, reason, time.time(), machine.id),
     )
-    moved = get(db, machine.id)
+    moved = read_machine(db, machine.id)
     add_event(db, moved, new.state, text)
     return moved
 
 
-def give_up_disks(db: sqlite3.Connection, machine: Machine, text: str) -> None:
+def record_erase_confirmation(db: sqlite3.Connection, machine: Machine, text: str) -> None:
     """Record that the administrator confirmed erasing the machine's disks in this attempt."""
     add_event(db, machine, "erase", text)
 
 
-def disks_given_up(db: sqlite3.Connection, machine: Machine) -> bool:
+def is_erase_confirmed(db: sqlite3.Connection, machine: Machine) -> bool:
     """Return whether erasing the selected disks has been confirmed for this attempt."""
     return bool(_count(db, machine, "erase"))
 
 
-def node_given_up(db: sqlite3.Connection, machine: Machine) -> bool:
+def was_reinstall_requested(db: sqlite3.Connection, machine: Machine) -> bool:
     """Return whether a reinstallation was requested while the machine was a node."""
     found = db.execute(
         "SELECT 1 FROM events WHERE machine = ? AND attempt < ? AND kind IN ('installed', 'ready')",
         (machine.id, machine.attempt),
     )
-    return disks_given_up(db, machine) or found.fetchone() is not None
+    return is_erase_confirmed(db, machine) or found.fetchone() is not None
 
 
-def begun_again(db: sqlite3.Connection, machine: Machine) -> int:
+def count_restarts(db: sqlite3.Connection, machine: Machine) -> int:
     """Return how often this attempt's installation was interrupted and restarted."""
     return _count(db, machine, "again")
 
@@ -279,7 +283,7 @@ def _count(db: sqlite3.Connection, machine: Machine, kind: str) -> int:
     return int(found.fetchone()[0])
 
 
-def heard_of(db: sqlite3.Connection, machine: Machine, attempt: int) -> Machine:
+def resume_reporting_attempt(db: sqlite3.Connection, machine: Machine, attempt: int) -> Machine:
     """Return the machine after a report from this attempt. If a retry was requested but the machine
     has not booted since, the report cancels the retry and the installation continues.
     """
@@ -300,22 +304,22 @@ def heard_of(db: sqlite3.Connection, machine: Machine, attempt: int) -> Machine:
         "UPDATE machines SET state = ?, boot = ?, attempt = ?, changed_at = ? WHERE id = ?",
         (states.INSTALLING.state, states.INSTALLING.boot, attempt, time.time(), machine.id),
     )
-    moved = get(db, machine.id)
+    moved = read_machine(db, machine.id)
     add_event(db, moved, "news", "its installation goes on: it does not begin again")
     return moved
 
 
-def begin_again(db: sqlite3.Connection, machine: Machine) -> Machine:
+def restart_installation(db: sqlite3.Connection, machine: Machine) -> Machine:
     """Restart the current attempt, because the machine rebooted during its installation."""
     add_event(db, machine, "again", "restarted in the middle of its installation; it begins again")
     db.execute(
         "UPDATE machines SET percent = 0, step = '', changed_at = ? WHERE id = ?",
         (time.time(), machine.id),
     )
-    return get(db, machine.id)
+    return read_machine(db, machine.id)
 
 
-def progress(db: sqlite3.Connection, machine: Machine, step: str, percent: int) -> None:
+def store_progress(db: sqlite3.Connection, machine: Machine, step: str, percent: int) -> None:
     """Store the machine's progress. The percentage never decreases within an attempt."""
     db.execute(
         "UPDATE machines SET step = ?, percent = max(percent, ?), changed_at = ? WHERE id = ?",
@@ -323,7 +327,7 @@ def progress(db: sqlite3.Connection, machine: Machine, step: str, percent: int) 
     )
 
 
-def explain(db: sqlite3.Connection, machine: Machine, reason: str) -> None:
+def record_refusal(db: sqlite3.Connection, machine: Machine, reason: str) -> None:
     """Store why a request was refused. A repeated reason is logged only once."""
     if machine.reason != reason:
         db.execute(
@@ -343,5 +347,8 @@ def add_event(db: sqlite3.Connection, machine: Machine, kind: str, text: str) ->
     db.execute(
         "DELETE FROM events WHERE id IN "
         "(SELECT id FROM events WHERE machine = ? ORDER BY id DESC LIMIT -1 OFFSET ?)",
-        (machine.id, EVENTS if was_approved(db, machine) else min(EVENTS, UNAPPROVED_EVENTS)),
+        (
+            machine.id,
+            MAXIMUM_EVENTS if was_approved(db, machine) else min(MAXIMUM_EVENTS, UNAPPROVED_EVENTS),
+        ),
     )

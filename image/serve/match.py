@@ -15,7 +15,7 @@ from itertools import islice
 from typing import Any, Generic, TypeVar
 
 from agent.core.errors import SlipwayError
-from image.serve.facts import Facts, uuid_forms
+from image.serve.facts import MachineFacts, uuid_forms
 from image.serve.index import Index, merge_numbers
 from image.serve.site import Group, Machine, Match, Scope, Site
 
@@ -24,15 +24,15 @@ Specificity = tuple[int, int, int, int]
 AnyScope = TypeVar("AnyScope", bound=Scope)
 WILDCARD = re.compile(r"[*?\[]")
 # The number of cached indexes. A server needs two.
-INDEXED = 8
+MAXIMUM_CACHED_INDEXES = 8
 
 
-class Ambiguous(SlipwayError):
+class AmbiguousMatchError(SlipwayError):
     """Two tables of the site file are equally specific for one machine."""
 
 
 @dataclass(frozen=True)
-class Matched:
+class MatchedTables:
     """The tables that match a machine. `open` is true if more facts could change the result."""
 
     group: Group | None
@@ -54,33 +54,35 @@ class Tables(Generic[AnyScope]):
             alike.setdefault((policy, *sorted(patterns)), {})[rank] = patterns
         self._indexes = [Index(tables) for tables in alike.values()]
 
-    def find_best(self, facts: Facts) -> AnyScope | None:
+    def find_best(self, facts: MachineFacts) -> AnyScope | None:
         """The most specific table that matches. Raises Ambiguous."""
         values = partial(_values, facts)
         decided = (x.find_candidates(values) for x in self._indexes if x.is_decided(values))
         candidates = (self._ranked[rank] for rank in merge_numbers(decided))
-        matching = (scope for scope in candidates if holds(scope.match, facts))
+        matching = (scope for scope in candidates if evaluate_match(scope.match, facts))
         first, second = next(matching, None), next(matching, None)
         if first and second and specificity(first.match) == specificity(second.match):
-            raise Ambiguous(
+            raise AmbiguousMatchError(
                 f"{first.name} and {second.name} match this machine equally well",
                 where="site file",
                 hint="Make the match of one of them more exact.",
             )
         return first
 
-    def find_open(self, facts: Facts) -> list[AnyScope]:
+    def find_open(self, facts: MachineFacts) -> list[AnyScope]:
         """Tables that more facts may make match: at least one for each approval policy."""
         values = partial(_values, facts)
         found: list[AnyScope] = []
         for index in self._indexes:
             if not index.is_decided(values):
                 candidates = (self._ranked[rank] for rank in index.find_candidates(values))
-                found += islice((x for x in candidates if holds(x.match, facts) is None), 1)
+                found += islice(
+                    (x for x in candidates if evaluate_match(x.match, facts) is None), 1
+                )
         return found
 
 
-_indexed: deque[Tables[Any]] = deque(maxlen=INDEXED)
+_indexed: deque[Tables[Any]] = deque(maxlen=MAXIMUM_CACHED_INDEXES)
 
 
 def index_tables(scopes: Sequence[AnyScope]) -> Tables[AnyScope]:
@@ -93,14 +95,14 @@ def index_tables(scopes: Sequence[AnyScope]) -> Tables[AnyScope]:
     return tables
 
 
-def matching_tables(site: Site, facts: Facts) -> Matched:
+def matching_tables(site: Site, facts: MachineFacts) -> MatchedTables:
     """The most specific group and the most specific machine table. Raises Ambiguous."""
     groups, machines = index_tables(site.groups), index_tables(site.machines)
     is_open = bool(groups.find_open(facts) or machines.find_open(facts))
-    return Matched(groups.find_best(facts), machines.find_best(facts), is_open)
+    return MatchedTables(groups.find_best(facts), machines.find_best(facts), is_open)
 
 
-def holds(match: Match, facts: Facts) -> bool | None:
+def evaluate_match(match: Match, facts: MachineFacts) -> bool | None:
     """Whether all conditions hold; None if that is not known yet."""
     results = [_holds(kind, pattern, facts) for kind, pattern in _patterns(match).items()]
     if False in results:
@@ -132,7 +134,7 @@ def _patterns(match: Match) -> dict[str, str]:
     return {kind: pattern for kind, pattern in (given | match.identity).items() if pattern}
 
 
-def _values(facts: Facts, kind: str) -> tuple[str, ...] | None:
+def _values(facts: MachineFacts, kind: str) -> tuple[str, ...] | None:
     """The machine's values for a kind of condition; None if they are not known yet."""
     known = facts.identity is not None
     if kind == "mac":
@@ -144,7 +146,7 @@ def _values(facts: Facts, kind: str) -> tuple[str, ...] | None:
     return _values_at(facts.identity, kind)
 
 
-def _holds(kind: str, pattern: str, facts: Facts) -> bool | None:
+def _holds(kind: str, pattern: str, facts: MachineFacts) -> bool | None:
     values = _values(facts, kind)
     if values is None:
         return None

@@ -15,7 +15,7 @@ from urllib.parse import SplitResult, urlsplit
 
 from agent.core.errors import SlipwayError
 from agent.core.template import render
-from installer.inventory.model import SERIAL_CONSOLE
+from installer.inventory.model import SERIAL_CONSOLE_PREFIX
 
 # The first two serial lines, with their speed: boards have their serial-over-LAN on either.
 SERIAL_LINES = {0: 115200, 1: 115200}
@@ -23,7 +23,7 @@ SERIAL_LINES = {0: 115200, 1: 115200}
 # and the shell of the initrd. Linux uses only the first serial console that it is given.
 KERNEL_PARAMETERS = (
     *("boot=live", "nopersistence", "noeject", "systemd.show_status=error"),
-    *(f"{SERIAL_CONSOLE}0,{SERIAL_LINES[0]}", "console=tty0"),
+    *(f"{SERIAL_CONSOLE_PREFIX}0,{SERIAL_LINES[0]}", "console=tty0"),
 )
 # Digests of the images that the live system consists of, below a netboot tree.
 LIVE_SUMS = "live/SHA256SUMS"
@@ -35,7 +35,7 @@ WORD = re.compile(r"[A-Za-z0-9_.,:;/=?&%+@~\[\]-]+")
 
 
 @dataclass(frozen=True)
-class Tree:
+class NetbootTree:
     """A netboot tree on a web server.
 
     Attributes:
@@ -54,15 +54,15 @@ class Tree:
     def with_parameters(self, further: Sequence[str]) -> tuple[str, ...]:
         """Add further kernel parameters. A serial console replaces COM1 as the main console."""
         medium = (f"slipway.medium={self.url}", f"slipway.medium-sha256={self.sums_sha256}")
-        other = any(each.startswith(SERIAL_CONSOLE) for each in further)
-        own = (x for x in KERNEL_PARAMETERS if not (other and x.startswith(SERIAL_CONSOLE)))
+        other = any(each.startswith(SERIAL_CONSOLE_PREFIX) for each in further)
+        own = (x for x in KERNEL_PARAMETERS if not (other and x.startswith(SERIAL_CONSOLE_PREFIX)))
         return (*own, *medium, *further)
 
 
-def tree_of(folder: Path, url: str) -> Tree:
+def read_netboot_tree(folder: Path, url: str) -> NetbootTree:
     """The tree in a folder (out/netboot), served at this address. Raises OSError, SlipwayError."""
     _split(url)
-    return Tree(url.rstrip("/"), tree_digest(folder))
+    return NetbootTree(url.rstrip("/"), tree_digest(folder))
 
 
 def tree_digest(folder: Path) -> str:
@@ -70,7 +70,7 @@ def tree_digest(folder: Path) -> str:
     return hashlib.sha256((folder / LIVE_SUMS).read_bytes()).hexdigest()
 
 
-def ipxe_install(tree: Tree, parameters: Sequence[str] = ()) -> str:
+def ipxe_install(tree: NetbootTree, parameters: Sequence[str] = ()) -> str:
     """iPXE: start the installer. parameters: further kernel parameters. Raises SlipwayError."""
     _split(tree.url)
     words = _checked(tree.with_parameters(parameters))
@@ -104,7 +104,7 @@ def grub_first(url: str) -> str:
     )
 
 
-def grub_install(tree: Tree, parameters: Sequence[str] = ()) -> str:
+def grub_install(tree: NetbootTree, parameters: Sequence[str] = ()) -> str:
     """GRUB: start the installer. parameters: further kernel parameters. Raises SlipwayError."""
     parts = _split(tree.url)
     words = _checked(tree.with_parameters(parameters))

@@ -8,19 +8,21 @@ from pathlib import Path
 
 from agent.core.errors import SlipwayError
 from image.serve import machines, match
-from image.serve.answers import Rendered, render_answer
-from image.serve.facts import MAC, Facts
+from image.serve.answers import RenderedAnswer, render_answer
+from image.serve.facts import MAC, MachineFacts
 from image.serve.load_site import LoadedSite
 from image.serve.machines import Machine
-from image.serve.match import Matched
+from image.serve.match import MatchedTables
+from image.serve.site_check import find_site_problems
 from image.serve.store import migrate
-from image.serve.trial import problems
 
 # Stands for the hardware address of a machine that was never seen.
 NO_MAC = "00:00:00:00:00:00"
 
 
-def preview(loaded: LoadedSite, state: Path, name: str) -> tuple[Rendered, Matched]:
+def preview_answer(
+    loaded: LoadedSite, state: Path, name: str
+) -> tuple[RenderedAnswer, MatchedTables]:
     """Render the answer for a MAC address, an FQDN or a `[[machines]]` name. Raises
     SlipwayError.
     """
@@ -34,9 +36,9 @@ def preview(loaded: LoadedSite, state: Path, name: str) -> tuple[Rendered, Match
         db.close()
 
 
-def remarks(loaded: LoadedSite) -> Iterator[str]:
+def list_answer_errors(loaded: LoadedSite) -> Iterator[str]:
     """Yield the errors that can be found in the answers before any machine boots."""
-    yield from loaded.document.lines(problems(loaded))
+    yield from loaded.document.lines(find_site_problems(loaded))
 
 
 def _copy(state: Path) -> sqlite3.Connection:
@@ -49,7 +51,7 @@ def _copy(state: Path) -> sqlite3.Connection:
     return copy
 
 
-def _find(db: sqlite3.Connection, loaded: LoadedSite, name: str) -> tuple[Machine, Facts]:
+def _find(db: sqlite3.Connection, loaded: LoadedSite, name: str) -> tuple[Machine, MachineFacts]:
     known = [x for x in machines.all_machines(db) if name.lower() in (*x.macs, x.name, x.fqdn)]
     if known:
         return known[0], _facts(db, known[0])
@@ -57,10 +59,10 @@ def _find(db: sqlite3.Connection, loaded: LoadedSite, name: str) -> tuple[Machin
         if table.name == name:
             wanted = table.match
             mac = wanted.mac.lower() if wanted.mac else NO_MAC
-            facts = Facts((mac,), wanted.serial or "", (wanted.uuid or "").lower())
+            facts = MachineFacts((mac,), wanted.serial or "", (wanted.uuid or "").lower())
             return machines.find_or_add(db, facts, ""), facts
     if MAC.fullmatch(name.lower()):
-        facts = Facts((name.lower(),))
+        facts = MachineFacts((name.lower(),))
         return machines.find_or_add(db, facts, ""), facts
     raise SlipwayError(
         "there is no such machine",
@@ -69,5 +71,7 @@ def _find(db: sqlite3.Connection, loaded: LoadedSite, name: str) -> tuple[Machin
     )
 
 
-def _facts(db: sqlite3.Connection, machine: Machine) -> Facts:
-    return Facts(machine.macs, machine.serial, machine.uuid, machines.identity(db, machine))
+def _facts(db: sqlite3.Connection, machine: Machine) -> MachineFacts:
+    return MachineFacts(
+        machine.macs, machine.serial, machine.uuid, machines.read_identity(db, machine)
+    )

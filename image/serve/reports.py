@@ -8,32 +8,32 @@ import time
 from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 
-from image.serve import kits, machines, news, tokens
+from image.serve import kits, machines, report_parser, tokens
+from image.serve.answer_access import RequestDeniedError
 from image.serve.documents import parse_json
-from image.serve.facts import nodes_in
+from image.serve.facts import list_node_ids
 from image.serve.machines import Machine
-from image.serve.news import BadNews, News
-from image.serve.serving import Denied
+from image.serve.report_parser import InvalidReportError, MachineReport
 
 # The maximum number of documents in one request.
 MAXIMUM_DOCUMENTS = 1000
 # Before this percentage an installer has changed nothing.
-PLANNED = news.MILESTONES["plan made"]
+PLANNED = report_parser.MILESTONES["plan made"]
 # The number of logs that are kept for each machine.
-LOGS = 10
+MAXIMUM_LOGS = 10
 # The logs of all machines together; beyond this the oldest are deleted.
 ALL_LOGS_BYTES = 1 << 30
 
 
-def parse(body: bytes) -> list[News]:
+def parse_reports(body: bytes) -> list[MachineReport]:
     """Parse a request body with one JSON document, or one on each line. Raises BadNews."""
     try:
         documents = _documents(body.decode())
     except ValueError:
-        raise BadNews("the body is not JSON") from None
+        raise InvalidReportError("the body is not JSON") from None
     if not 1 <= len(documents) <= MAXIMUM_DOCUMENTS:
-        raise BadNews(f"a post has 1 to {MAXIMUM_DOCUMENTS} documents")
-    return [news.read(document) for document in documents]
+        raise InvalidReportError(f"a post has 1 to {MAXIMUM_DOCUMENTS} documents")
+    return [report_parser.parse_report(document) for document in documents]
 
 
 def _documents(text: str) -> list[object]:
@@ -43,57 +43,59 @@ def _documents(text: str) -> list[object]:
         return [parse_json(line) for line in text.splitlines() if line.strip()]
 
 
-def apply(
+def apply_reports(
     db: sqlite3.Connection,
     bearer: str,
-    all_news: Sequence[News],
+    all_news: Sequence[MachineReport],
     clusters: Mapping[str, str] = MappingProxyType({}),
 ) -> None:
     """Record the reports. Those of an earlier attempt do not change the state. Raises WrongToken.
 
     `clusters` maps the site's group names to cluster names.
     """
-    token = tokens.check(db, bearer, "events")
-    tokens.used(db, token)
+    token = tokens.check_token(db, bearer, "events")
+    tokens.mark_used(db, token)
     for item in all_news:
-        machine = machines.heard_of(db, machines.get(db, token.machine), token.attempt)
+        machine = machines.resume_reporting_attempt(
+            db, machines.read_machine(db, token.machine), token.attempt
+        )
         if token.attempt == machine.attempt:
             _apply(db, machine, item)
             if item.report == "ready":
-                kits.give_up(db, machine, clusters)
+                kits.erase_kit_part(db, machine, clusters)
         elif item.text:
             machines.add_event(db, machine, "late", f"of attempt {token.attempt}: {item.text}")
 
 
-def _apply(db: sqlite3.Connection, machine: Machine, item: News) -> None:
+def _apply(db: sqlite3.Connection, machine: Machine, item: MachineReport) -> None:
     if item.log and machines.was_approved(db, machine):
-        keep_log(db, machine, "installer", item.log)
+        store_log(db, machine, "installer", item.log)
     if item.started:
-        tokens.close(db, machine.id, machine.attempt, "answer")
+        tokens.revoke_tokens(db, machine.id, machine.attempt, "answer")
     report = item.report
-    if report == "failed" and machine.percent < PLANNED and machines.begun_again(db, machine):
+    if report == "failed" and machine.percent < PLANNED and machines.count_restarts(db, machine):
         # The disks hold no unfinished installation, so the machine tries to boot from them.
         report = "restarted"
-    moved = machines.advance(db, machine, report, item.text) if report else machine
-    if moved.has_node and nodes_in(item.identity):
-        machines.keep_identity(db, moved, item.identity)
+    moved = machines.apply_transition(db, machine, report, item.text) if report else machine
+    if moved.has_node and list_node_ids(item.identity):
+        machines.store_identity(db, moved, item.identity)
     if moved == machine and item.text:
         machines.add_event(db, machine, "news", item.text)
     if item.step and moved.state != "failed":
-        machines.progress(db, moved, item.step, item.percent)
+        machines.store_progress(db, moved, item.step, item.percent)
 
 
 def add_log(db: sqlite3.Connection, bearer: str, source: str, text: str) -> None:
     """Keep a log that a machine uploads. Raises WrongToken, Denied."""
-    machine = machines.get(db, tokens.check(db, bearer, "events").machine)
+    machine = machines.read_machine(db, tokens.check_token(db, bearer, "events").machine)
     if not machines.was_approved(db, machine):
-        raise Denied(
+        raise RequestDeniedError(
             "logs are accepted only from approved machines", hint="Approve it on the page."
         )
-    keep_log(db, machine, source, text)
+    store_log(db, machine, source, text)
 
 
-def keep_log(db: sqlite3.Connection, machine: Machine, source: str, text: str) -> None:
+def store_log(db: sqlite3.Connection, machine: Machine, source: str, text: str) -> None:
     """Store a machine's log, and delete the oldest logs beyond the limits."""
     db.execute(
         "INSERT INTO logs (machine, attempt, at, source, text, bytes) VALUES (?, ?, ?, ?, ?, ?)",
@@ -102,7 +104,7 @@ def keep_log(db: sqlite3.Connection, machine: Machine, source: str, text: str) -
     db.execute(
         "DELETE FROM logs WHERE machine = ? AND id NOT IN "
         "(SELECT id FROM logs WHERE machine = ? ORDER BY id DESC LIMIT ?)",
-        (machine.id, machine.id, LOGS),
+        (machine.id, machine.id, MAXIMUM_LOGS),
     )
     excess = db.execute("SELECT sum(bytes) FROM logs").fetchone()[0] - ALL_LOGS_BYTES
     while excess > 0:

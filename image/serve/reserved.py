@@ -13,7 +13,7 @@ from image.serve.site import Site
 
 
 @dataclass(frozen=True)
-class Reserved:
+class ReservedAddresses:
     """Reserved IP addresses: single ones, and the first and last of the DHCP range."""
 
     single: frozenset[str]
@@ -28,14 +28,14 @@ class Reserved:
         return self.leased[0] <= address <= self.leased[1]
 
 
-def reserved(site: Site) -> Reserved:
+def collect_reserved_addresses(site: Site) -> ReservedAddresses:
     """Collect the addresses of servers, routers and machines from anywhere in the site file.
 
     The addresses of a cluster's nodes are not reserved, because they may come from a pool.
     """
     named = site.model_dump(mode="json", exclude={"groups": {"__all__": {"nodes"}}})
     leased = site.dhcp.range if site.dhcp else None
-    return Reserved(frozenset(_addresses(named)), leased)
+    return ReservedAddresses(frozenset(_addresses(named)), leased)
 
 
 def _addresses(value: Any) -> Iterator[str]:

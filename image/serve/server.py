@@ -18,15 +18,15 @@ import uvicorn
 
 from agent.core import lock
 from agent.core.errors import SlipwayError
-from image.serve import certificate, front
-from image.serve.app import application
+from image.serve import certificate, daemons
+from image.serve.app import create_application
 from image.serve.certificate import Certificate
 from image.serve.load_site import LoadedSite
-from image.serve.machine_api import Addresses, MachineApi
-from image.serve.out import OUT
+from image.serve.machine_api import MachineApi, ServerUrls
 from image.serve.page import session
 from image.serve.page.session import Sessions
 from image.serve.page.views import Page
+from image.serve.paths import OUT
 from image.serve.store import Store
 
 NETBOOT = OUT / "netboot"
@@ -52,7 +52,7 @@ def serve(loaded: LoadedSite) -> None:
     """Serve until a signal says to stop. Raises SlipwayError."""
     with ExitStack() as stack:
         folders = Folders(
-            stack.enter_context(locked(state_folder(loaded))),
+            stack.enter_context(lock_state_folder(state_folder(loaded))),
             stack.enter_context(run_folder()),
             netboot_folder(loaded),
         )
@@ -65,11 +65,13 @@ def serve(loaded: LoadedSite) -> None:
         store = Store(folders.state / STATE)
         stack.callback(store.close)
         trusted = server_certificate(loaded, folders.state)
-        addresses = addresses_of(loaded, trusted)
+        addresses = build_server_urls(loaded, trusted)
         sessions, password = load_sessions(loaded, folders.state)
         api = MachineApi(store, loaded, addresses, folders.netboot)
-        app = application(api, *Page(store, sessions).routes())
-        listener = stack.enter_context(listening(folders.run / front.SOCKET, folders.netboot))
+        app = create_application(api, *Page(store, sessions).routes())
+        listener = stack.enter_context(
+            listen_on_socket(folders.run / daemons.SOCKET, folders.netboot)
+        )
         server = uvicorn.Server(
             uvicorn.Config(
                 app,
@@ -91,14 +93,14 @@ def serve(loaded: LoadedSite) -> None:
         start_children(loaded, addresses, trusted, folders, ended)
         if password:
             print(f"the password of the page, told only once: {password}")
-        end_by_signals(server)
+        install_signal_handlers(server)
         print(f"serving {addresses.https}/ and {addresses.http}/", flush=True)
         asyncio.run(server.serve(sockets=[listener]))
         if problems:
             raise problems[0]
 
 
-def end_by_signals(server: uvicorn.Server) -> None:
+def install_signal_handlers(server: uvicorn.Server) -> None:
     """Make SIGINT and SIGTERM stop the server cleanly.
 
     uvicorn handles them while it runs, and then raises the signal again. With the default handlers,
@@ -125,7 +127,7 @@ def state_folder(loaded: LoadedSite) -> Path:
 
 
 @contextmanager
-def locked(folder: Path) -> Iterator[Path]:
+def lock_state_folder(folder: Path) -> Iterator[Path]:
     """Lock a state directory for this server. Raises SlipwayError if another server uses it."""
     try:
         folder.mkdir(parents=True, exist_ok=True, mode=0o711)
@@ -136,7 +138,7 @@ def locked(folder: Path) -> Iterator[Path]:
     def refuse() -> None:
         raise SlipwayError("another server uses this state", where=str(folder))
 
-    with lock.locked(folder / "lock", refuse):
+    with lock.file_lock(folder / "lock", refuse):
         yield folder
 
 
@@ -152,12 +154,12 @@ def run_folder() -> Iterator[Path]:
 
 
 @contextmanager
-def listening(path: Path, netboot: Path) -> Iterator[socket.socket]:
+def listen_on_socket(path: Path, netboot: Path) -> Iterator[socket.socket]:
     """Listen on the Unix socket that only nginx can connect to."""
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind(str(path))
         path.chmod(0o600)
-        user = front.web_user(netboot)
+        user = daemons.web_user(netboot)
         if user != "root":
             shutil.chown(path, user)
         listener.listen(BACKLOG)
@@ -174,11 +176,13 @@ def server_certificate(loaded: LoadedSite, state: Path) -> Certificate:
     """The certificate that was given, or the server's own. Raises SlipwayError."""
     server = loaded.site.server
     if server.certificate and server.key:
-        return certificate.read(loaded.resolve(server.certificate), loaded.resolve(server.key))
-    return certificate.own(state, server.address)
+        return certificate.load_certificate(
+            loaded.resolve(server.certificate), loaded.resolve(server.key)
+        )
+    return certificate.load_self_signed(state, server.address)
 
 
-def addresses_of(loaded: LoadedSite, trusted: Certificate) -> Addresses:
+def build_server_urls(loaded: LoadedSite, trusted: Certificate) -> ServerUrls:
     """Return the URLs at which machines reach the server."""
     server = loaded.site.server
     host = server.address
@@ -189,20 +193,22 @@ def addresses_of(loaded: LoadedSite, trusted: Certificate) -> Addresses:
     http = f"http://{host}" + (f":{server.http_port}" if server.http_port != 80 else "")
     https = f"https://{host}" + (f":{server.https_port}" if server.https_port != 443 else "")
     static = (server.static_url or f"{http}/netboot").rstrip("/")
-    return Addresses(http, https, static, trusted.fingerprint)
+    return ServerUrls(http, https, static, trusted.fingerprint)
 
 
 def start_children(
     loaded: LoadedSite,
-    addresses: Addresses,
+    addresses: ServerUrls,
     trusted: Certificate,
     folders: Folders,
-    ended: front.Ended,
+    ended: daemons.ExitCallback,
 ) -> None:
     """Start nginx, and dnsmasq where the site has [dhcp]. Raises SlipwayError."""
     server, dhcp = loaded.site.server, loaded.site.dhcp
-    text = front.nginx_configuration(server, folders.run, folders.netboot, trusted, addresses.https)
-    front.start_nginx(folders.run, text, ended)
+    text = daemons.nginx_configuration(
+        server, folders.run, folders.netboot, trusted, addresses.https
+    )
+    daemons.start_nginx(folders.run, text, ended)
     if dhcp:
         places = (folders.run, folders.state / "leases", folders.netboot)
-        front.start_dnsmasq(dhcp, server.address, addresses, places, ended)
+        daemons.start_dnsmasq(dhcp, server.address, addresses, places, ended)

@@ -8,8 +8,8 @@ from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, Field, model_validator
 
-from agent.core.values import ClusterName, Host, Name, NodeName, Port, refuse
-from installer.answers.table import Line, Table, WebAddress, conflict
+from agent.core.field_types import ClusterName, Host, Name, NodeName, Port, invalid_value_error
+from installer.answers.table import AnswerTable, HttpUrl, SingleLine, conflict_error
 
 Approval = Literal["listed", "on-sight", "by-hand"]
 Pattern = Annotated[str, Field(min_length=1, max_length=255)]
@@ -17,13 +17,13 @@ Pattern = Annotated[str, Field(min_length=1, max_length=255)]
 
 def _seconds(value: int) -> int:
     if not 1 <= value <= 7 * 86400:
-        raise refuse("seconds from 1 to 604800")
+        raise invalid_value_error("seconds from 1 to 604800")
     return value
 
 
 def _pointer(value: str) -> str:
     if not value.startswith("/"):
-        raise refuse('a JSON pointer into the posted identity, as "/dmi/system/name"')
+        raise invalid_value_error('a JSON pointer into the posted identity, as "/dmi/system/name"')
     return value
 
 
@@ -31,14 +31,14 @@ def _address_or_nothing(value: str) -> str:
     try:
         return str(ip_address(value)) if value else ""
     except ValueError:
-        raise refuse("an address, or an empty string") from None
+        raise invalid_value_error("an address, or an empty string") from None
 
 
 Pointer = Annotated[str, AfterValidator(_pointer)]
 Seconds = Annotated[int, AfterValidator(_seconds)]
 
 
-class Server(Table):
+class Server(AnswerTable):
     """The netboot server's addresses, files and approval policy."""
 
     address: Host = Field(
@@ -50,7 +50,7 @@ class Server(Table):
     netboot: Path | None = Field(
         None, description="Folder of the netboot files; default: `out/netboot` of the checkout"
     )
-    static_url: WebAddress | None = Field(
+    static_url: HttpUrl | None = Field(
         None,
         description="URL of the netboot files, if another web server hosts them; "
         "default: this server",
@@ -78,20 +78,20 @@ class Server(Table):
     @model_validator(mode="after")
     def _check_certificate(self) -> Server:
         if (self.certificate is None) != (self.key is None):
-            raise conflict("certificate and key belong together")
+            raise conflict_error("certificate and key belong together")
         return self
 
     @model_validator(mode="after")
     def _check_ports(self) -> Server:
         if self.http_port == self.https_port:
-            raise conflict(f"http-port and https-port cannot both be {self.http_port}")
+            raise conflict_error(f"http-port and https-port cannot both be {self.http_port}")
         return self
 
 
-class Dhcp(Table):
+class Dhcp(AnswerTable):
     """DHCP and TFTP by dnsmasq."""
 
-    interface: Line = Field(description="Network interface that faces the machines")
+    interface: SingleLine = Field(description="Network interface that faces the machines")
     mode: Literal["proxy", "full"] = Field(
         "proxy",
         description="Run as proxy DHCP beside an existing DHCP server, or as the DHCP server",
@@ -109,16 +109,16 @@ class Dhcp(Table):
     @model_validator(mode="after")
     def _check_mode(self) -> Dhcp:
         if self.mode == "full" and self.range is None:
-            raise conflict("mode full needs range")
+            raise conflict_error("mode full needs range")
         if self.mode == "proxy" and (self.range or self.router or self.dns):
-            raise conflict("range, router and dns belong to mode full")
+            raise conflict_error("range, router and dns belong to mode full")
         for address in [*(self.range or ()), *filter(None, [self.router])]:
             if address not in self.network:
-                raise conflict(f"{address} is not in the network {self.network}")
+                raise conflict_error(f"{address} is not in the network {self.network}")
         return self
 
 
-class Match(Table):
+class Match(AnswerTable):
     """The conditions that a machine must all meet. `*` and `?` are wildcards."""
 
     mac: Pattern | None = Field(None, description="MAC address of one of its NICs")
@@ -131,11 +131,11 @@ class Match(Table):
     @model_validator(mode="after")
     def _check_some(self) -> Match:
         if not (self.mac or self.serial or self.uuid or self.identity):
-            raise conflict("match needs at least one of mac, serial, uuid, identity")
+            raise conflict_error("match needs at least one of mac, serial, uuid, identity")
         return self
 
 
-class Scope(Table):
+class Scope(AnswerTable):
     """The keys that groups and machines share."""
 
     name: Name = Field(description="Name in this file, the web UI and messages")
@@ -160,7 +160,7 @@ class Group(Scope):
     @model_validator(mode="after")
     def _check_cluster(self) -> Group:
         if bool(self.cluster) != bool(self.nodes):
-            raise conflict("cluster and nodes belong together")
+            raise conflict_error("cluster and nodes belong together")
         return self
 
 
@@ -168,7 +168,7 @@ class Machine(Scope):
     """One machine. It belongs to the group that also matches it, if any."""
 
 
-class Site(Table):
+class Site(AnswerTable):
     """A site file."""
 
     server: Server = Field(description="The server itself")
@@ -186,7 +186,9 @@ class Site(Table):
             try:
                 IPv4Address(self.server.address)
             except ValueError:
-                raise conflict("with dhcp, server.address has to be an IPv4 address") from None
+                raise conflict_error(
+                    "with dhcp, server.address has to be an IPv4 address"
+                ) from None
         return self
 
     @model_validator(mode="after")
@@ -196,5 +198,5 @@ class Site(Table):
             "machines": [machine.name for machine in self.machines],
         }.items():
             if len(set(names)) != len(names):
-                raise conflict(f"two {what} tables have the same name")
+                raise conflict_error(f"two {what} tables have the same name")
         return self

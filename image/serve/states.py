@@ -22,29 +22,29 @@ STATES: tuple[State, ...] = get_args(State)
 COMMANDS: tuple[Command, ...] = get_args(Command)
 
 
-class Refused(SlipwayError):
+class TransitionRefusedError(SlipwayError):
     """The command is not allowed for a machine in this state."""
 
 
 @dataclass(frozen=True)
-class Standing:
+class MachineStatus:
     """A machine's state, and its boot target."""
 
     state: State
     boot: Boot
 
 
-NEW = Standing("seen", "hold")
-APPROVED = Standing("approved", "install")
-HELD = Standing("held", "hold")
+NEW = MachineStatus("seen", "hold")
+APPROVED = MachineStatus("approved", "install")
+HELD = MachineStatus("held", "hold")
 # After the answer is served, the disks may have changed, so only Retry starts another attempt.
-INSTALLING = Standing("installing", "disk")
-INSTALLED = Standing("installed", "disk")
-READY = Standing("ready", "disk")
-INSTALL_FAILED = Standing("failed", "hold")
-NODE_FAILED = Standing("failed", "disk")
+INSTALLING = MachineStatus("installing", "disk")
+INSTALLED = MachineStatus("installed", "disk")
+READY = MachineStatus("ready", "disk")
+INSTALL_FAILED = MachineStatus("failed", "hold")
+NODE_FAILED = MachineStatus("failed", "disk")
 
-TABLE: dict[tuple[State, Input], Standing] = {
+TRANSITIONS: dict[tuple[State, Input], MachineStatus] = {
     ("seen", "approve"): APPROVED,
     ("seen", "hold"): HELD,
     # A node is on its disks, and nobody has sent the machine to install over it.
@@ -74,17 +74,17 @@ TABLE: dict[tuple[State, Input], Standing] = {
 }
 
 
-def next_standing(standing: Standing, what: Input) -> Standing:
+def next_status(standing: MachineStatus, what: Input) -> MachineStatus:
     """Return the state after this input. Raises Refused if a command is not allowed."""
-    new = TABLE.get((standing.state, what))
+    new = TRANSITIONS.get((standing.state, what))
     if new is None and what in COMMANDS:
-        raise Refused(
+        raise TransitionRefusedError(
             f"a machine that is {standing.state} cannot be given the command {what}",
-            hint=f"Possible: {', '.join(commands(standing.state)) or 'none'}.",
+            hint=f"Possible: {', '.join(list_allowed_commands(standing.state)) or 'none'}.",
         )
     return new or standing
 
 
-def commands(state: State) -> tuple[Command, ...]:
+def list_allowed_commands(state: State) -> tuple[Command, ...]:
     """Return the commands that are allowed in this state."""
-    return tuple(command for command in COMMANDS if (state, command) in TABLE)
+    return tuple(command for command in COMMANDS if (state, command) in TRANSITIONS)

@@ -21,7 +21,7 @@ from agent.core.errors import SlipwayError
 SCHEMA_VERSION = 3
 SCHEMA = Path(__file__).with_name("schema.sql")
 # The migration from each schema version to the next.
-CHANGES = {
+MIGRATIONS = {
     1: """
     CREATE TABLE shared (
         mac TEXT NOT NULL,
@@ -163,8 +163,8 @@ def migrate(connection: sqlite3.Connection, path: Path) -> None:
     if version == 0:
         _bring_to(connection, SCHEMA_VERSION, SCHEMA.read_text())
         return
-    while version in CHANGES:
-        _bring_to(connection, version + 1, CHANGES[version])
+    while version in MIGRATIONS:
+        _bring_to(connection, version + 1, MIGRATIONS[version])
         version += 1
     if version != SCHEMA_VERSION:
         raise StoreError(

@@ -11,9 +11,9 @@ from typing import Any
 import jinja2
 from jinja2.sandbox import ImmutableSandboxedEnvironment
 
-from installer.answers.allowed import Allowed
 from installer.answers.positions import KeyPath
-from installer.answers.problems import Problem, key_text
+from installer.answers.problems import KeyProblem, format_key_path
+from installer.answers.schema_index import SchemaIndex
 
 ENVIRONMENT = ImmutableSandboxedEnvironment(undefined=jinja2.StrictUndefined, autoescape=False)
 # A site file may have that many different templates before some are compiled again.
@@ -24,7 +24,7 @@ NOT_TEXT = ({"integer"}, {"number"}, {"boolean"}, {"integer", "number"})
 class TemplateProblem(Exception):
     """A template cannot be rendered for this machine."""
 
-    def __init__(self, problem: Problem) -> None:
+    def __init__(self, problem: KeyProblem) -> None:
         super().__init__(problem.message)
         self.problem = problem
 
@@ -40,7 +40,7 @@ class Leaf:
 Tree = dict[str, "Tree | Leaf"]
 
 
-def merge(layers: Sequence[tuple[KeyPath, Mapping[str, Any]]]) -> Tree:
+def merge_layers(layers: Sequence[tuple[KeyPath, Mapping[str, Any]]]) -> Tree:
     """Merge the layers, each given with its key path. Later layers win, table by table."""
     merged: Tree = {}
     for path, layer in layers:
@@ -59,16 +59,18 @@ def _lay(tree: Tree, layer: Mapping[str, Any], path: KeyPath) -> None:
             tree[key] = Leaf((*path, key), value)
 
 
-def placed(found: Iterable[Problem], tree: Tree, table: KeyPath | None) -> Iterator[Problem]:
+def locate_problems(
+    found: Iterable[KeyProblem], tree: Tree, table: KeyPath | None
+) -> Iterator[KeyProblem]:
     """Map an answer's errors to the keys of the site file that produced them.
 
     `table` is the key path for errors about keys that the site file lacks; None omits those errors.
     """
     for problem in found:
         if place := _place(tree, problem.path):
-            yield Problem(place, problem.message)
+            yield KeyProblem(place, problem.message)
         elif table is not None:
-            yield Problem(table, f"{key_text(problem.path)}: {problem.message}")
+            yield KeyProblem(table, f"{format_key_path(problem.path)}: {problem.message}")
 
 
 def _place(tree: Tree, path: KeyPath) -> KeyPath | None:
@@ -83,7 +85,7 @@ def _place(tree: Tree, path: KeyPath) -> KeyPath | None:
     return node.path if isinstance(node, Leaf) else None
 
 
-def render_tree(tree: Tree, values: Mapping[str, object], allowed: Allowed) -> dict[str, Any]:
+def render_tree(tree: Tree, values: Mapping[str, object], allowed: SchemaIndex) -> dict[str, Any]:
     """Render every string of the tree. Raises TemplateProblem.
 
     A result is converted to a number or a boolean where `allowed` requires one.
@@ -92,7 +94,7 @@ def render_tree(tree: Tree, values: Mapping[str, object], allowed: Allowed) -> d
 
 
 def _render(
-    node: Tree | Leaf, values: Mapping[str, object], allowed: Allowed, key: KeyPath
+    node: Tree | Leaf, values: Mapping[str, object], allowed: SchemaIndex, key: KeyPath
 ) -> object:
     if isinstance(node, dict):
         return {name: _render(x, values, allowed, (*key, name)) for name, x in node.items()}
@@ -100,7 +102,7 @@ def _render(
 
 
 def _render_value(
-    value: Any, path: KeyPath, values: Mapping[str, object], allowed: Allowed, key: KeyPath
+    value: Any, path: KeyPath, values: Mapping[str, object], allowed: SchemaIndex, key: KeyPath
 ) -> object:
     if isinstance(value, list):
         return [
@@ -128,7 +130,7 @@ def render_text(template: str, path: KeyPath, values: Mapping[str, object]) -> s
     except Exception as error:
         # A template is a program: any error of Python may come out of it.
         message = f"the template cannot be rendered: {error}"
-        raise TemplateProblem(Problem(path, message)) from None
+        raise TemplateProblem(KeyProblem(path, message)) from None
 
 
 @lru_cache(COMPILED)

@@ -17,10 +17,10 @@ BYTES = 24
 # A machine that is about to start needs minutes; one that waits to be approved may need days.
 ANSWER_SECONDS = 7 * 86400
 # The number of unused tokens that are kept for a machine. Each boot issues one.
-UNUSED = 20
+MAXIMUM_UNUSED_TOKENS = 20
 
 
-class WrongToken(SlipwayError):
+class InvalidTokenError(SlipwayError):
     """The token is unknown, used or expired."""
 
 
@@ -34,13 +34,13 @@ class Token:
     used: bool
 
 
-def issue(db: sqlite3.Connection, machine: Machine, kind: Kind) -> str:
+def issue_token(db: sqlite3.Connection, machine: Machine, kind: Kind) -> str:
     """A new token for this attempt of the machine."""
     token = secrets.token_urlsafe(BYTES)
     db.execute(
         "DELETE FROM tokens WHERE used_at IS NULL AND digest IN (SELECT digest FROM tokens "
         "WHERE machine = ? AND kind = ? ORDER BY made_at DESC LIMIT -1 OFFSET ?)",
-        (machine.id, kind, UNUSED - 1),
+        (machine.id, kind, MAXIMUM_UNUSED_TOKENS - 1),
     )
     db.execute(
         "INSERT INTO tokens (digest, machine, attempt, kind, made_at) VALUES (?, ?, ?, ?, ?)",
@@ -49,7 +49,7 @@ def issue(db: sqlite3.Connection, machine: Machine, kind: Kind) -> str:
     return token
 
 
-def check(db: sqlite3.Connection, token: str, kind: Kind) -> Token:
+def check_token(db: sqlite3.Connection, token: str, kind: Kind) -> Token:
     """Look up and validate a token. Raises WrongToken."""
     row = db.execute(
         "SELECT digest, machine, attempt, used_at, made_at, closed FROM tokens "
@@ -57,20 +57,22 @@ def check(db: sqlite3.Connection, token: str, kind: Kind) -> Token:
         (_digest(token), kind),
     ).fetchone()
     if row is None:
-        raise WrongToken("this token is not known here")
+        raise InvalidTokenError("this token is not known here")
     if row["closed"]:
-        raise WrongToken("this token was used", hint="To install again, press Retry on the page.")
+        raise InvalidTokenError(
+            "this token was used", hint="To install again, press Retry on the page."
+        )
     if kind == "answer" and time.time() - row["made_at"] > ANSWER_SECONDS:
-        raise WrongToken("this token is too old", hint="Start the machine again.")
+        raise InvalidTokenError("this token is too old", hint="Start the machine again.")
     return Token(row["digest"], row["machine"], row["attempt"], row["used_at"] is not None)
 
 
-def used(db: sqlite3.Connection, token: Token) -> None:
+def mark_used(db: sqlite3.Connection, token: Token) -> None:
     """Mark the token as used."""
     db.execute("UPDATE tokens SET used_at = ? WHERE digest = ?", (time.time(), token.digest))
 
 
-def close(db: sqlite3.Connection, machine: int, attempt: int, kind: Kind) -> None:
+def revoke_tokens(db: sqlite3.Connection, machine: int, attempt: int, kind: Kind) -> None:
     """Revoke the machine's tokens of this kind, up to this attempt."""
     db.execute(
         "UPDATE tokens SET closed = 1 WHERE machine = ? AND attempt <= ? AND kind = ?",

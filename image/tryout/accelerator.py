@@ -7,21 +7,21 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
-from agent.core.command import run
 from agent.core.errors import CommandTimeout
-from image.tryout.dilation import DILATION, Dilation
+from agent.core.process import run
+from image.tryout.dilation import DILATION_FACTOR, Dilation
 from image.tryout.qemu_command import KVM, TCG, Accelerator
-from image.tryout.spec import MachineSpec
+from image.tryout.spec import VmSpec
 
 log = logging.getLogger(__name__)
 
 # Without a root file system, a kernel boots in less than a second and then panics with this
 # message. A partly working KVM, such as a nested one, fails long before that.
-LAST_WORDS = "Kernel panic"
-LIMIT = 10.0
+PANIC_MESSAGE = "Kernel panic"
+PROBE_TIMEOUT = 10.0
 
 
-def probe(kernel: Path) -> Accelerator:
+def detect_accelerator(kernel: Path) -> Accelerator:
     """Return KVM if it boots this kernel, and otherwise emulation (TCG)."""
     command = [
         "qemu-system-x86_64",
@@ -31,21 +31,21 @@ def probe(kernel: Path) -> Accelerator:
         *("-kernel", str(kernel), "-append", "console=ttyS0 panic=-1", "-serial", "stdio"),
     ]
     try:
-        result = run(command, check=False, timeout=LIMIT)
+        result = run(command, check=False, timeout=PROBE_TIMEOUT)
     except CommandTimeout as error:
         log.info("KVM does not work here: %s", error)
         return TCG
-    if LAST_WORDS in result.stdout:
+    if PANIC_MESSAGE in result.stdout:
         return KVM
     log.info("KVM does not work here: %s", result.stderr.strip())
     return TCG
 
 
-def slow_time(accelerator: Accelerator, factor: int) -> Dilation | None:
+def start_dilation(accelerator: Accelerator, factor: int) -> Dilation | None:
     """Return a time dilation that starts now, or None if the VMs are not emulated."""
     return Dilation(factor, datetime.now(UTC)) if accelerator == TCG else None
 
 
-def own_time(spec: MachineSpec, accelerator: Accelerator) -> MachineSpec:
+def with_dilation(spec: VmSpec, accelerator: Accelerator) -> VmSpec:
     """Return the spec with its own time dilation, unless it already shares one with other VMs."""
-    return replace(spec, dilation=spec.dilation or slow_time(accelerator, DILATION))
+    return replace(spec, dilation=spec.dilation or start_dilation(accelerator, DILATION_FACTOR))

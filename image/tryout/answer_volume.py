@@ -6,13 +6,13 @@ import tempfile
 from collections.abc import Mapping
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 
 LABEL = "SLIPWAY"
 SIZE_KIB = 2048
 
 
-def make_volume(image: Path, files: Mapping[str, str | bytes], label: str = LABEL) -> Path:
+def create_fat_volume(image: Path, files: Mapping[str, str | bytes], label: str = LABEL) -> Path:
     """Create or replace a FAT image with these files in its root, and return its path.
 
     Args:

@@ -6,7 +6,7 @@ from typing import Any
 
 import tomlkit
 
-from image.tryout.layouts import Layout
+from image.tryout.layouts import DiskLayout
 
 FQDN = "node1.lab.example.org"
 # The password is unique, so a search finds any leak. Its special characters reveal any mangling by
@@ -17,10 +17,10 @@ ADDRESS = "10.0.2.15/24"
 GATEWAY = "10.0.2.2"
 DNS = "10.0.2.3"
 
-Answer = dict[str, Any]
+AnswerTables = dict[str, Any]
 
 
-def answer(layout: Layout, public_key: str, *, dhcp: bool = False) -> Answer:
+def make_answer(layout: DiskLayout, public_key: str, *, dhcp: bool = False) -> AnswerTables:
     """Return a complete answer for the layout's disks and a single NIC.
 
     Args:
@@ -42,5 +42,5 @@ def answer(layout: Layout, public_key: str, *, dhcp: bool = False) -> Answer:
     }
 
 
-def as_toml(content: Answer) -> str:
+def format_answer_toml(content: AnswerTables) -> str:
     return tomlkit.dumps(content)

@@ -12,18 +12,18 @@ import time
 from dataclasses import replace
 
 from agent.core.errors import CommandTimeout
-from image.tryout.errors import LabError
+from image.tryout.errors import EmulationError
 from image.tryout.install import AGENT_MILESTONES, InstalledNode
-from image.tryout.machine import Machine
-from image.tryout.spec import MachineSpec, UserNetwork
-from image.tryout.wait import until
+from image.tryout.machine import QemuVm
+from image.tryout.spec import UserNetwork, VmSpec
+from image.tryout.wait import wait_until
 
 NETWORK = "10.0.3.0/24"
 CLOCK_ERROR_SECONDS = 8 * 3600
 POLL_SECONDS = 15
 
 
-def make_awkward(spec: MachineSpec) -> MachineSpec:
+def make_awkward(spec: VmSpec) -> VmSpec:
     """Return the spec of such a server, with the same disks and forwarded ports."""
     [nic] = spec.nics
     assert isinstance(nic.network, UserNetwork)
@@ -32,7 +32,7 @@ def make_awkward(spec: MachineSpec) -> MachineSpec:
     return replace(spec, nics=nics, serial_port=False, rtc_offset=CLOCK_ERROR_SECONDS)
 
 
-def poll_until_ready(node: InstalledNode, machine: Machine) -> dict[str, float]:
+def poll_until_ready(node: InstalledNode, machine: QemuVm) -> dict[str, float]:
     """Poll over SSH until the node is ready, and return the seconds since power-on by milestone.
 
     Raises:
@@ -46,9 +46,9 @@ def poll_until_ready(node: InstalledNode, machine: Machine) -> dict[str, float]:
             return None
         status = json.loads(answer or "{}")
         if status.get("stage") in ("failed", "waiting for operator"):
-            raise LabError(f"the node is not ready: {status['unmet']}", where=node.spec.name)
+            raise EmulationError(f"the node is not ready: {status['unmet']}", where=node.spec.name)
         return status.get("ready") or None
 
     limit = sum(milestone.limit for milestone in AGENT_MILESTONES) * node.spec.slowness
-    until(is_ready, limit, "the node to be ready", where=node.spec.name, interval=POLL_SECONDS)
+    wait_until(is_ready, limit, "the node to be ready", where=node.spec.name, interval=POLL_SECONDS)
     return {"ready": round(time.monotonic() - machine.power_on, 1)}

@@ -72,15 +72,17 @@ def check_options(options: argparse.Namespace) -> None:
 def run_tryout(options: argparse.Namespace) -> None:
     """Install the built image on emulated servers, and wait until they are ready."""
     # These need libraries that `--help` must work without.
-    from image.serve.out import OUT
-    from image.tryout.cluster import tryout_fleet
-    from image.tryout.netboot_cluster import tryout_netboot
-    from image.tryout.single_node import tryout
+    from image.serve.paths import OUT
+    from image.tryout.cluster import try_cluster
+    from image.tryout.netboot_cluster import try_netboot_cluster
+    from image.tryout.single_node import try_single_node
 
     firmware, keep = options.firmware, options.keep
     if options.netboot:
-        tryout_netboot(options.nodes, firmware, folder=OUT / "try-netboot")
+        try_netboot_cluster(options.nodes, firmware, folder=OUT / "try-netboot")
     elif options.nodes > 1:
-        tryout_fleet(options.nodes, firmware, keep=keep, folder=OUT / "try-fleet")
+        try_cluster(options.nodes, firmware, keep=keep, folder=OUT / "try-fleet")
     else:
-        tryout(options.layout, firmware, keep=keep, folder=OUT / "try", awkward=options.awkward)
+        try_single_node(
+            options.layout, firmware, keep=keep, folder=OUT / "try", awkward=options.awkward
+        )

@@ -11,36 +11,40 @@ from pathlib import Path
 from typing import Any
 
 from image.tryout import accelerator, iso
-from image.tryout.fleet import Member, fleet_answers, fleet_specs, power_on
-from image.tryout.serial import Line
-from image.tryout.single_node import WORDS, measured_on
+from image.tryout.fleet import EmulatedMember, install_fleet, make_fleet_answers, make_fleet_specs
+from image.tryout.serial import ConsoleLine
+from image.tryout.single_node import SLIPWAY_LINE, describe_host
 from image.tryout.spec import FirmwareName
-from image.tryout.ssh import make_key
+from image.tryout.ssh import ensure_key_pair
 
 # Seconds of VM time for the first member to see all others, once each of them is ready.
-SETTLED_LIMIT = 300.0
+SETTLE_TIMEOUT = 300.0
 
 
-def tryout_fleet(count: int, firmware: FirmwareName, *, keep: bool, folder: Path) -> None:
+def try_cluster(count: int, firmware: FirmwareName, *, keep: bool, folder: Path) -> None:
     """Install `count` servers, wait for an HA cluster, and write `folder`/report.json.
 
     With `keep`, the nodes stay running. Raises SlipwayError if a step fails.
     """
-    image = iso.newest()
+    image = iso.find_newest_iso()
     shutil.rmtree(folder, ignore_errors=True)
-    key = make_key(folder / "key")
-    chosen = accelerator.probe(iso.extract(image, iso.KERNEL, folder / "vmlinuz"))
+    key = ensure_key_pair(folder / "key")
+    chosen = accelerator.detect_accelerator(iso.extract_file(image, iso.KERNEL, folder / "vmlinuz"))
     print(f"{image.name}: {firmware}, {count} servers, {chosen.name}", flush=True)
-    specs = tuple(replace(spec, outlive=keep) for spec in fleet_specs(count, firmware))
-    answers = fleet_answers(count, key.public)
-    with power_on(specs, answers, image, key, chosen, folder, on_line=show) as members:
-        state = members[0].wait_for(complete(count), SETTLED_LIMIT, "all members, and HA")
+    specs = tuple(replace(spec, outlive=keep) for spec in make_fleet_specs(count, firmware))
+    answers = make_fleet_answers(count, key.public)
+    with install_fleet(
+        specs, answers, image, key, chosen, folder, on_line=print_console_line
+    ) as members:
+        state = members[0].wait_for(
+            make_completeness_check(count), SETTLE_TIMEOUT, "all members, and HA"
+        )
         print(members[0].ssh.output("slipway", "cluster", "status"))
         report = folder / "report.json"
         content = {
             "iso": image.name,
             "firmware": firmware,
-            "machine": measured_on(chosen),
+            "machine": describe_host(chosen),
             "dilation": members[0].installed.spec.slowness,
             "memory_mib": specs[0].memory_mib,
             "seconds": {member.name: member.installed.seconds for member in members},
@@ -55,7 +59,7 @@ def tryout_fleet(count: int, firmware: FirmwareName, *, keep: bool, folder: Path
             shutil.rmtree(folder / spec.name / "disks")
 
 
-def complete(count: int) -> Callable[[dict[str, Any]], bool]:
+def make_completeness_check(count: int) -> Callable[[dict[str, Any]], bool]:
     """Return a predicate for a cluster status with HA enabled and `count` members online."""
 
     def check(state: dict[str, Any]) -> bool:
@@ -64,13 +68,13 @@ def complete(count: int) -> Callable[[dict[str, Any]], bool]:
     return check
 
 
-def show(name: str, line: Line) -> None:
+def print_console_line(name: str, line: ConsoleLine) -> None:
     """Print a console line with the node's name, if it comes from the installer or the agent."""
-    if match := WORDS.search(line.text):
+    if match := SLIPWAY_LINE.search(line.text):
         print(f"{line.seconds:7.1f} s  {name}  {match[0]}", flush=True)
 
 
-def _leave(members: Sequence[Member]) -> None:
+def _leave(members: Sequence[EmulatedMember]) -> None:
     for member in members:
         member.machine.leave()
         print(f"{member.name}:\n  {shlex.join(member.ssh.login)}\n  {member.installed.web_address}")

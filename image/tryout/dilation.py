@@ -15,9 +15,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
 
-LIBRARY = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
+LIBFAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
 # With a higher factor, the VM's idle waits cost as much time as is gained.
-DILATION = 4
+DILATION_FACTOR = 4
 
 
 @dataclass(frozen=True)
@@ -37,10 +37,10 @@ class Dilation:
         return self.since + (now - self.since) / self.factor
 
 
-def dilated(argv: Sequence[str], dilation: Dilation | None, now: datetime) -> list[str]:
+def wrap_with_dilation(argv: Sequence[str], dilation: Dilation | None, now: datetime) -> list[str]:
     """Wrap a QEMU command to run with this dilation, if any. It affects only emulated VMs."""
     if dilation is None:
         return list(argv)
     inside = dilation.inside(now).strftime("%Y-%m-%d %H:%M:%S")
     clock = f"FAKETIME=@{inside} x{1 / dilation.factor}"
-    return ["env", f"LD_PRELOAD={LIBRARY}", "TZ=UTC", clock, *argv]
+    return ["env", f"LD_PRELOAD={LIBFAKETIME}", "TZ=UTC", clock, *argv]

@@ -5,11 +5,11 @@ from __future__ import annotations
 from agent.core.errors import SlipwayError
 
 
-class LabError(SlipwayError):
+class EmulationError(SlipwayError):
     """An emulated server did not behave as expected."""
 
 
-class LabTimeout(LabError):
+class EmulationTimeoutError(EmulationError):
     """An expected event did not occur within `limit` seconds."""
 
     def __init__(self, what: str, limit: float, *, where: str, hint: str | None = None) -> None:

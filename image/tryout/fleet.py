@@ -19,57 +19,57 @@ from typing import Any, TypeVar
 
 from agent.cluster import kit
 from agent.core.errors import CommandTimeout
-from image.tryout.accelerator import slow_time
-from image.tryout.answers import Answer, answer
-from image.tryout.dilation import DILATION
+from image.tryout.accelerator import start_dilation
+from image.tryout.answers import AnswerTables, make_answer
+from image.tryout.dilation import DILATION_FACTOR
 from image.tryout.install import (
-    LOGIN_LIMIT,
+    LOGIN_TIMEOUT,
     SSH_PORT,
     WEB_PORT,
     InstalledNode,
     Milestone,
-    follow,
-    free_port,
-    install,
+    find_free_port,
+    install_node,
+    wait_for_milestones,
 )
-from image.tryout.layouts import LAYOUTS, Layout
-from image.tryout.machine import Machine
+from image.tryout.layouts import LAYOUTS, DiskLayout
+from image.tryout.machine import QemuVm
 from image.tryout.qemu_command import Accelerator
-from image.tryout.serial import Line
+from image.tryout.serial import ConsoleLine
 from image.tryout.spec import (
-    Disk,
+    DiskSpec,
     FirmwareName,
-    Forward,
-    MachineSpec,
-    Nic,
+    NicSpec,
+    PortForward,
     SocketNetwork,
     UserNetwork,
+    VmSpec,
 )
-from image.tryout.ssh import Key, Ssh
-from image.tryout.wait import until
+from image.tryout.ssh import SshKeyPair, SshLogin
+from image.tryout.wait import wait_until
 
 CLUSTER = "lab"
 LAYOUT = LAYOUTS["lvm-ext4"]
 # The NIC names, in order: management, first cluster link, second cluster link.
-CARDS = ("lan0", "lan1", "lan2")
+NIC_NAMES = ("lan0", "lan1", "lan2")
 BRIDGES = ("vmbr1", "vmbr2")
 WATCHDOG = ("-device", "i6300esb", "-action", "watchdog=reset")
 # Timeouts in seconds of VM time, sized for three emulated servers on two busy cores.
-MEMBER_LIMIT = 1200.0
-STATUS_LIMIT = 120.0
+JOIN_TIMEOUT = 1200.0
+STATUS_TIMEOUT = 120.0
 # Each poll occupies an emulated CPU for seconds, which the cluster needs for itself.
-LOOK_INTERVAL = 10.0
+POLL_INTERVAL = 10.0
 # A node's watchdog resets it 10 seconds after it loses contact with the others.
-RESET_LIMIT = 150.0
+RESET_TIMEOUT = 150.0
 MEMBER_MILESTONES = (
     Milestone("agent_started", "slipway-agent: started", 600),
-    Milestone("member", "slipway-agent: step cluster done", MEMBER_LIMIT),
-    Milestone("ready", "slipway-agent: ready", MEMBER_LIMIT),
+    Milestone("member", "slipway-agent: step cluster done", JOIN_TIMEOUT),
+    Milestone("ready", "slipway-agent: ready", JOIN_TIMEOUT),
 )
 # A node that waits for others says "not ready" and tries again.
-FAILED = r"slipway-agent: failed: .*|Kernel panic"
+FAILURE_PATTERN = r"slipway-agent: failed: .*|Kernel panic"
 
-Listener = Callable[[str, Line], None]
+FleetConsoleListener = Callable[[str, ConsoleLine], None]
 T = TypeVar("T")
 
 
@@ -82,24 +82,24 @@ def node_name(number: int) -> str:
     return f"node{number}"
 
 
-def fleet_specs(
-    count: int, firmware: FirmwareName, layout: Layout = LAYOUT
-) -> tuple[MachineSpec, ...]:
+def make_fleet_specs(
+    count: int, firmware: FirmwareName, layout: DiskLayout = LAYOUT
+) -> tuple[VmSpec, ...]:
     """Return the specs of `count` servers that share two Ethernet segments."""
-    segments = tuple(SocketNetwork(free_port()) for _ in BRIDGES)
+    segments = tuple(SocketNetwork(find_free_port()) for _ in BRIDGES)
     return tuple(_spec(number, firmware, segments, layout) for number in range(1, count + 1))
 
 
 def _spec(
-    number: int, firmware: FirmwareName, segments: Sequence[SocketNetwork], layout: Layout
-) -> MachineSpec:
-    forwards = tuple(Forward(free_port(), guest) for guest in (SSH_PORT, WEB_PORT))
+    number: int, firmware: FirmwareName, segments: Sequence[SocketNetwork], layout: DiskLayout
+) -> VmSpec:
+    forwards = tuple(PortForward(find_free_port(), guest) for guest in (SSH_PORT, WEB_PORT))
     networks: tuple[UserNetwork | SocketNetwork, ...] = (UserNetwork(forwards), *segments)
-    return MachineSpec(
+    return VmSpec(
         node_name(number),
         firmware,
-        disks=tuple(Disk(disk, serial=f"LAB-{disk}") for disk in (*layout.disks, *layout.data)),
-        nics=tuple(Nic(_mac(number, card), network) for card, network in enumerate(networks)),
+        disks=tuple(DiskSpec(disk, serial=f"LAB-{disk}") for disk in (*layout.disks, *layout.data)),
+        nics=tuple(NicSpec(_mac(number, card), network) for card, network in enumerate(networks)),
         extra=WATCHDOG,
     )
 
@@ -108,29 +108,33 @@ def _mac(number: int, card: int) -> str:
     return f"52:54:00:00:{number:02x}:{card:02x}"
 
 
-def fleet_answers(count: int, public_key: str, layout: Layout = LAYOUT) -> tuple[Answer, ...]:
+def make_fleet_answers(
+    count: int, public_key: str, layout: DiskLayout = LAYOUT
+) -> tuple[AnswerTables, ...]:
     """Return an answer for each server, from a new kit with HA enabled."""
     names = [node_name(number) for number in range(1, count + 1)]
     addresses = {node_name(number): link_address(number) for number in range(1, count + 1)}
-    tables = kit.make(CLUSTER, names, addresses, datetime.now(UTC))
+    tables = kit.create_kit(CLUSTER, names, addresses, datetime.now(UTC))
     return tuple(
         _answer(number, tomllib.loads(tables[name].table())["cluster"], public_key, layout)
         for number, name in enumerate(names, start=1)
     )
 
 
-def _answer(number: int, table: dict[str, Any], public_key: str, layout: Layout) -> Answer:
-    content = answer(layout, public_key)
+def _answer(
+    number: int, table: dict[str, Any], public_key: str, layout: DiskLayout
+) -> AnswerTables:
+    content = make_answer(layout, public_key)
     content["global"]["fqdn"] = f"{node_name(number)}.lab.example.org"
     content["network"] |= {
-        "interface": CARDS[0],
+        "interface": NIC_NAMES[0],
         "interface-name-pinning": {
             "enabled": True,
-            "mapping": {_mac(number, card): name for card, name in enumerate(CARDS)},
+            "mapping": {_mac(number, card): name for card, name in enumerate(NIC_NAMES)},
         },
         "bridges": [
             {"name": bridge, "ports": [card], "cidr": f"{link_address(number, link)}/24"}
-            for link, (bridge, card) in enumerate(zip(BRIDGES, CARDS[1:], strict=True))
+            for link, (bridge, card) in enumerate(zip(BRIDGES, NIC_NAMES[1:], strict=True))
         ],
     }
     content["cluster"] = table | {"links": list(BRIDGES)}
@@ -139,11 +143,11 @@ def _answer(number: int, table: dict[str, Any], public_key: str, layout: Layout)
     return content
 
 
-def cluster_state(node: Ssh) -> dict[str, Any] | None:
+def read_cluster_status(node: SshLogin) -> dict[str, Any] | None:
     """Return a node's `slipway cluster status --json`, or None if the node does not respond."""
     argv = ["slipway", "cluster", "status", "--json"]
     try:
-        result = node.run(argv, check=False, limit=STATUS_LIMIT)
+        result = node.run(argv, check=False, limit=STATUS_TIMEOUT)
         status: dict[str, Any] = json.loads(result.stdout)
     except (CommandTimeout, ValueError):
         return None
@@ -151,11 +155,11 @@ def cluster_state(node: Ssh) -> dict[str, Any] | None:
 
 
 @dataclass
-class Member:
+class EmulatedMember:
     """A cluster node and its current VM. `starts` counts its boots from disk."""
 
     installed: InstalledNode
-    machine: Machine
+    machine: QemuVm
     starts: int = 1
 
     @property
@@ -163,7 +167,7 @@ class Member:
         return self.installed.spec.name
 
     @property
-    def ssh(self) -> Ssh:
+    def ssh(self) -> SshLogin:
         return self.installed.ssh
 
     def pull_power(self) -> None:
@@ -183,7 +187,7 @@ class Member:
 
     def cluster(self) -> dict[str, Any] | None:
         """Return the cluster status as this node sees it, or None if it does not respond."""
-        return cluster_state(self.ssh)
+        return read_cluster_status(self.ssh)
 
     def wait_for(
         self, condition: Callable[[dict[str, Any]], bool], limit: float, what: str
@@ -200,58 +204,62 @@ class Member:
         return self.until(attempt, limit, what)
 
     def until(self, attempt: Callable[[], T | None], limit: float, what: str) -> T:
-        """Poll as image.tryout.wait.until does, with `limit` in seconds of VM time."""
+        """Poll as image.tryout.wait.wait_until does, with `limit` in seconds of VM time."""
         slowness = self.installed.spec.slowness
-        interval = LOOK_INTERVAL * slowness
-        return until(attempt, limit * slowness, what, where=self.name, interval=interval)
+        interval = POLL_INTERVAL * slowness
+        return wait_until(attempt, limit * slowness, what, where=self.name, interval=interval)
 
     def wait_for_reset(self) -> None:
         """Wait until the watchdog resets the isolated node. Raises LabError."""
-        self.machine.qmp.wait_event("WATCHDOG", RESET_LIMIT * self.installed.spec.slowness)
+        self.machine.qmp.wait_event("WATCHDOG", RESET_TIMEOUT * self.installed.spec.slowness)
 
 
-def power_on(
-    specs: Sequence[MachineSpec],
-    answers: Sequence[Answer],
+def install_fleet(
+    specs: Sequence[VmSpec],
+    answers: Sequence[AnswerTables],
     image: Path,
-    key: Key,
+    key: SshKeyPair,
     accelerator: Accelerator,
     folder: Path,
-    on_line: Listener = lambda _name, _line: None,
-) -> AbstractContextManager[tuple[Member, ...]]:
-    """Power on blank servers together, and install them from the ISO image. See `started`."""
+    on_line: FleetConsoleListener = lambda _name, _line: None,
+) -> AbstractContextManager[tuple[EmulatedMember, ...]]:
+    """Power on blank servers together, and install them from the ISO image. See `run_fleet`."""
 
-    def installed(spec: MachineSpec, wanted: Answer) -> tuple[InstalledNode, float]:
+    def installed(spec: VmSpec, wanted: AnswerTables) -> tuple[InstalledNode, float]:
         listener = partial(on_line, spec.name)
-        return install(spec, wanted, image, key, accelerator, folder / spec.name, on_line=listener)
+        return install_node(
+            spec, wanted, image, key, accelerator, folder / spec.name, on_line=listener
+        )
 
-    return started(specs, answers, installed, accelerator, on_line)
+    return run_fleet(specs, answers, installed, accelerator, on_line)
 
 
 @contextmanager
-def started(
-    specs: Sequence[MachineSpec],
-    answers: Sequence[Answer],
-    installed: Callable[[MachineSpec, Answer], tuple[InstalledNode, float | None]],
+def run_fleet(
+    specs: Sequence[VmSpec],
+    answers: Sequence[AnswerTables],
+    installed: Callable[[VmSpec, AnswerTables], tuple[InstalledNode, float | None]],
     accelerator: Accelerator,
-    on_line: Listener = lambda _name, _line: None,
-) -> Iterator[tuple[Member, ...]]:
+    on_line: FleetConsoleListener = lambda _name, _line: None,
+) -> Iterator[tuple[EmulatedMember, ...]]:
     """Install servers in parallel, boot them from disk, and yield them once all are ready.
 
     Their `seconds` are host time since power-on. VMs without `outlive` are powered off at the end
     of the block. Raises LabError.
     """
-    dilation = slow_time(accelerator, DILATION)
+    dilation = start_dilation(accelerator, DILATION_FACTOR)
     with ExitStack() as running, ThreadPoolExecutor(len(specs)) as pool:
 
-        def bring_up(spec: MachineSpec, wanted: Answer) -> Member:
+        def bring_up(spec: VmSpec, wanted: AnswerTables) -> EmulatedMember:
             node, start = installed(replace(spec, dilation=dilation), wanted)
             logs, listener = node.home.with_name("boot-1"), partial(on_line, spec.name)
-            member = Member(node, node.boot(logs, power_on=start, on_line=listener))
+            member = EmulatedMember(node, node.boot(logs, power_on=start, on_line=listener))
             running.callback(member.pull_power)
-            seconds = follow(member.machine.serial, MEMBER_MILESTONES, FAILED, node.spec.slowness)
+            seconds = wait_for_milestones(
+                member.machine.serial, MEMBER_MILESTONES, FAILURE_PATTERN, node.spec.slowness
+            )
             member.installed = replace(node, seconds=node.seconds | seconds)
-            node.ssh.wait_until_up(LOGIN_LIMIT)
+            node.ssh.wait_until_up(LOGIN_TIMEOUT)
             return member
 
         yield tuple(pool.map(bring_up, specs, answers))

@@ -8,26 +8,34 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from image.tryout.accelerator import own_time
-from image.tryout.answer_volume import make_volume
-from image.tryout.answers import Answer, as_toml
-from image.tryout.errors import LabTimeout
-from image.tryout.layouts import Layout
-from image.tryout.machine import Machine
+from image.tryout.accelerator import with_dilation
+from image.tryout.answer_volume import create_fat_volume
+from image.tryout.answers import AnswerTables, format_answer_toml
+from image.tryout.errors import EmulationTimeoutError
+from image.tryout.layouts import DiskLayout
+from image.tryout.machine import QemuVm
 from image.tryout.qemu_command import Accelerator
-from image.tryout.serial import Line, Serial
-from image.tryout.spec import Disk, FirmwareName, Forward, MachineSpec, Medium, Nic, UserNetwork
-from image.tryout.ssh import Key, Ssh
-from image.tryout.wait import until
+from image.tryout.serial import ConsoleLine, SerialConsole
+from image.tryout.spec import (
+    DiskSpec,
+    FirmwareName,
+    MediumSpec,
+    NicSpec,
+    PortForward,
+    UserNetwork,
+    VmSpec,
+)
+from image.tryout.ssh import SshKeyPair, SshLogin
+from image.tryout.wait import wait_until
 
 SSH_PORT = 22
 WEB_PORT = 9090
 # Timeouts in seconds, sized for emulation on two busy cores of a slow host.
-MENU_LIMIT = 300.0
-REBOOT_LIMIT = 300.0
-LOGIN_LIMIT = 300.0
+MENU_TIMEOUT = 300.0
+REBOOT_TIMEOUT = 300.0
+LOGIN_TIMEOUT = 300.0
 # The timeout for a whole installation without a serial port, where only the screen shows errors.
-UNOBSERVED_LIMIT = 1200.0
+NO_SERIAL_INSTALL_TIMEOUT = 1200.0
 SCREENSHOT_SECONDS = 5.0
 
 
@@ -47,7 +55,7 @@ INSTALLER_MILESTONES = (
     Milestone("image_unpacked", "slipway-installer: image unpacked", 1800),
     Milestone("installed", "slipway-installer: installed", 600),
 )
-LAST_ENTRY = "shell, nothing is installed"
+LAST_MENU_ENTRY = "shell, nothing is installed"
 INSTALLER_FAILED = r"slipway-installer: failed: .*|Kernel panic"
 AGENT_MILESTONES = (
     Milestone("agent_started", "slipway-agent: started", 1200),
@@ -55,10 +63,10 @@ AGENT_MILESTONES = (
 )
 AGENT_FAILED = r"slipway-agent: (failed|not ready): .*|Kernel panic"
 
-Listener = Callable[[Line], None]
+ConsoleListener = Callable[[ConsoleLine], None]
 
 
-def free_port() -> int:
+def find_free_port() -> int:
     """Return a TCP port on the loopback address that is currently unused."""
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
@@ -66,14 +74,14 @@ def free_port() -> int:
         return port
 
 
-def node_spec(name: str, firmware: FirmwareName, layout: Layout) -> MachineSpec:
+def make_node_spec(name: str, firmware: FirmwareName, layout: DiskLayout) -> VmSpec:
     """Return a server with the layout's disks, and with its SSH and web UI ports forwarded."""
-    forwards = tuple(Forward(free_port(), guest) for guest in (SSH_PORT, WEB_PORT))
-    return MachineSpec(
+    forwards = tuple(PortForward(find_free_port(), guest) for guest in (SSH_PORT, WEB_PORT))
+    return VmSpec(
         name,
         firmware,
-        disks=tuple(Disk(disk, serial=f"LAB-{disk}") for disk in (*layout.disks, *layout.data)),
-        nics=(Nic("52:54:00:00:00:01", UserNetwork(forwards)),),
+        disks=tuple(DiskSpec(disk, serial=f"LAB-{disk}") for disk in (*layout.disks, *layout.data)),
+        nics=(NicSpec("52:54:00:00:00:01", UserNetwork(forwards)),),
     )
 
 
@@ -81,31 +89,31 @@ def node_spec(name: str, firmware: FirmwareName, layout: Layout) -> MachineSpec:
 class InstalledNode:
     """An installed, powered-off node. `seconds` has each milestone's time since power-on."""
 
-    spec: MachineSpec
+    spec: VmSpec
     home: Path
-    key: Key
+    key: SshKeyPair
     accelerator: Accelerator
     seconds: dict[str, float]
 
     @property
-    def ssh(self) -> Ssh:
-        return Ssh(self.spec.forwarded(SSH_PORT), self.key, patience=self.spec.slowness)
+    def ssh(self) -> SshLogin:
+        return SshLogin(self.spec.forwarded(SSH_PORT), self.key, patience=self.spec.slowness)
 
     @property
     def web_address(self) -> str:
         return f"https://localhost:{self.spec.forwarded(WEB_PORT)}/"
 
     def boot(
-        self, logs: Path, *, power_on: float | None = None, on_line: Listener | None = None
-    ) -> Machine:
+        self, logs: Path, *, power_on: float | None = None, on_line: ConsoleListener | None = None
+    ) -> QemuVm:
         """Power the node on. See `Machine` for `power_on` and `on_line`."""
-        return Machine(
+        return QemuVm(
             self.spec, self.home, logs, self.accelerator, power_on=power_on, on_line=on_line
         )
 
 
-def follow(
-    serial: Serial, milestones: tuple[Milestone, ...], failed: str, patience: float = 1.0
+def wait_for_milestones(
+    serial: SerialConsole, milestones: tuple[Milestone, ...], failed: str, patience: float = 1.0
 ) -> dict[str, float]:
     """Wait for each milestone in turn, and return its seconds since power-on by name.
 
@@ -122,30 +130,32 @@ def follow(
     return seconds
 
 
-def wait_until_ready(machine: Machine) -> dict[str, float]:
-    """Wait until the node's agent reports that it is ready. Returns the times, as `follow` does."""
-    return follow(machine.serial, AGENT_MILESTONES, AGENT_FAILED, machine.spec.slowness)
+def wait_until_ready(machine: QemuVm) -> dict[str, float]:
+    """Wait until the agent reports that the node is ready, and return the milestones' times."""
+    return wait_for_milestones(
+        machine.serial, AGENT_MILESTONES, AGENT_FAILED, machine.spec.slowness
+    )
 
 
-def _has_reset(machine: Machine) -> bool | None:
+def _has_reset(machine: QemuVm) -> bool | None:
     """Wait briefly for a reset, and take a screenshot if there is none."""
     try:
         machine.wait_for_reset(SCREENSHOT_SECONDS)
-    except LabTimeout:
+    except EmulationTimeoutError:
         machine.screenshot()
         return None
     return True
 
 
-def install(
-    spec: MachineSpec,
-    answer: Answer,
+def install_node(
+    spec: VmSpec,
+    answer: AnswerTables,
     iso: Path,
-    key: Key,
+    key: SshKeyPair,
     accelerator: Accelerator,
     folder: Path,
     *,
-    on_line: Listener | None = None,
+    on_line: ConsoleListener | None = None,
     menu_key: str = "",
 ) -> tuple[InstalledNode, float]:
     """Install a node on the spec's disks. Returns the node and time.monotonic() at power-on.
@@ -156,20 +166,26 @@ def install(
         menu_key: A hotkey for the boot menu. Without it, the menu boots an installed node if there
             is one, and otherwise its first entry.
     """
-    volume = make_volume(folder / "answer.img", {"answer.toml": as_toml(answer)})
-    media = (Medium(iso), Medium(volume, "usb", boot=False))
+    volume = create_fat_volume(folder / "answer.img", {"answer.toml": format_answer_toml(answer)})
+    media = (MediumSpec(iso), MediumSpec(volume, "usb", boot=False))
     home = folder / "disks"
-    live = replace(own_time(spec, accelerator), media=media, stop_at_reboot=True, write_cache=False)
-    with Machine(live, home, folder / "install", accelerator, on_line=on_line) as machine:
+    live = replace(
+        with_dilation(spec, accelerator), media=media, stop_at_reboot=True, write_cache=False
+    )
+    with QemuVm(live, home, folder / "install", accelerator, on_line=on_line) as machine:
         if menu_key:
-            machine.serial.wait_for(LAST_ENTRY, MENU_LIMIT * live.slowness, "the boot menu")
+            machine.serial.wait_for(LAST_MENU_ENTRY, MENU_TIMEOUT * live.slowness, "the boot menu")
             machine.serial.send(menu_key)
         if spec.serial_port:
-            seconds = follow(machine.serial, INSTALLER_MILESTONES, INSTALLER_FAILED, live.slowness)
-            machine.wait_for_reset(REBOOT_LIMIT)
+            seconds = wait_for_milestones(
+                machine.serial, INSTALLER_MILESTONES, INSTALLER_FAILED, live.slowness
+            )
+            machine.wait_for_reset(REBOOT_TIMEOUT)
         else:
-            limit = UNOBSERVED_LIMIT * live.slowness
-            until(lambda: _has_reset(machine), limit, "the installer's reboot", where=spec.name)
+            limit = NO_SERIAL_INSTALL_TIMEOUT * live.slowness
+            wait_until(
+                lambda: _has_reset(machine), limit, "the installer's reboot", where=spec.name
+            )
             seconds = {"installed": round(time.monotonic() - machine.power_on, 1)}
     volume.unlink()
     return InstalledNode(spec, home, key, accelerator, seconds), machine.power_on

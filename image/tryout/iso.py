@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from agent.core.command import run
 from agent.core.errors import SlipwayError
-from image.serve.out import OUT
+from agent.core.process import run
+from image.serve.paths import OUT
 
 KERNEL = "/live/vmlinuz"
 INITRD = "/live/initrd.img"
 NODE_IMAGE = "/live/10-node.squashfs"
 
 
-def newest() -> Path:
+def find_newest_iso() -> Path:
     """Return the most recently built ISO image. Raises SlipwayError if there is none."""
     images = sorted(OUT.glob("slipway-*-amd64.iso"), key=lambda path: path.stat().st_mtime)
     if not images:
@@ -23,7 +23,7 @@ def newest() -> Path:
     return images[-1]
 
 
-def extract(image: Path, path: str, target: Path) -> Path:
+def extract_file(image: Path, path: str, target: Path) -> Path:
     """Copy one file out of the ISO image, and return `target`."""
     target.parent.mkdir(parents=True, exist_ok=True)
     target.unlink(missing_ok=True)

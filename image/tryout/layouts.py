@@ -7,7 +7,7 @@ from typing import Any
 
 
 @dataclass(frozen=True)
-class Layout:
+class DiskLayout:
     """A disk layout.
 
     Attributes:
@@ -27,22 +27,22 @@ class Layout:
 
 
 # Enough disk names for the largest layout.
-NAMES = ("vda", "vdb", "vdc", "vdd", "vde")
+DISK_NAMES = ("vda", "vdb", "vdc", "vdd", "vde")
 
 
 def _names(count: int) -> tuple[str, ...]:
-    return NAMES[:count]
+    return DISK_NAMES[:count]
 
 
-def _zfs(raid: str, count: int) -> Layout:
-    return Layout(_names(count), {"filesystem": "zfs", "zfs": {"raid": raid}})
+def _zfs(raid: str, count: int) -> DiskLayout:
+    return DiskLayout(_names(count), {"filesystem": "zfs", "zfs": {"raid": raid}})
 
 
-def _btrfs(raid: str, count: int) -> Layout:
-    return Layout(_names(count), {"filesystem": "btrfs", "btrfs": {"raid": raid}})
+def _btrfs(raid: str, count: int) -> DiskLayout:
+    return DiskLayout(_names(count), {"filesystem": "btrfs", "btrfs": {"raid": raid}})
 
 
-EXTRA = [
+EXTRA_POOLS = [
     {"name": "tank", "layout": "zfs", "disk-list": ["vdb"], "zfs": {"raid": "raid0"}},
     {"name": "fast", "layout": "lvm-thin", "disk-list": ["vdc"]},
     {"name": "bulk", "layout": "btrfs", "disk-list": ["vdd"], "btrfs": {"raid": "raid0"}},
@@ -50,9 +50,11 @@ EXTRA = [
 # Each RAID level uses its minimum number of disks. The md mirror is small, because md synchronizes
 # unused space too.
 LAYOUTS = {
-    "lvm-ext4": Layout(_names(1), {"filesystem": "ext4"}),
-    "lvm-xfs": Layout(_names(1), {"filesystem": "xfs"}),
-    "md-raid1": Layout(_names(2), {"filesystem": "ext4", "lvm": {"raid": "raid1", "hdsize": 16}}),
+    "lvm-ext4": DiskLayout(_names(1), {"filesystem": "ext4"}),
+    "lvm-xfs": DiskLayout(_names(1), {"filesystem": "xfs"}),
+    "md-raid1": DiskLayout(
+        _names(2), {"filesystem": "ext4", "lvm": {"raid": "raid1", "hdsize": 16}}
+    ),
     "zfs-raid0": _zfs("raid0", 1),
     "zfs-raid1": _zfs("raid1", 2),
     "zfs-raid10": _zfs("raid10", 4),
@@ -62,9 +64,13 @@ LAYOUTS = {
     "btrfs-raid0": _btrfs("raid0", 1),
     "btrfs-raid1": _btrfs("raid1", 2),
     "btrfs-raid10": _btrfs("raid10", 4),
-    "data-pools": Layout(_names(1), {"filesystem": "ext4", "data": EXTRA}, ("vdb", "vdc", "vdd")),
+    "data-pools": DiskLayout(
+        _names(1), {"filesystem": "ext4", "data": EXTRA_POOLS}, ("vdb", "vdc", "vdd")
+    ),
 }
 # A common layout of home clusters: every node has a ZFS pool for guests.
-HOME = Layout(_names(1), {"filesystem": "ext4", "data": EXTRA[:1]}, ("vdb",))
+HOME_CLUSTER_LAYOUT = DiskLayout(
+    _names(1), {"filesystem": "ext4", "data": EXTRA_POOLS[:1]}, ("vdb",)
+)
 # The layouts that survive the loss of a disk.
-REDUNDANT = tuple(name for name in LAYOUTS if "raid" in name and not name.endswith("raid0"))
+REDUNDANT_LAYOUTS = tuple(name for name in LAYOUTS if "raid" in name and not name.endswith("raid0"))

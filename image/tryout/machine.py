@@ -15,23 +15,23 @@ from socket import AF_UNIX, SOCK_STREAM, socket
 from types import TracebackType
 from typing import Self
 
-from agent.core.command import run
-from image.tryout.dilation import dilated
-from image.tryout.errors import LabError
-from image.tryout.qemu_command import FIRMWARE, Accelerator, qemu_arguments, rtc_arguments
-from image.tryout.qmp import Qmp
-from image.tryout.serial import Line, Serial
-from image.tryout.spec import MachineSpec, Nic, Paths
-from image.tryout.wait import until
+from agent.core.process import run
+from image.tryout.dilation import wrap_with_dilation
+from image.tryout.errors import EmulationError
+from image.tryout.qemu_command import FIRMWARE, Accelerator, make_qemu_command, make_rtc_arguments
+from image.tryout.qmp import QmpClient
+from image.tryout.serial import ConsoleLine, SerialConsole
+from image.tryout.spec import NicSpec, VmPaths, VmSpec
+from image.tryout.wait import wait_until
 from image.tryout.write_cache import WriteCache
 
 # Timeouts in seconds for QEMU itself, not for the system that runs in it.
-START_LIMIT = 30.0
-STOP_LIMIT = 30.0
-SAVE_LIMIT = 120.0
+START_TIMEOUT = 30.0
+STOP_TIMEOUT = 30.0
+SAVE_TIMEOUT = 120.0
 
 
-class Machine:
+class QemuVm:
     """A running QEMU VM. As a context manager, it is powered off at the end of the block.
 
     Its serial log, last screenshot and command line remain in the log directory.
@@ -39,13 +39,13 @@ class Machine:
 
     def __init__(
         self,
-        spec: MachineSpec,
+        spec: VmSpec,
         home: Path,
         logs: Path,
         accelerator: Accelerator,
         *,
         power_on: float | None = None,
-        on_line: Callable[[Line], None] | None = None,
+        on_line: Callable[[ConsoleLine], None] | None = None,
     ) -> None:
         """Create any missing disks in `home`, and start the VM.
 
@@ -57,10 +57,10 @@ class Machine:
             LabError: QEMU does not start.
         """
         self.spec = spec
-        self.paths = Paths(home, logs, Path(tempfile.mkdtemp(prefix="lab-")))
+        self.paths = VmPaths(home, logs, Path(tempfile.mkdtemp(prefix="lab-")))
         home.mkdir(parents=True, exist_ok=True)
         logs.mkdir(parents=True, exist_ok=True)
-        make_disks(spec, self.paths)
+        create_disks(spec, self.paths)
         self._caches = (
             [
                 WriteCache(self.paths.disk(disk), disk.size, self.paths.served_disk(disk))
@@ -70,20 +70,22 @@ class Machine:
             else []
         )
         now = datetime.now(UTC)
-        argv = qemu_arguments(spec, self.paths, accelerator) + rtc_arguments(spec, now)
-        argv = dilated(argv, spec.dilation, now)
+        argv = make_qemu_command(spec, self.paths, accelerator) + make_rtc_arguments(spec, now)
+        argv = wrap_with_dilation(argv, spec.dilation, now)
         if not spec.outlive:
             argv = ["setpriv", "--pdeathsig", "KILL", "--", *argv]
         self._process = self._start(argv)
         try:
-            self.qmp = until(self._connect, START_LIMIT, "QEMU's monitor", where=spec.name)
+            self.qmp = wait_until(self._connect, START_TIMEOUT, "QEMU's monitor", where=spec.name)
             self.power_on = time.monotonic() if power_on is None else power_on
             self.connect_serial(on_line)
             for nic in spec.nics:
                 if not nic.plugged:
                     self.plug_cable(nic, plugged=False)
             if spec.incoming:
-                until(self._is_state_loaded, SAVE_LIMIT, "the memory to be loaded", where=spec.name)
+                wait_until(
+                    self._is_state_loaded, SAVE_TIMEOUT, "the memory to be loaded", where=spec.name
+                )
             self.qmp.execute("cont")
         except BaseException:
             self._kill()
@@ -113,7 +115,9 @@ class Machine:
             return
         reason = self.qmp.wait_event("SHUTDOWN", limit)["reason"]
         if reason != "guest-reset":
-            raise LabError(f"the machine did not restart but ended: {reason}", where=self.spec.name)
+            raise EmulationError(
+                f"the machine did not restart but ended: {reason}", where=self.spec.name
+            )
 
     def wait_for_power_off(self, limit: float) -> None:
         """Wait until the VM powers itself off, for `limit` seconds of VM time."""
@@ -149,7 +153,7 @@ class Machine:
         self.qmp.wait_event("DEVICE_DELETED", limit, device=name)
         self.qmp.execute("blockdev-del", node_name=name)
 
-    def plug_cable(self, nic: Nic, *, plugged: bool) -> None:
+    def plug_cable(self, nic: NicSpec, *, plugged: bool) -> None:
         """Connect or disconnect a NIC's cable."""
         self.qmp.execute("set_link", name=self.nic_name(nic), up=plugged)
 
@@ -166,20 +170,20 @@ class Machine:
             status = str(self.qmp.execute("query-migrate")["status"])
             return status if status in ("completed", "failed") else None
 
-        status = until(end, SAVE_LIMIT, "the memory to be saved", where=str(path))
+        status = wait_until(end, SAVE_TIMEOUT, "the memory to be saved", where=str(path))
         if status != "completed":
-            raise LabError(f"the memory was not saved: {status}", where=self.spec.name)
+            raise EmulationError(f"the memory was not saved: {status}", where=self.spec.name)
 
     def stop(self) -> None:
         """Take a last screenshot, then cut the VM's power."""
         # Clean up even if the VM has already exited or hangs.
-        with suppress(LabError, OSError, subprocess.TimeoutExpired):
+        with suppress(EmulationError, OSError, subprocess.TimeoutExpired):
             self.screenshot()
             # Drop the caches first, because QEMU flushes everything when it exits.
             for cache in self._caches:
                 cache.lose()
             self.qmp.execute("quit")
-            self._process.wait(STOP_LIMIT)
+            self._process.wait(STOP_TIMEOUT)
         self._disconnect()
         self._kill()
 
@@ -189,11 +193,11 @@ class Machine:
         # The destructor of Popen would complain about a child that still runs.
         self._process.returncode = 0
 
-    def connect_serial(self, on_line: Callable[[Line], None] | None = None) -> None:
+    def connect_serial(self, on_line: Callable[[ConsoleLine], None] | None = None) -> None:
         """Connect to the serial console, until `serial.close`. `Serial` calls `on_line`."""
         console = socket(AF_UNIX, SOCK_STREAM)
         console.connect(str(self.paths.serial))
-        self.serial = Serial(console, self.power_on, name=self.spec.name, on_line=on_line)
+        self.serial = SerialConsole(console, self.power_on, name=self.spec.name, on_line=on_line)
 
     def writes(self, disk: str = "") -> int:
         """Return the number of writes and trims since power-on, for one disk or for all."""
@@ -207,7 +211,7 @@ class Machine:
         # cannot be used, because its argument names contain "_".
         self.qmp.monitor(f"block_set_io_throttle {disk} 0 0 {rate} 0 0 0")
 
-    def nic_name(self, nic: Nic) -> str:
+    def nic_name(self, nic: NicSpec) -> str:
         """Return the ID that QEMU knows a NIC by."""
         return f"net{self.spec.nics.index(nic)}"
 
@@ -234,18 +238,18 @@ class Machine:
         # QEMU ignores an earlier `cont`, because the saved VM was paused.
         return self.qmp.execute("query-status")["status"] != "inmigrate" or None
 
-    def _connect(self) -> Qmp | None:
+    def _connect(self) -> QmpClient | None:
         if self._process.poll() is not None:
             output = (self.paths.logs / "qemu.log").read_text(errors="replace").strip()
-            raise LabError("QEMU does not start", where=self.spec.name, hint=output)
+            raise EmulationError("QEMU does not start", where=self.spec.name, hint=output)
         try:
-            return Qmp(self.paths.monitor)
-        except (OSError, LabError):
+            return QmpClient(self.paths.monitor)
+        except (OSError, EmulationError):
             # QEMU listens before it has checked all of its arguments, and may still exit.
             return None
 
 
-def make_disks(spec: MachineSpec, paths: Paths) -> None:
+def create_disks(spec: VmSpec, paths: VmPaths) -> None:
     """Create the disk images and the UEFI variable store, unless they exist."""
     for disk in spec.disks:
         image = paths.disk(disk)

@@ -12,29 +12,29 @@ from pathlib import Path
 from string import Template
 from typing import Any
 
-from image.serve.out import OUT
+from image.serve.paths import OUT
 from image.tryout import fleet
-from image.tryout.accelerator import probe, slow_time
-from image.tryout.cluster import SETTLED_LIMIT, complete, show
-from image.tryout.dilation import DILATION
-from image.tryout.install import INSTALLER_MILESTONES, LOGIN_LIMIT, SSH_PORT, follow
-from image.tryout.machine import Machine
+from image.tryout.accelerator import detect_accelerator, start_dilation
+from image.tryout.cluster import SETTLE_TIMEOUT, make_completeness_check, print_console_line
+from image.tryout.dilation import DILATION_FACTOR
+from image.tryout.install import INSTALLER_MILESTONES, LOGIN_TIMEOUT, SSH_PORT, wait_for_milestones
+from image.tryout.machine import QemuVm
 from image.tryout.netboot_server import (
-    FAILED,
-    HTTPS,
-    NEWS_LIMIT,
+    FAILURE_PATTERN,
     PASSWORD,
-    PATIENCE,
-    read_states,
+    REPORT_TIMEOUT,
+    SERVER_URL,
+    TIMEOUT_FACTOR,
+    read_server_states,
     run_netboot_server,
 )
-from image.tryout.segment import BRIDGE, HOST, LEASES, NETWORK, segment
-from image.tryout.single_node import measured_on
-from image.tryout.spec import Disk, FirmwareName, MachineSpec, Nic, TapNetwork
-from image.tryout.ssh import Ssh, make_key
-from image.tryout.wait import until
+from image.tryout.segment import BRIDGE, HOST_ADDRESS, LEASES, NETWORK, enter_private_segment
+from image.tryout.single_node import describe_host
+from image.tryout.spec import DiskSpec, FirmwareName, NicSpec, TapNetwork, VmSpec
+from image.tryout.ssh import SshLogin, ensure_key_pair
+from image.tryout.wait import wait_until
 
-SITE = Template(
+SITE_TEMPLATE = Template(
     """\
 server.address = "$host"
 server.approve = "on-sight"
@@ -50,107 +50,113 @@ groups = [{ name = "rack", match.mac = "52:54:00:*", cluster = "lab", nodes = { 
 """
 )
 # The host number of the first node, which creates the cluster. The others follow in order.
-FIRST = 11
+FIRST_HOST_NUMBER = 11
 
 
-def site(count: int, public_key: str) -> str:
+def make_site_file(count: int, public_key: str) -> str:
     """Return the site file for `count` servers."""
     names = (fleet.node_name(number) for number in range(1, count + 1))
-    nodes = (f'{name} = "{address(number)}"' for number, name in enumerate(names))
-    return SITE.substitute(
-        host=HOST,
+    nodes = (f'{name} = "{make_node_address(number)}"' for number, name in enumerate(names))
+    return SITE_TEMPLATE.substitute(
+        host=HOST_ADDRESS,
         bridge=BRIDGE,
         network=NETWORK,
         leases=json.dumps(LEASES),
         key=public_key,
         password=PASSWORD,
-        cidr=f"{{{{ address('{NETWORK}', {FIRST}) }}}}/24",
+        cidr=f"{{{{ address('{NETWORK}', {FIRST_HOST_NUMBER}) }}}}/24",
         nodes=", ".join(nodes),
     )
 
 
-def address(number: int) -> str:
+def make_node_address(number: int) -> str:
     """Return the IP address of node `number`, counted from 0."""
-    return f"{HOST.rpartition('.')[0]}.{FIRST + number}"
+    return f"{HOST_ADDRESS.rpartition('.')[0]}.{FIRST_HOST_NUMBER + number}"
 
 
-def machines(count: int, firmware: FirmwareName) -> tuple[MachineSpec, ...]:
+def make_netboot_specs(count: int, firmware: FirmwareName) -> tuple[VmSpec, ...]:
     """Return the specs of blank servers that boot from their only NIC."""
     return tuple(
-        MachineSpec(
+        VmSpec(
             f"machine{number}",
             firmware,
-            disks=(Disk("vda", serial=f"LAB-{number}"),),
-            nics=(Nic(f"52:54:00:00:00:{number:02x}", TapNetwork(f"tap{number}"), boot=True),),
+            disks=(DiskSpec("vda", serial=f"LAB-{number}"),),
+            nics=(NicSpec(f"52:54:00:00:00:{number:02x}", TapNetwork(f"tap{number}"), boot=True),),
             extra=("-smbios", f"type=1,serial=LAB-{number:04}", *fleet.WATCHDOG),
         )
         for number in range(1, count + 1)
     )
 
 
-def wait_until_ready(machine: Machine) -> dict[str, float]:
+def wait_until_ready(machine: QemuVm) -> dict[str, float]:
     """Wait until a server is installed and has joined. Returns the seconds by milestone."""
-    patience = PATIENCE * machine.spec.slowness
-    installed = follow(machine.serial, INSTALLER_MILESTONES, FAILED, patience)
-    return installed | follow(machine.serial, fleet.MEMBER_MILESTONES, fleet.FAILED, patience)
+    patience = TIMEOUT_FACTOR * machine.spec.slowness
+    installed = wait_for_milestones(machine.serial, INSTALLER_MILESTONES, FAILURE_PATTERN, patience)
+    return installed | wait_for_milestones(
+        machine.serial, fleet.MEMBER_MILESTONES, fleet.FAILURE_PATTERN, patience
+    )
 
 
-def wait_until_complete(node: Ssh, count: int) -> dict[str, Any]:
+def wait_until_complete(node: SshLogin, count: int) -> dict[str, Any]:
     """Wait until the node reports HA and `count` online members. Raises LabTimeout."""
-    node.wait_until_up(LOGIN_LIMIT)
+    node.wait_until_up(LOGIN_TIMEOUT)
 
     def attempt() -> dict[str, Any] | None:
-        state = fleet.cluster_state(node)
-        return state if state and complete(count)(state) else None
+        state = fleet.read_cluster_status(node)
+        return state if state and make_completeness_check(count)(state) else None
 
-    limit, interval = (int(node.patience * x) for x in (SETTLED_LIMIT, fleet.LOOK_INTERVAL))
-    return until(attempt, limit, "all members, and HA", where=node.host, interval=interval)
+    limit, interval = (int(node.patience * x) for x in (SETTLE_TIMEOUT, fleet.POLL_INTERVAL))
+    return wait_until(attempt, limit, "all members, and HA", where=node.host, interval=interval)
 
 
 @contextmanager
-def netboot_cluster(count: int, firmware: FirmwareName, folder: Path) -> Iterator[dict[str, Any]]:
+def run_netboot_cluster(
+    count: int, firmware: FirmwareName, folder: Path
+) -> Iterator[dict[str, Any]]:
     """Install `count` VMs over the network, and yield a report once they form an HA cluster.
 
     The cluster and the netboot server run for the duration of the block, which executes inside
     their network namespace.
     """
     shutil.rmtree(folder, ignore_errors=True)
-    key = make_key(folder / "key")
-    accelerator = probe(OUT / "netboot/live/vmlinuz")
-    text = site(count, key.public)
+    key = ensure_key_pair(folder / "key")
+    accelerator = detect_accelerator(OUT / "netboot/live/vmlinuz")
+    text = make_site_file(count, key.public)
     print(f"netboot: {firmware}, {count} servers, {accelerator.name}\n\n{text}", flush=True)
-    dilation = slow_time(accelerator, DILATION)
-    specs = [replace(spec, dilation=dilation) for spec in machines(count, firmware)]
+    dilation = start_dilation(accelerator, DILATION_FACTOR)
+    specs = [replace(spec, dilation=dilation) for spec in make_netboot_specs(count, firmware)]
     networks = (nic.network for spec in specs for nic in spec.nics)
     with ExitStack() as stack:
-        stack.enter_context(segment([x.tap for x in networks if isinstance(x, TapNetwork)]))
+        stack.enter_context(
+            enter_private_segment([x.tap for x in networks if isinstance(x, TapNetwork)])
+        )
         stack.enter_context(run_netboot_server(folder / "server", text))
         running = [
             stack.enter_context(
-                Machine(
+                QemuVm(
                     spec,
                     folder / "disks" / spec.name,
                     folder / spec.name,
                     accelerator,
-                    on_line=partial(show, spec.name),
+                    on_line=partial(print_console_line, spec.name),
                 )
             )
             for spec in specs
         ]
         seconds = {machine.spec.name: wait_until_ready(machine) for machine in running}
-        until(
-            lambda: read_states() == ["ready"] * count or None,
-            NEWS_LIMIT * specs[0].slowness,
+        wait_until(
+            lambda: read_server_states() == ["ready"] * count or None,
+            REPORT_TIMEOUT * specs[0].slowness,
             "every node to report that it is ready",
-            where=HTTPS,
+            where=SERVER_URL,
             interval=2,
         )
-        first = Ssh(SSH_PORT, key, address(0), patience=specs[0].slowness)
+        first = SshLogin(SSH_PORT, key, make_node_address(0), patience=specs[0].slowness)
         state = wait_until_complete(first, count)
         print(first.output("slipway", "cluster", "status"))
         yield {
             "firmware": firmware,
-            "machine": measured_on(accelerator),
+            "machine": describe_host(accelerator),
             "dilation": specs[0].slowness,
             "memory_mib": specs[0].memory_mib,
             "seconds": seconds,
@@ -159,8 +165,8 @@ def netboot_cluster(count: int, firmware: FirmwareName, folder: Path) -> Iterato
     shutil.rmtree(folder / "disks")
 
 
-def tryout_netboot(count: int, firmware: FirmwareName, *, folder: Path) -> None:
+def try_netboot_cluster(count: int, firmware: FirmwareName, *, folder: Path) -> None:
     """Install a cluster over the network, and write the timings to `folder`/report.json."""
-    with netboot_cluster(count, firmware, folder) as report:
+    with run_netboot_cluster(count, firmware, folder) as report:
         (folder / "report.json").write_text(json.dumps(report, indent=2) + "\n")
     print(f"The report is in {folder / 'report.json'}.")

@@ -12,23 +12,23 @@ from contextlib import contextmanager
 from pathlib import Path
 from urllib.request import Request, urlopen
 
-from image.tryout.errors import LabError
+from image.tryout.errors import EmulationError
 from image.tryout.install import INSTALLER_FAILED
-from image.tryout.segment import HOST
-from image.tryout.wait import until
+from image.tryout.segment import HOST_ADDRESS
+from image.tryout.wait import wait_until
 
 TOP = Path(__file__).resolve().parents[2]
-HTTPS = f"https://{HOST}"
+SERVER_URL = f"https://{HOST_ADDRESS}"
 # The password of the web UI, which is reachable only inside the segment's network namespace.
 PASSWORD = "let me in"
 START_SECONDS = 120
 STOP_SECONDS = 60
 REQUEST_SECONDS = 30
-FAILED = rf"{INSTALLER_FAILED}|slipway-netboot: failed: .*"
+FAILURE_PATTERN = rf"{INSTALLER_FAILED}|slipway-netboot: failed: .*"
 # Timeouts are multiplied by this, because the netboot server and the VMs share the CPUs.
-PATIENCE = 4
+TIMEOUT_FACTOR = 4
 # Seconds for a report to reach the netboot server after the console has shown it.
-NEWS_LIMIT = 60 * PATIENCE
+REPORT_TIMEOUT = 60 * TIMEOUT_FACTOR
 
 
 @contextmanager
@@ -48,11 +48,13 @@ def run_netboot_server(folder: Path, site: str) -> Iterator[Path]:
 
     def is_healthy() -> bool | None:
         if process.poll() is not None:
-            raise LabError("the netboot server has exited", where=str(log), hint=log.read_text())
+            raise EmulationError(
+                "the netboot server has exited", where=str(log), hint=log.read_text()
+            )
         return _get("/healthz") is not None or None
 
     try:
-        until(is_healthy, START_SECONDS, "the netboot server", where=HTTPS)
+        wait_until(is_healthy, START_SECONDS, "the netboot server", where=SERVER_URL)
         yield log
     finally:
         process.terminate()
@@ -64,7 +66,7 @@ def run_netboot_server(folder: Path, site: str) -> Iterator[Path]:
             raise
 
 
-def read_states() -> list[str] | None:
+def read_server_states() -> list[str] | None:
     """Return the state of each server that has booted, or None while the API is unavailable."""
     body = _get("/api/machines")
     return [server["state"] for server in json.loads(body)["machines"]] if body else None
@@ -76,7 +78,7 @@ def _get(path: str) -> bytes | None:
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
     credentials = base64.b64encode(f"admin:{PASSWORD}".encode()).decode()
-    request = Request(f"{HTTPS}{path}", headers={"Authorization": f"Basic {credentials}"})
+    request = Request(f"{SERVER_URL}{path}", headers={"Authorization": f"Basic {credentials}"})
     try:
         with urlopen(request, timeout=REQUEST_SECONDS, context=context) as response:
             return bytes(response.read())

@@ -9,14 +9,14 @@ from datetime import datetime, timedelta
 from pathlib import Path
 
 from image.tryout.spec import (
-    Disk,
+    DiskSpec,
     FirmwareName,
-    MachineSpec,
-    Medium,
-    Nic,
-    Paths,
+    MediumSpec,
+    NicSpec,
     TapNetwork,
     UserNetwork,
+    VmPaths,
+    VmSpec,
 )
 
 OVMF = Path("/usr/share/OVMF")
@@ -48,17 +48,23 @@ class Accelerator:
 KVM = Accelerator("kvm", ("-accel", "kvm", "-cpu", "host"))
 # On a CPU with ERMS and FSRM, Linux clears and copies memory with "rep stosb" and "rep movsb".
 # Emulation executes those byte by byte, which doubles the boot time.
-SLOW = ("-erms", "-fsrm")
+DISABLED_CPU_FEATURES = ("-erms", "-fsrm")
 # On a busy host, Linux sees the TSC drift from the board's timer, marks the TSC unstable and reads
 # the board's timer from then on, which uses most of an emulated CPU. It skips that comparison if
 # the CPU has these two features. QEMU's TSC qualifies, but advertises them only when forced.
-STEADY_CLOCK = ("x-force-features=on", "+invtsc", "+tsc-adjust")
+STABLE_TSC_FEATURES = ("x-force-features=on", "+invtsc", "+tsc-adjust")
 TCG = Accelerator(
-    "tcg", ("-accel", "tcg,thread=multi", "-cpu", ",".join(("max", *SLOW, *STEADY_CLOCK)))
+    "tcg",
+    (
+        "-accel",
+        "tcg,thread=multi",
+        "-cpu",
+        ",".join(("max", *DISABLED_CPU_FEATURES, *STABLE_TSC_FEATURES)),
+    ),
 )
 
 
-def qemu_arguments(spec: MachineSpec, paths: Paths, accelerator: Accelerator) -> list[str]:
+def make_qemu_command(spec: VmSpec, paths: VmPaths, accelerator: Accelerator) -> list[str]:
     """Return the QEMU command. The VM starts paused, until QMP's `cont`."""
     secure = spec.firmware == "uefi-sb"
     return [
@@ -94,7 +100,7 @@ def qemu_arguments(spec: MachineSpec, paths: Paths, accelerator: Accelerator) ->
     ]
 
 
-def rtc_arguments(spec: MachineSpec, now: datetime) -> list[str]:
+def make_rtc_arguments(spec: VmSpec, now: datetime) -> list[str]:
     """Return the arguments that offset the VM's hardware clock. `now` is in UTC."""
     start = now + timedelta(seconds=spec.rtc_offset)
     return ["-rtc", f"base={start:%Y-%m-%dT%H:%M:%S}"] if spec.rtc_offset else []
@@ -105,12 +111,12 @@ def _quoted(path: Path) -> str:
     return os.fspath(path).replace(",", ",,")
 
 
-def _serial(paths: Paths) -> str:
+def _serial(paths: VmPaths) -> str:
     log = f"logfile={_quoted(paths.serial_log)},logappend=off"
     return f"socket,id=serial,path={_quoted(paths.serial)},server=on,wait=off,{log}"
 
 
-def _firmware(spec: MachineSpec, paths: Paths) -> Iterator[str]:
+def _firmware(spec: VmSpec, paths: VmPaths) -> Iterator[str]:
     files = FIRMWARE.get(spec.firmware)
     if files is None:
         return
@@ -121,13 +127,13 @@ def _firmware(spec: MachineSpec, paths: Paths) -> Iterator[str]:
     yield from ("-drive", f"if=pflash,format=qcow2,cache=unsafe,file={variables}")
 
 
-def _controllers(spec: MachineSpec) -> Iterator[str]:
+def _controllers(spec: VmSpec) -> Iterator[str]:
     yield from ("-device", "qemu-xhci,id=usb")
     if any(disk.bus == "scsi" for disk in spec.disks):
         yield from ("-device", "virtio-scsi-pci,id=scsi")
 
 
-def _disk(number: int, disk: Disk, paths: Paths, spec: MachineSpec) -> Iterator[str]:
+def _disk(number: int, disk: DiskSpec, paths: VmPaths, spec: VmSpec) -> Iterator[str]:
     """Yield a disk's arguments. Without `write_cache`, all writes persist without a flush."""
     if spec.write_cache:
         storage = f"cache=writeback,file=nbd+unix:///?socket={_quoted(paths.served_disk(disk))}"
@@ -151,7 +157,7 @@ def _disk(number: int, disk: Disk, paths: Paths, spec: MachineSpec) -> Iterator[
     )
 
 
-def _medium(number: int, medium: Medium) -> Iterator[str]:
+def _medium(number: int, medium: MediumSpec) -> Iterator[str]:
     name = f"medium{number}"
     image = f"format=raw,readonly=on,file={_quoted(medium.image)}"
     device = {"cdrom": "ide-cd", "usb": "usb-storage,bus=usb.0"}[medium.kind]
@@ -160,7 +166,7 @@ def _medium(number: int, medium: Medium) -> Iterator[str]:
     yield from ("-device", f"{device},id={name},drive={name}{boot}")
 
 
-def _nic(number: int, nic: Nic, paths: Paths, spec: MachineSpec) -> Iterator[str]:
+def _nic(number: int, nic: NicSpec, paths: VmPaths, spec: VmSpec) -> Iterator[str]:
     name = f"net{number}"
     if isinstance(nic.network, UserNetwork) and nic.network.wire:
         yield from ("-netdev", _user_network(f"{name}-user", nic.network))
@@ -200,7 +206,7 @@ def _wire(name: str, test: Path, machine: Path) -> str:
     return f"dgram,id={name},{local},{remote}"
 
 
-def _kernel(spec: MachineSpec) -> Iterator[str]:
+def _kernel(spec: VmSpec) -> Iterator[str]:
     if spec.kernel is None:
         return
     yield from ("-kernel", os.fspath(spec.kernel.image))

@@ -9,17 +9,17 @@ import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
-from agent.core.command import run
+from agent.core.process import run
 
 BRIDGE = "segment0"
 # This host's address on the segment.
-HOST = "192.0.2.1"
+HOST_ADDRESS = "192.0.2.1"
 NETWORK = "192.0.2.0/24"
 LEASES = ("192.0.2.100", "192.0.2.120")
 
 
 @contextmanager
-def segment(taps: Sequence[str], idle: Sequence[str] = ()) -> Iterator[None]:
+def enter_private_segment(taps: Sequence[str], idle: Sequence[str] = ()) -> Iterator[None]:
     """Create the segment, and move this thread into its namespace for the block. Needs root.
 
     Args:
@@ -32,7 +32,7 @@ def segment(taps: Sequence[str], idle: Sequence[str] = ()) -> Iterator[None]:
         run(["ip", "link", "set", "lo", "up"])
         # Without STP, a port forwards immediately, before the firmware's DHCP times out.
         run(["ip", "link", "add", BRIDGE, "type", "bridge", "stp_state", "0", "forward_delay", "0"])
-        run(["ip", "address", "add", f"{HOST}/24", "dev", BRIDGE])
+        run(["ip", "address", "add", f"{HOST_ADDRESS}/24", "dev", BRIDGE])
         run(["ip", "link", "set", BRIDGE, "up"])
         for tap in (*taps, *idle):
             run(["ip", "tuntap", "add", "dev", tap, "mode", "tap"])

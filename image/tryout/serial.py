@@ -10,16 +10,18 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from image.tryout.errors import LabError, LabTimeout
+from image.tryout.errors import EmulationError, EmulationTimeoutError
 
 # Terminal control: CSI sequences, OSC sequences, two-character escapes, and bare returns.
-CONTROL = re.compile(r"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b]*(\x07|\x1b\\)|\x1b[ -/]*[0-~]|\r")
+CONTROL_SEQUENCE = re.compile(
+    r"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b]*(\x07|\x1b\\)|\x1b[ -/]*[0-~]|\r"
+)
 # The number of console lines that an error shows.
 LAST_LINES = 25
 
 
 @dataclass(frozen=True)
-class Line:
+class ConsoleLine:
     """A console line without control sequences, and the seconds since power-on at its end."""
 
     seconds: float
@@ -27,14 +29,14 @@ class Line:
 
 
 @dataclass(frozen=True)
-class Found:
+class ConsoleMatch:
     """A match on the console, and the seconds since power-on at which it appeared."""
 
     seconds: float
     match: re.Match[str]
 
 
-class Serial:
+class SerialConsole:
     """A client of the serial console. A thread reads continuously, so that no output is lost.
 
     Each search starts where the previous match ended.
@@ -46,7 +48,7 @@ class Serial:
         power_on: float,
         *,
         name: str,
-        on_line: Callable[[Line], None] | None = None,
+        on_line: Callable[[ConsoleLine], None] | None = None,
     ) -> None:
         """Start reading.
 
@@ -59,7 +61,7 @@ class Serial:
         self._power_on = power_on
         self._name = name
         self._on_line = on_line
-        self._lines: list[Line] = []
+        self._lines: list[ConsoleLine] = []
         self._unfinished = ""
         # Called from the reading thread with the raw output, including control sequences.
         self.on_data: Callable[[bytes], None] | None = None
@@ -70,14 +72,14 @@ class Serial:
         self._thread.start()
 
     @property
-    def lines(self) -> list[Line]:
+    def lines(self) -> list[ConsoleLine]:
         """All complete lines so far."""
         with self._changed:
             return list(self._lines)
 
     def wait_for(
         self, pattern: str, limit: float, what: str, *, unless: str | None = None
-    ) -> Found:
+    ) -> ConsoleMatch:
         """Wait until a line, complete or not, matches the pattern.
 
         Args:
@@ -95,7 +97,9 @@ class Serial:
                 if self._ended:
                     raise self._error(f"the machine ended while waiting for {what}")
                 if not self._changed.wait(end - time.monotonic()):
-                    raise LabTimeout(what, limit, where=self._name, hint=self._last_lines())
+                    raise EmulationTimeoutError(
+                        what, limit, where=self._name, hint=self._last_lines()
+                    )
 
     def send(self, text: str) -> None:
         """Type the text; a line ends with "\\n"."""
@@ -134,14 +138,17 @@ class Serial:
 
     def _search(
         self, wanted: re.Pattern[str], unwanted: re.Pattern[str] | None, what: str
-    ) -> Found | None:
+    ) -> ConsoleMatch | None:
         """Search the new output. Only the unfinished line is searched more than once."""
         now = time.monotonic() - self._power_on
         index, column = self._position
-        for line in [*self._lines[index:], Line(now, CONTROL.sub("", self._unfinished))]:
+        for line in [
+            *self._lines[index:],
+            ConsoleLine(now, CONTROL_SEQUENCE.sub("", self._unfinished)),
+        ]:
             if match := wanted.search(line.text, column):
                 self._position = (index, match.end())
-                return Found(line.seconds, match)
+                return ConsoleMatch(line.seconds, match)
             if unwanted and unwanted.search(line.text, column):
                 self._position = (index, len(line.text))
                 raise self._error(f"while waiting for {what}, the console said: {line.text}")
@@ -170,7 +177,7 @@ class Serial:
         seconds = time.monotonic() - self._power_on
         with self._changed:
             *complete, self._unfinished = (self._unfinished + text).split("\n")
-            lines = [Line(seconds, CONTROL.sub("", line)) for line in complete]
+            lines = [ConsoleLine(seconds, CONTROL_SEQUENCE.sub("", line)) for line in complete]
             self._lines += lines
             self._changed.notify_all()
         for line in lines:
@@ -179,8 +186,8 @@ class Serial:
 
     def _last_lines(self) -> str:
         last = [f"{line.seconds:8.1f}  {line.text}" for line in self._lines[-LAST_LINES:]]
-        last.append(f"          {CONTROL.sub('', self._unfinished)}")
+        last.append(f"          {CONTROL_SEQUENCE.sub('', self._unfinished)}")
         return "the last lines on the serial console:\n" + "\n".join(last)
 
-    def _error(self, message: str) -> LabError:
-        return LabError(message, where=self._name, hint=self._last_lines())
+    def _error(self, message: str) -> EmulationError:
+        return EmulationError(message, where=self._name, hint=self._last_lines())

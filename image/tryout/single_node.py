@@ -11,18 +11,24 @@ from dataclasses import replace
 from pathlib import Path
 
 from image.tryout import accelerator, iso
-from image.tryout.answers import answer
+from image.tryout.answers import make_answer
 from image.tryout.awkward import make_awkward, poll_until_ready
-from image.tryout.install import LOGIN_LIMIT, InstalledNode, install, node_spec, wait_until_ready
+from image.tryout.install import (
+    LOGIN_TIMEOUT,
+    InstalledNode,
+    install_node,
+    make_node_spec,
+    wait_until_ready,
+)
 from image.tryout.layouts import LAYOUTS
 from image.tryout.qemu_command import Accelerator
-from image.tryout.serial import Line
+from image.tryout.serial import ConsoleLine
 from image.tryout.spec import FirmwareName
-from image.tryout.ssh import make_key
+from image.tryout.ssh import ensure_key_pair
 
-WORDS = re.compile("slipway-(installer|agent): .*")
+SLIPWAY_LINE = re.compile("slipway-(installer|agent): .*")
 # The commands whose output describes the node at the end.
-QUESTIONS = (
+SUMMARY_COMMANDS = (
     ("name", ("hostname", "-f")),
     ("address", ("ip", "-brief", "address", "show", "vmbr0")),
     ("volumes", ("lvs", "--noheadings", "-o", "vg_name,lv_name,lv_size")),
@@ -30,7 +36,7 @@ QUESTIONS = (
 )
 
 
-def tryout(
+def try_single_node(
     layout: str, firmware: FirmwareName, *, keep: bool, folder: Path, awkward: bool = False
 ) -> None:
     """Install a node, boot it, wait until it is ready, and write `folder`/report.json.
@@ -39,22 +45,22 @@ def tryout(
         keep: Leave the node running.
         awkward: Use the server of image.tryout.awkward.
     """
-    image = iso.newest()
+    image = iso.find_newest_iso()
     shutil.rmtree(folder, ignore_errors=True)
-    key = make_key(folder / "key")
-    chosen = accelerator.probe(iso.extract(image, iso.KERNEL, folder / "vmlinuz"))
+    key = ensure_key_pair(folder / "key")
+    chosen = accelerator.detect_accelerator(iso.extract_file(image, iso.KERNEL, folder / "vmlinuz"))
     print(f"{image.name}: {firmware}, {layout}, {chosen.name}", flush=True)
-    spec = replace(node_spec("try", firmware, LAYOUTS[layout]), outlive=keep)
+    spec = replace(make_node_spec("try", firmware, LAYOUTS[layout]), outlive=keep)
     if awkward:
         spec = make_awkward(spec)
         print(f"The server has no serial port. See {folder}/install/screen.png", flush=True)
-    wanted = answer(LAYOUTS[layout], key.public, dhcp=awkward)
-    node, power_on = install(spec, wanted, image, key, chosen, folder, on_line=_show)
+    wanted = make_answer(LAYOUTS[layout], key.public, dhcp=awkward)
+    node, power_on = install_node(spec, wanted, image, key, chosen, folder, on_line=_show)
     machine = node.boot(folder / "boot", power_on=power_on, on_line=_show)
     try:
         ready = poll_until_ready(node, machine) if awkward else wait_until_ready(machine)
         node = replace(node, seconds=node.seconds | ready)
-        node.ssh.wait_until_up(LOGIN_LIMIT)
+        node.ssh.wait_until_up(LOGIN_TIMEOUT)
         _describe(node)
     except BaseException:
         machine.stop()
@@ -72,7 +78,7 @@ def tryout(
         shutil.rmtree(node.home)
 
 
-def measured_on(chosen: Accelerator) -> dict[str, object]:
+def describe_host(chosen: Accelerator) -> dict[str, object]:
     """Describe the host on which the timings were measured."""
     lines = Path("/proc/cpuinfo").read_text().splitlines()
     models = [line.partition(":")[2].strip() for line in lines if line.startswith("model name")]
@@ -83,14 +89,14 @@ def measured_on(chosen: Accelerator) -> dict[str, object]:
     }
 
 
-def _show(line: Line) -> None:
+def _show(line: ConsoleLine) -> None:
     """Print a console line if it comes from the installer or the agent."""
-    if match := WORDS.search(line.text):
+    if match := SLIPWAY_LINE.search(line.text):
         print(f"{line.seconds:7.1f} s  {match[0]}", flush=True)
 
 
 def _describe(node: InstalledNode) -> None:
-    for name, argv in QUESTIONS:
+    for name, argv in SUMMARY_COMMANDS:
         lines = node.ssh.output(*argv).splitlines()
         print(f"{name + ':':10}" + f"\n{'':10}".join(line.strip() for line in lines))
 
@@ -101,6 +107,6 @@ def _report(node: InstalledNode, layout: str, image: Path) -> dict[str, object]:
         "layout": layout,
         "firmware": node.spec.firmware,
         "memory_mib": node.spec.memory_mib,
-        "machine": measured_on(node.accelerator),
+        "machine": describe_host(node.accelerator),
         "seconds": node.seconds,
     }

@@ -16,7 +16,7 @@ Bus = Literal["virtio", "scsi", "nvme", "ata"]
 
 
 @dataclass(frozen=True)
-class Disk:
+class DiskSpec:
     """A disk, which is created at the VM's first start and kept for later starts.
 
     Attributes:
@@ -34,7 +34,7 @@ class Disk:
 
 
 @dataclass(frozen=True)
-class Forward:
+class PortForward:
     """A TCP port on the host's loopback address that is forwarded to a port of the VM.
 
     Attributes:
@@ -60,7 +60,7 @@ class UserNetwork:
         isolated: Block all outgoing traffic except replies on forwarded ports.
     """
 
-    forwards: tuple[Forward, ...] = ()
+    forwards: tuple[PortForward, ...] = ()
     ipv4: bool = True
     dhcp_start: str = ""
     wire: bool = False
@@ -83,7 +83,7 @@ class TapNetwork:
 
 
 @dataclass(frozen=True)
-class Nic:
+class NicSpec:
     """A virtio NIC.
 
     Attributes:
@@ -99,7 +99,7 @@ class Nic:
 
 
 @dataclass(frozen=True)
-class Medium:
+class MediumSpec:
     """A read-only CD or USB drive. With `boot`, the firmware boots from it."""
 
     image: Path
@@ -108,7 +108,7 @@ class Medium:
 
 
 @dataclass(frozen=True)
-class Kernel:
+class DirectKernel:
     """A kernel that QEMU loads directly, bypassing the boot loader."""
 
     image: Path
@@ -117,7 +117,7 @@ class Kernel:
 
 
 @dataclass(frozen=True)
-class MachineSpec:
+class VmSpec:
     """The hardware and the behavior of an emulated server.
 
     Attributes:
@@ -139,10 +139,10 @@ class MachineSpec:
     firmware: FirmwareName = "bios"
     memory_mib: int = 2048
     cpus: int = 1
-    disks: tuple[Disk, ...] = ()
-    nics: tuple[Nic, ...] = ()
-    media: tuple[Medium, ...] = ()
-    kernel: Kernel | None = None
+    disks: tuple[DiskSpec, ...] = ()
+    nics: tuple[NicSpec, ...] = ()
+    media: tuple[MediumSpec, ...] = ()
+    kernel: DirectKernel | None = None
     stop_at_reboot: bool = False
     incoming: Path | None = None
     second_line: bool = False
@@ -169,7 +169,7 @@ class MachineSpec:
 
 
 @dataclass(frozen=True)
-class Paths:
+class VmPaths:
     """The directories of an emulated server.
 
     Attributes:
@@ -183,10 +183,10 @@ class Paths:
     logs: Path
     sockets: Path
 
-    def disk(self, disk: Disk) -> Path:
+    def disk(self, disk: DiskSpec) -> Path:
         return self.home / f"{disk.name}.qcow2"
 
-    def served_disk(self, disk: Disk) -> Path:
+    def served_disk(self, disk: DiskSpec) -> Path:
         """Return the NBD socket of a disk with a write cache; see image.tryout.write_cache."""
         return self.sockets / disk.name
 

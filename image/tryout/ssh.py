@@ -7,9 +7,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from agent.core.command import Result, run
 from agent.core.errors import CommandTimeout
-from image.tryout.wait import until
+from agent.core.process import ProcessResult, run
+from image.tryout.wait import wait_until
 
 # The exit status of ssh when it cannot connect or log in.
 NO_CONNECTION = 255
@@ -23,7 +23,7 @@ UNATTENDED = {
     "LogLevel": "ERROR",
 }
 # Connections are shared, because each login costs an emulated server seconds of CPU time.
-SHARED = {"ControlMaster": "auto", "ControlPath": "/tmp/ssh-%C", "ControlPersist": "60"}
+MULTIPLEXING = {"ControlMaster": "auto", "ControlPath": "/tmp/ssh-%C", "ControlPersist": "60"}
 
 
 def _options(options: Mapping[str, str]) -> list[str]:
@@ -31,28 +31,28 @@ def _options(options: Mapping[str, str]) -> list[str]:
 
 
 # The options of every non-interactive ssh and scp command.
-PROGRAM = ["-F", "none", *_options(ANY_HOST | UNATTENDED | SHARED)]
+BATCH_OPTIONS = ["-F", "none", *_options(ANY_HOST | UNATTENDED | MULTIPLEXING)]
 
 
 @dataclass(frozen=True)
-class Key:
+class SshKeyPair:
     """An SSH key pair. `public` is the line for authorized_keys."""
 
     private: Path
     public: str
 
 
-def make_key(folder: Path) -> Key:
+def ensure_key_pair(folder: Path) -> SshKeyPair:
     """Return the key pair in the directory, generating it if needed."""
     private = folder / "id_ed25519"
     if not private.exists():
         folder.mkdir(parents=True, exist_ok=True)
         run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "laboratory", "-f", private])
-    return Key(private, private.with_suffix(".pub").read_text().strip())
+    return SshKeyPair(private, private.with_suffix(".pub").read_text().strip())
 
 
 @dataclass(frozen=True)
-class Ssh:
+class SshLogin:
     """A root login on an emulated server, by default through a forwarded loopback port.
 
     Attributes:
@@ -60,7 +60,7 @@ class Ssh:
     """
 
     port: int
-    key: Key
+    key: SshKeyPair
     host: str = "127.0.0.1"
     patience: float = 1.0
 
@@ -75,9 +75,9 @@ class Ssh:
 
     def run(
         self, argv: Sequence[str], *, check: bool = True, limit: float = 120, input: str = ""
-    ) -> Result:
+    ) -> ProcessResult:
         """Run a program on the server. Raises CommandFailed, or CommandTimeout after `limit` s."""
-        command = ["ssh", *PROGRAM, *self._destination, "--", shlex.join(argv)]
+        command = ["ssh", *BATCH_OPTIONS, *self._destination, "--", shlex.join(argv)]
         return run(command, check=check, timeout=limit * self.patience, input=input)
 
     def output(self, *argv: str) -> str:
@@ -87,12 +87,12 @@ class Ssh:
     def copy(self, file: Path, target: str) -> None:
         """Copy a file to the server. Raises CommandFailed."""
         login = ["-i", str(self.key.private), "-P", str(self.port)]
-        run(["scp", "-q", *PROGRAM, *login, file, f"root@127.0.0.1:{target}"])
+        run(["scp", "-q", *BATCH_OPTIONS, *login, file, f"root@127.0.0.1:{target}"])
 
     def wait_until_up(self, limit: float) -> None:
         """Wait until the server accepts a login. Raises LabTimeout after `limit` seconds."""
         # The shared connection from before a reboot may still appear to be open.
-        run(["ssh", *PROGRAM, "-O", "exit", *self._destination], check=False)
+        run(["ssh", *BATCH_OPTIONS, "-O", "exit", *self._destination], check=False)
 
         def attempt() -> bool | None:
             try:
@@ -101,4 +101,4 @@ class Ssh:
                 return None
 
         limit *= self.patience
-        until(attempt, limit, "a login over SSH", where=f"port {self.port}", interval=1)
+        wait_until(attempt, limit, "a login over SSH", where=f"port {self.port}", interval=1)

@@ -6,12 +6,12 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
-from image.tryout.errors import LabTimeout
+from image.tryout.errors import EmulationTimeoutError
 
 T = TypeVar("T")
 
 
-def until(
+def wait_until(
     attempt: Callable[[], T | None], limit: float, what: str, *, where: str, interval: float = 0.5
 ) -> T:
     """Call `attempt` until it returns something other than None, and return that value.
@@ -21,6 +21,6 @@ def until(
     end = time.monotonic() + limit
     while (result := attempt()) is None:
         if time.monotonic() > end:
-            raise LabTimeout(what, limit, where=where)
+            raise EmulationTimeoutError(what, limit, where=where)
         time.sleep(interval)
     return result

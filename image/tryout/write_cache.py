@@ -8,13 +8,13 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 from image.tryout.spec import GIB
-from image.tryout.wait import until
+from image.tryout.wait import wait_until
 
-START_LIMIT = 30.0
+START_TIMEOUT = 30.0
 # An image cannot grow while nbdkit serves it, so it needs this much extra space for qcow2's tables.
-TABLES = GIB
+QCOW2_OVERHEAD_BYTES = GIB
 
 
 class WriteCache:
@@ -22,11 +22,11 @@ class WriteCache:
 
     def __init__(self, image: Path, size: int, socket: Path) -> None:
         """Serve the qcow2 `image` of a disk of `size` bytes."""
-        run(["truncate", f"--size=>{size + TABLES}", image])
+        run(["truncate", f"--size=>{size + QCOW2_OVERHEAD_BYTES}", image])
         served = ["--filter=cache", "file", str(image), "cache=writeback"]
         argv = ["nbdkit", "--foreground", "--exit-with-parent", "--unix", str(socket), *served]
         self._process = subprocess.Popen(argv)
-        until(lambda: socket.exists() or None, START_LIMIT, "the disk", where=str(image))
+        wait_until(lambda: socket.exists() or None, START_TIMEOUT, "the disk", where=str(image))
 
     def lose(self) -> None:
         """Discard the unflushed writes, and disconnect the disk from QEMU."""

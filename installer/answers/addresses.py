@@ -22,52 +22,54 @@ from pydantic import (
     WithJsonSchema,
 )
 
-from agent.core.values import Address, check_domain, parse_address, refuse
+from agent.core.field_types import Address, check_domain, invalid_value_error, parse_address
 from installer.answers.table import OneOrMany
 
-Interface = IPv4Interface | IPv6Interface
-Subnet = IPv4Network | IPv6Network
+IpInterface = IPv4Interface | IPv6Interface
+IpNetwork = IPv4Network | IPv6Network
 
 # The maximum length of an interface name: the kernel's IFNAMSIZ (16) minus the terminating zero.
-LINK_NAME_LENGTH = 15
+MAX_LINK_NAME_LENGTH = 15
 # The kernel only rejects "/", ":" and white space. This pattern is stricter, because the names are
 # used in file names, sysctl keys and other tools' configuration.
-LINK_NAME = r"^[A-Za-z][A-Za-z0-9_.-]*$"
+LINK_NAME_PATTERN = r"^[A-Za-z][A-Za-z0-9_.-]*$"
 # These names have a special meaning in /proc/sys/net and /sys/class/net.
 RESERVED_LINK_NAMES = ("all", "default", "lo", "bonding_masters")
-MAC = r"^[0-9A-Fa-f]{2}(:[0-9A-Fa-f]{2}){5}$"
+MAC_PATTERN = r"^[0-9A-Fa-f]{2}(:[0-9A-Fa-f]{2}){5}$"
 
 
-def parse_interface(value: object) -> Interface:
+def parse_ip_interface(value: object) -> IpInterface:
     """Parse a host address in CIDR notation. Raises PydanticCustomError."""
     text, slash, prefix = value.partition("/") if isinstance(value, str) else ("", "", "")
     if not slash or not re.fullmatch(r"[0-9]{1,3}", prefix):
-        raise refuse('an address with a prefix length, like "192.0.2.10/24"')
+        raise invalid_value_error('an address with a prefix length, like "192.0.2.10/24"')
     address = parse_address(text)
     if address.is_loopback:
-        raise refuse("an address that other hosts can reach")
+        raise invalid_value_error("an address that other hosts can reach")
     if not 1 <= int(prefix) <= address.max_prefixlen:
-        raise refuse(f"a prefix length from 1 to {address.max_prefixlen}")
+        raise invalid_value_error(f"a prefix length from 1 to {address.max_prefixlen}")
     interface = ip_interface(f"{address}/{int(prefix)}")
     network = interface.network
     if network.version == 4 and network.prefixlen < 31:
         if interface.ip in (network.network_address, network.broadcast_address):
-            raise refuse(f"an address of a host in {network}, not its network or broadcast address")
+            raise invalid_value_error(
+                f"an address of a host in {network}, not its network or broadcast address"
+            )
     return interface
 
 
-def parse_subnet(value: object) -> Subnet:
+def parse_subnet(value: object) -> IpNetwork:
     """Parse a network address that has no host bits set. Raises PydanticCustomError."""
     try:
         return ip_network(value if isinstance(value, str) else "")
     except ValueError as error:
-        raise refuse('a network without host bits, like "10.0.0.0/8"') from error
+        raise invalid_value_error('a network without host bits, like "10.0.0.0/8"') from error
 
 
 def check_link_name(name: str) -> str:
     """Return the interface name, or raise PydanticCustomError if it is reserved."""
     if name in RESERVED_LINK_NAMES:
-        raise refuse(f"another name; {name} is reserved")
+        raise invalid_value_error(f"another name; {name} is reserved")
     return name
 
 
@@ -75,9 +77,9 @@ def check_fqdn(name: str) -> str:
     """Return the FQDN, or raise PydanticCustomError if it has no domain or a numeric host name."""
     labels = check_domain(name).split(".")
     if len(labels) < 2:
-        raise refuse('an FQDN (host name and domain), like "node1.example.com"')
+        raise invalid_value_error('an FQDN (host name and domain), like "node1.example.com"')
     if labels[0].isdigit():
-        raise refuse("a host name that is not all digits")
+        raise invalid_value_error("a host name that is not all digits")
     return name
 
 
@@ -90,18 +92,18 @@ def _parsed(parse: Callable[[object], object], format_: str) -> tuple[object, ..
 
 
 HostAddress = Annotated[Address, *_parsed(parse_address, "ip-address")]
-HostInterface = Annotated[Interface, *_parsed(parse_interface, "ip-address-with-prefix")]
+HostInterface = Annotated[IpInterface, *_parsed(parse_ip_interface, "ip-address-with-prefix")]
 HostAddresses = Annotated[tuple[HostAddress, ...], OneOrMany()]
 HostInterfaces = Annotated[tuple[HostInterface, ...], OneOrMany()]
-Destination = Annotated[Subnet, *_parsed(parse_subnet, "ip-network")]
+RouteDestination = Annotated[IpNetwork, *_parsed(parse_subnet, "ip-network")]
 LinkName = Annotated[
     str,
-    Field(pattern=LINK_NAME, max_length=LINK_NAME_LENGTH),
+    Field(pattern=LINK_NAME_PATTERN, max_length=MAX_LINK_NAME_LENGTH),
     AfterValidator(check_link_name),
 ]
-MacAddress = Annotated[str, Field(pattern=MAC), AfterValidator(str.lower)]
+MacAddress = Annotated[str, Field(pattern=MAC_PATTERN), AfterValidator(str.lower)]
 Domain = Annotated[str, AfterValidator(check_domain)]
 Domains = Annotated[tuple[Domain, ...], OneOrMany()]
-FullName = Annotated[str, AfterValidator(check_fqdn)]
+FqdnString = Annotated[str, AfterValidator(check_fqdn)]
 Mtu = Annotated[int, Field(ge=576, le=65535, strict=True)]
 VlanId = Annotated[int, Field(ge=1, le=4094, strict=True)]

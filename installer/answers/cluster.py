@@ -7,35 +7,40 @@ from typing import Annotated, Literal
 
 from pydantic import AfterValidator, Field, SecretStr, model_validator
 
-from agent.core.values import ClusterName, Host, Name, parse_address, refuse
-from installer.answers.addresses import LINK_NAME, LINK_NAME_LENGTH, check_link_name, parse_subnet
-from installer.answers.table import Line, Table, WebAddress, conflict
+from agent.core.field_types import ClusterName, Host, Name, invalid_value_error, parse_address
+from installer.answers.addresses import (
+    LINK_NAME_PATTERN,
+    MAX_LINK_NAME_LENGTH,
+    check_link_name,
+    parse_subnet,
+)
+from installer.answers.table import AnswerTable, HttpUrl, SingleLine, conflict_error
 
 # Corosync's transport knet has links 0 to 7.
 MAXIMUM_LINKS = 8
 # The largest supported cluster. A kit has a join token for every node except the first.
 MAXIMUM_NODES = 32
-LINK_WORD = re.compile(LINK_NAME)
+LINK_NAME_REGEX = re.compile(LINK_NAME_PATTERN)
 
 
 def _normalize_link(value: str) -> str:
     """Normalize an IP address, a network or an interface name. Raises PydanticCustomError."""
-    if LINK_WORD.fullmatch(value) and len(value) <= LINK_NAME_LENGTH:
+    if LINK_NAME_REGEX.fullmatch(value) and len(value) <= MAX_LINK_NAME_LENGTH:
         return check_link_name(value)
     for parse in (parse_address, parse_subnet):
         try:
             return str(parse(value))
         except ValueError:
             continue
-    raise refuse(
+    raise invalid_value_error(
         'an IP address, a network or an interface, like "192.0.2.1", "192.0.2.0/24" or "eno2"'
     )
 
 
-Place = Annotated[str, AfterValidator(_normalize_link)]
+ClusterLinkSpec = Annotated[str, AfterValidator(_normalize_link)]
 
 
-class QuorumDevice(Table):
+class QuorumDevice(AnswerTable):
     """Always rejected. Run `slipway cluster qdevice add` once the cluster has two members."""
 
     host: Host = Field(
@@ -48,7 +53,7 @@ class QuorumDevice(Table):
     )
 
 
-class Cluster(Table):
+class Cluster(AnswerTable):
     """The node's cluster membership."""
 
     mode: Literal["none", "create", "join"] = Field(
@@ -64,7 +69,7 @@ class Cluster(Table):
         description="Join token for this node, from `slipway token create` or `slipway kit`; "
         "required with `join`",
     )
-    links: tuple[Place, ...] = Field(
+    links: tuple[ClusterLinkSpec, ...] = Field(
         (),
         max_length=MAXIMUM_LINKS,
         description="Corosync links. Each entry is this node's IP address, a network, or an "
@@ -80,7 +85,7 @@ class Cluster(Table):
         description="Certificate and private key of the cluster's CA, written by `slipway kit`; "
         "only with `create`",
     )
-    tokens: tuple[Line, ...] = Field(
+    tokens: tuple[SingleLine, ...] = Field(
         (),
         max_length=MAXIMUM_NODES,
         description="Records of the other nodes' join tokens, written by `slipway kit`; only with "
@@ -101,18 +106,18 @@ class Cluster(Table):
         }
         for key in wanted:
             if getattr(self, key) is None:
-                raise conflict(f'mode "{self.mode}" needs {key}')
+                raise conflict_error(f'mode "{self.mode}" needs {key}')
         for key in ("name", "token", "links", "qdevice", "authority", "tokens", "ha"):
             if getattr(self, key) and key not in fitting.get(self.mode, ()):
-                raise conflict(f'{key} has no meaning with mode "{self.mode}"')
+                raise conflict_error(f'{key} has no meaning with mode "{self.mode}"')
         if len(set(self.links)) != len(self.links):
-            raise conflict("links has a duplicate value")
+            raise conflict_error("links has a duplicate value")
         if self.tokens and not self.authority:
-            raise conflict("tokens needs authority: both come from one kit")
+            raise conflict_error("tokens needs authority: both come from one kit")
         return self
 
 
-class AptSource(Table):
+class AptSource(AnswerTable):
     """An APT source. Always rejected: add sources on the installed node."""
 
     name: Name = Field(description="Always rejected. File name in /etc/apt/sources.list.d")
@@ -121,13 +126,13 @@ class AptSource(Table):
         min_length=1,
         description="Always rejected. Binary packages, source packages or both",
     )
-    uris: tuple[WebAddress, ...] = Field(
+    uris: tuple[HttpUrl, ...] = Field(
         min_length=1, description="Always rejected. URLs of the repository"
     )
-    suites: tuple[Line, ...] = Field(
+    suites: tuple[SingleLine, ...] = Field(
         min_length=1, description="Always rejected. Suites of the repository"
     )
-    components: tuple[Line, ...] = Field(
+    components: tuple[SingleLine, ...] = Field(
         (), description="Always rejected. Components of the repository"
     )
     signed_by: str | None = Field(
@@ -137,7 +142,7 @@ class AptSource(Table):
     )
 
 
-class Stack(Table):
+class Stack(AnswerTable):
     """The node's software stack. Any value other than the default is rejected."""
 
     profile: Name = Field(

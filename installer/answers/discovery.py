@@ -12,24 +12,24 @@ from dns.rdtypes.txtbase import TXTBase
 
 # NetworkManager's names for options 250 and 251. It does not request them, so the DHCP server must
 # always send them (dnsmasq: dhcp-option-force, Kea: always-send).
-ADDRESS_OPTION, FINGERPRINT_OPTION = "private_250", "private_251"
+URL_DHCP_OPTION, FINGERPRINT_OPTION = "private_250", "private_251"
 # NetworkManager shows private options as bytes: "68:74:74:70".
-BYTES = re.compile(r"[0-9a-fA-F]{2}(?::[0-9a-fA-F]{2})*")
+HEX_BYTES_PATTERN = re.compile(r"[0-9a-fA-F]{2}(?::[0-9a-fA-F]{2})*")
 # The second name is that of the Proxmox installer, so that an existing record serves both.
-RECORDS = ("slipway-answer", "proxmox-auto-installer")
+DNS_RECORD_NAMES = ("slipway-answer", "proxmox-auto-installer")
 FINGERPRINT_SUFFIX = "-cert-fingerprint"
-DNS_SECONDS = 10.0
+DNS_TIMEOUT_SECONDS = 10.0
 
 
 @dataclass(frozen=True)
-class Hint:
+class DiscoveredServer:
     """The URL of an answer server, and its certificate fingerprint if the source has one."""
 
     url: str
     fingerprint: str = ""
 
 
-def parse_dhcp_options(nmcli: str) -> Hint | None:
+def parse_dhcp_options(nmcli: str) -> DiscoveredServer | None:
     """Return the first answer server in the output of `nmcli --terse --fields DHCP4 device
     show`.
     """
@@ -38,19 +38,19 @@ def parse_dhcp_options(nmcli: str) -> Hint | None:
         for line in record.splitlines():
             name, _, value = line.partition(":")[2].partition(" = ")
             options[name] = _decode(value)
-        if options.get(ADDRESS_OPTION):
-            return Hint(options[ADDRESS_OPTION], options.get(FINGERPRINT_OPTION, ""))
+        if options.get(URL_DHCP_OPTION):
+            return DiscoveredServer(options[URL_DHCP_OPTION], options.get(FINGERPRINT_OPTION, ""))
     return None
 
 
 def _decode(value: str) -> str:
-    if not BYTES.fullmatch(value):
+    if not HEX_BYTES_PATTERN.fullmatch(value):
         return value
     text = bytes.fromhex(value.replace(":", "")).decode("ascii", errors="replace")
     return text.strip("\0 \n")
 
 
-def look_up_records(resolver: dns.resolver.Resolver | None = None) -> Hint | None:
+def query_dns_records(resolver: dns.resolver.Resolver | None = None) -> DiscoveredServer | None:
     """Query the TXT records in each search domain. A failed query counts as a missing record.
 
     Args:
@@ -62,19 +62,21 @@ def look_up_records(resolver: dns.resolver.Resolver | None = None) -> Hint | Non
         return None
     for name, domain in _record_names(resolver):
         if url := _query_txt(resolver, f"{name}.{domain}"):
-            return Hint(url, _query_txt(resolver, f"{name}{FINGERPRINT_SUFFIX}.{domain}"))
+            return DiscoveredServer(
+                url, _query_txt(resolver, f"{name}{FINGERPRINT_SUFFIX}.{domain}")
+            )
     return None
 
 
 def _record_names(resolver: dns.resolver.Resolver) -> Iterator[tuple[str, str]]:
     for domain in resolver.search or [resolver.domain]:
         if domain.labels not in ((), (b"",)):
-            yield from ((name, domain.to_text()) for name in RECORDS)
+            yield from ((name, domain.to_text()) for name in DNS_RECORD_NAMES)
 
 
 def _query_txt(resolver: dns.resolver.Resolver, name: str) -> str:
     try:
-        records = resolver.resolve(name, "TXT", lifetime=DNS_SECONDS)
+        records = resolver.resolve(name, "TXT", lifetime=DNS_TIMEOUT_SECONDS)
     except dns.exception.DNSException:
         return ""
     texts = sorted(

@@ -12,15 +12,15 @@ from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, BeforeValidator, Field, model_validator
 
-from agent.core.values import Name, refuse
+from agent.core.field_types import Name, invalid_value_error
 from installer.answers.table import (
+    AnswerTable,
     Gibibytes,
-    GibibytesOrNone,
-    Line,
-    Lines,
+    GibibytesOrZero,
     OneOrMany,
-    Table,
-    conflict,
+    SingleLine,
+    SingleLines,
+    conflict_error,
 )
 
 ZfsRaid = Literal["raid0", "raid1", "raid10", "raidz-1", "raidz-2", "raidz-3"]
@@ -28,9 +28,9 @@ BtrfsRaid = Literal["raid0", "raid1", "raid10"]
 # The smallest number of disks for each level, the same for ZFS, btrfs and md.
 MINIMUM_DISKS = {"raid0": 1, "raid1": 2, "raid10": 4, "raidz-1": 3, "raidz-2": 4, "raidz-3": 5}
 
-UNITS = {unit: 1000**power for power, unit in enumerate("KMGTP", start=1)}
-UNITS |= {f"{unit}i": 1024**power for power, unit in enumerate("KMGTP", start=1)}
-SIZE = re.compile(r"(>=|<=|>|<|=)\s*(\d{1,6}(?:\.\d{1,6})?)\s*([KMGTP]i?)B?")
+SIZE_UNITS = {unit: 1000**power for power, unit in enumerate("KMGTP", start=1)}
+SIZE_UNITS |= {f"{unit}i": 1024**power for power, unit in enumerate("KMGTP", start=1)}
+SIZE_CONDITION_PATTERN = re.compile(r"(>=|<=|>|<|=)\s*(\d{1,6}(?:\.\d{1,6})?)\s*([KMGTP]i?)B?")
 
 
 @dataclass(frozen=True)
@@ -41,20 +41,20 @@ class SizeCondition:
     size_bytes: int
 
 
-def size_condition(text: str) -> SizeCondition:
+def parse_size_condition(text: str) -> SizeCondition:
     """Parse ">= 400G" (powers of 1000, as on a disk's label) or ">= 400GiB" (of 1024).
 
     Raises PydanticCustomError.
     """
-    found = SIZE.fullmatch(text.strip())
+    found = SIZE_CONDITION_PATTERN.fullmatch(text.strip())
     if not found:
-        raise refuse('a comparison with a size, like ">= 400G" or "< 2TiB"')
+        raise invalid_value_error('a comparison with a size, like ">= 400G" or "< 2TiB"')
     operator, number, unit = found.groups()
-    return SizeCondition(operator, round(float(number) * UNITS[unit]))
+    return SizeCondition(operator, round(float(number) * SIZE_UNITS[unit]))
 
 
 def _check_size(text: str) -> str:
-    size_condition(text)
+    parse_size_condition(text)
     return text
 
 
@@ -62,28 +62,32 @@ def _lower(value: Any) -> Any:
     return value.lower() if isinstance(value, str) and value.isupper() else value
 
 
-Sizes = Annotated[
+SizeConditions = Annotated[
     tuple[Annotated[str, AfterValidator(_check_size)], ...],
     Field(min_length=1),
     OneOrMany(),
 ]
 
 
-class DiskMatch(Table):
+class DiskMatch(AnswerTable):
     """Conditions that a disk must all meet. A list of globs matches if any glob matches."""
 
-    name: Lines | None = Field(None, description="Globs for the kernel name or a path in /dev")
-    serial: Lines | None = Field(None, description="Globs for the serial number")
-    wwn: Lines | None = Field(None, description="Globs for the World Wide Name (WWN)")
-    model: Lines | None = Field(None, description="Globs for the model")
-    bus: Lines | None = Field(None, description="Globs for the bus: ata, nvme, usb, virtio, scsi")
-    size: Sizes | None = Field(
+    name: SingleLines | None = Field(
+        None, description="Globs for the kernel name or a path in /dev"
+    )
+    serial: SingleLines | None = Field(None, description="Globs for the serial number")
+    wwn: SingleLines | None = Field(None, description="Globs for the World Wide Name (WWN)")
+    model: SingleLines | None = Field(None, description="Globs for the model")
+    bus: SingleLines | None = Field(
+        None, description="Globs for the bus: ata, nvme, usb, virtio, scsi"
+    )
+    size: SizeConditions | None = Field(
         None,
         description='Size comparisons, which must all be true: ">= 400G" (powers of 1000) or ">= '
         '400GiB" (powers of 1024)',
     )
     rotational: bool | None = Field(None, description="`true` matches HDDs, `false` matches SSDs")
-    udev: dict[Line, Line] | None = Field(
+    udev: dict[SingleLine, SingleLine] | None = Field(
         None, min_length=1, description="udev properties and globs, which must all match"
     )
     any: tuple[DiskMatch, ...] | None = Field(
@@ -97,12 +101,12 @@ class DiskMatch(Table):
     @property
     def size_conditions(self) -> tuple[SizeCondition, ...]:
         """The comparisons of `size`, parsed."""
-        return tuple(size_condition(text) for text in self.size or ())
+        return tuple(parse_size_condition(text) for text in self.size or ())
 
     @model_validator(mode="after")
     def _check_not_empty(self) -> DiskMatch:
         if all(getattr(self, name) is None for name in DiskMatch.model_fields):
-            raise conflict("at least one condition is needed")
+            raise conflict_error("at least one condition is needed")
         return self
 
 
@@ -123,11 +127,11 @@ class DiskSelect(DiskMatch):
     @model_validator(mode="after")
     def _check_not_empty(self) -> DiskSelect:
         if all(getattr(self, name) is None for name in DiskSelect.model_fields):
-            raise conflict("a condition, count or sort is needed")
+            raise conflict_error("a condition, count or sort is needed")
         return self
 
 
-class ZfsOptions(Table):
+class ZfsOptions(AnswerTable):
     """The [disk-setup.zfs] table."""
 
     raid: Annotated[ZfsRaid, BeforeValidator(_lower)] = Field(description="RAID level")
@@ -161,28 +165,30 @@ class ZfsOptions(Table):
         if self.vdev_width is None or self.raid == "raid10":
             return self
         if not self.raid.startswith("raidz"):
-            raise conflict(
+            raise conflict_error(
                 f"vdev-width has no meaning for {self.raid}; use raid10 or a raidz level"
             )
         if self.vdev_width < MINIMUM_DISKS[self.raid]:
-            raise conflict(f"{self.raid} needs a vdev-width of at least {MINIMUM_DISKS[self.raid]}")
+            raise conflict_error(
+                f"{self.raid} needs a vdev-width of at least {MINIMUM_DISKS[self.raid]}"
+            )
         return self
 
 
-class LvmOptions(Table):
+class LvmOptions(AnswerTable):
     """The [disk-setup.lvm] table, for ext4 and xfs. Sizes in GiB."""
 
     hdsize: Gibibytes | None = Field(
         None, description="Space to use on each disk, in GiB; default: the size of the first disk"
     )
-    swapsize: GibibytesOrNone | None = Field(None, description="Swap size in GiB; 0 disables swap")
-    maxroot: GibibytesOrNone | None = Field(
+    swapsize: GibibytesOrZero | None = Field(None, description="Swap size in GiB; 0 disables swap")
+    maxroot: GibibytesOrZero | None = Field(
         None, description="Maximum size of the root file system in GiB; 0 means 96"
     )
-    minfree: GibibytesOrNone | None = Field(
+    minfree: GibibytesOrZero | None = Field(
         None, description="Space to leave unallocated in the volume group, in GiB"
     )
-    maxvz: GibibytesOrNone | None = Field(
+    maxvz: GibibytesOrZero | None = Field(
         None, description="Maximum size of the thin pool for guests in GiB; 0 creates no pool"
     )
     raid: Literal["raid1"] | None = Field(
@@ -192,11 +198,11 @@ class LvmOptions(Table):
     @model_validator(mode="after")
     def _check_swap(self) -> LvmOptions:
         if self.hdsize and self.swapsize and self.swapsize > self.hdsize / 2:
-            raise conflict("swapsize must not be more than half of hdsize")
+            raise conflict_error("swapsize must not be more than half of hdsize")
         return self
 
 
-class BtrfsOptions(Table):
+class BtrfsOptions(AnswerTable):
     """The [disk-setup.btrfs] table."""
 
     raid: Annotated[BtrfsRaid, BeforeValidator(_lower)] = Field(description="RAID level")
@@ -208,17 +214,17 @@ class BtrfsOptions(Table):
     )
 
 
-class DiskLayout(Table):
+class DiskLayout(AnswerTable):
     """A selection of disks and the options for the storage that is created on them."""
 
-    disk_list: tuple[Line, ...] | None = Field(
+    disk_list: tuple[SingleLine, ...] | None = Field(
         None,
         min_length=1,
         description='Disks by kernel name ("sda"), path, symlink ("/dev/disk/by-id/…"), serial '
         "number or WWN. Each must exist. Set exactly one of `disk-list`, `filter` and "
         "`select`",
     )
-    filter: dict[Line, Line] | None = Field(
+    filter: dict[SingleLine, SingleLine] | None = Field(
         None, min_length=1, description="Select disks by udev properties and globs"
     )
     filter_match: Literal["any", "all"] = Field(
@@ -246,28 +252,30 @@ class DiskLayout(Table):
     def _check_layout(self) -> DiskLayout:
         given = [name for name in ("disk_list", "filter", "select") if getattr(self, name)]
         if len(given) != 1:
-            raise conflict("exactly one of disk-list, filter and select is needed")
+            raise conflict_error("exactly one of disk-list, filter and select is needed")
         for name in {"zfs", "lvm", "btrfs"} - {self.option_table}:
             if getattr(self, name) is not None:
-                raise conflict(f"only [{self.option_table}] options apply here, not [{name}]")
+                raise conflict_error(f"only [{self.option_table}] options apply here, not [{name}]")
         if self.option_table != "lvm" and self.raid is None:
-            raise conflict(f"{self.option_table}.raid is needed")
+            raise conflict_error(f"{self.option_table}.raid is needed")
         if self.disk_list is not None:
             _check_disk_list(self.disk_list, self.raid)
         count = self.select.count if self.select else len(self.disk_list or ())
         width = self.zfs.vdev_width if self.zfs else None
         if count and width and count % width:
-            raise conflict(f"{count} disks do not divide into vdevs of {width}")
+            raise conflict_error(f"{count} disks do not divide into vdevs of {width}")
         return self
 
 
 def _check_disk_list(names: tuple[str, ...], raid: str | None) -> None:
     if len(set(names)) != len(names):
-        raise conflict("disk-list names a disk twice")
+        raise conflict_error("disk-list names a disk twice")
     if raid is None and len(names) != 1:
-        raise conflict(f"disk-list must name exactly one disk for this layout, not {len(names)}")
+        raise conflict_error(
+            f"disk-list must name exactly one disk for this layout, not {len(names)}"
+        )
     if raid is not None and len(names) < MINIMUM_DISKS[raid]:
-        raise conflict(f"{raid} needs at least {MINIMUM_DISKS[raid]} disks, not {len(names)}")
+        raise conflict_error(f"{raid} needs at least {MINIMUM_DISKS[raid]} disks, not {len(names)}")
 
 
 class DataPool(DiskLayout):
@@ -284,7 +292,7 @@ class DataPool(DiskLayout):
     def _check_sizes(self) -> DataPool:
         for name in ("swapsize", "maxroot", "minfree", "maxvz"):
             if self.lvm and getattr(self.lvm, name) is not None:
-                raise conflict(f"lvm.{name} has no meaning for a data pool")
+                raise conflict_error(f"lvm.{name} has no meaning for a data pool")
         return self
 
 
@@ -306,5 +314,5 @@ class DiskSetup(DiskLayout):
     def _check_data(self) -> DiskSetup:
         names = [pool.name for pool in self.data]
         if len(set(names)) != len(names):
-            raise conflict("two data pools have the same name")
+            raise conflict_error("two data pools have the same name")
         return self

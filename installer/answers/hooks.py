@@ -11,23 +11,23 @@ from typing import Annotated, Literal
 
 from pydantic import AfterValidator, Field, SecretStr, model_validator
 
-from agent.core.values import refuse
-from installer.answers.table import Fingerprint, Table, WebAddress, conflict
+from agent.core.field_types import invalid_value_error
+from installer.answers.table import AnswerTable, Fingerprint, HttpUrl, conflict_error
 
 
 def _token(value: SecretStr) -> SecretStr:
     if not re.fullmatch(r"[!-~]+", value.get_secret_value()):
-        raise refuse("a token of ASCII characters without spaces")
+        raise invalid_value_error("a token of ASCII characters without spaces")
     return value
 
 
-class FirstBoot(Table):
+class FirstBoot(AnswerTable):
     """A program that the node runs once, at its first boot."""
 
     source: Literal["from-iso", "from-url"] = Field(
         description="`from-iso` reads the program from the ISO image, `from-url` downloads it"
     )
-    url: WebAddress | None = Field(None, description="URL of the program; required with `from-url`")
+    url: HttpUrl | None = Field(None, description="URL of the program; required with `from-url`")
     cert_fingerprint: Fingerprint | None = Field(
         None, description="SHA-256 fingerprint of the server's TLS certificate"
     )
@@ -38,14 +38,14 @@ class FirstBoot(Table):
     @model_validator(mode="after")
     def _check_url(self) -> FirstBoot:
         if self.source == "from-url" and self.url is None:
-            raise conflict("source from-url needs url")
+            raise conflict_error("source from-url needs url")
         return self
 
 
-class PostInstallationWebhook(Table):
+class PostInstallationWebhook(AnswerTable):
     """A Proxmox-compatible webhook that reports a successful installation."""
 
-    url: WebAddress = Field(description="URL that receives the HTTP POST")
+    url: HttpUrl = Field(description="URL that receives the HTTP POST")
     cert_fingerprint: Fingerprint | None = Field(
         None, description="SHA-256 fingerprint of the server's TLS certificate"
     )
@@ -54,10 +54,10 @@ class PostInstallationWebhook(Table):
     )
 
 
-class Webhook(Table):
+class Webhook(AnswerTable):
     """A webhook that reports the start, success or failure of an installation."""
 
-    url: WebAddress = Field(description="URL that receives the HTTP POSTs")
+    url: HttpUrl = Field(description="URL that receives the HTTP POSTs")
     cert_fingerprint: Fingerprint | None = Field(
         None, description="SHA-256 fingerprint of the server's TLS certificate"
     )
@@ -68,5 +68,5 @@ class Webhook(Table):
     @model_validator(mode="after")
     def _check_token(self) -> Webhook:
         if self.token is not None and not self.url.startswith("https://"):
-            raise conflict("a token needs a URL that starts with https://")
+            raise conflict_error("a token needs a URL that starts with https://")
         return self

@@ -17,23 +17,23 @@ from pydantic import (
     model_validator,
 )
 
-from agent.core.values import refuse
+from agent.core.field_types import invalid_value_error
 from installer.answers.addresses import (
-    Destination,
     HostAddress,
     HostInterfaces,
     LinkName,
     Mtu,
+    RouteDestination,
     VlanId,
 )
-from installer.answers.table import Table, conflict
+from installer.answers.table import AnswerTable, conflict_error
 
 # More interfaces or routes than this are a mistake, or an attempt to overload the planner.
-MOST = 256
+MAX_LINKS_OR_ROUTES = 256
 # VLAN 1 is the untagged VLAN of a bridge's ports.
 TAGGED_VLANS = range(2, 4095)
-VLAN_RANGE = re.compile(r"([0-9]{1,4})(?:-([0-9]{1,4}))?")
-Pattern = Annotated[str, Field(min_length=1, max_length=255)]
+VLAN_RANGE_PATTERN = re.compile(r"([0-9]{1,4})(?:-([0-9]{1,4}))?")
+GlobPattern = Annotated[str, Field(min_length=1, max_length=255)]
 Milliseconds = Annotated[int, Field(ge=0, le=60_000, strict=True)]
 
 BondMode = Literal[
@@ -56,25 +56,27 @@ BOND_OPTION_MODES: dict[str, tuple[BondMode, ...]] = {
 }
 
 
-class InterfaceMatch(Table):
+class InterfaceMatch(AnswerTable):
     """Selects NICs by their attributes. Values are globs, and a NIC must match all of them."""
 
-    name: Pattern | None = Field(None, description="Glob for the pinned name or the kernel name")
-    mac: Pattern | None = Field(
+    name: GlobPattern | None = Field(
+        None, description="Glob for the pinned name or the kernel name"
+    )
+    mac: GlobPattern | None = Field(
         None, description="Glob for the MAC address, in upper or lower case"
     )
-    driver: Pattern | None = Field(None, description="Glob for the kernel driver")
-    pci_path: Pattern | None = Field(
+    driver: GlobPattern | None = Field(None, description="Glob for the kernel driver")
+    pci_path: GlobPattern | None = Field(
         None, description="Glob for the bus address, as in udev's ID_PATH: `pci-0000:3b:00.0`"
     )
-    udev: dict[str, Pattern] = Field(
+    udev: dict[str, GlobPattern] = Field(
         {}, description="udev properties and globs, which must all match"
     )
 
     @model_validator(mode="after")
     def _not_empty(self) -> Self:
         if not self.udev and not any((self.name, self.mac, self.driver, self.pci_path)):
-            raise refuse("at least one of name, mac, driver, pci-path and udev")
+            raise invalid_value_error("at least one of name, mac, driver, pci-path and udev")
         return self
 
     @property
@@ -89,16 +91,16 @@ def _kind_of_choice(value: object) -> str:
 
 
 # Either an interface name or a table that matches NICs by their attributes.
-LinkChoice = Annotated[
+InterfaceSelector = Annotated[
     Annotated[LinkName, Tag("name")] | Annotated[InterfaceMatch, Tag("match")],
     Discriminator(_kind_of_choice),
 ]
 
 
-class Route(Table):
+class Route(AnswerTable):
     """A static route."""
 
-    to: Destination = Field(description="Destination network")
+    to: RouteDestination = Field(description="Destination network")
     via: HostAddress | None = Field(
         None, description="Gateway address; without it, the destination is on-link"
     )
@@ -109,14 +111,14 @@ class Route(Table):
     @model_validator(mode="after")
     def _one_family(self) -> Self:
         if self.via and self.via.version != self.to.version:
-            raise conflict(f"{self.via} cannot be the gateway to {self.to}")
+            raise conflict_error(f"{self.via} cannot be the gateway to {self.to}")
         return self
 
 
-Routes = Annotated[tuple[Route, ...], Field(max_length=MOST)]
+Routes = Annotated[tuple[Route, ...], Field(max_length=MAX_LINKS_OR_ROUTES)]
 
 
-class Link(Table):
+class LinkTable(AnswerTable):
     """The keys that bonds, VLANs and bridges have in common."""
 
     name: LinkName = Field(description="Interface name on the node")
@@ -132,11 +134,11 @@ class Link(Table):
     )
 
 
-class Bond(Link):
+class Bond(LinkTable):
     """A bond of several NICs. Times are in milliseconds."""
 
     mode: BondMode = Field(description="Bonding mode; `802.3ad` is LACP")
-    interfaces: tuple[LinkChoice, ...] = Field(
+    interfaces: tuple[InterfaceSelector, ...] = Field(
         description="Member NICs, each a name or a match table. The bond takes the MAC address of "
         "the first"
     )
@@ -169,9 +171,11 @@ class Bond(Link):
 
     @field_validator("interfaces")
     @classmethod
-    def _at_least_one(cls, interfaces: tuple[LinkChoice, ...]) -> tuple[LinkChoice, ...]:
+    def _at_least_one(
+        cls, interfaces: tuple[InterfaceSelector, ...]
+    ) -> tuple[InterfaceSelector, ...]:
         if not interfaces:
-            raise refuse("at least one NIC")
+            raise invalid_value_error("at least one NIC")
         return interfaces
 
     @model_validator(mode="after")
@@ -179,27 +183,27 @@ class Bond(Link):
         for option, modes in BOND_OPTION_MODES.items():
             if getattr(self, option) is not None and self.mode not in modes:
                 key = option.replace("_", "-")
-                raise conflict(f"{key} works with mode {', '.join(modes)}, not {self.mode}")
+                raise conflict_error(f"{key} works with mode {', '.join(modes)}, not {self.mode}")
         if not self.miimon and (self.updelay or self.downdelay):
-            raise conflict("updelay and downdelay need miimon")
+            raise conflict_error("updelay and downdelay need miimon")
         return self
 
 
-class Vlan(Link):
+class Vlan(LinkTable):
     """A tagged VLAN interface."""
 
     id: VlanId = Field(description="VLAN ID")
     interface: LinkName = Field(description="Parent NIC, bond or bridge")
 
 
-def vlan_ids(text: str) -> frozenset[int]:
+def parse_vlan_ids(text: str) -> frozenset[int]:
     """Parse a VLAN list such as "10,20-29". Spaces also separate entries, as in `bridge-vids`."""
     ids: set[int] = set()
     for word in text.replace(",", " ").split() or [""]:
-        found = VLAN_RANGE.fullmatch(word)
+        found = VLAN_RANGE_PATTERN.fullmatch(word)
         first, last = (int(found[1]), int(found[2] or found[1])) if found else (0, 0)
         if first > last or first not in TAGGED_VLANS or last not in TAGGED_VLANS:
-            raise refuse('VLAN IDs and ranges from 2 to 4094, such as "10,20-29"')
+            raise invalid_value_error('VLAN IDs and ranges from 2 to 4094, such as "10,20-29"')
         ids.update(range(first, last + 1))
     return frozenset(ids)
 
@@ -211,7 +215,7 @@ def _join_vlans(value: object) -> object:
 
 
 def _check_vlans(text: str) -> str:
-    vlan_ids(text)
+    parse_vlan_ids(text)
     return text
 
 
@@ -225,7 +229,7 @@ VlanList = Annotated[
 ]
 
 
-class Bridge(Link):
+class Bridge(LinkTable):
     """A bridge that guests connect to. Ports are optional."""
 
     kind: Literal["linux", "openvswitch"] = Field(
@@ -233,7 +237,7 @@ class Bridge(Link):
         description="Bridge type. `openvswitch` is always rejected: create such a bridge on the "
         "installed node",
     )
-    ports: tuple[LinkChoice, ...] = Field(
+    ports: tuple[InterfaceSelector, ...] = Field(
         (),
         description="Bridge ports, each the name of a NIC, bond or VLAN, or a match table for "
         "NICs",
@@ -250,11 +254,11 @@ class Bridge(Link):
     @model_validator(mode="after")
     def _vlans_need_filtering(self) -> Self:
         if self.vlans and not self.vlan_aware:
-            raise conflict("vlans needs vlan-aware = true")
+            raise conflict_error("vlans needs vlan-aware = true")
         return self
 
     @model_validator(mode="after")
     def _open_vswitch_knows_vlans(self) -> Self:
         if self.kind == "openvswitch" and self.vlan_aware:
-            raise conflict("vlan-aware is for kind linux; Open vSwitch always passes VLANs")
+            raise conflict_error("vlan-aware is for kind linux; Open vSwitch always passes VLANs")
         return self

@@ -12,70 +12,78 @@ from pydantic import ValidationError
 from pydantic_core import ErrorDetails
 
 from agent.core.bounded import TooLarge, read_bounded
-from installer.answers.allowed import Allowed
-from installer.answers.explain import explain, locate
-from installer.answers.parse import MAXIMUM_BYTES, Document, parse, too_large
-from installer.answers.positions import Format, KeyPath
-from installer.answers.problems import AnswerError, Problem
-from installer.answers.schema import Answer, json_schema
-from installer.answers.spelling import respell
-from installer.answers.system import SSH_KEY
+from installer.answers.error_messages import explain_validation_error, find_key_path
+from installer.answers.normalize import normalize_values
+from installer.answers.parse import (
+    MAX_ANSWER_BYTES,
+    ParsedDocument,
+    parse_document,
+    too_large_error,
+)
+from installer.answers.positions import DocumentFormat, KeyPath
+from installer.answers.problems import AnswerError, KeyProblem
+from installer.answers.schema import Answer, answer_json_schema
+from installer.answers.schema_index import SchemaIndex
+from installer.answers.system import SSH_KEY_PATTERN
 
 # An invalid file can have hundreds of thousands of errors, and explaining each one is slow.
-MAXIMUM_EXPLAINED = 1000
+MAX_EXPLAINED_ERRORS = 1000
 
 
 @dataclass(frozen=True)
-class Loaded:
+class LoadedAnswer:
     """A valid answer file and the warnings about it."""
 
     answer: Answer
     warnings: tuple[str, ...]
 
 
-def read_answer(path: Path) -> bytes:
+def read_answer_bytes(path: Path) -> bytes:
     """Read an answer file. Raises AnswerError if it is too large, SlipwayError if unreadable."""
     try:
-        return read_bounded(path, MAXIMUM_BYTES)
+        return read_bounded(path, MAX_ANSWER_BYTES)
     except TooLarge:
-        raise too_large(str(path)) from None
+        raise too_large_error(str(path)) from None
 
 
-def load_answer(text: bytes, name: str, format: Format = "toml") -> Loaded:
+def load_answer(text: bytes, name: str, format: DocumentFormat = "toml") -> LoadedAnswer:
     """Parse and validate an answer file. `name` identifies the file in messages.
 
     Raises:
         AnswerError: The file is invalid. The error lists all problems.
     """
-    document = parse(text, name, format)
-    allowed = allowed_in_answers()
+    document = parse_document(text, name, format)
+    allowed = answer_schema_index()
     try:
-        data = respell(document.data, allowed)
+        data = normalize_values(document.data, allowed)
         answer = Answer.model_validate_json(json.dumps(data), strict=True)
     except ValidationError as error:
-        raise explain_all(error, document, allowed) from None
+        raise build_answer_error(error, document, allowed) from None
     spellings = list(_other_spellings(document.data, allowed))
-    if surplus := [Problem(path, "is not a known key") for path, key in spellings if not key]:
+    if surplus := [KeyProblem(path, "is not a known key") for path, key in spellings if not key]:
         raise document.error(surplus)
-    warnings = [Problem(path, f"is the older spelling of {key}") for path, key in spellings]
-    return Loaded(answer, tuple(document.lines([*warnings, *_collect_warnings(answer)])))
+    warnings = [KeyProblem(path, f"is the older spelling of {key}") for path, key in spellings]
+    return LoadedAnswer(answer, tuple(document.lines([*warnings, *_collect_warnings(answer)])))
 
 
 @cache
-def allowed_in_answers() -> Allowed:
+def answer_schema_index() -> SchemaIndex:
     """Return the index of the answer file's JSON Schema."""
-    return Allowed(json_schema())
+    return SchemaIndex(answer_json_schema())
 
 
-def explain_all(error: ValidationError, document: Document, allowed: Allowed) -> AnswerError:
+def build_answer_error(
+    error: ValidationError, document: ParsedDocument, allowed: SchemaIndex
+) -> AnswerError:
     """Convert a validation error to an AnswerError. `allowed` is the model's schema index."""
     errors = _drop_follow_up_errors(error.errors(include_url=False))
-    errors.sort(key=lambda e: document.positions.offset(locate(document.data, e["loc"])))
+    errors.sort(key=lambda e: document.positions.offset(find_key_path(document.data, e["loc"])))
     # Several members of a union may report the same problem.
     problems = dict.fromkeys(
-        explain(details, document.data, allowed) for details in errors[:MAXIMUM_EXPLAINED]
+        explain_validation_error(details, document.data, allowed)
+        for details in errors[:MAX_EXPLAINED_ERRORS]
     )
-    total = len(errors) if len(errors) > MAXIMUM_EXPLAINED else len(problems)
+    total = len(errors) if len(errors) > MAX_EXPLAINED_ERRORS else len(problems)
     return document.error(list(problems), total)
 
 
@@ -86,7 +94,7 @@ def _drop_follow_up_errors(errors: list[ErrorDetails]) -> list[ErrorDetails]:
 
 
 def _other_spellings(
-    data: object, allowed: Allowed, path: KeyPath = ()
+    data: object, allowed: SchemaIndex, path: KeyPath = ()
 ) -> Iterator[tuple[KeyPath, str]]:
     """Yield each key that is spelled like a model attribute, and its correct spelling.
 
@@ -105,18 +113,18 @@ def _other_spellings(
             yield from _other_spellings(value, allowed, (*path, key))
 
 
-def _collect_warnings(answer: Answer) -> Iterator[Problem]:
+def _collect_warnings(answer: Answer) -> Iterator[KeyProblem]:
     if answer.global_.subscription_key is not None:
-        yield Problem(("global", "subscription-key"), "is not used: there are no subscriptions")
+        yield KeyProblem(("global", "subscription-key"), "is not used: there are no subscriptions")
     for number, key in enumerate(answer.global_.root_ssh_keys):
-        if not SSH_KEY.search(key):
-            yield Problem(("global", "root-ssh-keys", number), "does not look like an SSH key")
+        if not SSH_KEY_PATTERN.search(key):
+            yield KeyProblem(("global", "root-ssh-keys", number), "does not look like an SSH key")
     program, hook = answer.first_boot, answer.post_installation_webhook
     if program and program.url and program.url.startswith("http:"):
-        yield Problem(
+        yield KeyProblem(
             ("first-boot", "url"), "is plain HTTP: the program can be modified in transit"
         )
     if hook and hook.auth_token and hook.url.startswith("http:"):
-        yield Problem(
+        yield KeyProblem(
             ("post-installation-webhook", "url"), "is plain HTTP: the token is sent unencrypted"
         )

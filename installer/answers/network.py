@@ -11,7 +11,7 @@ from typing import Annotated, Literal, Self
 
 from pydantic import AfterValidator, Field, StrictBool, field_validator, model_validator
 
-from agent.core.values import refuse
+from agent.core.field_types import invalid_value_error
 from installer.answers.addresses import (
     Domain,
     Domains,
@@ -23,8 +23,17 @@ from installer.answers.addresses import (
     MacAddress,
     Mtu,
 )
-from installer.answers.links import MOST, Bond, Bridge, Link, LinkChoice, Pattern, Routes, Vlan
-from installer.answers.table import Table, conflict
+from installer.answers.links import (
+    MAX_LINKS_OR_ROUTES,
+    Bond,
+    Bridge,
+    GlobPattern,
+    InterfaceSelector,
+    LinkTable,
+    Routes,
+    Vlan,
+)
+from installer.answers.table import AnswerTable, conflict_error
 
 # The default interface for the management address.
 MANAGEMENT_BRIDGE = "vmbr0"
@@ -32,20 +41,20 @@ MANAGEMENT_BRIDGE = "vmbr0"
 
 def _at_least_two(name: str) -> str:
     if len(name) < 2:
-        raise refuse("a name of 2 to 15 characters")
+        raise invalid_value_error("a name of 2 to 15 characters")
     return name
 
 
 def _one_for_each_version(gateway: tuple[HostAddress, ...]) -> tuple[HostAddress, ...]:
     if len({address.version for address in gateway}) < len(gateway):
-        raise refuse("at most one gateway for IPv4 and one for IPv6")
+        raise invalid_value_error("at most one gateway for IPv4 and one for IPv6")
     return gateway
 
 
 Gateways = Annotated[HostAddresses, AfterValidator(_one_for_each_version)]
 
 
-class FqdnFromDhcp(Table):
+class FqdnFromDhcp(AnswerTable):
     """Use the host name of the DHCP lease (option 12). `domain` overrides the lease's domain."""
 
     source: Literal["from-dhcp"] = Field(
@@ -56,7 +65,7 @@ class FqdnFromDhcp(Table):
     )
 
 
-class InterfaceNamePinning(Table):
+class InterfaceNamePinning(AnswerTable):
     """Fixed NIC names by MAC address. NICs that are not in the mapping become nic0, nic1 …"""
 
     enabled: StrictBool = Field(description="Pin the names of all NICs")
@@ -69,20 +78,20 @@ class InterfaceNamePinning(Table):
     def _unique(cls, mapping: dict[str, str]) -> dict[str, str]:
         for name, count in Counter(mapping.values()).items():
             if count > 1:
-                raise conflict(f"{name} is given to {count} NICs")
+                raise conflict_error(f"{name} is given to {count} NICs")
         return mapping
 
 
-class NetworkTable(Table):
+class NetworkTable(AnswerTable):
     """The keys of [network] that apply to every address source."""
 
-    filter: dict[str, Pattern] | None = Field(
+    filter: dict[str, GlobPattern] | None = Field(
         None,
         min_length=1,
         description="udev properties and globs that select the management NIC: the first NIC by "
         "name whose link is up and that matches any entry",
     )
-    interface: LinkChoice | None = Field(
+    interface: InterfaceSelector | None = Field(
         None,
         description="Port of the management bridge: the name of a NIC, bond or VLAN, or a match "
         "table for one NIC",
@@ -98,14 +107,18 @@ class NetworkTable(Table):
     search: Domains = Field((), description="DNS search domains; default: the node's domain")
     mtu: Mtu | None = Field(None, description="MTU of the management interface in bytes")
     routes: Routes = Field((), description="Static routes of the management interface")
-    bonds: tuple[Bond, ...] = Field((), max_length=MOST, description="Bonds of several NICs")
-    vlans: tuple[Vlan, ...] = Field((), max_length=MOST, description="Tagged VLAN interfaces")
+    bonds: tuple[Bond, ...] = Field(
+        (), max_length=MAX_LINKS_OR_ROUTES, description="Bonds of several NICs"
+    )
+    vlans: tuple[Vlan, ...] = Field(
+        (), max_length=MAX_LINKS_OR_ROUTES, description="Tagged VLAN interfaces"
+    )
     bridges: tuple[Bridge, ...] = Field(
-        (), max_length=MOST, description="Bridges that guests connect to"
+        (), max_length=MAX_LINKS_OR_ROUTES, description="Bridges that guests connect to"
     )
 
     @property
-    def links(self) -> tuple[Link, ...]:
+    def links(self) -> tuple[LinkTable, ...]:
         """All bonds, VLANs and bridges that the answer file defines."""
         return (*self.bonds, *self.vlans, *self.bridges)
 
@@ -113,19 +126,21 @@ class NetworkTable(Table):
     def _links_fit_together(self) -> Self:
         for name, count in Counter(link.name for link in self.links).items():
             if count > 1:
-                raise conflict(f"{count} interfaces are named {name}")
+                raise conflict_error(f"{count} interfaces are named {name}")
         management = next((x for x in self.links if x.name == self.management_interface), None)
         if self.filter and self.interface:
-            raise conflict("give filter or interface, not both")
+            raise conflict_error("give filter or interface, not both")
         if management and (self.filter or self.interface):
-            raise conflict(
+            raise conflict_error(
                 f"{management.name} has its own table, which defines its ports: "
                 "remove filter and interface"
             )
         if management and (management.cidr or management.dhcp or management.routes):
-            raise conflict(f"addresses and routes of {management.name} belong in [network] itself")
+            raise conflict_error(
+                f"addresses and routes of {management.name} belong in [network] itself"
+            )
         if management and management.mtu and self.mtu:
-            raise conflict(f"give the MTU of {management.name} once")
+            raise conflict_error(f"give the MTU of {management.name} once")
         return self
 
 
@@ -151,7 +166,7 @@ class NetworkFromAnswer(NetworkTable):
     @classmethod
     def _at_least_one(cls, cidr: tuple[HostInterface, ...]) -> tuple[HostInterface, ...]:
         if not cidr:
-            raise refuse("at least one address")
+            raise invalid_value_error("at least one address")
         return cidr
 
 
@@ -172,6 +187,6 @@ class NetworkDhcp(NetworkTable):
     dns: HostAddresses = Field((), description="DNS servers in addition to those of the lease")
 
 
-Network = Annotated[
+AnyNetworkTable = Annotated[
     NetworkFromDhcp | NetworkFromAnswer | NetworkDhcp, Field(discriminator="source")
 ]

@@ -11,57 +11,59 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from installer.answers.plain_text import plain_text
 from installer.answers.positions import (
-    Format,
+    DocumentFormat,
     KeyPath,
-    Positions,
-    find_positions,
-    line_and_column,
+    KeyPositions,
+    find_key_positions,
+    offset_to_line_and_column,
 )
-from installer.answers.problems import SHOWN_PROBLEMS, AnswerError, Problem, key_text
+from installer.answers.problems import MAX_SHOWN_PROBLEMS, AnswerError, KeyProblem, format_key_path
+from installer.answers.text_encoding import decode_text
 
-MAXIMUM_BYTES = 1 << 20
+MAX_ANSWER_BYTES = 1 << 20
 # Real files have 6 levels.
-MAXIMUM_DEPTH = 32
+MAX_NESTING_DEPTH = 32
 # tomllib takes minutes to parse a key with thousands of parts, so such keys are rejected first.
 # Only a key can match this pattern in practice.
-MAXIMUM_PARTS = 100
-LONG_KEY = re.compile(
+MAX_KEY_PARTS = 100
+LONG_KEY_PATTERN = re.compile(
     r"(?<![A-Za-z0-9_-])(?:(?:[A-Za-z0-9_-]++|\"[^\"\n]*+\"|'[^'\n]*+')[ \t]*+\.[ \t]*+)"
-    f"{{{MAXIMUM_PARTS}}}"
+    f"{{{MAX_KEY_PARTS}}}"
 )
-TOO_DEEP = f"tables and lists are nested more than {MAXIMUM_DEPTH} levels deep"
+TOO_DEEP_MESSAGE = f"tables and lists are nested more than {MAX_NESTING_DEPTH} levels deep"
 # The TOML and JSON parsers accept larger integers than the programs that use the values.
 MAXIMUM_INTEGER = 2**63 - 1
 # SSH keys and scripts may contain tabs and line breaks. No value needs other control characters.
-CONTROL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f\ud800-\udfff]")
+CONTROL_CHARACTERS = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f\ud800-\udfff]")
 # Unicode categories of the spaces, dashes, quotes and zero-width characters that word processors
 # and chat programs substitute for ASCII.
-LOOKALIKES = ("Zs", "Pd", "Pi", "Pf", "Ps", "Cf")
-PLAIN = " -([{"
-TOML_PLACE = re.compile(r" \(at (?:line (\d+), column (\d+)|end of document)\)$")
+LOOKALIKE_CATEGORIES = ("Zs", "Pd", "Pi", "Pf", "Ps", "Cf")
+ASCII_PUNCTUATION = " -([{"
+TOML_ERROR_POSITION = re.compile(r" \(at (?:line (\d+), column (\d+)|end of document)\)$")
 
 
 @dataclass(frozen=True)
-class Document:
+class ParsedDocument:
     """A parsed answer file that has not been validated yet."""
 
     name: str
     data: Any
-    positions: Positions
+    positions: KeyPositions
 
-    def error(self, problems: Sequence[Problem], total: int = 0) -> AnswerError:
+    def error(self, problems: Sequence[KeyProblem], total: int = 0) -> AnswerError:
         """Build an error for these problems. `total` is the full count if the list is truncated."""
         return AnswerError(self.name, self.lines(problems), total or len(problems), problems)
 
-    def lines(self, problems: Sequence[Problem]) -> list[str]:
+    def lines(self, problems: Sequence[KeyProblem]) -> list[str]:
         """Format one line per problem, in file order. Long lists are truncated."""
         formatted = []
         ordered = sorted(problems, key=lambda problem: self.positions.offset(problem.path))
-        for problem in ordered[:SHOWN_PROBLEMS]:
-            place = line_and_column(self.positions.text, self.positions.offset(problem.path))
-            key = key_text(problem.path)
+        for problem in ordered[:MAX_SHOWN_PROBLEMS]:
+            place = offset_to_line_and_column(
+                self.positions.text, self.positions.offset(problem.path)
+            )
+            key = format_key_path(problem.path)
             formatted.append(
                 _line(self.name, place, f"{key}: {problem.message}" if key else problem.message)
             )
@@ -72,22 +74,24 @@ def _line(name: str, place: tuple[int, int], message: str) -> str:
     return f"{name}:{place[0]}:{place[1]}: {message}"
 
 
-def too_large(name: str, limit: int = MAXIMUM_BYTES) -> AnswerError:
+def too_large_error(name: str, limit: int = MAX_ANSWER_BYTES) -> AnswerError:
     """Return the error for a file of more than `limit` bytes."""
     return AnswerError(name, [f"{name}: it is larger than {limit // 1024} KiB"], 1)
 
 
-def parse(content: bytes, name: str, format: Format, limit: int = MAXIMUM_BYTES) -> Document:
+def parse_document(
+    content: bytes, name: str, format: DocumentFormat, limit: int = MAX_ANSWER_BYTES
+) -> ParsedDocument:
     """Parse TOML or JSON. Raises AnswerError for invalid syntax or an exceeded limit."""
     if len(content) > limit:
-        raise too_large(name, limit)
+        raise too_large_error(name, limit)
     text = _decode(content, name)
     data = _parse_toml(text, name) if format == "toml" else _parse_json(text, name)
-    document = Document(name, data, Positions(text, {}, ()))
+    document = ParsedDocument(name, data, KeyPositions(text, {}, ()))
     if _too_deep(data):
-        raise document.error([Problem((), TOO_DEEP)])
-    document = Document(name, data, find_positions(text, format))
-    problems = [Problem(path, "is given twice") for path in document.positions.repeated]
+        raise document.error([KeyProblem((), TOO_DEEP_MESSAGE)])
+    document = ParsedDocument(name, data, find_key_positions(text, format))
+    problems = [KeyProblem(path, "is given twice") for path in document.positions.repeated]
     problems += _check_values(data)
     if problems:
         raise document.error(problems)
@@ -98,30 +102,32 @@ def _decode(content: bytes, name: str) -> str:
     try:
         # Some systems save "ü" as two code points, while a keyboard types one. Without
         # normalization, a password would not match.
-        return unicodedata.normalize("NFC", plain_text(content))
+        return unicodedata.normalize("NFC", decode_text(content))
     except UnicodeDecodeError as error:
         before = content[: error.start].decode("utf-8-sig", errors="replace")
         before = before.replace("\r\n", "\n")
-        place = line_and_column(before, len(before))
+        place = offset_to_line_and_column(before, len(before))
         message = "this is not UTF-8 text; save the file as UTF-8"
         raise AnswerError(name, [_line(name, place, message)], 1) from None
 
 
 def _parse_toml(text: str, name: str) -> object:
-    if found := LONG_KEY.search(text):
-        place = line_and_column(text, found.start())
-        raise AnswerError(name, [_line(name, place, TOO_DEEP)], 1)
+    if found := LONG_KEY_PATTERN.search(text):
+        place = offset_to_line_and_column(text, found.start())
+        raise AnswerError(name, [_line(name, place, TOO_DEEP_MESSAGE)], 1)
     try:
         return tomllib.loads(text)
     except RecursionError:
-        raise AnswerError(name, [_line(name, (1, 1), TOO_DEEP)], 1) from None
+        raise AnswerError(name, [_line(name, (1, 1), TOO_DEEP_MESSAGE)], 1) from None
     except ValueError as error:
         reason = str(error)
-        found = TOML_PLACE.search(reason)
-        place = line_and_column(text, len(text))
+        found = TOML_ERROR_POSITION.search(reason)
+        place = offset_to_line_and_column(text, len(text))
         if found and found[1]:
             place = int(found[1]), int(found[2])
-        message = f"not valid TOML: {TOML_PLACE.sub('', reason)}{_syntax_hint(text, place[0])}"
+        message = (
+            f"not valid TOML: {TOML_ERROR_POSITION.sub('', reason)}{_syntax_hint(text, place[0])}"
+        )
         raise AnswerError(name, [_line(name, place, message)], 1) from None
 
 
@@ -130,7 +136,14 @@ def _syntax_hint(text: str, line: int) -> str:
     content = text.split("\n")[line - 1]
     if content.lstrip().startswith("```"):
         return '; "```" is a Markdown code fence: remove these lines'
-    odd = next((x for x in content if unicodedata.category(x) in LOOKALIKES and x not in PLAIN), "")
+    odd = next(
+        (
+            x
+            for x in content
+            if unicodedata.category(x) in LOOKALIKE_CATEGORIES and x not in ASCII_PUNCTUATION
+        ),
+        "",
+    )
     return f"; there is a {unicodedata.name(odd, 'strange character')} on this line" if odd else ""
 
 
@@ -138,7 +151,7 @@ def _parse_json(text: str, name: str) -> object:
     try:
         return json.loads(text)
     except RecursionError:
-        raise AnswerError(name, [_line(name, (1, 1), TOO_DEEP)], 1) from None
+        raise AnswerError(name, [_line(name, (1, 1), TOO_DEEP_MESSAGE)], 1) from None
     except json.JSONDecodeError as error:
         place = error.lineno, error.colno
         raise AnswerError(name, [_line(name, place, f"not valid JSON: {error.msg}")], 1) from None
@@ -148,7 +161,7 @@ def _parse_json(text: str, name: str) -> object:
 
 def _too_deep(data: object) -> bool:
     level = [data]
-    for _ in range(MAXIMUM_DEPTH + 1):
+    for _ in range(MAX_NESTING_DEPTH + 1):
         level = [child for value in level for child in _values(value)]
     return bool(level)
 
@@ -159,25 +172,25 @@ def _values(value: object) -> Sequence[object]:
     return value if isinstance(value, list) else ()
 
 
-def _check_values(data: object) -> Iterator[Problem]:
+def _check_values(data: object) -> Iterator[KeyProblem]:
     """Yield the values that are valid TOML or JSON but that no answer file key accepts."""
     waiting: list[tuple[KeyPath, object]] = [((), data)]
     while waiting:
         path, value = waiting.pop()
         if message := _check_value(value):
-            yield Problem(path, message)
+            yield KeyProblem(path, message)
         if isinstance(value, list):
             waiting += [((*path, number), item) for number, item in enumerate(value)]
         elif isinstance(value, dict):
             for key, item in value.items():
-                if CONTROL.search(key):
-                    yield Problem((*path, key), "has a control character in its name")
+                if CONTROL_CHARACTERS.search(key):
+                    yield KeyProblem((*path, key), "has a control character in its name")
                 waiting.append(((*path, key), item))
 
 
 def _check_value(value: object) -> str:
     if isinstance(value, str):
-        return "has a control character in it" if CONTROL.search(value) else ""
+        return "has a control character in it" if CONTROL_CHARACTERS.search(value) else ""
     if isinstance(value, float) and not math.isfinite(value):
         return "must be a finite number"
     if isinstance(value, int) and abs(value) > MAXIMUM_INTEGER:

@@ -14,26 +14,26 @@ from dataclasses import dataclass
 from typing import Literal
 
 KeyPath = tuple[str | int, ...]
-Format = Literal["toml", "json"]
+DocumentFormat = Literal["toml", "json"]
 
-BLANK = re.compile(r"(?:[ \t\n]|#[^\n]*)*")
+BLANK_PATTERN = re.compile(r"(?:[ \t\n]|#[^\n]*)*")
 REST_OF_LINE = re.compile(r"[^\n]*")
-SEPARATOR = re.compile(r"[ \t\n]*[=:]")
-DOT = re.compile(r"[ \t]*\.[ \t]*")
+SEPARATOR_PATTERN = re.compile(r"[ \t\n]*[=:]")
+DOT_PATTERN = re.compile(r"[ \t]*\.[ \t]*")
 BARE_KEY = re.compile(r"[A-Za-z0-9_-]+")
 # The longest form first: """…""", '''…''' with up to two quotes before the closing three.
-STRING = re.compile(
+STRING_PATTERN = re.compile(
     r'"""(?:[^"\\]|\\.|"{1,2}(?!"))*+"{3,5}'
     r"|'''(?:[^']|'{1,2}(?!'))*+'{3,5}"
     r'|"(?:[^"\\]|\\.)*+"'
     r"|'[^']*'",
     re.DOTALL,
 )
-SCALAR = re.compile(r"[^,\]}#\n]+")
+SCALAR_PATTERN = re.compile(r"[^,\]}#\n]+")
 
 
 @dataclass(frozen=True)
-class Positions:
+class KeyPositions:
     """The positions of all keys and list items in a text.
 
     Attributes:
@@ -52,13 +52,13 @@ class Positions:
         return self.places.get(path, 0)
 
 
-def line_and_column(text: str, offset: int) -> tuple[int, int]:
+def offset_to_line_and_column(text: str, offset: int) -> tuple[int, int]:
     """Line and column, counted from 1, of an offset in characters."""
     line = text.count("\n", 0, offset) + 1
     return line, offset - (text.rfind("\n", 0, offset) + 1) + 1
 
 
-def find_positions(text: str, format: Format) -> Positions:
+def find_key_positions(text: str, format: DocumentFormat) -> KeyPositions:
     """Find all keys and items. The text must be valid and nested only a few levels deep."""
     return _Scanner(text, _toml_key if format == "toml" else json.loads).scan(format)
 
@@ -79,13 +79,13 @@ class _Scanner:
         # The number of [[tables]] seen so far, by name.
         self.counts: dict[KeyPath, int] = {}
 
-    def scan(self, format: Format) -> Positions:
-        self.skip(BLANK)
+    def scan(self, format: DocumentFormat) -> KeyPositions:
+        self.skip(BLANK_PATTERN)
         if format == "json":
             self.value(())
         else:
             self.statements()
-        return Positions(self.text, self.places, tuple(self.repeated))
+        return KeyPositions(self.text, self.places, tuple(self.repeated))
 
     def statements(self) -> None:
         table: KeyPath = ()
@@ -95,13 +95,13 @@ class _Scanner:
             else:
                 self.pair(table)
             self.skip(REST_OF_LINE)
-            self.skip(BLANK)
+            self.skip(BLANK_PATTERN)
 
     def header(self) -> KeyPath:
         start = self.offset
         many = self.text.startswith("[[", start)
         self.offset += 2 if many else 1
-        self.skip(BLANK)
+        self.skip(BLANK_PATTERN)
         *parents, last = self.key()
         path: KeyPath = ()
         for part in parents:
@@ -129,36 +129,36 @@ class _Scanner:
         if path in self.places:
             self.repeated.append(path)
         self.places[path] = start
-        self.skip(SEPARATOR)
-        self.skip(BLANK)
+        self.skip(SEPARATOR_PATTERN)
+        self.skip(BLANK_PATTERN)
         self.value(path)
 
     def key(self) -> list[str]:
         parts = []
         while True:
             if self.text[self.offset] in "\"'":
-                parts.append(self.unquote(self.skip(STRING)))
+                parts.append(self.unquote(self.skip(STRING_PATTERN)))
             else:
                 parts.append(self.skip(BARE_KEY))
-            if not self.skip(DOT):
+            if not self.skip(DOT_PATTERN):
                 return parts
 
     def value(self, path: KeyPath) -> None:
         first = self.text[self.offset]
         if first in "\"'":
-            self.skip(STRING)
+            self.skip(STRING_PATTERN)
         elif first == "[":
             self.items("]", lambda number: self.item((*path, number)))
         elif first == "{":
             self.items("}", lambda number: self.pair(path))
         else:
-            self.skip(SCALAR)
+            self.skip(SCALAR_PATTERN)
 
     def items(self, end: str, one: Callable[[int], None]) -> None:
         self.offset += 1
         number = 0
         while True:
-            self.skip(BLANK)
+            self.skip(BLANK_PATTERN)
             if self.text[self.offset] == end:
                 self.offset += 1
                 return

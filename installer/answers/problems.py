@@ -9,17 +9,17 @@ from dataclasses import dataclass
 from difflib import get_close_matches
 
 from agent.core.errors import SlipwayError
-from installer.answers.allowed import Node
 from installer.answers.positions import KeyPath
+from installer.answers.schema_index import SchemaNode
 
 # Messages truncate values to this many characters.
-SHOWN_CHARACTERS = 60
+MAX_SHOWN_CHARACTERS = 60
 # Errors beyond this number are only counted.
-SHOWN_PROBLEMS = 40
+MAX_SHOWN_PROBLEMS = 40
 
 
 @dataclass(frozen=True)
-class Problem:
+class KeyProblem:
     """One problem at a key of the document."""
 
     path: KeyPath
@@ -35,7 +35,7 @@ class AnswerError(SlipwayError):
     """
 
     def __init__(
-        self, name: str, lines: Sequence[str], total: int, problems: Sequence[Problem] = ()
+        self, name: str, lines: Sequence[str], total: int, problems: Sequence[KeyProblem] = ()
     ) -> None:
         self.problems = tuple(problems)
         self.lines = tuple(lines)
@@ -48,7 +48,7 @@ class AnswerError(SlipwayError):
         )
 
 
-def key_text(path: KeyPath) -> str:
+def format_key_path(path: KeyPath) -> str:
     """Format a key path, such as disk-setup.data[0].name."""
     text = ""
     for step in path:
@@ -62,10 +62,10 @@ def _quoted(step: str) -> str:
 
 def _shorten(text: str) -> str:
     shown = text if text.isprintable() else json.dumps(text)
-    return shown if len(shown) <= SHOWN_CHARACTERS else f"{shown[:SHOWN_CHARACTERS]}…"
+    return shown if len(shown) <= MAX_SHOWN_CHARACTERS else f"{shown[:MAX_SHOWN_CHARACTERS]}…"
 
 
-def shown(value: object, nodes: Sequence[Node], secret: bool) -> str:
+def format_given_value(value: object, nodes: Sequence[SchemaNode], secret: bool) -> str:
     """Format a value for an error message, hiding secrets."""
     if isinstance(value, dict):
         return "a table"
@@ -80,7 +80,7 @@ def shown(value: object, nodes: Sequence[Node], secret: bool) -> str:
     return _shorten(re.sub(r"(?<=//)\S*@", "***@", json.dumps(value, ensure_ascii=False)))
 
 
-def suggestion(word: object, choices: Collection[str]) -> str:
+def suggest_close_match(word: object, choices: Collection[str]) -> str:
     """Return a "did you mean" hint if the word is close to a choice, else an empty string."""
-    close = get_close_matches(str(word)[:SHOWN_CHARACTERS], sorted(choices), n=1, cutoff=0.6)
+    close = get_close_matches(str(word)[:MAX_SHOWN_CHARACTERS], sorted(choices), n=1, cutoff=0.6)
     return f'; did you mean "{close[0]}"?' if close else ""

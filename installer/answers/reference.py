@@ -5,24 +5,24 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Sequence
 
-from installer.answers.allowed import Allowed, Node, describe
 from installer.answers.positions import KeyPath
-from installer.answers.schema import json_schema
+from installer.answers.schema import answer_json_schema
+from installer.answers.schema_index import SchemaIndex, SchemaNode, describe_allowed_values
 
-HEADER = "| key | value | default | meaning |\n|---|---|---|---|"
+TABLE_HEADER = "| key | value | default | meaning |\n|---|---|---|---|"
 
 
-def reference_tables(schema: Node | None = None) -> str:
+def render_reference_tables(schema: SchemaNode | None = None) -> str:
     """Render a Markdown section for each table, with a row for each key.
 
     Args:
         schema: The JSON Schema to document. The default is that of the answer file.
     """
-    allowed = Allowed(schema or json_schema())
+    allowed = SchemaIndex(schema or answer_json_schema())
     return "\n\n".join(_sections(allowed, (), set()))
 
 
-def _sections(allowed: Allowed, path: KeyPath, done: set[str]) -> Iterator[str]:
+def _sections(allowed: SchemaIndex, path: KeyPath, done: set[str]) -> Iterator[str]:
     tables = [node for node in allowed.at(path) if "properties" in node]
     titles = {str(table["title"]) for table in tables}
     if titles <= done:
@@ -30,7 +30,7 @@ def _sections(allowed: Allowed, path: KeyPath, done: set[str]) -> Iterator[str]:
     done |= titles
     keys = list(dict.fromkeys(key for table in tables for key in table["properties"]))
     rows = [_row(allowed, path, key, tables) for key in keys]
-    yield "\n".join([f"### {_heading(path)}", "", HEADER, *rows])
+    yield "\n".join([f"### {_heading(path)}", "", TABLE_HEADER, *rows])
     for key in keys:
         child = (*path, key)
         if any(node.get("type") == "array" for node in allowed.at(child)):
@@ -45,12 +45,12 @@ def _heading(path: KeyPath) -> str:
     return f"`[[{name}]]`" if path[-1] == 0 else f"`[{name}]`"
 
 
-def _row(allowed: Allowed, path: KeyPath, key: str, tables: Sequence[Node]) -> str:
+def _row(allowed: SchemaIndex, path: KeyPath, key: str, tables: Sequence[SchemaNode]) -> str:
     owners = [table for table in tables if key in table["properties"]]
     everywhere = len(owners) == len(tables)
     cells = (
         f"`{key}`",
-        describe(allowed.at((*path, key))),
+        describe_allowed_values(allowed.at((*path, key))),
         _by_owner([(owner, _default(owner, key)) for owner in owners], True),
         _by_owner([(owner, _meaning(owner, key)) for owner in owners], everywhere),
     )
@@ -58,7 +58,7 @@ def _row(allowed: Allowed, path: KeyPath, key: str, tables: Sequence[Node]) -> s
     return f"| {' | '.join(escaped)} |"
 
 
-def _by_owner(texts: Sequence[tuple[Node, str]], everywhere: bool) -> str:
+def _by_owner(texts: Sequence[tuple[SchemaNode, str]], everywhere: bool) -> str:
     """Return the common text, or each text with the union members that it applies to."""
     different = list(dict.fromkeys(text for _, text in texts if text))
     if everywhere and len(different) == 1 and all(text for _, text in texts):
@@ -72,16 +72,16 @@ def _by_owner(texts: Sequence[tuple[Node, str]], everywhere: bool) -> str:
     return "; ".join(parts)
 
 
-def _label(table: Node) -> str:
+def _label(table: SchemaNode) -> str:
     """Return the value of the constant key that selects this member of a union."""
     return next(str(x["const"]) for x in table["properties"].values() if "const" in x)
 
 
-def _meaning(table: Node, key: str) -> str:
+def _meaning(table: SchemaNode, key: str) -> str:
     return str(table["properties"][key].get("description", ""))
 
 
-def _default(table: Node, key: str) -> str:
+def _default(table: SchemaNode, key: str) -> str:
     if key in table.get("required", ()):
         return "required"
     default = table["properties"][key].get("default")

@@ -11,19 +11,19 @@ from installer.answers.alerts import Alerts
 from installer.answers.cluster import Cluster, Stack
 from installer.answers.disks import DiskSetup
 from installer.answers.hooks import FirstBoot, PostInstallationWebhook, Webhook
-from installer.answers.network import Network
+from installer.answers.network import AnyNetworkTable
 from installer.answers.sign_in import SignIn
-from installer.answers.storages import AnyStorage
+from installer.answers.storages import AnyStorageTable
 from installer.answers.system import Global, System, User
-from installer.answers.table import Table, conflict
+from installer.answers.table import AnswerTable, conflict_error
 from installer.answers.templates import Templates
 
 
-class Answer(Table):
+class Answer(AnswerTable):
     """An answer file: all settings of an unattended installation."""
 
     global_: Global = Field(description="FQDN, locale and root account")
-    network: Network = Field(description="Network configuration")
+    network: AnyNetworkTable = Field(description="Network configuration")
     disk_setup: DiskSetup = Field(description="Disks to install on, and their layout")
     first_boot: FirstBoot | None = Field(
         None, description="A program that the node runs once, at its first boot"
@@ -66,7 +66,7 @@ class Answer(Table):
     templates: Templates = Field(
         Templates(), description="Container templates to download at the first boot"
     )
-    storage: tuple[AnyStorage, ...] = Field(
+    storage: tuple[AnyStorageTable, ...] = Field(
         (), description="Additional storage, such as NFS, iSCSI or Ceph RBD"
     )
     schema_version: Literal[1] = Field(1, description="Version of the answer file format")
@@ -78,7 +78,7 @@ class Answer(Table):
             "storage": [storage.name for storage in self.storage],
         }.items():
             if len(set(names)) != len(names):
-                raise conflict(f"two {what} tables have the same name")
+                raise conflict_error(f"two {what} tables have the same name")
         return self
 
     @model_validator(mode="after")
@@ -90,14 +90,14 @@ class Answer(Table):
             or any("sudo" in user.groups for user in self.users)
             or (directory and directory.administrators)
         ):
-            raise conflict(
+            raise conflict_error(
                 "with root-password-login = false no administrator could log in remotely: add "
                 "root-ssh-keys, or a user in the group sudo"
             )
         return self
 
 
-def json_schema() -> dict[str, Any]:
+def answer_json_schema() -> dict[str, Any]:
     """The JSON Schema of the answer file, for editors and other programs."""
     return {
         "$schema": GenerateJsonSchema.schema_dialect,

@@ -7,23 +7,29 @@ from typing import Annotated, Literal
 
 from pydantic import AfterValidator, Field, SecretStr, model_validator
 
-from agent.core.values import refuse
-from installer.answers.table import Line, OneOrMany, Table, conflict
+from agent.core.field_types import invalid_value_error
+from installer.answers.table import AnswerTable, OneOrMany, SingleLine, conflict_error
 
 # In sssd.conf and sudoers, these characters separate or quote names, or mark a numeric ID.
-UNUSABLE = frozenset(',"\\@#%:=!+')
+FORBIDDEN_GROUP_CHARACTERS = frozenset(',"\\@#%:=!+')
 
 
 def _directory_server(value: str) -> str:
     if not re.fullmatch(r"ldaps?://([A-Za-z0-9.-]+|\[[0-9A-Fa-f:.]+\])(:\d{1,5})?/?", value):
-        raise refuse('an LDAP server URI, like "ldaps://ldap.example.com"')
+        raise invalid_value_error('an LDAP server URI, like "ldaps://ldap.example.com"')
     return value
 
 
 def _group(value: str) -> str:
-    if not value.isprintable() or value != value.strip() or not value or set(value) & UNUSABLE:
-        raise refuse(
-            "the name of a group on one line, without any of " + " ".join(sorted(UNUSABLE))
+    if (
+        not value.isprintable()
+        or value != value.strip()
+        or not value
+        or set(value) & FORBIDDEN_GROUP_CHARACTERS
+    ):
+        raise invalid_value_error(
+            "the name of a group on one line, without any of "
+            + " ".join(sorted(FORBIDDEN_GROUP_CHARACTERS))
         )
     return value
 
@@ -31,31 +37,31 @@ def _group(value: str) -> str:
 def _bind_password(value: SecretStr) -> SecretStr:
     text = value.get_secret_value()
     if not text or not text.isprintable() or text != text.strip():
-        raise refuse("one line of printable text, without leading or trailing spaces")
+        raise invalid_value_error("one line of printable text, without leading or trailing spaces")
     return value
 
 
-Servers = Annotated[
+LdapUris = Annotated[
     tuple[Annotated[str, AfterValidator(_directory_server)], ...],
     Field(min_length=1),
     OneOrMany(),
 ]
-Groups = Annotated[tuple[Annotated[str, AfterValidator(_group)], ...], OneOrMany()]
+GroupNames = Annotated[tuple[Annotated[str, AfterValidator(_group)], ...], OneOrMany()]
 
 
-class Directory(Table):
+class Directory(AnswerTable):
     """An LDAP directory or an Active Directory."""
 
     kind: Literal["ldap", "ldap-rfc2307bis", "ad"] = Field(
         description="Directory schema. `ldap` lists group members by name (`memberUid`, RFC "
         "2307), `ldap-rfc2307bis` by DN (`member`), and `ad` is Active Directory"
     )
-    uri: Servers = Field(
+    uri: LdapUris = Field(
         description="Server URIs in failover order: `ldaps://…`, or `ldap://…`, which uses "
         "StartTLS"
     )
-    base: Line = Field(description='Search base DN, such as "dc=example,dc=com"')
-    bind_dn: Line | None = Field(
+    base: SingleLine = Field(description='Search base DN, such as "dc=example,dc=com"')
+    bind_dn: SingleLine | None = Field(
         None, description="DN that the node binds as; default: anonymous bind"
     )
     bind_password: Annotated[SecretStr, AfterValidator(_bind_password)] | None = Field(
@@ -67,9 +73,11 @@ class Directory(Table):
         description="CA certificates in PEM format that are trusted for the servers instead of "
         "the system's CAs",
     )
-    viewers: Groups = Field((), description="Groups with read-only access")
-    operators: Groups = Field((), description="Groups that can view the status and operate guests")
-    administrators: Groups = Field((), description="Groups with full administrative access")
+    viewers: GroupNames = Field((), description="Groups with read-only access")
+    operators: GroupNames = Field(
+        (), description="Groups that can view the status and operate guests"
+    )
+    administrators: GroupNames = Field((), description="Groups with full administrative access")
 
     @property
     def groups(self) -> tuple[str, ...]:
@@ -79,16 +87,16 @@ class Directory(Table):
     @model_validator(mode="after")
     def _check_together(self) -> Directory:
         if (self.bind_dn is None) != (self.bind_password is None):
-            raise conflict("bind-dn and bind-password must be set together")
+            raise conflict_error("bind-dn and bind-password must be set together")
         if not self.groups:
-            raise conflict(
+            raise conflict_error(
                 "no directory user could log in: add a group to viewers, operators or "
                 "administrators"
             )
         return self
 
 
-class SignIn(Table):
+class SignIn(AnswerTable):
     """Login for directory users, and two-factor authentication."""
 
     second_factor: Literal["none", "totp"] = Field(

@@ -11,12 +11,12 @@ from typing import Annotated, Any, Literal
 from pydantic import Field, GetCoreSchemaHandler, SecretStr, create_model, model_validator
 from pydantic_core import CoreSchema, core_schema
 
-from agent.core.values import Name
-from agent.storages.model import KINDS, fields_of
-from installer.answers.table import Table, conflict
+from agent.core.field_types import Name
+from agent.storages.model import KINDS, list_storage_fields
+from installer.answers.table import AnswerTable, conflict_error
 
 
-class Storage(Table):
+class StorageTable(AnswerTable):
     """The keys that all storage types have in common."""
 
     name: Name = Field(description="Name of the storage, the same on all nodes")
@@ -29,33 +29,35 @@ class Storage(Table):
         return getattr(self, about.key) if about else None
 
     @model_validator(mode="after")
-    def _check_account(self) -> Storage:
+    def _check_account(self) -> StorageTable:
         if KINDS[self.type].SECRET and (getattr(self, "username", None) is None) != (
             self.secret is None
         ):
-            raise conflict("username and password must be set together")
+            raise conflict_error("username and password must be set together")
         return self
 
 
-def _create_table_model(type_: str) -> type[Storage]:
+def _create_table_model(type_: str) -> type[StorageTable]:
     """Create the table model for a storage type."""
     kind = KINDS[type_]
     keys: dict[str, Any] = {"type": (Literal[type_], ...)}
-    keys |= {name: (field.annotation, copy(field)) for name, field in fields_of(type_).items()}
+    keys |= {
+        name: (field.annotation, copy(field)) for name, field in list_storage_fields(type_).items()
+    }
     if kind.SECRET:
         always = not keys["username"][1].is_required() and keys["username"][1].default
         secret = Field(... if always else None, description=kind.SECRET.description)
         keys[kind.SECRET.key] = (SecretStr if always else SecretStr | None, secret)
     name = f"{type_.title().replace('-', '')}Storage"
-    table_model: type[Storage] = create_model(
-        name, __base__=Storage, __module__=__name__, __doc__=kind.__doc__, **keys
+    table_model: type[StorageTable] = create_model(
+        name, __base__=StorageTable, __module__=__name__, __doc__=kind.__doc__, **keys
     )
     return table_model
 
 
-TABLES = {type_: _create_table_model(type_) for type_ in KINDS}
+TABLES_BY_TYPE = {type_: _create_table_model(type_) for type_ in KINDS}
 # This makes each model importable by its name, such as NfsStorage.
-globals().update({table.__name__: table for table in TABLES.values()})
+globals().update({table.__name__: table for table in TABLES_BY_TYPE.values()})
 
 
 class _ByType:
@@ -64,8 +66,8 @@ class _ByType:
     def __get_pydantic_core_schema__(
         self, source: Any, handler: GetCoreSchemaHandler
     ) -> CoreSchema:
-        choices = {type_: handler.generate_schema(table) for type_, table in TABLES.items()}
+        choices = {type_: handler.generate_schema(table) for type_, table in TABLES_BY_TYPE.items()}
         return core_schema.tagged_union_schema(dict(choices), "type")
 
 
-AnyStorage = Annotated[Storage, _ByType()]
+AnyStorageTable = Annotated[StorageTable, _ByType()]

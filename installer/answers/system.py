@@ -19,13 +19,13 @@ from pydantic import (
 )
 
 from agent.core.errors import SlipwayError
+from agent.core.field_types import Host, invalid_value_error
 from agent.core.urls import split_credentials
-from agent.core.values import Host, refuse
-from installer.answers.addresses import FullName
+from installer.answers.addresses import FqdnString
 from installer.answers.network import FqdnFromDhcp
-from installer.answers.table import Line, Table, WebAddress, conflict
+from installer.answers.table import AnswerTable, HttpUrl, SingleLine, conflict_error
 
-Keyboard = Literal[
+KeyboardCode = Literal[
     "de",
     "de-ch",
     "dk",
@@ -53,15 +53,15 @@ Keyboard = Literal[
     "tr",
 ]
 # The expression of the HTML standard for <input type=email>.
-EMAIL = re.compile(
+EMAIL_PATTERN = re.compile(
     r"[a-zA-Z0-9.!#$%&'*+/=?^_`{|}~-]+@[a-zA-Z0-9](?:[a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?"
     r"(?:\.[a-zA-Z0-9](?:[a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?)*"
 )
 # The placeholder in the Proxmox format's example. Mail to it is never delivered.
-UNUSABLE_EMAIL = "mail@example.invalid"
-SSH_KEY = re.compile(r"(?:ssh|ecdsa|sk)-[a-z0-9@.-]+ +AAAA[A-Za-z0-9+/=]+")
+PLACEHOLDER_EMAIL = "mail@example.invalid"
+SSH_KEY_PATTERN = re.compile(r"(?:ssh|ecdsa|sk)-[a-z0-9@.-]+ +AAAA[A-Za-z0-9+/=]+")
 # The length of the last field of a crypt(3) hash, by method.
-HASH_CHARACTERS = {
+HASH_LENGTHS = {
     "1": 22,
     "5": 43,
     "6": 86,
@@ -72,8 +72,8 @@ HASH_CHARACTERS = {
     "2b": 53,
     "2y": 53,
 }
-MINIMUM_PASSWORD = 8
-PASSWORDS = f"{MINIMUM_PASSWORD} or more printable characters"
+MIN_PASSWORD_LENGTH = 8
+PASSWORD_REQUIREMENT = f"{MIN_PASSWORD_LENGTH} or more printable characters"
 
 
 @cache
@@ -89,62 +89,64 @@ def _tzdata_column(name: str, column: int) -> tuple[str, ...]:
     )
 
 
-def countries() -> tuple[str, ...]:
+def list_country_codes() -> tuple[str, ...]:
     """The ISO 3166 codes of all countries, in lower case."""
     return tuple(code.lower() for code in _tzdata_column("iso3166.tab", 0))
 
 
-def timezones() -> tuple[str, ...]:
+def list_timezones() -> tuple[str, ...]:
     """The names of all time zones, "Europe/Vienna", and UTC."""
     return (*_tzdata_column("zone.tab", 2), "UTC")
 
 
 def _country(value: str) -> str:
-    if value not in countries():
-        raise refuse('the ISO code of a country in lower case, like "at"')
+    if value not in list_country_codes():
+        raise invalid_value_error('the ISO code of a country in lower case, like "at"')
     return value
 
 
 def _timezone(value: str) -> str:
-    if value not in timezones():
-        raise refuse('a time zone, like "Europe/Vienna", or "UTC"')
+    if value not in list_timezones():
+        raise invalid_value_error('a time zone, like "Europe/Vienna", or "UTC"')
     return value
 
 
 def _email(value: str) -> str:
-    if not EMAIL.fullmatch(value) or value == UNUSABLE_EMAIL:
-        raise refuse('a real e-mail address, like "admin@example.com"')
+    if not EMAIL_PATTERN.fullmatch(value) or value == PLACEHOLDER_EMAIL:
+        raise invalid_value_error('a real e-mail address, like "admin@example.com"')
     return value
 
 
-def is_password(text: str) -> bool:
+def is_valid_password(text: str) -> bool:
     """Return whether the text meets the password requirements."""
-    return len(text) >= MINIMUM_PASSWORD and text.isprintable()
+    return len(text) >= MIN_PASSWORD_LENGTH and text.isprintable()
 
 
 def check_password(text: str) -> None:
     """Raise SlipwayError unless the text meets the password requirements."""
-    if not is_password(text):
-        raise SlipwayError(f"expected {PASSWORDS}")
+    if not is_valid_password(text):
+        raise SlipwayError(f"expected {PASSWORD_REQUIREMENT}")
 
 
 def _password(value: SecretStr) -> SecretStr:
     text = value.get_secret_value()
     if "\N{NO-BREAK SPACE}" in text:
-        raise refuse(f"{PASSWORDS}, without the no-break space that it has")
-    if not is_password(text):
-        raise refuse(PASSWORDS)
+        raise invalid_value_error(f"{PASSWORD_REQUIREMENT}, without the no-break space that it has")
+    if not is_valid_password(text):
+        raise invalid_value_error(PASSWORD_REQUIREMENT)
     return value
 
 
 def _hash(value: SecretStr) -> SecretStr:
     text = value.get_secret_value()
     if not re.fullmatch(r"\$[!-9;-~]+", text):
-        raise refuse('the output of "openssl passwd -6" or "mkpasswd"; it starts with "$"')
+        raise invalid_value_error(
+            'the output of "openssl passwd -6" or "mkpasswd"; it starts with "$"'
+        )
     method, last = text.split("$")[1], text.rpartition("$")[2]
-    whole = HASH_CHARACTERS.get(method, len(last))
+    whole = HASH_LENGTHS.get(method, len(last))
     if len(last) != whole:
-        raise refuse(
+        raise invalid_value_error(
             f'a complete hash, with {whole} characters after its last "$" and not {len(last)}'
         )
     return value
@@ -159,9 +161,9 @@ def _without_empty(value: Any) -> Any:
 
 def _ssh_key(value: str) -> str:
     if "\0" in value or not value.strip():
-        raise refuse("one or more lines as in authorized_keys")
-    if any(_is_truncated(found[0]) for found in SSH_KEY.finditer(value)):
-        raise refuse("a complete SSH key; this one is truncated")
+        raise invalid_value_error("one or more lines as in authorized_keys")
+    if any(_is_truncated(found[0]) for found in SSH_KEY_PATTERN.finditer(value)):
+        raise invalid_value_error("a complete SSH key; this one is truncated")
     return value.strip()
 
 
@@ -181,28 +183,28 @@ def _is_truncated(key: str) -> bool:
 
 def _parameter(value: str) -> str:
     if not re.fullmatch(r"[!-~]+", value):
-        raise refuse("one kernel parameter without spaces; give several as a list")
+        raise invalid_value_error("one kernel parameter without spaces; give several as a list")
     return value
 
 
 def _proxy(value: str) -> str:
     # It is written to files that every user of the node can read.
     if "@" in value:
-        raise refuse("a proxy URL without a user name or password")
+        raise invalid_value_error("a proxy URL without a user name or password")
     return value
 
 
 def _mirror(value: str) -> str:
     # It is written to a file that every user of the node can read.
     if split_credentials(value)[1]:
-        raise refuse("a mirror URL without a user name or password")
+        raise invalid_value_error("a mirror URL without a user name or password")
     return value
 
 
 def _full_name(value: str) -> str:
     # The field separator of passwd(5).
     if ":" in value:
-        raise refuse("a name without a colon")
+        raise invalid_value_error("a name without a colon")
     return value
 
 
@@ -215,31 +217,31 @@ Password = Annotated[SecretStr, AfterValidator(_password)]
 PasswordHash = Annotated[SecretStr, AfterValidator(_hash)]
 SshKey = Annotated[str, AfterValidator(_ssh_key)]
 SshKeys = Annotated[tuple[SshKey, ...], BeforeValidator(_without_empty)]
-Command = Annotated[tuple[str, ...], Field(min_length=1)]
-Mirror = Annotated[WebAddress, AfterValidator(_mirror)]
+CommandLine = Annotated[tuple[str, ...], Field(min_length=1)]
+MirrorUrl = Annotated[HttpUrl, AfterValidator(_mirror)]
 KernelParameter = Annotated[str, AfterValidator(_parameter)]
 Fqdn = Annotated[
-    Annotated[FullName, Tag("name")] | Annotated[FqdnFromDhcp, Tag("from-dhcp")],
+    Annotated[FqdnString, Tag("name")] | Annotated[FqdnFromDhcp, Tag("from-dhcp")],
     Discriminator(_fqdn_kind),
 ]
 
 
 def _country_schema(schema: dict[str, Any]) -> None:
-    schema["enum"] = list(countries())
+    schema["enum"] = list(list_country_codes())
 
 
 def _timezone_schema(schema: dict[str, Any]) -> None:
-    schema["enum"] = list(timezones())
+    schema["enum"] = list(list_timezones())
 
 
-class Global(Table):
+class Global(AnswerTable):
     """The node's FQDN, locale and root account."""
 
     country: Annotated[str, AfterValidator(_country)] = Field(
         description="ISO 3166 country code, in lower case", json_schema_extra=_country_schema
     )
     fqdn: Fqdn = Field(description="FQDN of the node, or a table that takes it from DHCP")
-    keyboard: Keyboard = Field(description="Keyboard layout")
+    keyboard: KeyboardCode = Field(description="Keyboard layout")
     mailto: Email = Field(
         description="Administrator's e-mail address. It receives alerts and is root's alias in "
         "`/etc/aliases`"
@@ -265,11 +267,11 @@ class Global(Table):
     @model_validator(mode="after")
     def _check_password(self) -> Global:
         if (self.root_password is None) == (self.root_password_hashed is None):
-            raise conflict("exactly one of root-password and root-password-hashed is needed")
+            raise conflict_error("exactly one of root-password and root-password-hashed is needed")
         return self
 
 
-class System(Table):
+class System(AnswerTable):
     """System settings that the Proxmox format does not have."""
 
     ntp_servers: tuple[Host, ...] = Field(
@@ -277,15 +279,15 @@ class System(Table):
         description="NTP servers, which replace the default: Debian's pool and the servers of the "
         "DHCP lease",
     )
-    proxy: Annotated[WebAddress, AfterValidator(_proxy)] | None = Field(
+    proxy: Annotated[HttpUrl, AfterValidator(_proxy)] | None = Field(
         None, description="HTTP proxy for packages, templates and alerts"
     )
-    debian_mirror: Mirror | None = Field(
+    debian_mirror: MirrorUrl | None = Field(
         None,
         description='URL of a Debian mirror, such as "http://mirror.example.org/debian"; requires '
         "`debian-security-mirror`. Default: Debian's public archive",
     )
-    debian_security_mirror: Mirror | None = Field(
+    debian_security_mirror: MirrorUrl | None = Field(
         None,
         description="URL of a mirror of Debian's security archive, which provides the automatic "
         "updates; requires `debian-mirror`",
@@ -301,7 +303,7 @@ class System(Table):
         description="Added to the node's kernel command line. Quotes and backslashes are "
         "removed, with a warning",
     )
-    commands: tuple[Command, ...] = Field(
+    commands: tuple[CommandLine, ...] = Field(
         (),
         description="Commands to run in the installed system (chroot) before the reboot, each a "
         'list of arguments: ["systemctl", "enable", "my.service"]. A failing command '
@@ -311,15 +313,15 @@ class System(Table):
     @model_validator(mode="after")
     def _check_mirrors(self) -> System:
         if (self.debian_mirror is None) != (self.debian_security_mirror is None):
-            raise conflict("debian-mirror and debian-security-mirror must be set together")
+            raise conflict_error("debian-mirror and debian-security-mirror must be set together")
         return self
 
 
-class User(Table):
+class User(AnswerTable):
     """A `[[users]]` table: a user account in addition to root."""
 
     name: str = Field(pattern=r"^[a-z_][a-z0-9_-]{0,31}$", description="Login name")
-    full_name: Annotated[Line, AfterValidator(_full_name)] | None = Field(
+    full_name: Annotated[SingleLine, AfterValidator(_full_name)] | None = Field(
         None, description="Full name of the user"
     )
     password: Password | None = Field(
@@ -336,9 +338,9 @@ class User(Table):
     @model_validator(mode="after")
     def _check_login(self) -> User:
         if self.name == "root":
-            raise conflict("root belongs in [global]")
+            raise conflict_error("root belongs in [global]")
         if self.password is not None and self.password_hashed is not None:
-            raise conflict("give password or password-hashed, not both")
+            raise conflict_error("give password or password-hashed, not both")
         if self.password is None and self.password_hashed is None and not self.ssh_keys:
-            raise conflict("a password or an SSH key is needed to log in")
+            raise conflict_error("a password or an SSH key is needed to log in")
         return self

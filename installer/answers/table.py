@@ -21,19 +21,19 @@ from pydantic import (
 from pydantic.json_schema import JsonSchemaValue
 from pydantic_core import CoreSchema, PydanticCustomError, core_schema
 
+from agent.core.field_types import invalid_value_error
 from agent.core.urls import mask_credentials
-from agent.core.values import refuse
 
 # Linux addresses block devices with 63 bits of bytes: 2^63 bytes are 2^33 GiB.
 MAX_GIB = 2.0**33
 
 
-def kebab_case(name: str) -> str:
+def to_kebab_case(name: str) -> str:
     """Convert an attribute name to its key: disk_list -> disk-list, global_ -> global."""
     return name.rstrip("_").replace("_", "-")
 
 
-class Table(BaseModel):
+class AnswerTable(BaseModel):
     """A table of the answer file: immutable, unknown keys are errors, keys are in kebab-case.
 
     The Python names are accepted as keys too: they are the older snake_case spellings, about
@@ -43,7 +43,7 @@ class Table(BaseModel):
     model_config = ConfigDict(
         frozen=True,
         extra="forbid",
-        alias_generator=kebab_case,
+        alias_generator=to_kebab_case,
         populate_by_name=True,
         allow_inf_nan=False,
         hide_input_in_errors=True,
@@ -51,7 +51,7 @@ class Table(BaseModel):
     )
 
 
-def conflict(message: str) -> PydanticCustomError:
+def conflict_error(message: str) -> PydanticCustomError:
     """Return the error for values that are valid individually but conflict with each other."""
     return PydanticCustomError("conflict", "{message}", {"message": message})
 
@@ -79,13 +79,13 @@ def _listed(value: Any) -> Any:
 def _fingerprint(value: str) -> str:
     digits = value.replace(":", "").lower()
     if not re.fullmatch(r"[0-9a-f]{64}", digits):
-        raise refuse('a SHA-256 fingerprint: 64 hexadecimal digits, or "AA:BB:…"')
+        raise invalid_value_error('a SHA-256 fingerprint: 64 hexadecimal digits, or "AA:BB:…"')
     return digits
 
 
 def _url(value: str) -> str:
     if not re.fullmatch(r"https?://[^\s/?#]+[^\s]*", value) or not _has_host(value):
-        raise refuse("a URL that starts with http:// or https://")
+        raise invalid_value_error("a URL that starts with http:// or https://")
     return value
 
 
@@ -99,15 +99,15 @@ def _has_host(url: str) -> bool:
 
 def _line(value: str) -> str:
     if not value.isprintable():
-        raise refuse("one line of printable text")
+        raise invalid_value_error("one line of printable text")
     return value
 
 
-Line = Annotated[str, Field(min_length=1), AfterValidator(_line)]
-Lines = Annotated[tuple[Line, ...], Field(min_length=1), OneOrMany()]
+SingleLine = Annotated[str, Field(min_length=1), AfterValidator(_line)]
+SingleLines = Annotated[tuple[SingleLine, ...], Field(min_length=1), OneOrMany()]
 Gibibytes = Annotated[float, Field(gt=0, le=MAX_GIB)]
-GibibytesOrNone = Annotated[float, Field(ge=0, le=MAX_GIB)]
+GibibytesOrZero = Annotated[float, Field(ge=0, le=MAX_GIB)]
 Fingerprint = Annotated[str, AfterValidator(_fingerprint)]
 # Like a SecretStr, the credentials in a URL are masked whenever an answer is dumped as JSON.
-MASKED = PlainSerializer(mask_credentials, when_used="json")
-WebAddress = Annotated[str, AfterValidator(_url), MASKED]
+MASK_CREDENTIALS = PlainSerializer(mask_credentials, when_used="json")
+HttpUrl = Annotated[str, AfterValidator(_url), MASK_CREDENTIALS]

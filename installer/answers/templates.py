@@ -7,29 +7,35 @@ from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, Field, TypeAdapter, model_validator
 
-from agent.core.values import Name, TemplateName
+from agent.core.field_types import Name, TemplateName
 from agent.node.config import LINUX_CONTAINERS
-from installer.answers.table import MASKED, Line, Table, WebAddress, conflict
+from installer.answers.table import (
+    MASK_CREDENTIALS,
+    AnswerTable,
+    HttpUrl,
+    SingleLine,
+    conflict_error,
+)
 
-Kind = Literal["simplestreams", "aplinfo", "directory"]
+TemplateSourceKind = Literal["simplestreams", "aplinfo", "directory"]
 
 
 def _check_location(value: str) -> str:
     if PurePosixPath(value).is_absolute():
         return value
-    address: str = TypeAdapter(WebAddress).validate_python(value)
+    address: str = TypeAdapter(HttpUrl).validate_python(value)
     return address
 
 
-class TemplateSource(Table):
+class TemplateSource(AnswerTable):
     """A download source for container templates."""
 
     name: Name = Field(description="Name of the source")
-    kind: Kind = Field(
+    kind: TemplateSourceKind = Field(
         description="Source type: an image server (`simplestreams`), an appliance index "
         "(`aplinfo`), or a directory with SHA256SUMS (`directory`)"
     )
-    url: Annotated[Line, AfterValidator(_check_location), MASKED] = Field(
+    url: Annotated[SingleLine, AfterValidator(_check_location), MASK_CREDENTIALS] = Field(
         description="URL of the server, index or directory. A `directory` may also be an absolute "
         "path on the node. Credentials (`https://USER:PASSWORD@…`) are stored where "
         "only root can read them"
@@ -50,13 +56,15 @@ class TemplateSource(Table):
     @model_validator(mode="after")
     def _check_verifiable(self) -> TemplateSource:
         if self.kind == "simplestreams" and self.keyring:
-            raise conflict("simplestreams has no signature that a keyring could check")
+            raise conflict_error("simplestreams has no signature that a keyring could check")
         if self.kind == "aplinfo" and not self.keyring:
-            raise conflict("an aplinfo index is signed: keyring is missing")
+            raise conflict_error("an aplinfo index is signed: keyring is missing")
         if self.kind != "directory" and not self.url.startswith(("http://", "https://")):
-            raise conflict("only a directory may be a path of the node")
+            raise conflict_error("only a directory may be a path of the node")
         if self.url.startswith("http://") and not self.keyring:
-            raise conflict("without TLS (https) or a keyring the catalogue cannot be verified")
+            raise conflict_error(
+                "without TLS (https) or a keyring the catalogue cannot be verified"
+            )
         return self
 
 
@@ -65,7 +73,7 @@ def _default_sources() -> tuple[TemplateSource, ...]:
     return (TemplateSource(**known),)
 
 
-class Templates(Table):
+class Templates(AnswerTable):
     """Container templates that the node downloads at its first boot."""
 
     fetch: tuple[TemplateName, ...] = Field(
@@ -80,5 +88,5 @@ class Templates(Table):
     def _check_names(self) -> Templates:
         names = [source.name for source in self.sources]
         if len(set(names)) != len(names):
-            raise conflict("two sources have the same name")
+            raise conflict_error("two sources have the same name")
         return self

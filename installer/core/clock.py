@@ -9,7 +9,7 @@ TIMEX_BYTES = 512
 TIME_ERROR = 5
 
 
-def is_synchronized() -> bool:
+def is_clock_synchronized() -> bool:
     """Whether a time source steers the kernel's clock. This needs neither root nor D-Bus."""
     adjtimex = getattr(ctypes.CDLL(None), "adjtimex", None)
     return (

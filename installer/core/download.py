@@ -9,19 +9,26 @@ from pathlib import Path
 import requests
 
 from agent.core.errors import SlipwayError
-from installer.core.web import Patience, Reply, TryAgain, WebError, check_status, persist
-from installer.core.web_server import Server
+from installer.core.http_client import (
+    HttpError,
+    HttpResponse,
+    RetryPolicy,
+    TransientHttpError,
+    check_status,
+    retry_request,
+)
+from installer.core.http_endpoint import HttpEndpoint
 
 # This is long enough for a server that is restarting or serving a whole rack.
-PATIENCE = Patience(total=600, attempt=600)
+DOWNLOAD_RETRY_POLICY = RetryPolicy(total=600, attempt=600)
 # The connect and read timeouts in seconds.
-TIMEOUTS = (10, 60)
+SOCKET_TIMEOUTS = (10, 60)
 CHUNK_BYTES = 1 << 20
 
 log = logging.getLogger(__name__)
 
 
-def download(url: str, path: Path, patience: Patience = PATIENCE) -> str:
+def download_file(url: str, path: Path, patience: RetryPolicy = DOWNLOAD_RETRY_POLICY) -> str:
     """Download a file and return its SHA-256. A transient failure restarts the download.
 
     Raises:
@@ -29,12 +36,12 @@ def download(url: str, path: Path, patience: Patience = PATIENCE) -> str:
         OSError: The file cannot be written.
     """
 
-    def retrying(reason: TryAgain, wait: float) -> None:
+    def retrying(reason: TransientHttpError, wait: float) -> None:
         log.warning("%s: %s; trying again in %.1f s", url, reason, wait)
 
     try:
-        return persist(lambda: _attempt(url, path), retrying, patience)
-    except WebError as error:
+        return retry_request(lambda: _attempt(url, path), retrying, patience)
+    except HttpError as error:
         raise SlipwayError(
             f"the file cannot be downloaded: {error.message}",
             where=url,
@@ -46,11 +53,11 @@ def _attempt(url: str, path: Path) -> str:
     with requests.Session() as session:
         session.trust_env = False
         try:
-            with session.get(url, stream=True, timeout=TIMEOUTS) as response:
-                check_status(Reply(response.status_code, b"", ""), Server(url))
+            with session.get(url, stream=True, timeout=SOCKET_TIMEOUTS) as response:
+                check_status(HttpResponse(response.status_code, b"", ""), HttpEndpoint(url))
                 return _write(response, path)
         except requests.RequestException as error:
-            raise TryAgain(f"{type(error).__name__}: {error}") from None
+            raise TransientHttpError(f"{type(error).__name__}: {error}") from None
 
 
 def _write(response: requests.Response, path: Path) -> str:

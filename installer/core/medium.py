@@ -13,19 +13,19 @@ from pathlib import Path
 from pydantic import BaseModel, ConfigDict, ValidationError
 
 from agent.core.errors import SlipwayError
-from installer.core.command_line import COMMAND_LINE, parameter
-from installer.core.download import download
-from installer.inventory.disks import LIVE_MEDIUM
+from installer.core.download import download_file
+from installer.core.kernel_cmdline import CMDLINE_PATH, find_kernel_parameter
+from installer.inventory.disks import LIVE_MEDIUM_MOUNT_POINT
 
 # Written by the builder into the live system.
-DESCRIPTION = Path("/usr/lib/slipway/medium.json")
-FOLDER = Path(LIVE_MEDIUM)
+MANIFEST_PATH = Path("/usr/lib/slipway/medium.json")
+MEDIUM_DIR = Path(LIVE_MEDIUM_MOUNT_POINT)
 NODE_IMAGE = "node.squashfs"
 KERNEL, INITRD = "vmlinuz", "initrd.img"
 ZFS_IMAGE = "zfs.squashfs"
 TEMPLATE_IMAGE = "debian-template.squashfs"
 # live-boot stacks the images in /live, in the order of their names.
-FILE_NAMES = {
+PATHS_ON_MEDIUM = {
     KERNEL: "live/vmlinuz",
     INITRD: "live/initrd.img",
     NODE_IMAGE: "live/10-node.squashfs",
@@ -34,7 +34,7 @@ FILE_NAMES = {
 }
 CHUNK_BYTES = 1 << 20
 # The kernel parameter that holds the URL of a netboot tree.
-SOURCE = "slipway.medium"
+NETBOOT_URL_PARAMETER = "slipway.medium"
 
 
 class MediumFile(BaseModel):
@@ -46,19 +46,19 @@ class MediumFile(BaseModel):
     unpacked_bytes: int = 0
 
 
-class Medium(BaseModel):
+class InstallationMedium(BaseModel):
     """The builder's manifest of the medium. `source` is the URL of a netboot tree, or empty."""
 
     model_config = ConfigDict(frozen=True)
     version: str
     kernel_version: str
     files: dict[str, MediumFile]
-    folder: Path = FOLDER
+    folder: Path = MEDIUM_DIR
     source: str = ""
 
     def path(self, name: str) -> Path:
         """Return the local path of one of the medium's files."""
-        return self.folder / FILE_NAMES[name]
+        return self.folder / PATHS_ON_MEDIUM[name]
 
     def verify(
         self, progress: Callable[[int, int], None], names: Collection[str] | None = None
@@ -102,11 +102,11 @@ class Medium(BaseModel):
                 self._fetch(name)
 
     def _fetch(self, name: str) -> None:
-        url, path = f"{self.source}/{FILE_NAMES[name]}", self.path(name)
+        url, path = f"{self.source}/{PATHS_ON_MEDIUM[name]}", self.path(name)
         path.parent.mkdir(parents=True, exist_ok=True)
         part = path.with_name(f"{path.name}.part")
         try:
-            found = download(url, part)
+            found = download_file(url, part)
         except OSError as error:
             part.unlink(missing_ok=True)
             raise SlipwayError(
@@ -124,11 +124,17 @@ class Medium(BaseModel):
         part.rename(path)
 
 
-def load(path: Path = DESCRIPTION, command_line: Path = COMMAND_LINE) -> Medium:
+def read_medium(
+    path: Path = MANIFEST_PATH, command_line: Path = CMDLINE_PATH
+) -> InstallationMedium:
     """Read the medium's manifest. Raises SlipwayError outside the live system."""
-    source = parameter(command_line.read_text(errors="replace"), SOURCE).rstrip("/")
+    source = find_kernel_parameter(
+        command_line.read_text(errors="replace"), NETBOOT_URL_PARAMETER
+    ).rstrip("/")
     try:
-        return Medium.model_validate_json(path.read_text()).model_copy(update={"source": source})
+        return InstallationMedium.model_validate_json(path.read_text()).model_copy(
+            update={"source": source}
+        )
     except OSError as error:
         raise SlipwayError(
             "this is not a Slipway installation medium", where=str(path), hint=error.strerror

@@ -7,8 +7,8 @@ import pwd
 from collections.abc import Iterable
 from pathlib import Path
 
-from agent.core.command import run
 from agent.core.errors import SlipwayError
+from agent.core.process import run
 from installer.plan.model import AddUser
 
 

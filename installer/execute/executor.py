@@ -8,35 +8,35 @@ from pathlib import Path
 
 from pydantic import SecretStr
 
-from installer.core.medium import NODE_IMAGE, Medium
+from installer.core.medium import NODE_IMAGE, InstallationMedium
 from installer.execute import accounts, files, target
 from installer.execute.storage import EXECUTORS as STORAGE
-from installer.execute.storage.identity import prove_disks
+from installer.execute.storage.disk_identity import verify_planned_disks
+from installer.plan.formatting import format_action
 from installer.plan.model import (
-    Action,
     AddUser,
     CopyKernel,
+    CopyLog,
+    GenerateIdentity,
+    InstallationPlan,
     InstallBootLoader,
-    KeepLog,
-    Plan,
+    PlanAction,
     RunInTarget,
     SetPassword,
     Unmount,
     UnpackImage,
     WriteFiles,
     WriteFirstBoot,
-    WriteIdentity,
     WriteSecret,
 )
-from installer.plan.show import action_text
-from installer.report.document import NodeIdentity
-from installer.report.events import Progress, Report
+from installer.report.events import EventReporter, ProgressCallback
+from installer.report.webhook_payload import NodeIdentity
 
-TARGET = Path("/target")
+TARGET_DIR = Path("/target")
 
 
 @dataclass(frozen=True)
-class Installation:
+class PlanExecutor:
     """A plan and everything that is needed to execute it.
 
     Attributes:
@@ -45,12 +45,12 @@ class Installation:
         reached: Called with the index of each action before it runs.
     """
 
-    plan: Plan
-    medium: Medium
+    plan: InstallationPlan
+    medium: InstallationMedium
     secrets: Mapping[str, SecretStr]
-    report: Report
+    report: EventReporter
     log: Path
-    root: Path = TARGET
+    root: Path = TARGET_DIR
     first_boot: bytes = b""
     reached: Callable[[int], None] = lambda _number: None
 
@@ -64,16 +64,16 @@ class Installation:
         for number, action in enumerate(self.plan.actions[begin:], begin):
             self.reached(number)
             if isinstance(action, Unmount):
-                node = files.read_identity(self.root)
+                node = files.read_node_identity(self.root)
             if isinstance(action, UnpackImage) and action.image == NODE_IMAGE:
                 self.report.message("disks ready")
-            with self.report.step(action_text(action)) as progress:
+            with self.report.step(format_action(action)) as progress:
                 self._do(action, progress)
             if isinstance(action, CopyKernel):
                 self.report.message("image unpacked")
         return node
 
-    def _do(self, action: Action, progress: Progress) -> None:
+    def _do(self, action: PlanAction, progress: ProgressCallback) -> None:
         match action:
             case UnpackImage():
                 target.unpack_image(self.medium, action.image, self.root, progress)
@@ -82,7 +82,7 @@ class Installation:
             case WriteFiles():
                 files.write_files(self.plan.files, self.root)
             case WriteFirstBoot():
-                files.write_program(self.first_boot, action.path, self.root)
+                files.write_private_program(self.first_boot, action.path, self.root)
             case WriteSecret():
                 secret = self.secrets[action.secret].get_secret_value()
                 files.write_secret(secret, action.path, self.root)
@@ -91,19 +91,19 @@ class Installation:
                 accounts.set_password(self.root, action.user, secret, hashed=action.hashed)
             case AddUser():
                 accounts.add_user(action, self.root)
-            case WriteIdentity():
-                files.write_identity(self.root)
+            case GenerateIdentity():
+                files.generate_node_identity(self.root)
             case InstallBootLoader():
-                prove_disks(self.plan.disks)
+                verify_planned_disks(self.plan.disks)
                 warning = target.install_boot_loader(action, self.medium, self.root)
                 if warning:
                     self.report.message(f"warning: {warning}")
             case RunInTarget():
                 target.run_in_target(action.argv, self.root)
-            case KeepLog():
-                target.keep_log(self.log, action.path, self.root)
+            case CopyLog():
+                target.copy_log_to_target(self.log, action.path, self.root)
             case Unmount():
-                target.unmount(self.root)
+                target.unmount_target(self.root)
             case _:
-                prove_disks(self.plan.disks)
+                verify_planned_disks(self.plan.disks)
                 STORAGE[type(action)](action, self.root)

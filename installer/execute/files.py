@@ -6,15 +6,15 @@ import os
 from collections.abc import Iterable
 from pathlib import Path
 
-from agent.core.command import run
 from agent.core.errors import SlipwayError
+from agent.core.process import run
 from installer.plan.model import PlannedFile
-from installer.report.document import NodeIdentity
+from installer.report.webhook_payload import NodeIdentity
 
 DIRECTORY_MODE = 0o755
 PRIVATE_DIRECTORY_MODE = 0o700
 # Bits that let anyone but the owner read, write or run.
-OTHERS = 0o077
+GROUP_AND_OTHER_BITS = 0o077
 
 
 def write_files(files: Iterable[PlannedFile], target: Path) -> None:
@@ -34,7 +34,7 @@ def write_files(files: Iterable[PlannedFile], target: Path) -> None:
             ) from error
 
 
-def write_program(content: bytes, path: str, target: Path) -> None:
+def write_private_program(content: bytes, path: str, target: Path) -> None:
     """Write an executable that only root can access. Raises SlipwayError."""
     _write_private(content, path, target, 0o700)
 
@@ -54,7 +54,7 @@ def _write_private(content: bytes, path: str, target: Path, mode: int) -> None:
         raise SlipwayError("the file cannot be written", where=path, hint=error.strerror) from error
 
 
-def write_identity(target: Path) -> None:
+def generate_node_identity(target: Path) -> None:
     """Generate a new machine ID and new SSH host keys. Raises CommandFailed."""
     # systemd would reuse an existing D-Bus machine ID. D-Bus links to the new ID at boot.
     for machine_id in ("etc/machine-id", "var/lib/dbus/machine-id"):
@@ -65,7 +65,7 @@ def write_identity(target: Path) -> None:
     run(["ssh-keygen", "-A", "-f", target])
 
 
-def read_identity(target: Path) -> NodeIdentity:
+def read_node_identity(target: Path) -> NodeIdentity:
     """Read the machine ID and the SSH host keys. Unreadable values are empty."""
     keys = sorted((target / "etc/ssh").glob("ssh_host_*_key.pub"))
     return NodeIdentity(
@@ -104,7 +104,7 @@ def _owner(name: str, target: Path) -> tuple[int, int]:
 
 def _write(file: PlannedFile, path: Path, owner: tuple[int, int]) -> None:
     mode = int(file.mode, 8)
-    folder_mode = DIRECTORY_MODE if mode & OTHERS else PRIVATE_DIRECTORY_MODE
+    folder_mode = DIRECTORY_MODE if mode & GROUP_AND_OTHER_BITS else PRIVATE_DIRECTORY_MODE
     _make_directory(path.parent, folder_mode, owner)
     new = path.with_name(f".{path.name}.new")
     new.unlink(missing_ok=True)

@@ -8,24 +8,26 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from agent.core.command import Argument, run
 from agent.core.errors import SlipwayError
+from agent.core.process import Argument, run
 from agent.node import config
 from agent.node.boot.esp import Esp, add_firmware_entry, update_esp
-from agent.node.boot.kernels import startable_kernels
-from installer.core.medium import INITRD, KERNEL, Medium
+from agent.node.boot.kernels import list_bootable_kernels
+from installer.core.medium import INITRD, KERNEL, InstallationMedium
 from installer.plan.model import InstallBootLoader
 
-Progress = Callable[[int, int], None]
+UnpackProgress = Callable[[int, int], None]
 # Commands in the chroot need these directories. The last one holds resolv.conf.
-SYSTEM_FOLDERS = ("dev", "proc", "sys", "run/NetworkManager")
+CHROOT_BIND_MOUNTS = ("dev", "proc", "sys", "run/NetworkManager")
 # The default buffers of unsquashfs, 256 MiB each, would take a quarter of a small server's RAM.
-BUFFER_MIB = "64"
+UNSQUASHFS_BUFFER_MIB = "64"
 
 log = logging.getLogger("installer")
 
 
-def unpack_image(medium: Medium, image: str, target: Path, progress: Progress) -> None:
+def unpack_image(
+    medium: InstallationMedium, image: str, target: Path, progress: UnpackProgress
+) -> None:
     """Unpack one of the medium's images over the target."""
     if not target.is_mount():
         raise SlipwayError("nothing is mounted for the node", where=str(target))
@@ -35,18 +37,18 @@ def unpack_image(medium: Medium, image: str, target: Path, progress: Progress) -
         if line.strip().isdigit():
             progress(int(line) * size // 100, size)
 
-    buffers = ["-da", BUFFER_MIB, "-fr", BUFFER_MIB]
+    buffers = ["-da", UNSQUASHFS_BUFFER_MIB, "-fr", UNSQUASHFS_BUFFER_MIB]
     where = ["-force", "-dest", str(target), str(medium.path(image))]
     run(["unsquashfs", "-percentage", *buffers, *where], on_line=report_percentage)
 
 
-def copy_kernel(medium: Medium, target: Path) -> None:
+def copy_kernel(medium: InstallationMedium, target: Path) -> None:
     """Put the medium's kernel and initrd into the target's /boot."""
     for name, stem in ((KERNEL, "vmlinuz"), (INITRD, "initrd.img")):
         shutil.copyfile(medium.path(name), target / "boot" / f"{stem}-{medium.kernel_version}")
 
 
-def install_boot_loader(action: InstallBootLoader, medium: Medium, target: Path) -> str:
+def install_boot_loader(action: InstallBootLoader, medium: InstallationMedium, target: Path) -> str:
     """Install the boot loader and kernels on the disk's ESP. Return a warning or an empty string.
 
     Kernels and parameters are read from the target, because the answer file's commands may have
@@ -56,7 +58,7 @@ def install_boot_loader(action: InstallBootLoader, medium: Medium, target: Path)
     run(["sync"])
     esp = Esp(action.esp_uuid, action.esp, action.disk, action.esp_number, action.bios)
     parameters = config.load(target / config.PATH.relative_to("/")).boot.kernel_parameters
-    update_esp(esp, startable_kernels(target, parameters), parameters, target)
+    update_esp(esp, list_bootable_kernels(target, parameters), parameters, target)
     if not action.firmware_entry:
         return ""
     return add_firmware_entry(esp, stay_first=bool(medium.source))
@@ -75,7 +77,7 @@ def run_in_target(argv: tuple[Argument, ...], target: Path) -> None:
 @contextmanager
 def _bind_mounts(target: Path) -> Iterator[None]:
     with ExitStack() as stack:
-        for folder in SYSTEM_FOLDERS:
+        for folder in CHROOT_BIND_MOUNTS:
             if not Path("/", folder).is_dir():
                 continue
             (target / folder).mkdir(parents=True, exist_ok=True)
@@ -84,7 +86,7 @@ def _bind_mounts(target: Path) -> Iterator[None]:
         yield
 
 
-def keep_log(log: Path, path: str, target: Path) -> None:
+def copy_log_to_target(log: Path, path: str, target: Path) -> None:
     """Copy the installer's current log to the node."""
     destination = target / path.lstrip("/")
     destination.parent.mkdir(parents=True, exist_ok=True)
@@ -92,7 +94,7 @@ def keep_log(log: Path, path: str, target: Path) -> None:
     destination.chmod(0o640)
 
 
-def unmount(target: Path) -> None:
+def unmount_target(target: Path) -> None:
     """Unmount the target recursively, if it is mounted."""
     if target.is_mount():
         run(["umount", "--recursive", target])

@@ -13,11 +13,11 @@ from pydantic import Field
 from agent.core.model import Model
 
 SCHEMA_VERSION: Final = 1
-SERIAL_CONSOLE = "console=ttyS"
+SERIAL_CONSOLE_PREFIX = "console=ttyS"
 NOMODESET = "nomodeset"
 
 
-class Content(Model):
+class DiskSignature(Model):
     """A signature on a disk: a partition table, a file system, or an LVM, md, ZFS or LUKS label.
 
     Attributes:
@@ -63,14 +63,14 @@ class Disk(Model):
     partitions: tuple[str, ...] = ()
     links: tuple[str, ...] = ()
     udev: dict[str, str] = {}
-    contents: tuple[Content, ...] = ()
+    contents: tuple[DiskSignature, ...] = ()
     holders: tuple[str, ...] = ()
     in_use: str = ""
     unfinished: str = ""
     node: str = ""
 
 
-class VolumeGroup(Model):
+class ExistingVolumeGroup(Model):
     """An existing LVM volume group. `devices` are its physical volumes."""
 
     name: str
@@ -90,7 +90,7 @@ class NetworkInterface(Model):
     udev: dict[str, str] = {}
 
 
-class Lease(Model):
+class DhcpLease(Model):
     """The parts of a DHCP lease that the planner needs. `address` is in CIDR notation.
 
     Attributes:
@@ -111,7 +111,7 @@ class Lease(Model):
     ntp_servers: tuple[str, ...] = ()
 
 
-class Firmware(Model):
+class FirmwareInfo(Model):
     """The server's boot mode.
 
     Attributes:
@@ -136,7 +136,7 @@ class Inventory(Model):
     """
 
     schema_version: Literal[1] = SCHEMA_VERSION
-    firmware: Firmware
+    firmware: FirmwareInfo
     memory_mib: int = Field(gt=0)
     cpu_model: str = ""
     cpu_threads: int = 1
@@ -145,6 +145,6 @@ class Inventory(Model):
     consoles: tuple[str, ...] = ()
     nomodeset: bool = False
     disks: tuple[Disk, ...] = ()
-    volume_groups: tuple[VolumeGroup, ...] = ()
+    volume_groups: tuple[ExistingVolumeGroup, ...] = ()
     interfaces: tuple[NetworkInterface, ...] = ()
-    leases: tuple[Lease, ...] = ()
+    leases: tuple[DhcpLease, ...] = ()

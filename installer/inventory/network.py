@@ -9,15 +9,15 @@ from ipaddress import ip_interface, ip_network
 from pathlib import Path
 from typing import Any
 
-from installer.inventory.model import Lease, NetworkInterface
-from installer.inventory.udev import Device
+from installer.inventory.model import DhcpLease, NetworkInterface
+from installer.inventory.udev import UdevDevice
 
-ON_LINK_ROUTE = re.compile(r"dst = ([0-9a-f:]+/[0-9]+), nh = ::,")
+ON_LINK_ROUTE_PATTERN = re.compile(r"dst = ([0-9a-f:]+/[0-9]+), nh = ::,")
 # The records of `ip -json -details link show` by name.
-Links = Mapping[str, Mapping[str, Any]]
+IpLinkRecords = Mapping[str, Mapping[str, Any]]
 
 
-def read_interfaces(devices: Iterable[Device], sys: Path) -> tuple[NetworkInterface, ...]:
+def read_interfaces(devices: Iterable[UdevDevice], sys: Path) -> tuple[NetworkInterface, ...]:
     """Return the physical NICs among udev's devices. `sys` is the mount point of sysfs."""
     links = [
         _read_interface(device, sys)
@@ -27,7 +27,7 @@ def read_interfaces(devices: Iterable[Device], sys: Path) -> tuple[NetworkInterf
     return tuple(sorted(links, key=lambda link: (len(link.name), link.name)))
 
 
-def _read_interface(device: Device, sys: Path) -> NetworkInterface:
+def _read_interface(device: UdevDevice, sys: Path) -> NetworkInterface:
     name = device.properties["INTERFACE"]
     folder = sys / "class/net" / name
     carrier = _read(folder / "carrier")
@@ -53,7 +53,7 @@ def _read(path: Path) -> str:
         return ""
 
 
-def parse_leases(nmcli: str, ip_link: str = "[]") -> tuple[Lease, ...]:
+def parse_leases(nmcli: str, ip_link: str = "[]") -> tuple[DhcpLease, ...]:
     """Parse the leases from the output of `nmcli --terse --fields all device show`.
 
     A lease has the interface's IPv4 address, from DHCP or the boot parameter ip=, or else its IPv6
@@ -67,7 +67,7 @@ def parse_leases(nmcli: str, ip_link: str = "[]") -> tuple[Lease, ...]:
     return tuple(lease for lease in leases if lease is not None)
 
 
-def _parse_lease(record: str, links: Links) -> Lease | None:
+def _parse_lease(record: str, links: IpLinkRecords) -> DhcpLease | None:
     fields: dict[str, list[str]] = {}
     dhcp: dict[str, str] = {}
     for line in record.splitlines():
@@ -81,7 +81,7 @@ def _parse_lease(record: str, links: Links) -> Lease | None:
     address = next(filter(_is_global, fields.get(f"{version}.ADDRESS", ())), "")
     if not address:
         return None
-    lease = Lease(
+    lease = DhcpLease(
         interface=fields["GENERAL.DEVICE"][0],
         address=_with_announced_prefix(address, fields.get("IP6.ROUTE", ())),
         gateway=_first(fields.get(f"{version}.GATEWAY", ())),
@@ -98,12 +98,14 @@ def _with_announced_prefix(address: str, routes: Iterable[str]) -> str:
     if not address.endswith("/128"):
         return address
     own = ip_interface(address).ip
-    on_link = (ip_network(found[1]) for route in routes if (found := ON_LINK_ROUTE.match(route)))
+    on_link = (
+        ip_network(found[1]) for route in routes if (found := ON_LINK_ROUTE_PATTERN.match(route))
+    )
     lengths = [x.prefixlen for x in on_link if own in x and 0 < x.prefixlen < 128]
     return f"{own}/{max(lengths, default=128)}"
 
 
-def _trace_to_nic(lease: Lease, links: Links) -> Lease | None:
+def _trace_to_nic(lease: DhcpLease, links: IpLinkRecords) -> DhcpLease | None:
     """Attribute the lease of a VLAN or bond to its NIC. Return None for other virtual devices."""
     link = links.get(lease.interface, {})
     info = link.get("linkinfo", {})

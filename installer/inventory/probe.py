@@ -10,11 +10,19 @@ from collections.abc import Mapping
 from itertools import chain
 from pathlib import Path
 
-from agent.core.command import run
 from agent.core.errors import CommandFailed, ToolMissing
-from installer.inventory.disks import LSBLK_COLUMNS, Node, disk_nodes, make_disk, partition_paths
-from installer.inventory.machine import (
-    LSCPU,
+from agent.core.process import run
+from installer.inventory.disks import (
+    LSBLK_COLUMNS,
+    LsblkDevice,
+    list_partition_paths,
+    make_disk,
+    parse_lsblk_disks,
+)
+from installer.inventory.model import NOMODESET, DhcpLease, Disk, ExistingVolumeGroup, Inventory
+from installer.inventory.network import parse_leases, read_interfaces
+from installer.inventory.platform_info import (
+    LSCPU_COMMAND,
     console_exists,
     parse_consoles,
     parse_cpu,
@@ -22,57 +30,55 @@ from installer.inventory.machine import (
     read_dmi,
     read_firmware,
 )
-from installer.inventory.model import NOMODESET, Disk, Inventory, Lease, VolumeGroup
-from installer.inventory.network import parse_leases, read_interfaces
 from installer.inventory.signatures import (
     WIPEFS_COLUMNS,
-    contents_from_udev,
     parse_pvs,
+    parse_udev_signatures,
     parse_wipefs,
 )
-from installer.inventory.udev import Device, parse_database
+from installer.inventory.udev import UdevDevice, parse_udev_database
 
-SYS = Path("/sys")
-PROC = Path("/proc")
+SYS_DIR = Path("/sys")
+PROC_DIR = Path("/proc")
 # A symlink to the device that the answer file was read from, which is no longer mounted.
-ANSWER_DEVICE = Path("/run/slipway-answer-device")
+ANSWER_DEVICE_LINK = Path("/run/slipway-answer-device")
 
 
-def probe() -> Inventory:
+def read_inventory() -> Inventory:
     """Return the inventory of this server.
 
     Raises CommandFailed or ToolMissing if udev or lsblk cannot be queried.
     """
-    devices = parse_database(run(["udevadm", "info", "--export-db"]).stdout)
-    cpu_model, cpu_threads, cpu_virtualization = parse_cpu(run(LSCPU).stdout)
-    command_line = (PROC / "cmdline").read_text()
+    devices = parse_udev_database(run(["udevadm", "info", "--export-db"]).stdout)
+    cpu_model, cpu_threads, cpu_virtualization = parse_cpu(run(LSCPU_COMMAND).stdout)
+    command_line = (PROC_DIR / "cmdline").read_text()
     return Inventory(
-        firmware=read_firmware(SYS),
-        memory_mib=parse_memory_mib((PROC / "meminfo").read_text()),
+        firmware=read_firmware(SYS_DIR),
+        memory_mib=parse_memory_mib((PROC_DIR / "meminfo").read_text()),
         cpu_model=cpu_model,
         cpu_threads=cpu_threads,
         cpu_virtualization=cpu_virtualization,
-        dmi=read_dmi(SYS),
-        consoles=tuple(x for x in parse_consoles(command_line) if console_exists(x, SYS)),
+        dmi=read_dmi(SYS_DIR),
+        consoles=tuple(x for x in parse_consoles(command_line) if console_exists(x, SYS_DIR)),
         nomodeset=NOMODESET in command_line.split(),
         disks=_probe_disks({device.properties.get("DEVNAME", ""): device for device in devices}),
         volume_groups=_probe_volume_groups(),
-        interfaces=read_interfaces(devices, SYS),
+        interfaces=read_interfaces(devices, SYS_DIR),
         leases=_probe_leases(),
     )
 
 
-def _probe_disks(devices: Mapping[str, Device]) -> tuple[Disk, ...]:
+def _probe_disks(devices: Mapping[str, UdevDevice]) -> tuple[Disk, ...]:
     lsblk = run(["lsblk", "--json", "--bytes", "--tree", "--output", LSBLK_COLUMNS]).stdout
-    return tuple(_probe_disk(node, devices) for node in disk_nodes(lsblk))
+    return tuple(_probe_disk(node, devices) for node in parse_lsblk_disks(lsblk))
 
 
-def _probe_disk(node: Node, devices: Mapping[str, Device]) -> Disk:
-    paths = (node["path"], *partition_paths(node))
-    answer = str(ANSWER_DEVICE.resolve()) if ANSWER_DEVICE.is_symlink() else ""
+def _probe_disk(node: LsblkDevice, devices: Mapping[str, UdevDevice]) -> Disk:
+    paths = (node["path"], *list_partition_paths(node))
+    answer = str(ANSWER_DEVICE_LINK.resolve()) if ANSWER_DEVICE_LINK.is_symlink() else ""
     if os.geteuid() != 0:
-        known = ((path, devices.get(path, Device("")).properties) for path in paths)
-        contents = tuple(chain.from_iterable(contents_from_udev(*item) for item in known))
+        known = ((path, devices.get(path, UdevDevice("")).properties) for path in paths)
+        contents = tuple(chain.from_iterable(parse_udev_signatures(*item) for item in known))
         return make_disk(node, devices, contents, answer=answer)
     command = ["wipefs", "--json", "--no-act", "--output", WIPEFS_COLUMNS, *paths]
     try:
@@ -82,7 +88,7 @@ def _probe_disk(node: Node, devices: Mapping[str, Device]) -> Disk:
     return make_disk(node, devices, found, answer=answer)
 
 
-def _probe_volume_groups() -> tuple[VolumeGroup, ...]:
+def _probe_volume_groups() -> tuple[ExistingVolumeGroup, ...]:
     if os.geteuid() != 0:
         return ()
     try:
@@ -92,7 +98,7 @@ def _probe_volume_groups() -> tuple[VolumeGroup, ...]:
     return parse_pvs(report.stdout)
 
 
-def _probe_leases() -> tuple[Lease, ...]:
+def _probe_leases() -> tuple[DhcpLease, ...]:
     try:
         # nmcli fails if NetworkManager is not running.
         result = run(["nmcli", "--terse", "--fields", "all", "device", "show"], check=False)

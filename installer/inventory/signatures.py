@@ -7,12 +7,12 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from pathlib import PurePath
 
-from installer.inventory.model import Content, VolumeGroup
+from installer.inventory.model import DiskSignature, ExistingVolumeGroup
 
 WIPEFS_COLUMNS = "DEVICE,OFFSET,TYPE,UUID,LABEL"
 
 
-def parse_wipefs(devices: Sequence[str], text: str) -> tuple[Content, ...]:
+def parse_wipefs(devices: Sequence[str], text: str) -> tuple[DiskSignature, ...]:
     """Parse the signatures on a disk and its partitions.
 
     A repeated signature, such as a GPT and its backup, is returned once with its first offset.
@@ -23,9 +23,9 @@ def parse_wipefs(devices: Sequence[str], text: str) -> tuple[Content, ...]:
     """
     # wipefs prints device names without their directory.
     paths = {PurePath(device).name: device for device in devices}
-    found: dict[tuple[str, str, str, str], Content] = {}
+    found: dict[tuple[str, str, str, str], DiskSignature] = {}
     for signature in json.loads(text or "{}").get("signatures", ()):
-        content = Content(
+        content = DiskSignature(
             device=paths[signature["device"]],
             kind=signature["type"],
             label=signature["label"] or "",
@@ -42,14 +42,14 @@ def parse_wipefs(devices: Sequence[str], text: str) -> tuple[Content, ...]:
     )
 
 
-def contents_from_udev(device: str, properties: Mapping[str, str]) -> tuple[Content, ...]:
+def parse_udev_signatures(device: str, properties: Mapping[str, str]) -> tuple[DiskSignature, ...]:
     """Return the signatures that udev recorded. It knows fewer than wipefs, but needs no root."""
     contents = []
     # Partitions carry the type of the table that they are in.
     if "ID_PART_TABLE_TYPE" in properties and properties.get("DEVTYPE") == "disk":
-        contents.append(Content(device=device, kind=properties["ID_PART_TABLE_TYPE"]))
+        contents.append(DiskSignature(device=device, kind=properties["ID_PART_TABLE_TYPE"]))
     if "ID_FS_TYPE" in properties:
-        file_system = Content(
+        file_system = DiskSignature(
             device=device,
             kind=properties["ID_FS_TYPE"],
             label=properties.get("ID_FS_LABEL", ""),
@@ -59,7 +59,7 @@ def contents_from_udev(device: str, properties: Mapping[str, str]) -> tuple[Cont
     return tuple(contents)
 
 
-def parse_pvs(text: str) -> tuple[VolumeGroup, ...]:
+def parse_pvs(text: str) -> tuple[ExistingVolumeGroup, ...]:
     """The volume groups in `pvs --reportformat json -o pv_name,vg_name,vg_uuid`."""
     devices = defaultdict(list)
     for report in json.loads(text or "{}").get("report", ()):
@@ -67,6 +67,6 @@ def parse_pvs(text: str) -> tuple[VolumeGroup, ...]:
             if volume["vg_name"]:
                 devices[volume["vg_uuid"], volume["vg_name"]].append(volume["pv_name"])
     return tuple(
-        VolumeGroup(name=name, uuid=uuid, devices=tuple(sorted(names)))
+        ExistingVolumeGroup(name=name, uuid=uuid, devices=tuple(sorted(names)))
         for (uuid, name), names in sorted(devices.items())
     )

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 
 @dataclass(frozen=True)
-class Device:
+class UdevDevice:
     """A device in udev's database.
 
     Attributes:
@@ -24,12 +24,12 @@ class Device:
         return self.path.startswith("/devices/virtual/")
 
 
-def parse_database(text: str) -> tuple[Device, ...]:
+def parse_udev_database(text: str) -> tuple[UdevDevice, ...]:
     """All devices of the database, in its order."""
     return tuple(_parse_device(record) for record in text.strip().split("\n\n") if record)
 
 
-def _parse_device(record: str) -> Device:
+def _parse_device(record: str) -> UdevDevice:
     path = ""
     links = []
     properties = {}
@@ -42,4 +42,4 @@ def _parse_device(record: str) -> Device:
         elif key == "E":
             name, _, content = value.partition("=")
             properties[name] = content
-    return Device(path, tuple(sorted(links)), properties)
+    return UdevDevice(path, tuple(sorted(links)), properties)

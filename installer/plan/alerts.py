@@ -11,19 +11,19 @@ from agent.node import config
 from installer.answers.alerts import Alerts
 from installer.plan.model import WriteSecret
 
-NAME = "alerts"
+SECRET_NAME = "alerts"
 
 
-def alerts_secret(alerts: Alerts | None) -> Mapping[str, SecretStr]:
+def build_alerts_secret(alerts: Alerts | None) -> Mapping[str, SecretStr]:
     """Return the settings as JSON, under the name that the WriteSecret action uses."""
     if alerts is None:
         return {}
     given = alerts.model_dump(exclude_none=True).items()
     plain = {k: v.get_secret_value() if isinstance(v, SecretStr) else v for k, v in given}
-    return {NAME: SecretStr(json.dumps(plain))}
+    return {SECRET_NAME: SecretStr(json.dumps(plain))}
 
 
-def alerts_file(alerts: Alerts | None) -> Iterator[WriteSecret]:
+def plan_alerts_file(alerts: Alerts | None) -> Iterator[WriteSecret]:
     """Yield the action that writes the settings. Without settings, the node mails root."""
     if alerts is not None:
-        yield WriteSecret(path=str(config.ALERTS), secret=NAME)
+        yield WriteSecret(path=str(config.ALERTS), secret=SECRET_NAME)

@@ -9,21 +9,26 @@ from ipaddress import ip_interface
 
 from pydantic import SecretStr
 
-from agent.cluster.network.links import Addresses, addresses_at, network_of
+from agent.cluster.network.links import Addresses, match_addresses, parse_network
 from agent.core import ports
 from agent.core.errors import SlipwayError
-from agent.core.values import NODE_NAME
+from agent.core.field_types import NODE_NAME
 from agent.node import config
 from installer.answers.cluster import Cluster
 from installer.answers.schema import Answer
-from installer.plan.join import check_name_server, check_owner, read_records, read_token
+from installer.plan.join import (
+    check_name_server,
+    check_token_node,
+    decode_join_token,
+    parse_token_records,
+)
 from installer.plan.model import WriteSecret
 from installer.plan.network.model import NetworkPlan
 
 TOKEN, KIT = "cluster token", "cluster kit"
 
 
-class ClusterError(SlipwayError):
+class ClusterPlanError(SlipwayError):
     """The [cluster] table cannot be applied to this node."""
 
     def __init__(self, message: str, *, hint: str | None = None) -> None:
@@ -55,8 +60,8 @@ def plan_cluster(cluster: Cluster, network: NetworkPlan) -> config.ClusterConfig
 def check_cluster(answer: Answer) -> None:
     """Reject a [cluster] table that works on no server. Raises SlipwayError."""
     cluster, network = answer.cluster, answer.network
-    read_token(cluster)
-    read_records(cluster)
+    decode_join_token(cluster)
+    parse_token_records(cluster)
     if cluster.mode != "none" and isinstance(answer.global_.fqdn, str):
         _check_member(cluster, answer.global_.fqdn)
     if network.source == "from-answer" and not any(link.dhcp for link in network.links):
@@ -66,11 +71,11 @@ def check_cluster(answer: Answer) -> None:
 def _check_member(cluster: Cluster, fqdn: str) -> None:
     name = fqdn.partition(".")[0]
     if not re.fullmatch(NODE_NAME, name):
-        raise ClusterError(
+        raise ClusterPlanError(
             f"{name} is not a valid name for a cluster member",
             hint="use lower-case letters, digits and hyphens in global.fqdn",
         )
-    check_owner(cluster, name)
+    check_token_node(cluster, name)
 
 
 def _has_name_server(network: NetworkPlan) -> bool:
@@ -79,7 +84,7 @@ def _has_name_server(network: NetworkPlan) -> bool:
     return any(version.dns or version.method == "auto" for version in versions)
 
 
-def cluster_warnings(cluster: Cluster, network: NetworkPlan) -> Iterator[str]:
+def collect_cluster_warnings(cluster: Cluster, network: NetworkPlan) -> Iterator[str]:
     """Yield warnings about the node's cluster links."""
     if cluster.mode == "none":
         return
@@ -90,7 +95,7 @@ def cluster_warnings(cluster: Cluster, network: NetworkPlan) -> Iterator[str]:
             "reserve it in the DHCP server"
         )
     static = _static_addresses(network)
-    own = {address for place in used for address in addresses_at(place, static)[:1]}
+    own = {address for place in used for address in match_addresses(place, static)[:1]}
     for interface in (x for link in static.values() for x in link if str(x.ip) in own):
         if interface.network.num_addresses == 1:
             yield (
@@ -105,7 +110,7 @@ def cluster_warnings(cluster: Cluster, network: NetworkPlan) -> Iterator[str]:
         )
 
 
-def cluster_secrets(cluster: Cluster) -> Mapping[str, SecretStr]:
+def build_cluster_secrets(cluster: Cluster) -> Mapping[str, SecretStr]:
     """Return the contents of the secret files, by the names that WriteSecret actions use."""
     secrets = {}
     if cluster.token:
@@ -116,10 +121,10 @@ def cluster_secrets(cluster: Cluster) -> Mapping[str, SecretStr]:
     return secrets
 
 
-def secret_files(cluster: Cluster) -> Iterator[WriteSecret]:
+def plan_cluster_secret_files(cluster: Cluster) -> Iterator[WriteSecret]:
     """Yield the actions that write the join token and the kit for the agent."""
     paths = {TOKEN: config.JOIN_TOKEN, KIT: config.CLUSTER_KIT}
-    for name in cluster_secrets(cluster):
+    for name in build_cluster_secrets(cluster):
         yield WriteSecret(path=str(paths[name]), secret=name)
 
 
@@ -151,19 +156,19 @@ def _check_links(places: tuple[str, ...], network: NetworkPlan) -> None:
     static = _static_addresses(network)
     known = [str(interface) for link in static.values() for interface in link]
     for place in places:
-        if network_of(place) is None and place not in static:
-            raise ClusterError(
+        if parse_network(place) is None and place not in static:
+            raise ClusterPlanError(
                 f"the node has no interface {place}", hint=f"it has {', '.join(sorted(static))}"
             )
-        found = addresses_at(place, static)
-        if network_of(place) and len(found) > 1:
-            raise ClusterError(
+        found = match_addresses(place, static)
+        if parse_network(place) and len(found) > 1:
+            raise ClusterPlanError(
                 f"the node has several addresses in {place}",
                 hint=f"specify one of: {', '.join(found)}",
             )
         leased = _dynamic_interfaces(network) & ({place} if place in static else set(static))
         if not found and not leased:
-            raise ClusterError(
+            raise ClusterPlanError(
                 f"the node has no address that matches the cluster link {place}",
                 hint=f"it has {', '.join(known) or 'no static address'}",
             )

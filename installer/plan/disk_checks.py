@@ -6,16 +6,16 @@ import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from agent.core.errors import SlipwayError
-from installer.answers.places import DEFAULT_LABEL
+from installer.answers.locations import DEFAULT_VOLUME_LABEL
 from installer.inventory.disks import (
-    HOLDS_ANSWER,
-    HOLDS_MEDIUM,
-    NOT_DISKS,
-    firmware_raid,
-    membership,
+    HOLDS_ANSWER_REASON,
+    HOLDS_MEDIUM_REASON,
+    VIRTUAL_DISK_PATTERN,
+    find_firmware_raid_type,
+    format_firmware_raid_reason,
 )
 from installer.inventory.model import Disk, Inventory
-from installer.plan.disk_match import is_named, stable_names
+from installer.plan.disk_match import has_name, list_stable_names
 
 GIB = 2**30
 # A smaller disk cannot hold the system, its updates and its logs.
@@ -25,12 +25,14 @@ MINIMUM_DATA_DISK_GIB = 1
 ANSWER_FILE_SYSTEMS = ("vfat", "exfat", "ntfs", "iso9660", "udf", "ext2", "ext3", "ext4")
 # The volumes of the ISO image, a USB drive that its files were copied to (FAT cuts the label to 11
 # characters), and Ventoy's boot partition. After `toram` none is mounted, so only the label tells.
-MEDIUM_LABEL = re.compile(r"SLIPWAY_\d.*|SLIPWAY-EFI|VTOYEFI", re.IGNORECASE)
+MEDIUM_LABEL_PATTERN = re.compile(r"SLIPWAY_\d.*|SLIPWAY-EFI|VTOYEFI", re.IGNORECASE)
 MEDIUM_FILE_SYSTEMS = ("iso9660", "udf", "vfat", "exfat", "ntfs")
-MULTIPATH = "Slipway cannot boot a node from a multipath disk: choose one that has a single path."
+MULTIPATH_HINT = (
+    "Slipway cannot boot a node from a multipath disk: choose one that has a single path."
+)
 
 
-def why_unusable(disk: Disk, *, system: bool = True, machine: Collection[Disk] = ()) -> str:
+def find_unusable_reason(disk: Disk, *, system: bool = True, machine: Collection[Disk] = ()) -> str:
     """Return why the disk cannot be used, or an empty string if it can.
 
     Args:
@@ -39,14 +41,14 @@ def why_unusable(disk: Disk, *, system: bool = True, machine: Collection[Disk] =
     """
     minimum_gib = MINIMUM_SYSTEM_DISK_GIB if system else MINIMUM_DATA_DISK_GIB
     below = [x.path for x in machine if disk.name in x.holders and x.path != disk.path]
-    if below or NOT_DISKS.fullmatch(disk.name):
+    if below or VIRTUAL_DISK_PATTERN.fullmatch(disk.name):
         return f"is backed by {', '.join(below) or 'other disks or RAM'}"
     if disk.in_use and not _has_stale_label(disk, machine):
         return f"in use: {disk.in_use}"
     if label := _find_medium_label(disk):
-        return f'in use: {HOLDS_MEDIUM} (a volume labelled "{label}")'
+        return f'in use: {HOLDS_MEDIUM_REASON} (a volume labelled "{label}")'
     if _holds_answer(disk):
-        return f'in use: {HOLDS_ANSWER} (a volume labelled "{DEFAULT_LABEL}")'
+        return f'in use: {HOLDS_ANSWER_REASON} (a volume labelled "{DEFAULT_VOLUME_LABEL}")'
     if disk.read_only:
         return "read-only"
     if disk.size_bytes < minimum_gib * GIB:
@@ -54,16 +56,16 @@ def why_unusable(disk: Disk, *, system: bool = True, machine: Collection[Disk] =
     return ""
 
 
-def way_on(disk: Disk) -> str | None:
+def suggest_remedy(disk: Disk) -> str | None:
     """Return a hint on how to resolve an unusable disk, or None if it is obvious."""
-    if firmware_raid(disk.contents):
+    if find_firmware_raid_type(disk.contents):
         return (
             "Delete the array in the disk controller's setup. If the label is left over from "
             f"another server, erase it in the installer's shell: wipefs --all {disk.path}"
         )
     if "paths to" in disk.in_use:
-        return MULTIPATH
-    if _holds_answer(disk) or disk.in_use == HOLDS_ANSWER:
+        return MULTIPATH_HINT
+    if _holds_answer(disk) or disk.in_use == HOLDS_ANSWER_REASON:
         return (
             "Kernel names change when a USB drive is plugged in: name the disk by its serial "
             "number."
@@ -77,7 +79,7 @@ def way_on(disk: Disk) -> str | None:
     return None
 
 
-def is_portable(disk: Disk) -> bool:
+def is_removable(disk: Disk) -> bool:
     """Return whether the disk is a USB or removable drive, which may be attached by accident."""
     # Linux reports every disk in a hot-swap bay of a SATA controller as removable.
     return disk.bus == "usb" or (disk.removable and disk.bus != "ata")
@@ -85,24 +87,26 @@ def is_portable(disk: Disk) -> bool:
 
 def _find_medium_label(disk: Disk) -> str:
     labels = (content.label for content in disk.contents if content.kind in MEDIUM_FILE_SYSTEMS)
-    return next(filter(MEDIUM_LABEL.fullmatch, labels), "")
+    return next(filter(MEDIUM_LABEL_PATTERN.fullmatch, labels), "")
 
 
 def _holds_answer(disk: Disk) -> bool:
-    return is_portable(disk) and any(
-        content.label.upper() == DEFAULT_LABEL and content.kind in ANSWER_FILE_SYSTEMS
+    return is_removable(disk) and any(
+        content.label.upper() == DEFAULT_VOLUME_LABEL and content.kind in ANSWER_FILE_SYSTEMS
         for content in disk.contents
     )
 
 
 def _has_stale_label(disk: Disk, machine: Collection[Disk]) -> bool:
     """Return whether the disk's only use is a firmware RAID array with no other member here."""
-    kind = firmware_raid(disk.contents)
-    others = (firmware_raid(other.contents) for other in machine if other.path != disk.path)
-    return bool(kind) and disk.in_use == membership(kind) and kind not in others
+    kind = find_firmware_raid_type(disk.contents)
+    others = (
+        find_firmware_raid_type(other.contents) for other in machine if other.path != disk.path
+    )
+    return bool(kind) and disk.in_use == format_firmware_raid_reason(kind) and kind not in others
 
 
-def check_disks(
+def check_selected_disks(
     disks: Sequence[Disk],
     *,
     system: Collection[Disk],
@@ -139,7 +143,7 @@ def _check_serials(disks: Sequence[Disk], machine: Sequence[Disk]) -> None:
                     f"{disk.path} and {other.path} have the same serial number {disk.serial}: "
                     "they are two paths to one disk, or cannot be told apart",
                     where=disk.path,
-                    hint=MULTIPATH,
+                    hint=MULTIPATH_HINT,
                 )
 
 
@@ -197,7 +201,7 @@ def _consent_hints(
 
 def _unique_name(disk: Disk, machine: Sequence[Disk]) -> str:
     """Return the most readable stable name that matches only this disk."""
-    for name in stable_names(disk):
-        if sum(is_named(other, name) for other in machine) == 1:
+    for name in list_stable_names(disk):
+        if sum(has_name(other, name) for other in machine) == 1:
             return name
     return ""

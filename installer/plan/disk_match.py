@@ -19,12 +19,12 @@ COMPARISONS: Mapping[str, Callable[[int, int], bool]] = {
 }
 
 
-BY_ID = "/dev/disk/by-id/"
+BY_ID_PREFIX = "/dev/disk/by-id/"
 # The udev properties that identify a disk. SAS disks have two serial numbers.
-UDEV_IDENTITY = ("ID_SERIAL", "ID_SERIAL_SHORT", "SCSI_IDENT_SERIAL", "ID_WWN")
+UDEV_IDENTITY_KEYS = ("ID_SERIAL", "ID_SERIAL_SHORT", "SCSI_IDENT_SERIAL", "ID_WWN")
 
 
-def is_named(disk: Disk, entry: str) -> bool:
+def has_name(disk: Disk, entry: str) -> bool:
     """Return whether a disk-list entry is a kernel name or a stable name of this disk."""
     by_name = entry in (disk.name, disk.path, *disk.links) or disk.path == f"/dev/{entry}"
     return by_name or is_stable_name(disk, entry)
@@ -35,14 +35,14 @@ def is_stable_name(disk: Disk, entry: str) -> bool:
 
     Kernel names and by-path links identify a slot, which may later hold another disk.
     """
-    by_id = [link.rpartition("/")[2] for link in disk.links if link.startswith(BY_ID)]
-    return entry in {*stable_names(disk), *by_id}
+    by_id = [link.rpartition("/")[2] for link in disk.links if link.startswith(BY_ID_PREFIX)]
+    return entry in {*list_stable_names(disk), *by_id}
 
 
-def stable_names(disk: Disk) -> tuple[str, ...]:
+def list_stable_names(disk: Disk) -> tuple[str, ...]:
     """Return the disk's serial number, WWN and by-id links, the most readable first."""
-    udev = (disk.udev.get(key, "") for key in UDEV_IDENTITY)
-    links = (link for link in disk.links if link.startswith(BY_ID))
+    udev = (disk.udev.get(key, "") for key in UDEV_IDENTITY_KEYS)
+    links = (link for link in disk.links if link.startswith(BY_ID_PREFIX))
     return tuple(filter(None, (disk.serial, disk.wwn, *udev, *links)))
 
 
@@ -58,7 +58,7 @@ def matches_filter(
     return any(found) if mode == "any" else all(found)
 
 
-def compared(device: Disk | NetworkInterface, names: Iterable[str]) -> str:
+def format_udev_properties(device: Disk | NetworkInterface, names: Iterable[str]) -> str:
     """Format the device's values of these udev properties for a message."""
     udev = device.udev
     return ", ".join(
@@ -66,7 +66,7 @@ def compared(device: Disk | NetworkInterface, names: Iterable[str]) -> str:
     )
 
 
-def matches(disk: Disk, conditions: DiskMatch) -> bool:
+def matches_conditions(disk: Disk, conditions: DiskMatch) -> bool:
     """Whether all conditions that are given hold for the disk."""
     return all(
         (
@@ -81,9 +81,10 @@ def matches(disk: Disk, conditions: DiskMatch) -> bool:
             ),
             conditions.rotational in (None, disk.rotational),
             matches_filter(disk, conditions.udev or {}, "all"),
-            conditions.any is None or any(matches(disk, inner) for inner in conditions.any),
-            all(matches(disk, inner) for inner in conditions.all or ()),
-            conditions.not_ is None or not matches(disk, conditions.not_),
+            conditions.any is None
+            or any(matches_conditions(disk, inner) for inner in conditions.any),
+            all(matches_conditions(disk, inner) for inner in conditions.all or ()),
+            conditions.not_ is None or not matches_conditions(disk, conditions.not_),
         )
     )
 

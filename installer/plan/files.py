@@ -9,26 +9,26 @@ from agent.core.template import render
 from agent.node.config import (
     FIRST_BOOT,
     FIRST_BOOT_UNIT,
-    Boot,
+    BootConfig,
     ClusterConfig,
     FirstBootOrdering,
     NodeConfig,
 )
 from installer.answers.schema import Answer
 from installer.answers.system import System, User
-from installer.plan.keyboard import xkb_keyboard
+from installer.plan.keyboard import to_xkb_keyboard
 from installer.plan.model import PlannedFile, StoragePlan
-from installer.plan.network.files import network_files
+from installer.plan.network.files import plan_network_files
 from installer.plan.network.model import NetworkPlan
-from installer.plan.sign_in import sign_in_files
-from installer.plan.storages import storage_files
+from installer.plan.sign_in import plan_sign_in_files
+from installer.plan.storages import plan_storage_files
 from installer.plan.templates import plan_templates
 
 # Mail systems treat an alias with one of these prefixes as a program or a file; see aliases(5).
-ALIAS_COMMANDS = ("|", "/")
+ALIAS_COMMAND_PREFIXES = ("|", "/")
 
 
-def plan_files(
+def plan_node_files(
     answer: Answer,
     network: NetworkPlan,
     storage: StoragePlan,
@@ -48,7 +48,7 @@ def plan_files(
         management_interface=network.management_interface,
         storage=storage.guests,
         data_pools=storage.data_pools,
-        boot=Boot(
+        boot=BootConfig(
             esps=tuple(volume_id for _, _, volume_id in storage.esps),
             kernel_parameters=kernel_parameters,
         ),
@@ -57,21 +57,21 @@ def plan_files(
         cluster=cluster,
     )
     files = (
-        *network_files(network),
+        *plan_network_files(network),
         *_disk_files(storage),
-        *answer_files(answer),
+        *plan_answer_files(answer),
         *_lease_files(answer, network),
         _file("/etc/slipway/node.toml", config=config.model_dump(mode="json")),
     )
     return tuple(sorted(files, key=lambda file: file.path))
 
 
-def answer_files(answer: Answer) -> Iterator[PlannedFile]:
-    """The files that depend on the answer alone. Raises SlipwayError, as `plan_files` does."""
+def plan_answer_files(answer: Answer) -> Iterator[PlannedFile]:
+    """The files that depend on the answer alone. Raises SlipwayError, as `plan_node_files` does."""
     yield from _system_files(answer)
     yield from _apt_files(answer.system)
-    yield from storage_files(answer.storage)
-    yield from sign_in_files(answer.sign_in)
+    yield from plan_storage_files(answer.storage)
+    yield from plan_sign_in_files(answer.sign_in)
     if answer.first_boot:
         yield from _first_boot_files(answer.first_boot.ordering)
 
@@ -115,10 +115,10 @@ def _disk_files(storage: StoragePlan) -> Iterator[PlannedFile]:
 def _system_files(answer: Answer) -> Iterator[PlannedFile]:
     settings = answer.global_
     yield PlannedFile(path="/etc/localtime", link_target=f"/usr/share/zoneinfo/{settings.timezone}")
-    yield _file("/etc/default/keyboard", keyboard=xkb_keyboard(settings.keyboard))
+    yield _file("/etc/default/keyboard", keyboard=to_xkb_keyboard(settings.keyboard))
     # /etc/default/locale is a link to this file.
     yield _file("/etc/locale.conf")
-    if settings.mailto.startswith(ALIAS_COMMANDS):
+    if settings.mailto.startswith(ALIAS_COMMAND_PREFIXES):
         raise SlipwayError(
             "mailto cannot be root's mail alias: mail to it would run a program",
             where="[global]",

@@ -6,25 +6,25 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 from ipaddress import ip_address
 
-from agent.cluster.trust.token import Record, Token
+from agent.cluster.trust.token import JoinToken, TokenRecord
 from agent.core.errors import SlipwayError
 from installer.answers.cluster import Cluster
 
 TOKEN_KEY, TOKENS_KEY = "answer file, cluster.token", "answer file, cluster.tokens"
 
 
-def read_token(cluster: Cluster) -> Token | None:
+def decode_join_token(cluster: Cluster) -> JoinToken | None:
     """Decode the join token, if the answer has one. Raises SlipwayError."""
     try:
-        return Token.decode(cluster.token.get_secret_value()) if cluster.token else None
+        return JoinToken.decode(cluster.token.get_secret_value()) if cluster.token else None
     except SlipwayError as error:
         raise SlipwayError(error.message, where=TOKEN_KEY, hint=error.hint) from None
 
 
-def read_records(cluster: Cluster) -> tuple[Record, ...]:
+def parse_token_records(cluster: Cluster) -> tuple[TokenRecord, ...]:
     """Parse the first node's records of the other nodes' tokens. Raises SlipwayError."""
     try:
-        records = tuple(map(Record.parse, cluster.tokens))
+        records = tuple(map(TokenRecord.parse, cluster.tokens))
     except SlipwayError as error:
         hint = "Copy the first node's whole [cluster] table from the kit."
         raise SlipwayError(error.message, where=TOKENS_KEY, hint=hint) from None
@@ -33,9 +33,9 @@ def read_records(cluster: Cluster) -> tuple[Record, ...]:
     return records
 
 
-def check_owner(cluster: Cluster, node: str) -> None:
+def check_token_node(cluster: Cluster, node: str) -> None:
     """Raise SlipwayError if the [cluster] table was made for another node than this one."""
-    token = read_token(cluster)
+    token = decode_join_token(cluster)
     if token and token.node not in (None, node):
         raise SlipwayError(
             f"the join token is for {token.node}, but this node is {node}",
@@ -43,7 +43,7 @@ def check_owner(cluster: Cluster, node: str) -> None:
             hint=f"Use the kit's table for {node}, or run on a member: "
             f"slipway token create --node {node}",
         )
-    if any(record.node == node for record in read_records(cluster)):
+    if any(record.node == node for record in parse_token_records(cluster)):
         raise SlipwayError(
             f"this table is for the kit's first node, but the kit has a join token for {node}",
             where=TOKENS_KEY,
@@ -51,16 +51,16 @@ def check_owner(cluster: Cluster, node: str) -> None:
         )
 
 
-def names_to_resolve(cluster: Cluster) -> tuple[str, ...]:
+def list_required_dns_names(cluster: Cluster) -> tuple[str, ...]:
     """Return the members' host names if the join token has no IP address of any member."""
-    token = read_token(cluster)
+    token = decode_join_token(cluster)
     hosts = tuple(x.rpartition(":")[0].strip("[]") for x in token.members) if token else ()
     return () if any(map(_is_address, hosts)) else hosts
 
 
 def check_name_server(cluster: Cluster, *, has_name_server: bool) -> None:
     """Raise SlipwayError if the node needs DNS to find its cluster and has no name server."""
-    names = names_to_resolve(cluster)
+    names = list_required_dns_names(cluster)
     if names and not has_name_server:
         raise SlipwayError(
             f"the join token has only host names ({', '.join(names)}), but the node has no DNS "
@@ -70,11 +70,11 @@ def check_name_server(cluster: Cluster, *, has_name_server: bool) -> None:
         )
 
 
-def list_expiries(cluster: Cluster) -> Iterator[tuple[str, datetime]]:
+def list_token_expiries(cluster: Cluster) -> Iterator[tuple[str, datetime]]:
     """Yield a description and the expiry time of each join token in the table."""
-    if token := read_token(cluster):
+    if token := decode_join_token(cluster):
         yield "the join token", _to_time(token.expires)
-    for record in read_records(cluster):
+    for record in parse_token_records(cluster):
         yield f"the kit's join token for {record.node}", _to_time(record.expires)
 
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 
 @dataclass(frozen=True)
-class Keyboard:
+class XkbKeyboard:
     """XKB settings. `layout` and `variant` may be comma-separated lists."""
 
     layout: str
@@ -15,18 +15,18 @@ class Keyboard:
 
 
 # Codes that are not XKB's own name of the layout.
-SPECIAL = {
-    "de-ch": Keyboard("ch"),
-    "en-gb": Keyboard("gb"),
-    "en-us": Keyboard("us"),
-    "fr-be": Keyboard("be"),
-    "fr-ca": Keyboard("ca"),
-    "fr-ch": Keyboard("ch", "fr"),
+XKB_OVERRIDES = {
+    "de-ch": XkbKeyboard("ch"),
+    "en-gb": XkbKeyboard("gb"),
+    "en-us": XkbKeyboard("us"),
+    "fr-be": XkbKeyboard("be"),
+    "fr-ca": XkbKeyboard("ca"),
+    "fr-ch": XkbKeyboard("ch", "fr"),
     # "root" cannot be typed in Cyrillic, so both layouts are loaded. Alt+Shift switches them.
-    "mk": Keyboard("us,mk", ",", "grp:alt_shift_toggle"),
-    "pt-br": Keyboard("br"),
+    "mk": XkbKeyboard("us,mk", ",", "grp:alt_shift_toggle"),
+    "pt-br": XkbKeyboard("br"),
 }
 
 
-def xkb_keyboard(code: str) -> Keyboard:
-    return SPECIAL.get(code, Keyboard(code))
+def to_xkb_keyboard(code: str) -> XkbKeyboard:
+    return XKB_OVERRIDES.get(code, XkbKeyboard(code))

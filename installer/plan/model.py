@@ -1,7 +1,7 @@
 """The plan: a description of everything that an installation will do.
 
-`slipway plan --json` prints `Plan` as JSON; see docs/interfaces.md. A plan holds no secrets.
-Actions refer to secrets by name, and the executor receives them separately.
+`slipway plan --json` prints `InstallationPlan` as JSON; see docs/interfaces.md. A plan holds no
+secrets. Actions refer to secrets by name, and the executor receives them separately.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from pydantic import Field
 
 from agent.core.model import Model
 from agent.node.storage import Directory, LvmThin, Zfs
-from installer.inventory.model import Content
+from installer.inventory.model import DiskSignature
 from installer.plan.storage_actions import Partition, StorageAction
 
 SCHEMA_VERSION: Final = 1
@@ -32,7 +32,7 @@ class PlannedDisk(Model):
     model: str
     serial: str
     wwn: str
-    contents: tuple[Content, ...]
+    contents: tuple[DiskSignature, ...]
     use: Literal["system", "data", "untouched"]
     reason: str
     partitions: tuple[Partition, ...] = ()
@@ -98,14 +98,14 @@ class RunInTarget(Model):
     argv: tuple[str, ...]
 
 
-class KeepLog(Model):
+class CopyLog(Model):
     """Write the installer's log to the node."""
 
     kind: Literal["keep-log"] = "keep-log"
     path: str
 
 
-class WriteIdentity(Model):
+class GenerateIdentity(Model):
     """Generate a new machine ID and new SSH host keys."""
 
     kind: Literal["write-identity"] = "write-identity"
@@ -136,7 +136,7 @@ class Unmount(Model):
     kind: Literal["unmount"] = "unmount"
 
 
-Action = Annotated[
+PlanAction = Annotated[
     StorageAction
     | UnpackImage
     | CopyKernel
@@ -146,9 +146,9 @@ Action = Annotated[
     | SetPassword
     | AddUser
     | RunInTarget
-    | WriteIdentity
+    | GenerateIdentity
     | InstallBootLoader
-    | KeepLog
+    | CopyLog
     | Unmount,
     Field(discriminator="kind"),
 ]
@@ -188,8 +188,8 @@ class StoragePlan(Model):
     """
 
     disks: tuple[PlannedDisk, ...]
-    prepare: tuple[Action, ...]
-    finish: tuple[Action, ...] = ()
+    prepare: tuple[PlanAction, ...]
+    finish: tuple[PlanAction, ...] = ()
     kernel_root: tuple[str, ...]
     fstab: tuple[tuple[str, str, str, str, int, int], ...]
     esps: tuple[tuple[str, str, str], ...]
@@ -200,7 +200,7 @@ class StoragePlan(Model):
     warnings: tuple[str, ...] = ()
 
 
-class Plan(Model):
+class InstallationPlan(Model):
     """All actions and files of an installation, in order. Warnings do not prevent it."""
 
     schema_version: Literal[1] = SCHEMA_VERSION
@@ -208,6 +208,6 @@ class Plan(Model):
     summary: str
     warnings: tuple[str, ...] = ()
     disks: tuple[PlannedDisk, ...]
-    actions: tuple[Action, ...]
+    actions: tuple[PlanAction, ...]
     files: tuple[PlannedFile, ...]
     reboot: Literal["reboot", "power-off"] = "reboot"

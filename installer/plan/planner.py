@@ -13,24 +13,26 @@ from installer.answers.cluster import Stack
 from installer.answers.schema import Answer
 from installer.core.medium import NODE_IMAGE, TEMPLATE_IMAGE, ZFS_IMAGE
 from installer.inventory.model import Inventory
-from installer.plan.advice import answer_warnings
-from installer.plan.alerts import alerts_file, alerts_secret
+from installer.plan.alerts import build_alerts_secret, plan_alerts_file
+from installer.plan.answer_warnings import collect_answer_warnings
 from installer.plan.cluster import (
+    build_cluster_secrets,
     check_cluster,
-    cluster_secrets,
-    cluster_warnings,
+    collect_cluster_warnings,
     plan_cluster,
-    secret_files,
+    plan_cluster_secret_files,
 )
 from installer.plan.consoles import inherit_console_parameters
-from installer.plan.files import answer_files, plan_files
+from installer.plan.files import plan_answer_files, plan_node_files
+from installer.plan.install_marker import derive_installation_id, plan_marker_removal
 from installer.plan.model import (
-    Action,
     AddUser,
     CopyKernel,
+    CopyLog,
+    GenerateIdentity,
+    InstallationPlan,
     InstallBootLoader,
-    KeepLog,
-    Plan,
+    PlanAction,
     RunInTarget,
     SetPassword,
     StoragePlan,
@@ -38,24 +40,30 @@ from installer.plan.model import (
     UnpackImage,
     WriteFiles,
     WriteFirstBoot,
-    WriteIdentity,
     WriteSecret,
 )
 from installer.plan.network import check_network, plan_network
-from installer.plan.readback import verify_file
-from installer.plan.sign_in import sign_in_commands, sign_in_secret_files, sign_in_secrets
-from installer.plan.storage import check_pool_name, plan_storage, plan_trial
+from installer.plan.readback import check_agent_can_parse
+from installer.plan.sign_in import (
+    build_sign_in_secrets,
+    plan_pam_commands,
+    plan_sign_in_secret_files,
+)
+from installer.plan.storage import check_pool_name, plan_storage, plan_storage_preflight
 from installer.plan.storage.pool_names import LIBVIRT_POOL
 from installer.plan.storage_actions import CreateZpool
-from installer.plan.storages import check_storages, storage_secret_files, storage_secrets
-from installer.plan.templates import template_secret_files, template_secrets
-from installer.plan.unfinished import installation_id, name_partitions
-from installer.plan.webhook import webhook_file, webhook_secret
+from installer.plan.storages import (
+    check_storages,
+    collect_storage_secrets,
+    plan_storage_secret_files,
+)
+from installer.plan.templates import build_template_secrets, plan_template_secret_files
+from installer.plan.webhook import build_webhook_secret, plan_webhook_file
 
-LOG = "/var/log/slipway/installer.log"
+NODE_LOG_PATH = "/var/log/slipway/installer.log"
 
 
-def make_plan(answer: Answer, inventory: Inventory) -> Plan:
+def make_plan(answer: Answer, inventory: Inventory) -> InstallationPlan:
     """Plan the installation of one server.
 
     Raises:
@@ -67,29 +75,29 @@ def make_plan(answer: Answer, inventory: Inventory) -> Plan:
         answer.wipe,
         inventory,
         rename_old=answer.rename_old_storage,
-        installation=installation_id(answer, inventory),
+        installation=derive_installation_id(answer, inventory),
     )
     network = plan_network(answer.network, answer.global_.fqdn, inventory)
     cluster = plan_cluster(answer.cluster, network)
     parameters = (*storage.kernel_root, "ro", *_module_options(storage))
     parameters += inherit_console_parameters(inventory, answer.system.kernel_parameters)
     parameters += answer.system.kernel_parameters
-    files = plan_files(answer, network, storage, cluster, parameters)
+    files = plan_node_files(answer, network, storage, cluster, parameters)
     for file in files:
-        verify_file(file.path, file.content)
-    return Plan(
+        check_agent_can_parse(file.path, file.content)
+    return InstallationPlan(
         fqdn=network.fqdn,
         summary=f"{storage.summary}\n{network.summary}",
         warnings=(
             *storage.warnings,
             *network.warnings,
-            *cluster_warnings(answer.cluster, network),
-            *answer_warnings(answer),
+            *collect_cluster_warnings(answer.cluster, network),
+            *collect_answer_warnings(answer),
             *_machine_warnings(inventory),
         ),
         disks=storage.disks,
         actions=(
-            plan_trial(storage.prepare),
+            plan_storage_preflight(storage.prepare),
             *storage.prepare,
             UnpackImage(image=NODE_IMAGE),
             *((UnpackImage(image=ZFS_IMAGE),) if has_zfs(storage) else ()),
@@ -99,16 +107,16 @@ def make_plan(answer: Answer, inventory: Inventory) -> Plan:
             WriteFiles(),
             *_first_boot(answer),
             *_secret_files(answer),
-            *sign_in_commands(answer.sign_in),
-            WriteIdentity(),
+            *plan_pam_commands(answer.sign_in),
+            GenerateIdentity(),
             *(RunInTarget(argv=argv) for argv in answer.system.commands),
             # Before this point, a power failure leaves the disks unbootable, so the installation
             # restarts.
             *_boot_loaders(storage, inventory, parameters),
-            KeepLog(path=LOG),
+            CopyLog(path=NODE_LOG_PATH),
             Unmount(),
             *storage.finish,
-            *name_partitions(storage.disks),
+            *plan_marker_removal(storage.disks),
         ),
         files=files,
         reboot=answer.global_.reboot_mode,
@@ -126,7 +134,7 @@ def has_zfs(storage: StoragePlan) -> bool:
     return any(isinstance(action, CreateZpool) for action in storage.prepare)
 
 
-def _accounts(answer: Answer) -> Iterator[Action]:
+def _accounts(answer: Answer) -> Iterator[PlanAction]:
     hashed = answer.global_.root_password_hashed is not None
     yield SetPassword(user="root", secret="root", hashed=hashed)
     for user in answer.users:
@@ -136,7 +144,7 @@ def _accounts(answer: Answer) -> Iterator[Action]:
             yield SetPassword(user=user.name, secret=f"user {user.name}", hashed=hashed)
 
 
-def _first_boot(answer: Answer) -> Iterator[Action]:
+def _first_boot(answer: Answer) -> Iterator[PlanAction]:
     if answer.first_boot:
         fetched = answer.first_boot.source == "from-url" and answer.first_boot.url
         source = urlsplit(fetched).hostname if fetched else "the installation medium"
@@ -144,27 +152,31 @@ def _first_boot(answer: Answer) -> Iterator[Action]:
 
 
 def _secret_files(answer: Answer) -> Iterator[WriteSecret]:
-    yield from secret_files(answer.cluster)
-    yield from storage_secret_files(answer.storage)
-    yield from webhook_file(answer.webhook)
-    yield from alerts_file(answer.alerts)
-    yield from sign_in_secret_files(answer.sign_in)
-    yield from template_secret_files(answer.templates)
+    yield from plan_cluster_secret_files(answer.cluster)
+    yield from plan_storage_secret_files(answer.storage)
+    yield from plan_webhook_file(answer.webhook)
+    yield from plan_alerts_file(answer.alerts)
+    yield from plan_sign_in_secret_files(answer.sign_in)
+    yield from plan_template_secret_files(answer.templates)
 
 
-def secrets_of(answer: Answer) -> Mapping[str, SecretStr]:
+def collect_secrets(answer: Answer) -> Mapping[str, SecretStr]:
     """The secrets of the answer by the names that SetPassword and WriteSecret actions use."""
     root = answer.global_.root_password or answer.global_.root_password_hashed
     secrets = {f"user {u.name}": u.password or u.password_hashed for u in answer.users}
-    secrets |= {"root": root, **cluster_secrets(answer.cluster), **storage_secrets(answer.storage)}
-    secrets |= {**webhook_secret(answer.webhook), **sign_in_secrets(answer.sign_in)}
-    secrets |= {**alerts_secret(answer.alerts), **template_secrets(answer.templates)}
+    secrets |= {
+        "root": root,
+        **build_cluster_secrets(answer.cluster),
+        **collect_storage_secrets(answer.storage),
+    }
+    secrets |= {**build_webhook_secret(answer.webhook), **build_sign_in_secrets(answer.sign_in)}
+    secrets |= {**build_alerts_secret(answer.alerts), **build_template_secrets(answer.templates)}
     return {name: value for name, value in secrets.items() if value}
 
 
 def _boot_loaders(
     storage: StoragePlan, inventory: Inventory, parameters: tuple[str, ...]
-) -> Iterator[Action]:
+) -> Iterator[PlanAction]:
     partitions = {disk.path: disk.partitions for disk in storage.disks}
     for disk, esp, esp_uuid in storage.esps:
         yield InstallBootLoader(
@@ -192,11 +204,11 @@ def check_answer(answer: Answer) -> None:
     pools = {LIBVIRT_POOL, *(pool.name for pool in answer.disk_setup.data)}
     check_storages(answer.storage, pools | {ZFS_POOL} if answer.disk_setup.zfs else pools)
     check_cluster(answer)
-    for file in answer_files(answer):
-        verify_file(file.path, file.content)
-    secrets = secrets_of(answer)
+    for file in plan_answer_files(answer):
+        check_agent_can_parse(file.path, file.content)
+    secrets = collect_secrets(answer)
     for action in _secret_files(answer):
-        verify_file(action.path, secrets[action.secret].get_secret_value())
+        check_agent_can_parse(action.path, secrets[action.secret].get_secret_value())
 
 
 def _check_supported(answer: Answer) -> None:

@@ -13,27 +13,27 @@ from pydantic import ValidationError
 
 from agent.alerts import settings
 from agent.cluster import kit
-from agent.cluster.trust.token import Token
+from agent.cluster.trust.token import JoinToken
 from agent.core.errors import SlipwayError
-from agent.first_boot.webhook import Target
+from agent.first_boot.webhook import WebhookTarget
 from agent.node import config, template_logins
 from agent.storages import registry
 
 # Maps a path pattern to the answer file key that the file is generated from, and to its parser.
-READERS: Mapping[str, tuple[str, Callable[[str], object]]] = {
+PARSERS_BY_PATH: Mapping[str, tuple[str, Callable[[str], object]]] = {
     str(config.PATH): ("node settings", config.parse),
-    str(config.JOIN_TOKEN): ("cluster.token", Token.decode),
+    str(config.JOIN_TOKEN): ("cluster.token", JoinToken.decode),
     str(config.CLUSTER_KIT): ("cluster", kit.parse_secret),
-    str(config.WEBHOOK): ("webhook", Target.model_validate_json),
+    str(config.WEBHOOK): ("webhook", WebhookTarget.model_validate_json),
     str(config.ALERTS): ("alerts", settings.parse),
-    str(registry.path_of("*")): ("storage", registry.parse_file),
+    str(registry.config_path("*")): ("storage", registry.parse_file),
     str(template_logins.PATH): ("templates.sources", template_logins.parse),
 }
 
 
-def verify_file(path: str, text: str) -> None:
+def check_agent_can_parse(path: str, text: str) -> None:
     """Raise SlipwayError if the agent could not read this text from this path."""
-    for pattern, (key, read) in READERS.items():
+    for pattern, (key, read) in PARSERS_BY_PATH.items():
         if not fnmatchcase(path, pattern):
             continue
         try:

@@ -44,7 +44,7 @@ class PartitionDisk(Model):
     mark: str = ""
 
 
-class NamePartition(Model):
+class SetPartitionName(Model):
     """Give a partition its final name. The last such action completes the installation."""
 
     kind: Literal["name-partition"] = "name-partition"
@@ -53,7 +53,7 @@ class NamePartition(Model):
     name: str
 
 
-class RetireVolumeGroup(Model):
+class RenameOldVolumeGroup(Model):
     """Rename a volume group on unselected disks whose name the new storage needs."""
 
     kind: Literal["retire-volume-group"] = "retire-volume-group"
@@ -61,7 +61,7 @@ class RetireVolumeGroup(Model):
     new_name: str
 
 
-class RetireZpool(Model):
+class RenameOldZpool(Model):
     """Rename a ZFS pool on unselected disks whose name the new storage needs."""
 
     kind: Literal["retire-zpool"] = "retire-zpool"
@@ -166,7 +166,7 @@ class Mount(Model):
     options: tuple[str, ...] = ()
 
 
-class TryStorage(Model):
+class StoragePreflight(Model):
     """Preflight: load the modules and run the `tried` actions on files, before any disk is used."""
 
     kind: Literal["try-storage"] = "try-storage"
@@ -175,12 +175,12 @@ class TryStorage(Model):
 
 
 StorageAction = (
-    TryStorage
+    StoragePreflight
     | WipeDisk
     | PartitionDisk
-    | NamePartition
-    | RetireVolumeGroup
-    | RetireZpool
+    | SetPartitionName
+    | RenameOldVolumeGroup
+    | RenameOldZpool
     | CreateRaid
     | CreateVolumeGroup
     | CreateLogicalVolume

@@ -9,11 +9,11 @@ from pydantic import SecretStr
 
 from agent.core.errors import SlipwayError
 from agent.storages import model, registry
-from installer.answers.storages import AnyStorage
+from installer.answers.storages import AnyStorageTable
 from installer.plan.model import PlannedFile, WriteSecret
 
 
-def check_storages(storages: Sequence[AnyStorage], pools: Collection[str]) -> None:
+def check_storages(storages: Sequence[AnyStorageTable], pools: Collection[str]) -> None:
     """Reject what `slipway storage add` or libvirt would. `pools` are the local pools' names."""
     for storage in storages:
         where = f"answer file, storage {storage.name}"
@@ -43,31 +43,31 @@ def _is_base64(text: str) -> bool:
     return True
 
 
-def storage_files(storages: Sequence[AnyStorage]) -> Iterator[PlannedFile]:
+def plan_storage_files(storages: Sequence[AnyStorageTable]) -> Iterator[PlannedFile]:
     """Yield the storage definition files, which hold no secrets."""
     for storage in storages:
-        text = registry.text_of(plan_storage_of(storage))
-        yield PlannedFile(path=str(registry.path_of(storage.name)), content=text, mode="0600")
+        text = registry.render_storage(to_agent_storage(storage))
+        yield PlannedFile(path=str(registry.config_path(storage.name)), content=text, mode="0600")
 
 
-def storage_secrets(storages: Sequence[AnyStorage]) -> Mapping[str, SecretStr]:
+def collect_storage_secrets(storages: Sequence[AnyStorageTable]) -> Mapping[str, SecretStr]:
     """Passwords and keys, by the names that WriteSecret actions use."""
     return {_secret_name(storage): storage.secret for storage in storages if storage.secret}
 
 
-def storage_secret_files(storages: Sequence[AnyStorage]) -> Iterator[WriteSecret]:
+def plan_storage_secret_files(storages: Sequence[AnyStorageTable]) -> Iterator[WriteSecret]:
     """The actions that put each secret beside its storage's file."""
     for storage in storages:
         if storage.secret:
-            path = str(registry.secret_of(storage.name))
+            path = str(registry.secret_path(storage.name))
             yield WriteSecret(path=path, secret=_secret_name(storage))
 
 
-def _secret_name(storage: AnyStorage) -> str:
+def _secret_name(storage: AnyStorageTable) -> str:
     return f"storage {storage.name}"
 
 
-def plan_storage_of(storage: AnyStorage) -> model.Storage:
+def to_agent_storage(storage: AnyStorageTable) -> model.Storage:
     """Convert a [[storage]] table to the agent's model."""
-    values = {name: getattr(storage, name) for name in model.fields_of(storage.type)}
-    return model.parse({"kind": storage.type, **values})
+    values = {name: getattr(storage, name) for name in model.list_storage_fields(storage.type)}
+    return model.parse_storage({"kind": storage.type, **values})

@@ -7,19 +7,19 @@ from datetime import datetime, timedelta
 from agent.core.errors import SlipwayError
 from installer.answers.cluster import Cluster
 from installer.answers.schema import Answer
-from installer.plan.advice import answer_warnings
-from installer.plan.join import list_expiries
+from installer.plan.answer_warnings import collect_answer_warnings
+from installer.plan.join import list_token_expiries
 from installer.plan.planner import check_answer
 
 # A token with less time left may expire before the node has been installed and booted.
-SHORT_LIFETIME = timedelta(hours=1)
-RENEW = {
+EXPIRY_WARNING_PERIOD = timedelta(hours=1)
+RENEWAL_HINTS = {
     "join": "Create a new token on a member (slipway token create), or a new kit (slipway kit).",
     "create": "Create a new kit (slipway kit), or remove cluster.tokens and create tokens later.",
 }
 
 
-class TokenExpired(SlipwayError):
+class TokenExpiredError(SlipwayError):
     """A join token of the answer has expired."""
 
 
@@ -39,22 +39,24 @@ def validate_answer(
     """
     check_answer(answer)
     expiry = _check_expiry(answer.cluster, now, synchronized) if now else ()
-    return (*answer_warnings(answer), *expiry)
+    return (*collect_answer_warnings(answer), *expiry)
 
 
 def _check_expiry(cluster: Cluster, now: datetime, synchronized: bool) -> tuple[str, ...]:
-    first = min(list_expiries(cluster), key=lambda entry: entry[1], default=None)
-    if first is None or first[1] - now >= SHORT_LIFETIME:
+    first = min(list_token_expiries(cluster), key=lambda entry: entry[1], default=None)
+    if first is None or first[1] - now >= EXPIRY_WARNING_PERIOD:
         return ()
     token, expiry = first
     when = f"{expiry:%Y-%m-%d %H:%M} UTC"
     if now < expiry:
         return (f"{token} expires at {when}, possibly before the installation has finished",)
     if synchronized:
-        raise TokenExpired(
-            f"{token} expired at {when}", where="answer file, cluster", hint=RENEW[cluster.mode]
+        raise TokenExpiredError(
+            f"{token} expired at {when}",
+            where="answer file, cluster",
+            hint=RENEWAL_HINTS[cluster.mode],
         )
     return (
         f"{token} expired at {when}, unless this host's clock is wrong (it is not synchronized). "
-        f"{RENEW[cluster.mode]}",
+        f"{RENEWAL_HINTS[cluster.mode]}",
     )

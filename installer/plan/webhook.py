@@ -11,19 +11,19 @@ from agent.node import config
 from installer.answers.hooks import Webhook
 from installer.plan.model import WriteSecret
 
-NAME = "webhook"
+SECRET_NAME = "webhook"
 
 
-def webhook_secret(hook: Webhook | None) -> Mapping[str, SecretStr]:
+def build_webhook_secret(hook: Webhook | None) -> Mapping[str, SecretStr]:
     """Return the settings as JSON, under the name that the WriteSecret action uses."""
     if hook is None:
         return {}
     token = hook.token.get_secret_value() if hook.token else ""
     target = {"url": hook.url, "fingerprint": hook.cert_fingerprint or "", "token": token}
-    return {NAME: SecretStr(json.dumps(target))}
+    return {SECRET_NAME: SecretStr(json.dumps(target))}
 
 
-def webhook_file(hook: Webhook | None) -> Iterator[WriteSecret]:
+def plan_webhook_file(hook: Webhook | None) -> Iterator[WriteSecret]:
     """Yield the action that writes the settings for the agent."""
     if hook:
-        yield WriteSecret(path=str(config.WEBHOOK), secret=NAME)
+        yield WriteSecret(path=str(config.WEBHOOK), secret=SECRET_NAME)

@@ -8,25 +8,34 @@ import threading
 from collections.abc import Mapping
 
 from agent.core.errors import SlipwayError
-from installer.core.web import Patience, TryAgain, WebError, check_status, persist, request
-from installer.core.web_server import Server
+from installer.core.http_client import (
+    HttpError,
+    RetryPolicy,
+    TransientHttpError,
+    check_status,
+    retry_request,
+    send_request,
+)
+from installer.core.http_endpoint import HttpEndpoint
 
 # Retry for as long as the installation runs. Only Delivery.close sets a deadline.
-PATIENCE = Patience(total=float("inf"), attempt=20, first=1, longest=10)
+RETRY_POLICY = RetryPolicy(total=float("inf"), attempt=20, first=1, longest=10)
 # Only the response's status matters, so little of its body is read.
-REPLY_BYTES = 4096
+MAX_RESPONSE_BYTES = 4096
 
 log = logging.getLogger("installer")
 
 
-class Delivery:
+class DeliveryQueue:
     """POSTs documents to one server, in order, from a background thread.
 
     Transient failures are retried indefinitely. A document that the server rejects is dropped. No
     method raises, and only `close` blocks.
     """
 
-    def __init__(self, name: str, server: Server, patience: Patience = PATIENCE) -> None:
+    def __init__(
+        self, name: str, server: HttpEndpoint, patience: RetryPolicy = RETRY_POLICY
+    ) -> None:
         """Start the thread. Messages use `name`, because the server's URL may contain secrets."""
         self._name = name
         self._server = server
@@ -59,7 +68,7 @@ class Delivery:
     def _deliver_one(self, document: Mapping[str, object]) -> str:
         """Deliver one document. Return the error, or "" on success."""
         try:
-            persist(lambda: self._post(document), self._on_retry, self._patience)
+            retry_request(lambda: self._post(document), self._on_retry, self._patience)
         except SlipwayError as error:
             return error.message
         except Exception:
@@ -68,10 +77,12 @@ class Delivery:
         return ""
 
     def _post(self, document: Mapping[str, object]) -> None:
-        check_status(request(self._server, "POST", REPLY_BYTES, document=document), self._server)
+        check_status(
+            send_request(self._server, "POST", MAX_RESPONSE_BYTES, document=document), self._server
+        )
 
-    def _on_retry(self, reason: TryAgain, wait: float) -> None:
+    def _on_retry(self, reason: TransientHttpError, wait: float) -> None:
         self._problem = str(reason)
         if self._abandoned:
-            raise WebError(self._problem)
+            raise HttpError(self._problem)
         log.warning("%s: %s; trying again in %.1f s", self._name, reason, wait)

@@ -24,13 +24,13 @@ Phase = Literal["start", "progress", "finish", "message", "failure"]
 # Report each tenth of a long step, and at least once a minute. That is readable at 9600 baud and
 # never silent for long.
 PROGRESS_STEPS = 10
-LONGEST_SILENCE = 60.0
+MAX_PROGRESS_INTERVAL_SECONDS = 60.0
 # Holds all events and the output of tools. It is copied to the installed node.
-LOG = Path("/run/slipway/installer.log")
+LOG_PATH = Path("/run/slipway/installer.log")
 # The names of the outermost step and of the steps that precede the plan's actions. They appear in
 # event paths, which other programs read.
-INSTALLATION = "installation"
-LOOK, MEDIUM = "look at the machine and plan", "check the installation medium"
+INSTALLATION_STEP = "installation"
+PLANNING_STEP, MEDIUM_CHECK_STEP = "look at the machine and plan", "check the installation medium"
 FIRST_BOOT_STEP = "get the program of the first boot"
 
 log = logging.getLogger("installer")
@@ -58,11 +58,11 @@ class Event(Model):
 
 Listener = Callable[[Event], None]
 # Called with the bytes done and the total bytes.
-Progress = Callable[[int, int], None]
+ProgressCallback = Callable[[int, int], None]
 
 
 @dataclass
-class Report:
+class EventReporter:
     """Passes every event to all listeners. Only one thread may run steps."""
 
     listeners: list[Listener] = field(default_factory=list)
@@ -77,7 +77,7 @@ class Report:
         self._emit(Event(phase="failure", path=self._path, text=str(error)))
 
     @contextmanager
-    def step(self, text: str) -> Iterator[Progress]:
+    def step(self, text: str) -> Iterator[ProgressCallback]:
         """Report the block as a step and yield its progress callback. Steps can be nested."""
         parent, begin, last_part = self._path, time.monotonic(), -1
         last_time = begin
@@ -86,7 +86,7 @@ class Report:
         def progress(done: int, total: int) -> None:
             nonlocal last_part, last_time
             part, now = done * PROGRESS_STEPS // max(total, 1), time.monotonic()
-            if part > last_part or now - last_time >= LONGEST_SILENCE:
+            if part > last_part or now - last_time >= MAX_PROGRESS_INTERVAL_SECONDS:
                 last_part, last_time = part, now
                 self._emit(
                     Event(

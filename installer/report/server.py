@@ -18,15 +18,15 @@ from typing import Any, Protocol
 
 from installer.report.events import Event
 
-SOCKET = Path("/run/slipway/installer.sock")
+SOCKET_PATH = Path("/run/slipway/installer.sock")
 # How long clients may take to read the last events, and how often to poll for shutdown.
-CLOSE_SECONDS = 2.0
+CLOSE_TIMEOUT_SECONDS = 2.0
 POLL_SECONDS = 0.1
 # The maximum length of a command. After a longer line the client's input is ignored.
-COMMAND_BYTES = 1 << 18
+MAX_COMMAND_BYTES = 1 << 18
 
 
-class Answering(Protocol):
+class CommandHandler(Protocol):
     """Handles client commands. Each client calls it from a separate thread."""
 
     def answer(self, client: int, line: bytes) -> bytes:
@@ -62,7 +62,7 @@ class EventServer(ThreadingUnixStreamServer):
 
     daemon_threads = True
 
-    def __init__(self, path: Path = SOCKET, answering: Answering | None = None) -> None:
+    def __init__(self, path: Path = SOCKET_PATH, answering: CommandHandler | None = None) -> None:
         """Listen at this path, replacing any existing socket. Raises OSError."""
         self._events: list[bytes] = []
         self._published: dict[str, tuple[int, bytes]] = {}
@@ -96,7 +96,7 @@ class EventServer(ThreadingUnixStreamServer):
             self._published[topic] = (self._publications, line)
             self._condition.notify_all()
 
-    def close(self, seconds: float = CLOSE_SECONDS) -> None:
+    def close(self, seconds: float = CLOSE_TIMEOUT_SECONDS) -> None:
         """Give clients up to `seconds` to read the remaining events, then stop listening."""
         with self._condition:
             self._ended = True
@@ -127,9 +127,11 @@ class EventServer(ThreadingUnixStreamServer):
                 self._clients -= 1
                 self._condition.notify_all()
 
-    def _read_commands(self, request: socket.socket, client: _Client, answering: Answering) -> None:
+    def _read_commands(
+        self, request: socket.socket, client: _Client, answering: CommandHandler
+    ) -> None:
         with suppress(OSError), request.makefile("rb") as stream:
-            while (line := stream.readline(COMMAND_BYTES)).endswith(b"\n"):
+            while (line := stream.readline(MAX_COMMAND_BYTES)).endswith(b"\n"):
                 with self._condition:
                     client.commanding = True
                     self._condition.notify_all()

@@ -19,17 +19,17 @@ from pydantic import BaseModel, SecretStr
 from agent.core.errors import SlipwayError
 from agent.core.urls import split_credentials
 from installer.answers.schema import Answer
-from installer.core.web_server import Server
-from installer.report.delivery import Delivery
-from installer.report.events import Report
+from installer.core.http_endpoint import HttpEndpoint
+from installer.report.delivery import DeliveryQueue
+from installer.report.events import EventReporter
 
 SCHEMA_VERSION = "1.0"
 # The longest total time that unresponsive servers can delay the reboot.
-CLOSE_SECONDS = 60.0
+CLOSE_TIMEOUT_SECONDS = 60.0
 # Only the end of the log is sent, because that is where a failure shows.
-LOG_BYTES = 1 << 20
+MAX_LOG_BYTES = 1 << 20
 # Masking shorter secrets would garble much of the log and protect nothing.
-SECRET_CHARACTERS = 4
+MIN_SECRET_LENGTH = 4
 
 Document = Mapping[str, object]
 log = logging.getLogger("installer")
@@ -94,23 +94,23 @@ class Webhooks:
             self._delivery.send(document)
 
     def _masked(self, text: str) -> str:
-        return mask(text, secrets_in(self._answer))
+        return mask_secrets(text, find_secrets(self._answer))
 
     def _read_log(self) -> str:
         try:
-            content = self._log_path.read_bytes()[-LOG_BYTES:]
+            content = self._log_path.read_bytes()[-MAX_LOG_BYTES:]
         except OSError as error:
             return f"the log cannot be read: {error.strerror}"
         return content.decode(errors="replace")
 
 
 @contextmanager
-def webhooks(
+def open_webhooks(
     answer: Answer,
     identify: Callable[[], Document],
     log_path: Path,
-    report: Report,
-    close_seconds: float = CLOSE_SECONDS,
+    report: EventReporter,
+    close_seconds: float = CLOSE_TIMEOUT_SECONDS,
 ) -> Iterator[Webhooks]:
     """Yield the webhooks for an installation, then report failed deliveries as warnings."""
     hooks = Webhooks(answer, identify, log_path)
@@ -121,15 +121,15 @@ def webhooks(
             report.message(f"warning: {problem}")
 
 
-def mask(text: str, secrets: Iterable[str]) -> str:
+def mask_secrets(text: str, secrets: Iterable[str]) -> str:
     """Mask these secrets in the text. Tools may have echoed their input."""
     for secret in secrets:
-        if len(secret) >= SECRET_CHARACTERS:
+        if len(secret) >= MIN_SECRET_LENGTH:
             text = text.replace(secret, "***")
     return text
 
 
-def secrets_in(value: object) -> Iterator[str]:
+def find_secrets(value: object) -> Iterator[str]:
     """Yield every secret in an answer."""
     if isinstance(value, SecretStr):
         yield value.get_secret_value()
@@ -138,10 +138,10 @@ def secrets_in(value: object) -> Iterator[str]:
         yield credentials.partition(":")[2] or credentials
     elif isinstance(value, BaseModel):
         for _, part in value:
-            yield from secrets_in(part)
+            yield from find_secrets(part)
     elif isinstance(value, tuple):
         for part in value:
-            yield from secrets_in(part)
+            yield from find_secrets(part)
 
 
 def _build_or_empty(describe: Callable[[], Document]) -> Document:
@@ -153,15 +153,19 @@ def _build_or_empty(describe: Callable[[], Document]) -> Document:
         return {}
 
 
-def _open_webhook(answer: Answer) -> Delivery | None:
+def _open_webhook(answer: Answer) -> DeliveryQueue | None:
     hook = answer.webhook
     if hook is None:
         return None
-    return Delivery("[webhook]", Server(hook.url, hook.cert_fingerprint or "", hook.token))
+    return DeliveryQueue(
+        "[webhook]", HttpEndpoint(hook.url, hook.cert_fingerprint or "", hook.token)
+    )
 
 
-def _open_post_installation(answer: Answer) -> Delivery | None:
+def _open_post_installation(answer: Answer) -> DeliveryQueue | None:
     hook = answer.post_installation_webhook
     if hook is None:
         return None
-    return Delivery("[post-installation-webhook]", Server(hook.url, hook.cert_fingerprint or ""))
+    return DeliveryQueue(
+        "[post-installation-webhook]", HttpEndpoint(hook.url, hook.cert_fingerprint or "")
+    )

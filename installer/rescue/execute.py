@@ -8,38 +8,38 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from agent.core.command import run
 from agent.core.errors import CommandFailed, SlipwayError
+from agent.core.process import run
 from agent.node import config
 from agent.node.boot.esp import add_firmware_entry, find_esp, update_esp
-from agent.node.boot.kernels import startable_kernels
+from agent.node.boot.kernels import list_bootable_kernels
 from installer.execute.accounts import set_password
 from installer.rescue.plan import (
-    Action,
     ActivateVolumes,
     AssembleArrays,
-    BindFolder,
-    Candidate,
+    BindMount,
     ImportPool,
     InstalledSystem,
-    MountRest,
+    MountOtherFilesystems,
     MountRoot,
-    plan_inspection,
+    RescueAction,
+    RootCandidate,
+    plan_read_only_mount,
 )
 
-PLACE = Path("/rescue")
-EFI = Path("/sys/firmware/efi")
-AUTO_READ_ONLY = Path("/sys/module/md_mod/parameters/start_ro")
-HOST_ID = Path("/sys/module/spl/parameters/spl_hostid")
-COLUMNS = "PATH,TYPE,FSTYPE,MOUNTPOINTS"
+MOUNT_POINT = Path("/rescue")
+EFI_FIRMWARE_DIR = Path("/sys/firmware/efi")
+MD_START_READ_ONLY_PATH = Path("/sys/module/md_mod/parameters/start_ro")
+ZFS_HOST_ID_PATH = Path("/sys/module/spl/parameters/spl_hostid")
+LSBLK_COLUMNS = "PATH,TYPE,FSTYPE,MOUNTPOINTS"
 
 
-def execute(action: Action, place: Path = PLACE) -> None:
+def execute_action(action: RescueAction, place: Path = MOUNT_POINT) -> None:
     """Execute one rescue action. Raises CommandFailed."""
     match action:
         case AssembleArrays():
             # Arrays stay read-only, and do not resync, until the first write.
-            AUTO_READ_ONLY.write_text("1\n")
+            MD_START_READ_ONLY_PATH.write_text("1\n")
             # mdadm fails if any array is incomplete, but still assembles the others.
             run(["mdadm", "--assemble", "--scan", "--config=partitions"], check=False)
         case ActivateVolumes():
@@ -48,9 +48,9 @@ def execute(action: Action, place: Path = PLACE) -> None:
             _import_pool(action, place)
         case MountRoot():
             _mount_root(action, place)
-        case MountRest():
+        case MountOtherFilesystems():
             _mount_rest(action, place)
-        case BindFolder():
+        case BindMount():
             target = place / action.folder
             run(["mount", "--rbind", "--make-rslave", f"/{action.folder}", target])
 
@@ -78,13 +78,13 @@ def _import_pool(action: ImportPool, place: Path) -> None:
     # node would refuse to import it at boot. The live system therefore adopts the node's host ID.
     devices = run(["zpool", "list", "-vHPL", action.name]).stdout.split()
     device = next(word for word in devices if word.startswith("/dev/"))
-    if host := host_id(run(["zdb", "-l", device], check=False).stdout):
-        HOST_ID.write_text(f"{host}\n")
+    if host := parse_host_id(run(["zdb", "-l", device], check=False).stdout):
+        ZFS_HOST_ID_PATH.write_text(f"{host}\n")
     run(["zpool", "export", action.name])
     run(["zpool", "import", "-f", "-N", "-R", place, action.name])
 
 
-def host_id(label: str) -> int:
+def parse_host_id(label: str) -> int:
     """Parse the ID of the pool's host from the output of `zdb -l`. Return 0 if there is none."""
     match = re.search(r"^ +hostid: (\d+)$", label, re.MULTILINE)
     return int(match[1]) if match else 0
@@ -102,7 +102,7 @@ def _mount_root(action: MountRoot, place: Path) -> None:
     run(["mount", "--types", kind, *chosen, action.device, place])
 
 
-def _mount_rest(action: MountRest, place: Path) -> None:
+def _mount_rest(action: MountOtherFilesystems, place: Path) -> None:
     if action.pool:
         run(["zfs", "mount", "-a"], check=False)
     fstab = place / "etc" / "fstab"
@@ -111,7 +111,7 @@ def _mount_rest(action: MountRest, place: Path) -> None:
         run(["mount", "--all", "--fstab", fstab, "--target-prefix", place], check=False)
 
 
-def release(place: Path = PLACE) -> None:
+def unmount_system(place: Path = MOUNT_POINT) -> None:
     """Unmount the installed system, if one is mounted."""
     # There are two mounts: the system's root and the private tmpfs beneath it.
     while place.is_mount():
@@ -120,7 +120,7 @@ def release(place: Path = PLACE) -> None:
 
 def release_disks() -> None:
     """Unmount and deactivate all storage, so that the system can boot. Raises CommandFailed."""
-    release()
+    unmount_system()
     pools = run(["zpool", "list", "-H", "-o", "name"], check=False).stdout.split()
     for pool in pools:
         run(["zpool", "export", pool])
@@ -128,36 +128,36 @@ def release_disks() -> None:
     run(["mdadm", "--stop", "--scan"], check=False)
 
 
-def block_devices() -> list[dict[str, Any]]:
+def list_block_devices() -> list[dict[str, Any]]:
     """List all block devices as lsblk rows."""
-    output = json.loads(run(["lsblk", "--json", "--list", "--output", COLUMNS]).stdout)
+    output = json.loads(run(["lsblk", "--json", "--list", "--output", LSBLK_COLUMNS]).stdout)
     devices: list[dict[str, Any]] = output["blockdevices"]
     return devices
 
 
-def datasets() -> list[tuple[str, str]]:
+def list_datasets() -> list[tuple[str, str]]:
     """List the name and mount point of every ZFS file system. The list is empty without ZFS."""
     command = ["zfs", "list", "-H", "-t", "filesystem", "-o", "name,mountpoint"]
     lines = run(command, check=False).stdout.splitlines()
     return [(name, path) for name, _tab, path in (line.partition("\t") for line in lines)]
 
 
-def installed_systems(
-    candidates: Iterator[Candidate],
-) -> Iterator[tuple[Candidate, InstalledSystem]]:
+def find_installed_systems(
+    candidates: Iterator[RootCandidate],
+) -> Iterator[tuple[RootCandidate, InstalledSystem]]:
     """Mount each candidate read-only, and yield those that hold an installed system."""
     for candidate in candidates:
         try:
-            execute(plan_inspection(candidate))
-            if system := describe(candidate, PLACE):
+            execute_action(plan_read_only_mount(candidate))
+            if system := read_installed_system(candidate, MOUNT_POINT):
                 yield candidate, system
         except CommandFailed:
             continue
         finally:
-            release()
+            unmount_system()
 
 
-def describe(candidate: Candidate, place: Path) -> InstalledSystem | None:
+def read_installed_system(candidate: RootCandidate, place: Path) -> InstalledSystem | None:
     """Describe the system mounted at `place`. Return None if it is not an operating system."""
     release_file = place / "etc" / "os-release"
     if not release_file.is_file() and not (place / "usr/lib/os-release").is_file():
@@ -196,14 +196,14 @@ def _lines(path: Path) -> list[str]:
         return []
 
 
-def make_boot_loader(place: Path = PLACE) -> list[str]:
+def reinstall_boot_loader(place: Path = MOUNT_POINT) -> list[str]:
     """Reinstall kernel, initrd and GRUB on every ESP of the node. Return messages for the user.
 
     Raises:
         SlipwayError: None of the node's ESPs was found.
     """
     node = config.load(place / str(config.PATH).lstrip("/"))
-    kernels = startable_kernels(place, node.boot.kernel_parameters)
+    kernels = list_bootable_kernels(place, node.boot.kernel_parameters)
     messages = []
     for uuid in node.boot.esps:
         esp = find_esp(uuid)
@@ -213,13 +213,13 @@ def make_boot_loader(place: Path = PLACE) -> list[str]:
         parameters = node.boot.kernel_parameters
         changes = update_esp(esp, kernels, parameters, place, boot_sector=True)
         messages.append(f"{esp.disk}: {changes or 'no'} changes")
-        if EFI.is_dir() and (warning := add_firmware_entry(esp)):
+        if EFI_FIRMWARE_DIR.is_dir() and (warning := add_firmware_entry(esp)):
             messages.append(warning)
     if not any("changes" in message for message in messages):
         raise SlipwayError("none of the node's EFI system partitions was found", where=str(place))
     return messages
 
 
-def set_root_password(password: str, place: Path = PLACE) -> None:
+def set_root_password(password: str, place: Path = MOUNT_POINT) -> None:
     """Set the root password of the installed system."""
     set_password(place, "root", password, hashed=False)

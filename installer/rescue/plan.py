@@ -10,9 +10,9 @@ from agent.core.model import Model
 from installer.inventory.model import Inventory
 
 # The supported root file systems other than ZFS.
-ROOTS = ("ext4", "ext3", "xfs", "btrfs")
+ROOT_FILESYSTEMS = ("ext4", "ext3", "xfs", "btrfs")
 # The mount options that prevent journal replay, which `ro` alone does not.
-UNTOUCHED = {
+NO_JOURNAL_REPLAY_OPTIONS = {
     "ext3": ("noload",),
     "ext4": ("noload",),
     "xfs": ("norecovery",),
@@ -21,9 +21,9 @@ UNTOUCHED = {
 }
 # The Btrfs subvolumes that may hold a root: Slipway's and Debian's, openSUSE's, Fedora's, and the
 # top level.
-SUBVOLUMES = ("@", "@rootfs", "@/.snapshots/1/snapshot", "root", "")
+ROOT_SUBVOLUMES = ("@", "@rootfs", "@/.snapshots/1/snapshot", "root", "")
 # The kernel file systems that a shell in an installed system needs.
-SYSTEM_FOLDERS = ("dev", "proc", "sys", "run")
+BIND_MOUNT_DIRS = ("dev", "proc", "sys", "run")
 
 
 class AssembleArrays(Model):
@@ -66,25 +66,27 @@ class MountRoot(Model):
     options: tuple[str, ...] = ()
 
 
-class MountRest(Model):
+class MountOtherFilesystems(Model):
     """Mount the entries of the system's fstab and the other datasets of its pool."""
 
     kind: Literal["mount-rest"] = "mount-rest"
     pool: str = ""
 
 
-class BindFolder(Model):
+class BindMount(Model):
     """Bind-mount a directory of the live system into the installed system."""
 
     kind: Literal["bind-folder"] = "bind-folder"
     folder: str
 
 
-Action = AssembleArrays | ActivateVolumes | ImportPool | MountRoot | MountRest | BindFolder
+RescueAction = (
+    AssembleArrays | ActivateVolumes | ImportPool | MountRoot | MountOtherFilesystems | BindMount
+)
 
 
 @dataclass(frozen=True)
-class Candidate:
+class RootCandidate:
     """A possible root file system. `storage` describes its storage to the user."""
 
     device: str
@@ -111,7 +113,7 @@ class InstalledSystem(Model):
     slipway: bool = False
 
 
-def plan_search(inventory: Inventory) -> Iterator[Action]:
+def plan_storage_activation(inventory: Inventory) -> Iterator[RescueAction]:
     """Plan the actions that make all arrays, volumes and pools readable without writing."""
     kinds = {content.kind for disk in inventory.disks for content in disk.contents}
     if "linux_raid_member" in kinds:
@@ -128,9 +130,9 @@ def plan_search(inventory: Inventory) -> Iterator[Action]:
         yield ImportPool(name=name, device=device)
 
 
-def candidates(
+def find_root_candidates(
     lsblk: Sequence[Mapping[str, Any]], datasets: Sequence[tuple[str, str]], altroot: str
-) -> Iterator[Candidate]:
+) -> Iterator[RootCandidate]:
     """Yield the possible root file systems.
 
     Args:
@@ -140,21 +142,25 @@ def candidates(
     """
     seen = set()
     for row in lsblk:
-        if row["path"] in seen or row["fstype"] not in ROOTS or any(row["mountpoints"] or ()):
+        if (
+            row["path"] in seen
+            or row["fstype"] not in ROOT_FILESYSTEMS
+            or any(row["mountpoints"] or ())
+        ):
             continue
         seen.add(row["path"])
         storage = f"{row['fstype']}, {row['type']}"
-        for subvolume in SUBVOLUMES if row["fstype"] == "btrfs" else ("",):
+        for subvolume in ROOT_SUBVOLUMES if row["fstype"] == "btrfs" else ("",):
             options = (f"subvol={subvolume}",) if subvolume else ()
-            yield Candidate(
+            yield RootCandidate(
                 row["path"], row["fstype"], storage, options, on_lvm=row["type"] == "lvm"
             )
     for name, mount_point in datasets:
         if mount_point == altroot:
-            yield Candidate(name, "zfs", "zfs")
+            yield RootCandidate(name, "zfs", "zfs")
 
 
-def plan_mount(candidate: Candidate) -> Iterator[Action]:
+def plan_mount(candidate: RootCandidate) -> Iterator[RescueAction]:
     """Plan the actions that mount an installed system with all its file systems."""
     pool = candidate.device.partition("/")[0] if candidate.filesystem == "zfs" else ""
     if pool:
@@ -162,18 +168,20 @@ def plan_mount(candidate: Candidate) -> Iterator[Action]:
     if candidate.on_lvm:
         yield ActivateVolumes(device=candidate.device)
     yield _root(candidate)
-    yield MountRest(pool=pool)
-    for folder in SYSTEM_FOLDERS:
-        yield BindFolder(folder=folder)
+    yield MountOtherFilesystems(pool=pool)
+    for folder in BIND_MOUNT_DIRS:
+        yield BindMount(folder=folder)
 
 
-def plan_inspection(candidate: Candidate) -> MountRoot:
+def plan_read_only_mount(candidate: RootCandidate) -> MountRoot:
     """Plan a read-only mount of the root alone, without replaying its journal."""
     root = _root(candidate)
-    return root.model_copy(update={"options": (*root.options, "ro", *UNTOUCHED[root.filesystem])})
+    return root.model_copy(
+        update={"options": (*root.options, "ro", *NO_JOURNAL_REPLAY_OPTIONS[root.filesystem])}
+    )
 
 
-def _root(candidate: Candidate) -> MountRoot:
+def _root(candidate: RootCandidate) -> MountRoot:
     return MountRoot(
         device=candidate.device, filesystem=candidate.filesystem, options=candidate.options
     )

@@ -5,16 +5,16 @@ from __future__ import annotations
 import tomlkit
 
 from installer.inventory.model import Inventory
-from installer.plan.disk_match import is_named
+from installer.plan.disk_match import has_name
 from installer.session.draft import Document, value_at, with_value
 
-COMMENTS = (
+HEADER_COMMENTS = (
     "Created by the Slipway installer. For another server, change global.fqdn and network.cidr.",
     'Disks that contain data are rejected. To ERASE them, add at the top: wipe = "selected"',
 )
 
 
-def answer_file(draft: Document, inventory: Inventory) -> str:
+def format_answer_file(draft: Document, inventory: Inventory) -> str:
     """Return the draft as the text of an answer file.
 
     Disks are listed by kernel name ("sda") instead of this server's serial numbers.
@@ -24,7 +24,7 @@ def answer_file(draft: Document, inventory: Inventory) -> str:
         draft, ("disk-setup", "disk-list"), [_short_name(name, inventory) for name in names]
     )
     document = tomlkit.document()
-    for comment in COMMENTS:
+    for comment in HEADER_COMMENTS:
         document.add(tomlkit.comment(comment))
     document.add(tomlkit.nl())
     for key, value in portable.items():
@@ -33,4 +33,4 @@ def answer_file(draft: Document, inventory: Inventory) -> str:
 
 
 def _short_name(name: str, inventory: Inventory) -> str:
-    return next((disk.name for disk in inventory.disks if is_named(disk, name)), name)
+    return next((disk.name for disk in inventory.disks if has_name(disk, name)), name)

@@ -6,56 +6,56 @@ import logging
 from typing import Any
 
 from agent.core.errors import SlipwayError
-from installer.answers.places import FILE_NAME
+from installer.answers.locations import ANSWER_FILE_NAME
 from installer.answers.system import check_password
-from installer.report.events import LOG
-from installer.report.webhooks import mask, secrets_in
+from installer.report.events import LOG_PATH
+from installer.report.webhooks import find_secrets, mask_secrets
 from installer.session import rescue
-from installer.session.answer_file import answer_file
+from installer.session.answer_file import format_answer_file
 from installer.session.draft import value_at
 from installer.session.protocol import (
-    AnswerFile,
-    Attach,
-    Choose,
+    AttachFrontEnd,
     Command,
+    EditSettings,
+    ExportAnswerFile,
     ImportKeys,
-    Leave,
-    Probe,
-    Rescue,
-    Retry,
+    ListUsbDrives,
+    ProbeHardware,
+    RescueCommand,
+    RetryInstallation,
     SendLog,
-    Set,
+    SetDraftValue,
     SetLanguage,
     SetPassword,
-    Start,
-    Sticks,
+    ShutDown,
+    StartInstallation,
 )
 from installer.session.shared_state import SharedState
 
-LOG_BYTES = 1 << 20
+MAX_LOG_BYTES = 1 << 20
 LOG_NAME = "slipway-installer.log"
 log = logging.getLogger("installer")
 Result = dict[str, Any]
 
 
-def carry_out(session: SharedState, client: int, command: Command) -> Result:
+def execute_command(session: SharedState, client: int, command: Command) -> Result:
     """Execute one command and return the result for its reply. Raises SlipwayError."""
     match command:
-        case Attach():
+        case AttachFrontEnd():
             session.attach(client, command.name, command.console)
-        case Set():
+        case SetDraftValue():
             _set(session, client, command)
         case SetPassword():
             _set_password(session, client, command)
         case SetLanguage():
             session.update(language=command.language)
-        case Start() | Retry():
+        case StartInstallation() | RetryInstallation():
             session.order(command)
-        case Leave():
+        case ShutDown():
             _leave(session, command)
-        case Choose():
+        case EditSettings():
             _choose(session)
-        case Probe():
+        case ProbeHardware():
             session.probe()
         case _:
             return _run_with_result(session, client, command)
@@ -66,18 +66,18 @@ def _run_with_result(session: SharedState, client: int, command: Command) -> Res
     match command:
         case ImportKeys():
             return _import_keys(session, client, command)
-        case AnswerFile():
+        case ExportAnswerFile():
             return _answer_file(session, command)
-        case Sticks():
+        case ListUsbDrives():
             return {"sticks": session.machine.sticks()}
         case SendLog():
             return _send_log(session, command)
-        case Rescue():
-            return rescue.carry_out(session, command)
+        case RescueCommand():
+            return rescue.execute_rescue_command(session, command)
     raise SlipwayError(f"unknown command: {command.command}")
 
 
-def _set(session: SharedState, client: int, command: Set) -> None:
+def _set(session: SharedState, client: int, command: SetDraftValue) -> None:
     session.set(client, command)
     if command.path == ("global", "keyboard"):
         session.machine.set_keyboard(str(command.value))
@@ -87,21 +87,21 @@ def _set_password(session: SharedState, client: int, command: SetPassword) -> No
     password = command.password.get_secret_value()
     check_password(password)
     hashed = session.machine.hash_password(password)
-    session.set(client, Set(path=("global", "root-password-hashed"), value=hashed))
+    session.set(client, SetDraftValue(path=("global", "root-password-hashed"), value=hashed))
 
 
 def _choose(session: SharedState) -> None:
     if session.state.stage not in ("failed", "rescue"):
         raise SlipwayError("the settings cannot be changed at this stage")
     if session.state.stage == "rescue":
-        rescue.let_go(session)
+        rescue.release_installed_system(session)
     session.choose()
 
 
-def _leave(session: SharedState, command: Leave) -> None:
+def _leave(session: SharedState, command: ShutDown) -> None:
     if session.state.stage == "rescue":
         try:
-            rescue.let_go(session)
+            rescue.release_installed_system(session)
         except SlipwayError as error:
             # The reboot or power-off releases whatever is still in use.
             log.warning("%s", error)
@@ -112,26 +112,26 @@ def _import_keys(session: SharedState, client: int, command: ImportKeys) -> Resu
     path = ("global", "root-ssh-keys")
     added = session.machine.public_keys(command.source)
     existing = value_at(session.draft, path) or []
-    session.set(client, Set(path=path, value=list(dict.fromkeys([*existing, *added]))))
+    session.set(client, SetDraftValue(path=path, value=list(dict.fromkeys([*existing, *added]))))
     return {"keys": len(added)}
 
 
-def _answer_file(session: SharedState, command: AnswerFile) -> Result:
+def _answer_file(session: SharedState, command: ExportAnswerFile) -> Result:
     if session.inventory is None:
         raise SlipwayError("there are no settings to save: hardware detection has not finished")
-    text = answer_file(session.draft, session.inventory)
+    text = format_answer_file(session.draft, session.inventory)
     if command.device:
-        session.machine.save(command.device, FILE_NAME, text.encode())
+        session.machine.save(command.device, ANSWER_FILE_NAME, text.encode())
     return {"text": text}
 
 
 def _send_log(session: SharedState, command: SendLog) -> Result:
     try:
-        text = LOG.read_bytes()[-LOG_BYTES:].decode(errors="replace")
+        text = LOG_PATH.read_bytes()[-MAX_LOG_BYTES:].decode(errors="replace")
     except OSError as error:
-        raise SlipwayError(f"cannot be read: {error.strerror}", where=str(LOG)) from None
+        raise SlipwayError(f"cannot be read: {error.strerror}", where=str(LOG_PATH)) from None
     if session.outlook.answer:
-        text = mask(text, secrets_in(session.outlook.answer))
+        text = mask_secrets(text, find_secrets(session.outlook.answer))
     if command.device:
         session.machine.save(command.device, LOG_NAME, text.encode())
     elif command.url:

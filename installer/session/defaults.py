@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
-from installer.inventory.model import Disk, Inventory, Lease
-from installer.plan.disk_checks import is_portable, why_unusable
-from installer.plan.disks import name_order
-from installer.plan.network.interfaces import best_linked, candidates, name_nics
-from installer.plan.storage.layout import stable_link
+from installer.inventory.model import DhcpLease, Disk, Inventory
+from installer.plan.disk_checks import find_unusable_reason, is_removable
+from installer.plan.disk_selection import disk_sort_key
+from installer.plan.network.nic_selection import (
+    assign_nic_names,
+    filter_management_candidates,
+    pick_nic_by_link_state,
+)
+from installer.plan.storage.layout import stable_disk_path
 from installer.session.draft import Document
 
 # A reserved domain that nobody can register (RFC 8375). RFC 9476's .alt would never resolve.
-DOMAIN = "home.arpa"
+DEFAULT_DOMAIN = "home.arpa"
 
 
-def first_draft(inventory: Inventory) -> Document:
+def make_default_draft(inventory: Inventory) -> Document:
     """Return the draft that a session starts with."""
     name = f"node1.{_domain(inventory)}"
     return {
@@ -24,24 +28,24 @@ def first_draft(inventory: Inventory) -> Document:
             "mailto": f"root@{name}",
             "timezone": "UTC",
         },
-        "network": offered_network(inventory),
+        "network": make_default_network(inventory),
         "disk-setup": _disks(inventory),
     }
 
 
-def offered_network(inventory: Inventory) -> Document:
+def make_default_network(inventory: Inventory) -> Document:
     """Return a static [network] table, filled in from the first DHCP lease if there is one."""
     lease = next((x for x in inventory.leases if x.gateway), None) or next(
         iter(inventory.leases), None
     )
     if lease:
-        return network_of(lease)
-    nics = candidates(name_nics(inventory.interfaces, None))
-    chosen = {"interface": best_linked(nics).hardware.name} if nics else {}
+        return network_table_from_lease(lease)
+    nics = filter_management_candidates(assign_nic_names(inventory.interfaces, None))
+    chosen = {"interface": pick_nic_by_link_state(nics).hardware.name} if nics else {}
     return {"source": "from-answer", "cidr": [], "gateway": [], "dns": [], **chosen}
 
 
-def network_of(lease: Lease) -> Document:
+def network_table_from_lease(lease: DhcpLease) -> Document:
     """Convert a DHCP lease to a static [network] table."""
     table: Document = {
         "source": "from-answer",
@@ -63,17 +67,19 @@ def network_of(lease: Lease) -> Document:
 def usable_disks(inventory: Inventory) -> list[Disk]:
     """Return the disks that a node can be installed on, sorted by name."""
     disks = inventory.disks
-    return sorted((x for x in disks if not why_unusable(x, machine=disks)), key=name_order)
+    return sorted(
+        (x for x in disks if not find_unusable_reason(x, machine=disks)), key=disk_sort_key
+    )
 
 
 def _disks(inventory: Inventory) -> Document:
     usable = usable_disks(inventory)
-    empty = [disk for disk in usable if not (disk.contents or disk.holders or is_portable(disk))]
+    empty = [disk for disk in usable if not (disk.contents or disk.holders or is_removable(disk))]
     # Only an empty disk is preselected.
-    chosen = {"disk-list": [stable_link(empty[0])]} if empty else {}
+    chosen = {"disk-list": [stable_disk_path(empty[0])]} if empty else {}
     return {"filesystem": "ext4", **chosen}
 
 
 def _domain(inventory: Inventory) -> str:
     words = (lease.domain.split() for lease in inventory.leases)
-    return next((domains[0] for domains in words if domains), DOMAIN)
+    return next((domains[0] for domains in words if domains), DEFAULT_DOMAIN)

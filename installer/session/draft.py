@@ -15,17 +15,17 @@ from pydantic import SecretStr, TypeAdapter, ValidationError
 
 from agent.core.urls import mask_credentials
 from installer.answers.disks import DiskSetup
-from installer.answers.explain import explain
-from installer.answers.load import allowed_in_answers as allowed
-from installer.answers.problems import Problem
+from installer.answers.error_messages import explain_validation_error
+from installer.answers.load import answer_schema_index as allowed
+from installer.answers.problems import KeyProblem
 from installer.answers.schema import Answer
 
 Document = dict[str, Any]
 # Front ends receive this placeholder instead of a secret.
-HIDDEN = "********"
+SECRET_PLACEHOLDER = "********"
 # The user consents to erasing by typing the confirmation. A saved answer file omits these keys.
-CONSENT = {"wipe": "selected", "rename_old_storage": True}
-DISK_SETUP: TypeAdapter[DiskSetup] = TypeAdapter(DiskSetup)
+ERASE_CONSENT = {"wipe": "selected", "rename_old_storage": True}
+DISK_SETUP_ADAPTER: TypeAdapter[DiskSetup] = TypeAdapter(DiskSetup)
 
 
 def with_value(document: Document, path: Sequence[str], value: object) -> Document:
@@ -62,26 +62,29 @@ def value_at(document: Document, path: Sequence[str | int]) -> Any:
     return value
 
 
-def check(document: Document) -> tuple[Answer | None, tuple[Problem, ...]]:
+def validate_draft(document: Document) -> tuple[Answer | None, tuple[KeyProblem, ...]]:
     """Validate the draft. Return the answer if it is valid, otherwise None and the problems."""
     try:
         return Answer.model_validate_json(json.dumps(document), strict=True), ()
     except ValidationError as error:
         problems = (
-            explain(detail, document, allowed()) for detail in error.errors(include_url=False)
+            explain_validation_error(detail, document, allowed())
+            for detail in error.errors(include_url=False)
         )
         return None, tuple(dict.fromkeys(problems))
 
 
-def disk_setup(document: Document) -> DiskSetup | None:
+def parse_disk_setup(document: Document) -> DiskSetup | None:
     """Return the draft's [disk-setup] table if that table alone is valid."""
     try:
-        return DISK_SETUP.validate_json(json.dumps(document.get("disk-setup", {})), strict=True)
+        return DISK_SETUP_ADAPTER.validate_json(
+            json.dumps(document.get("disk-setup", {})), strict=True
+        )
     except ValidationError:
         return None
 
 
-def masked(document: Document) -> Document:
+def mask_draft_secrets(document: Document) -> Document:
     """Return a copy of the draft with its secrets masked, for front ends."""
     copy: Document = _masked(document, ())
     return copy
@@ -93,11 +96,11 @@ def _masked(value: Any, path: tuple[str | int, ...]) -> Any:
     if isinstance(value, list):
         return [_masked(inner, (*path, number)) for number, inner in enumerate(value)]
     if value and allowed().is_secret(path):
-        return HIDDEN
+        return SECRET_PLACEHOLDER
     return mask_credentials(value) if isinstance(value, str) else value
 
 
-def document_of(answer: Answer) -> Document:
+def draft_from_answer(answer: Answer) -> Document:
     """Convert an answer to a draft. The draft contains the secrets in clear text."""
     document: Document = _plain(answer.model_dump(by_alias=True, exclude_unset=True))
     return document

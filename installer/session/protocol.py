@@ -16,14 +16,16 @@ from installer.plan.model import PlannedDisk
 from installer.rescue.plan import InstalledSystem
 
 # The word that the user types to confirm erasing the disks. It is not translated.
-CONFIRMATION = "erase"
+CONFIRMATION_WORD = "erase"
 # "looking": searching for an answer file. "choosing": the user is editing the draft. "rescue": the
 # user is repairing an installed system. "leaving": rebooting or powering off.
-Stage = Literal["looking", "choosing", "installing", "failed", "installed", "rescue", "leaving"]
+SessionStage = Literal[
+    "looking", "choosing", "installing", "failed", "installed", "rescue", "leaving"
+]
 Language = Literal["en", "de"]
 
 
-class Attach(Model):
+class AttachFrontEnd(Model):
     """Register a front end. This is its first command.
 
     Attributes:
@@ -36,7 +38,7 @@ class Attach(Model):
     console: str = Field("", max_length=32)
 
 
-class Set(Model):
+class SetDraftValue(Model):
     """Set one key of the draft, or remove it if the value is None.
 
     Attributes:
@@ -63,7 +65,7 @@ class SetLanguage(Model):
     language: Language
 
 
-class Probe(Model):
+class ProbeHardware(Model):
     """Detect the server's hardware again."""
 
     command: Literal["probe"] = "probe"
@@ -76,7 +78,7 @@ class ImportKeys(Model):
     source: str = Field(max_length=100)
 
 
-class Start(Model):
+class StartInstallation(Model):
     """Start the installation.
 
     Attributes:
@@ -89,20 +91,20 @@ class Start(Model):
     digest: str
 
 
-class Retry(Model):
+class RetryInstallation(Model):
     """Retry a failed installation, from the failed step or from the beginning."""
 
     command: Literal["retry"] = "retry"
     begin: Literal["failed", "beginning"] = "failed"
 
 
-class Choose(Model):
+class EditSettings(Model):
     """Return from a failure or from rescue mode to editing the draft."""
 
     command: Literal["choose"] = "choose"
 
 
-class AnswerFile(Model):
+class ExportAnswerFile(Model):
     """Return the draft as an answer file, in the reply's `text`.
 
     Attributes:
@@ -113,7 +115,7 @@ class AnswerFile(Model):
     device: str = ""
 
 
-class Sticks(Model):
+class ListUsbDrives(Model):
     """List the USB drive partitions that files can be saved to, in the reply's `sticks`."""
 
     command: Literal["sticks"] = "sticks"
@@ -127,14 +129,14 @@ class SendLog(Model):
     device: str = ""
 
 
-class Leave(Model):
+class ShutDown(Model):
     """End the session by rebooting or powering off the server."""
 
     command: Literal["leave"] = "leave"
     mode: Literal["reboot", "power-off"]
 
 
-class Rescue(Model):
+class RescueCommand(Model):
     """Find, mount, repair or unmount an installed system.
 
     Attributes:
@@ -148,33 +150,33 @@ class Rescue(Model):
 
 
 Command = Annotated[
-    Attach
-    | Set
+    AttachFrontEnd
+    | SetDraftValue
     | SetPassword
     | SetLanguage
-    | Probe
+    | ProbeHardware
     | ImportKeys
-    | Start
-    | Retry
-    | Choose
-    | AnswerFile
-    | Sticks
+    | StartInstallation
+    | RetryInstallation
+    | EditSettings
+    | ExportAnswerFile
+    | ListUsbDrives
     | SendLog
-    | Leave
-    | Rescue,
+    | ShutDown
+    | RescueCommand,
     Field(discriminator="command"),
 ]
-COMMAND: TypeAdapter[Command] = TypeAdapter(Command)
+COMMAND_ADAPTER: TypeAdapter[Command] = TypeAdapter(Command)
 
 
-class Request(Model):
+class CommandRequest(Model):
     """One line from a front end. The reply repeats its `id`."""
 
     id: int = 0
     command: Command
 
 
-class Reply(Model):
+class CommandReply(Model):
     """The response to one command: a result or an error."""
 
     id: int
@@ -194,7 +196,7 @@ class FieldProblem(Model):
     given: bool
 
 
-class Change(Model):
+class DraftChange(Model):
     """The latest change to the draft.
 
     Attributes:
@@ -221,14 +223,14 @@ class PlanView(Model):
     address: str
 
 
-class Step(Model):
+class ProgressStep(Model):
     """One installation step and its relative weight in the progress bar."""
 
     text: str
     weight: int
 
 
-class Failure(Model):
+class InstallationFailure(Model):
     """Why the installation failed. `retry` is true if the failed step can be retried."""
 
     message: str
@@ -238,14 +240,14 @@ class Failure(Model):
     retry: bool = False
 
 
-class Access(Model):
+class SshCredentials(Model):
     """The SSH credentials of the live system."""
 
     user: str
     password: str
 
 
-class State(Model):
+class SessionState(Model):
     """The session state that front ends display.
 
     Attributes:
@@ -261,26 +263,26 @@ class State(Model):
 
     version: int = 0
     checked: int = 0
-    stage: Stage = "looking"
+    stage: SessionStage = "looking"
     attended: bool = False
     language: Language = "en"
     draft: dict[str, Any] = {}
     problems: tuple[FieldProblem, ...] = ()
-    changed: Change | None = None
+    changed: DraftChange | None = None
     disks: tuple[PlannedDisk, ...] = ()
     disks_problem: str = ""
     plan: PlanView | None = None
     plan_problem: str = ""
-    steps: tuple[Step, ...] = ()
-    failure: Failure | None = None
+    steps: tuple[ProgressStep, ...] = ()
+    failure: InstallationFailure | None = None
     address: str = ""
-    access: Access | None = None
+    access: SshCredentials | None = None
     busy: str = ""
     systems: tuple[InstalledSystem, ...] = ()
     found: bool = False
 
 
-def command_line(number: int, command: Command) -> bytes:
+def encode_command(number: int, command: Command) -> bytes:
     """Encode a command as a front end sends it, with its secrets in clear text."""
     content = command.model_dump(mode="json")
     for name, value in command:

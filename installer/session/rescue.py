@@ -7,12 +7,18 @@ from typing import Any
 from agent.core.errors import SlipwayError
 from installer.answers.system import check_password
 from installer.rescue import execute
-from installer.rescue.plan import Candidate, InstalledSystem, candidates, plan_mount, plan_search
-from installer.session.protocol import Rescue
+from installer.rescue.plan import (
+    InstalledSystem,
+    RootCandidate,
+    find_root_candidates,
+    plan_mount,
+    plan_storage_activation,
+)
+from installer.session.protocol import RescueCommand
 from installer.session.shared_state import SharedState
 
 
-def carry_out(session: SharedState, command: Rescue) -> dict[str, Any]:
+def execute_rescue_command(session: SharedState, command: RescueCommand) -> dict[str, Any]:
     """Execute a rescue command and return the result for its reply. Raises SlipwayError."""
     if session.state.stage not in ("choosing", "failed", "rescue"):
         raise SlipwayError("rescue mode is not available at this stage")
@@ -23,23 +29,25 @@ def carry_out(session: SharedState, command: Rescue) -> dict[str, Any]:
             return _mount(session, command.system)
         case "boot-loader":
             _require_mounted(session)
-            return {"said": "; ".join(execute.make_boot_loader())}
+            return {"said": "; ".join(execute.reinstall_boot_loader())}
         case "password":
             return _set_password(session, command.password.get_secret_value())
-    let_go(session)
+    release_installed_system(session)
     return {}
 
 
 def _find(session: SharedState) -> dict[str, Any]:
     session.update(stage="rescue", busy="scanning for installed systems ...", found=False)
     try:
-        execute.release()
-        for action in plan_search(session.probe()):
-            execute.execute(action)
-        mount_point = str(execute.PLACE)
+        execute.unmount_system()
+        for action in plan_storage_activation(session.probe()):
+            execute.execute_action(action)
+        mount_point = str(execute.MOUNT_POINT)
         found = list(
-            execute.installed_systems(
-                candidates(execute.block_devices(), execute.datasets(), mount_point)
+            execute.find_installed_systems(
+                find_root_candidates(
+                    execute.list_block_devices(), execute.list_datasets(), mount_point
+                )
             )
         )
         session.update(systems=tuple(system for _candidate, system in found), found=True)
@@ -55,21 +63,21 @@ def _mount(session: SharedState, number: int) -> dict[str, Any]:
     if any(system.place for system in systems):
         raise SlipwayError("another system is mounted: unmount it first")
     system = systems[number]
-    mount_point = str(execute.PLACE)
-    roots = candidates(execute.block_devices(), execute.datasets(), mount_point)
+    mount_point = str(execute.MOUNT_POINT)
+    roots = find_root_candidates(execute.list_block_devices(), execute.list_datasets(), mount_point)
     candidate = next((x for x in roots if _matches(x, system)), None)
     if candidate is None:
         raise SlipwayError(
             "the device no longer exists: scan for installed systems again", where=system.device
         )
     for action in plan_mount(candidate):
-        execute.execute(action)
+        execute.execute_action(action)
     mounted = system.model_copy(update={"place": mount_point})
     session.update(systems=(*systems[:number], mounted, *systems[number + 1 :]))
     return {}
 
 
-def _matches(candidate: Candidate, system: InstalledSystem) -> bool:
+def _matches(candidate: RootCandidate, system: InstalledSystem) -> bool:
     return (candidate.device, ",".join(candidate.options)) == (system.device, system.options)
 
 
@@ -87,7 +95,7 @@ def _set_password(session: SharedState, password: str) -> dict[str, Any]:
     return {"said": f"the root password was changed in {system.name}"}
 
 
-def let_go(session: SharedState) -> None:
+def release_installed_system(session: SharedState) -> None:
     """Unmount the installed system and deactivate its storage. Raises SlipwayError."""
     execute.release_disks()
     session.update(systems=(), found=False)

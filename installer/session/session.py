@@ -12,11 +12,11 @@ from agent.core.errors import SlipwayError
 from installer.inventory.model import Inventory
 from installer.session import commands
 from installer.session.draft import Document
-from installer.session.outlook import look_ahead
-from installer.session.protocol import COMMAND, Reply, Request
+from installer.session.preview import preview_installation
+from installer.session.protocol import COMMAND_ADAPTER, CommandReply, CommandRequest
 from installer.session.shared_state import SharedState
 
-LOOK_SECONDS = 1.0
+HARDWARE_POLL_SECONDS = 1.0
 
 log = logging.getLogger("installer")
 
@@ -30,15 +30,19 @@ class Session(SharedState):
         try:
             message = json.loads(line)
             number = message["id"] if isinstance(message.get("id"), int) else 0
-            request = Request(id=number, command=COMMAND.validate_python(message.get("command")))
-            reply = Reply(id=number, result=commands.carry_out(self, client, request.command))
+            request = CommandRequest(
+                id=number, command=COMMAND_ADAPTER.validate_python(message.get("command"))
+            )
+            reply = CommandReply(
+                id=number, result=commands.execute_command(self, client, request.command)
+            )
         except SlipwayError as error:
-            reply = Reply(id=number, error=str(error))
+            reply = CommandReply(id=number, error=str(error))
         except (ValueError, AttributeError, TypeError) as error:
-            reply = Reply(id=number, error=_describe_invalid_command(error))
+            reply = CommandReply(id=number, error=_describe_invalid_command(error))
         except Exception as error:
             log.exception("a command failed")
-            reply = Reply(id=number, error=f"internal installer error: {error!r}")
+            reply = CommandReply(id=number, error=f"internal installer error: {error!r}")
         return reply.model_dump_json().encode()
 
     def watch(self) -> None:
@@ -58,7 +62,7 @@ class Session(SharedState):
                     previous = current
             except (SlipwayError, OSError) as error:
                 log.warning("hardware detection failed: %s", error)
-            pause.wait(LOOK_SECONDS)
+            pause.wait(HARDWARE_POLL_SECONDS)
 
     def _replan_on_change(self) -> None:
         """Replan whenever the draft or the inventory changes."""
@@ -80,7 +84,7 @@ class Session(SharedState):
 
     def tell_outlook(self, draft: Document, inventory: Inventory) -> None:
         """Plan the draft and publish the result, unless draft or inventory changed meanwhile."""
-        outlook = look_ahead(draft, inventory)
+        outlook = preview_installation(draft, inventory)
         with self._lock:
             if (draft, inventory) != (self.draft, self.inventory):
                 return

@@ -11,25 +11,25 @@ from collections.abc import Callable
 from queue import SimpleQueue
 
 from agent.core.errors import SlipwayError
-from installer.inventory.model import SERIAL_CONSOLE, Inventory
-from installer.session.defaults import first_draft, offered_network
-from installer.session.draft import Document, masked, with_main_console, with_value
-from installer.session.machine import Machine
-from installer.session.outlook import Outlook
+from installer.inventory.model import SERIAL_CONSOLE_PREFIX, Inventory
+from installer.session.defaults import make_default_draft, make_default_network
+from installer.session.draft import Document, mask_draft_secrets, with_main_console, with_value
+from installer.session.host import LiveHost
+from installer.session.preview import InstallationPreview
 from installer.session.protocol import (
-    CONFIRMATION,
-    Change,
-    Failure,
-    Leave,
-    Retry,
-    Set,
-    Stage,
-    Start,
-    State,
+    CONFIRMATION_WORD,
+    DraftChange,
+    InstallationFailure,
+    RetryInstallation,
+    SessionStage,
+    SessionState,
+    SetDraftValue,
+    ShutDown,
+    StartInstallation,
 )
 
 # A request that the engine executes. Orders are queued and run one at a time.
-Order = Start | Retry | Leave
+EngineOrder = StartInstallation | RetryInstallation | ShutDown
 
 
 class SharedState:
@@ -40,14 +40,14 @@ class SharedState:
         publish: Sends a topic and its JSON text to all front ends.
     """
 
-    def __init__(self, machine: Machine, publish: Callable[[str, str], None]) -> None:
+    def __init__(self, machine: LiveHost, publish: Callable[[str, str], None]) -> None:
         self.machine = machine
-        self.orders: SimpleQueue[Order] = SimpleQueue()
+        self.orders: SimpleQueue[EngineOrder] = SimpleQueue()
         self.inventory: Inventory | None = None
-        self.outlook = Outlook()
+        self.outlook = InstallationPreview()
         self.draft: Document = {}
         self._publish = publish
-        self._state = State()
+        self._state = SessionState()
         self._lock = threading.RLock()
         self._changed = threading.Condition(self._lock)
         self._front_ends: dict[int, tuple[str, str]] = {}
@@ -55,7 +55,7 @@ class SharedState:
         self._default_network: object = None
 
     @property
-    def state(self) -> State:
+    def state(self) -> SessionState:
         """The state that front ends currently see."""
         return self._state
 
@@ -79,7 +79,7 @@ class SharedState:
         screens = {"tty0"} if any(name[3:].isdigit() for name in names) else set()
         return frozenset(names | screens)
 
-    def set(self, client: int, command: Set) -> None:
+    def set(self, client: int, command: SetDraftValue) -> None:
         """Set one key of the draft and publish the change."""
         with self._lock:
             if self._state.stage != "choosing":
@@ -93,8 +93,8 @@ class SharedState:
                 self.draft = with_main_console(self.draft, serial)
             self.update(
                 version=version,
-                draft=masked(self.draft),
-                changed=Change(path=command.path, by=by, over=over),
+                draft=mask_draft_secrets(self.draft),
+                changed=DraftChange(path=command.path, by=by, over=over),
                 plan=None,
                 plan_problem="",
             )
@@ -103,32 +103,32 @@ class SharedState:
     def _find_serial_console(self, client: int) -> str | None:
         """Return the kernel parameter of this front end's serial console, if it is on one."""
         parameter = f"console={self._front_ends.get(client, ('', ''))[1]}"
-        if self.inventory is None or not parameter.startswith(SERIAL_CONSOLE):
+        if self.inventory is None or not parameter.startswith(SERIAL_CONSOLE_PREFIX):
             return None
         return next((x for x in self.inventory.consoles if x.partition(",")[0] == parameter), None)
 
-    def order(self, order: Order) -> None:
+    def order(self, order: EngineOrder) -> None:
         """Queue an order for the engine. Raises SlipwayError if the stage does not allow it."""
         with self._lock:
             self._check_order(order)
             self.orders.put(order)
             # Changing the stage now rejects the same order from a second front end.
-            stage: Stage = "leaving" if isinstance(order, Leave) else "installing"
+            stage: SessionStage = "leaving" if isinstance(order, ShutDown) else "installing"
             self.update(stage=stage, failure=None)
 
-    def _check_order(self, order: Order) -> None:
+    def _check_order(self, order: EngineOrder) -> None:
         state = self._state
         if not state.attended:
             raise SlipwayError("the installer is running unattended and accepts no orders")
-        if isinstance(order, Retry) and not (state.stage == "failed" and state.failure):
+        if isinstance(order, RetryInstallation) and not (state.stage == "failed" and state.failure):
             raise SlipwayError("there is no failed installation to retry")
-        if isinstance(order, Leave) and state.stage in ("installing", "leaving"):
+        if isinstance(order, ShutDown) and state.stage in ("installing", "leaving"):
             raise SlipwayError("an installation or a shutdown is in progress")
-        if isinstance(order, Start):
+        if isinstance(order, StartInstallation):
             if state.stage != "choosing" or state.plan is None:
                 raise SlipwayError(state.plan_problem or "there is no plan yet")
-            if order.confirmation != CONFIRMATION:
-                raise SlipwayError(f'to start, type "{CONFIRMATION}"')
+            if order.confirmation != CONFIRMATION_WORD:
+                raise SlipwayError(f'to start, type "{CONFIRMATION_WORD}"')
             if order.digest != state.plan.digest:
                 raise SlipwayError("the plan has changed: review it and confirm again")
 
@@ -144,10 +144,12 @@ class SharedState:
         """Let users edit the settings, starting from `draft` or else from the current draft."""
         with self._lock:
             self.draft = draft or self.draft
-            self.update(stage="choosing", attended=True, failure=None, draft=masked(self.draft))
+            self.update(
+                stage="choosing", attended=True, failure=None, draft=mask_draft_secrets(self.draft)
+            )
             self._changed.notify_all()
 
-    def fail(self, failure: Failure) -> None:
+    def fail(self, failure: InstallationFailure) -> None:
         """Publish a failed installation, so that the user can decide how to continue."""
         self.update(stage="failed", failure=failure)
 
@@ -166,10 +168,10 @@ class SharedState:
     def _update_defaults(self, inventory: Inventory) -> None:
         """Create the default draft, or update its network table if no user has edited that."""
         if not self.draft:
-            self.draft = first_draft(inventory)
+            self.draft = make_default_draft(inventory)
         elif self.draft.get("network") == self._default_network:
-            self.draft = with_value(self.draft, ("network",), offered_network(inventory))
+            self.draft = with_value(self.draft, ("network",), make_default_network(inventory))
         else:
             return
         self._default_network = self.draft["network"]
-        self.update(version=self._state.version + 1, draft=masked(self.draft))
+        self.update(version=self._state.version + 1, draft=mask_draft_secrets(self.draft))

@@ -11,15 +11,21 @@ from dataclasses import replace
 
 from installer.inventory.model import Inventory
 from installer.report.events import Event
-from installer.session.protocol import Attach, Command, Reply, State, command_line
-from installer.ui.page import Do, Effects, Go, Page, Remember
-from installer.ui.pages import ASIDE, CHOICES, page_of
-from installer.ui.progress import Progress
-from installer.ui.text import set_language
+from installer.session.protocol import (
+    AttachFrontEnd,
+    Command,
+    CommandReply,
+    SessionState,
+    encode_command,
+)
+from installer.ui.i18n import set_language
+from installer.ui.page import Effects, GoToPage, LocalAction, Page, SetLocalValue
+from installer.ui.pages import MENU_PAGES, SETTINGS_PAGES, build_current_page
+from installer.ui.progress import InstallationProgress
 from installer.ui.view import View
 
 
-class Dialogue:
+class PageController:
     """Tracks what one front end displays, and applies the effects of user input.
 
     Args:
@@ -28,7 +34,9 @@ class Dialogue:
         name: Identifies this front end to the users of the others.
     """
 
-    def __init__(self, send: Callable[[bytes], None], do: Callable[[Do], None], name: str) -> None:
+    def __init__(
+        self, send: Callable[[bytes], None], do: Callable[[LocalAction], None], name: str
+    ) -> None:
         self.view = View()
         self.name = name
         self._send = send
@@ -54,13 +62,13 @@ class Dialogue:
 
     def page(self) -> Page:
         """Return the page to display."""
-        return page_of(self.view)
+        return build_current_page(self.view)
 
     def connected(self, console: str) -> None:
         """Attach to a new connection, on which the engine resends all events."""
         self._waiting.clear()
-        self.view = replace(self.view, progress=Progress())
-        self.apply((Attach(name=self.name, console=console),))
+        self.view = replace(self.view, progress=InstallationProgress())
+        self.apply((AttachFrontEnd(name=self.name, console=console),))
 
     def receive(self, line: bytes) -> None:
         """Process one line from the engine."""
@@ -69,20 +77,20 @@ class Dialogue:
             event = Event.model_validate(message)
             self.view = replace(self.view, progress=self.view.progress.after(event))
         elif "state" in message:
-            self._on_state(State.model_validate(message["state"]))
+            self._on_state(SessionState.model_validate(message["state"]))
         elif "inventory" in message:
             inventory = Inventory.model_validate(message["inventory"])
             self.view = replace(self.view, inventory=inventory)
         else:
-            self._on_reply(Reply.model_validate(message))
+            self._on_reply(CommandReply.model_validate(message))
 
-    def _on_state(self, state: State) -> None:
-        if state.stage != self.view.state.stage and self.view.page in ASIDE:
+    def _on_state(self, state: SessionState) -> None:
+        if state.stage != self.view.state.stage and self.view.page in MENU_PAGES:
             self.view = replace(self.view, page=self._home)
         set_language(state.language)
         self.view = replace(self.view, state=state)
 
-    def _on_reply(self, reply: Reply) -> None:
+    def _on_reply(self, reply: CommandReply) -> None:
         command = self._waiting.pop(reply.id, "")
         self.view = replace(self.view, replies={**self.view.replies, command: reply})
         self.error = reply.error
@@ -92,18 +100,18 @@ class Dialogue:
         self.error = ""
         for effect in effects:
             match effect:
-                case Go():
+                case GoToPage():
                     self._go(effect.page)
-                case Remember():
+                case SetLocalValue():
                     self.view = self.view.remember(effect.name, effect.value)
-                case Do():
+                case LocalAction():
                     self._do(effect)
                 case _:
                     self._send_command(effect)
 
     def _go(self, page: str) -> None:
-        if page in ASIDE:
-            if self.view.page in CHOICES:
+        if page in MENU_PAGES:
+            if self.view.page in SETTINGS_PAGES:
                 self._home = self.view.page
             # Discard the replies from an earlier visit to the page.
             kept = {k: v for k, v in self.view.replies.items() if k in ("sticks", "answer-file")}
@@ -116,7 +124,7 @@ class Dialogue:
         self._waiting[self._number] = command.command
         replies = {k: v for k, v in self.view.replies.items() if k != command.command}
         self.view = replace(self.view, replies=replies)
-        self._send(command_line(self._number, command))
+        self._send(encode_command(self._number, command))
 
     def notice(self) -> str:
         """Return which other front end last changed which key, or "" if this one did."""

@@ -10,27 +10,27 @@ from pathlib import Path
 
 import urwid
 
-from installer.ui.client import Connect, Connection
-from installer.ui.dialogue import Dialogue
-from installer.ui.page import Do
+from installer.ui.connection import ConnectionFactory, EngineConnection
+from installer.ui.dialogue import PageController
+from installer.ui.i18n import _
+from installer.ui.page import LocalAction
 from installer.ui.screen import PALETTE, Screen
 from installer.ui.terminal import Terminal
-from installer.ui.text import _
 
 # The interval between attempts to reconnect.
 RETRY_SECONDS = 1.0
 
 
-class FrontEnd:
+class FullScreenFrontEnd:
     """The full-screen front end on one terminal. The session continues if it exits."""
 
-    def __init__(self, connect: Connect, terminal: Terminal) -> None:
+    def __init__(self, connect: ConnectionFactory, terminal: Terminal) -> None:
         self._connect = connect
         self._terminal = terminal
-        self._connection: Connection | None = None
+        self._connection: EngineConnection | None = None
         self._watched: object = None
-        self._exit_action: Do | None = None
-        self.dialogue = Dialogue(self._send, self._do, terminal.name)
+        self._exit_action: LocalAction | None = None
+        self.dialogue = PageController(self._send, self._do, terminal.name)
         self._resize((terminal.columns, terminal.rows))
         self.screen = Screen(self.dialogue)
         self._loop = urwid.MainLoop(
@@ -42,7 +42,7 @@ class FrontEnd:
             input_filter=self._filter,
         )
 
-    def run(self) -> Do | None:
+    def run(self) -> LocalAction | None:
         """Run until the user requests a shell or the terminal closes. Return the request."""
         self._loop.screen.set_terminal_properties(colors=16)
         self._try_connect()
@@ -84,7 +84,7 @@ class FrontEnd:
         if self._connection:
             self._connection.send(line)
 
-    def _do(self, action: Do) -> None:
+    def _do(self, action: LocalAction) -> None:
         if action.what == "show-log":
             self.screen.show_log()
         else:
@@ -114,7 +114,7 @@ class FrontEnd:
         return self.screen.key(key)
 
 
-def shell(place: str = "") -> None:
+def exec_shell(place: str = "") -> None:
     """Replace this process with a shell, chrooted into `place` if that is given.
 
     When the shell exits, the parent (getty) starts a new front end. Nothing is lost, because the

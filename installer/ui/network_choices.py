@@ -6,8 +6,8 @@ from dataclasses import dataclass
 from typing import Any
 
 Table = dict[str, Any]
-BOND, DEFAULT_MODE = "bond0", "active-backup"
-REPLACED = ("source", "cidr", "gateway", "dns", "interface", "filter", "bonds", "vlans")
+BOND_NAME, DEFAULT_BOND_MODE = "bond0", "active-backup"
+PAGE_MANAGED_KEYS = ("source", "cidr", "gateway", "dns", "interface", "filter", "bonds", "vlans")
 
 
 @dataclass(frozen=True)
@@ -43,7 +43,7 @@ def from_table(table: Table) -> NetworkChoices:
     return NetworkChoices(
         source=table.get("source", "from-answer"),
         nics=nics,
-        mode=bond.get("mode", DEFAULT_MODE) if bond else "",
+        mode=bond.get("mode", DEFAULT_BOND_MODE) if bond else "",
         vlan=str(vlan.get("id", "")) if vlan else "",
         cidr=_as_tuple(table.get("cidr")),
         gateway=_as_tuple(table.get("gateway")),
@@ -53,7 +53,7 @@ def from_table(table: Table) -> NetworkChoices:
 
 def to_table(choices: NetworkChoices, kept: Table) -> Table:
     """Convert the settings to a [network] table, preserving unrelated keys of `kept`."""
-    table = {key: value for key, value in kept.items() if key not in REPLACED}
+    table = {key: value for key, value in kept.items() if key not in PAGE_MANAGED_KEYS}
     table["source"] = choices.source
     if choices.source == "from-answer":
         table |= {
@@ -63,8 +63,8 @@ def to_table(choices: NetworkChoices, kept: Table) -> Table:
         }
     carrier = choices.nics[0] if choices.nics else ""
     if choices.mode:
-        bond = {"name": BOND, "mode": choices.mode, "interfaces": list(choices.nics)}
-        table["bonds"], carrier = [bond], BOND
+        bond = {"name": BOND_NAME, "mode": choices.mode, "interfaces": list(choices.nics)}
+        table["bonds"], carrier = [bond], BOND_NAME
     if choices.vlan and carrier:
         vlan = int(choices.vlan) if choices.vlan.isdigit() else choices.vlan
         # Interface names are limited to 15 characters.

@@ -13,14 +13,14 @@ from installer.session.protocol import Command
 
 
 @dataclass(frozen=True)
-class Go:
+class GoToPage:
     """Show another page."""
 
     page: str
 
 
 @dataclass(frozen=True)
-class Remember:
+class SetLocalValue:
     """Store a value in this front end only, such as a password that is not yet confirmed."""
 
     name: str
@@ -28,13 +28,13 @@ class Remember:
 
 
 @dataclass(frozen=True)
-class Do:
+class LocalAction:
     """An action that the front end performs without the engine."""
 
     what: Literal["shell", "show-log"]
 
 
-Effect = Command | Go | Remember | Do
+Effect = Command | GoToPage | SetLocalValue | LocalAction
 Effects = Sequence[Effect]
 
 
@@ -48,7 +48,7 @@ class Option:
 
 
 @dataclass(frozen=True)
-class Text:
+class TextField:
     """A text input field. `normal` converts typed text to the form that the state returns."""
 
     name: str
@@ -61,7 +61,7 @@ class Text:
 
 
 @dataclass(frozen=True)
-class Choice:
+class SingleChoice:
     """A field for selecting one option."""
 
     name: str
@@ -73,7 +73,7 @@ class Choice:
 
 
 @dataclass(frozen=True)
-class Many:
+class MultiChoice:
     """A field for selecting any number of options."""
 
     name: str
@@ -94,7 +94,7 @@ class Button:
 
 
 @dataclass(frozen=True)
-class Drawing:
+class PreformattedText:
     """Preformatted lines. They can be scrolled if `long` is set."""
 
     name: str
@@ -103,14 +103,14 @@ class Drawing:
 
 
 @dataclass(frozen=True)
-class Bar:
+class ProgressBar:
     """A progress bar. `done` ranges from 0 to 1."""
 
     name: str
     done: float
 
 
-Field = Text | Choice | Many | Button | Drawing | Bar
+Field = TextField | SingleChoice | MultiChoice | Button | PreformattedText | ProgressBar
 
 
 @dataclass(frozen=True)

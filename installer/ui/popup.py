@@ -6,10 +6,10 @@ from collections.abc import Callable, Sequence
 
 import urwid
 
-from installer.ui.page import Choice, Effects
-from installer.ui.text import _
+from installer.ui.i18n import _
+from installer.ui.page import Effects, SingleChoice
 from installer.ui.view import View
-from installer.ui.widgets import Line, Pressed
+from installer.ui.widgets import PressableLine, SelectableLine
 
 WIDTH, MARGIN = 70, 4
 
@@ -17,7 +17,7 @@ WIDTH, MARGIN = 70, 4
 class ListPopup:
     """The options of a choice field. Typing filters the list."""
 
-    def __init__(self, field: Choice, chosen: Callable[[Effects], None]) -> None:
+    def __init__(self, field: SingleChoice, chosen: Callable[[Effects], None]) -> None:
         self._field = field
         self._chosen = chosen
         self._search = urwid.Edit(f"{_('Search')}: ")
@@ -30,7 +30,8 @@ class ListPopup:
         query = self._search.edit_text.lower()
         options = [x for x in self._field.options if query in f"{x.value} {x.label}".lower()]
         rows = [
-            urwid.AttrMap(Pressed(x.label, self._press(x.value)), "popup", "focus") for x in options
+            urwid.AttrMap(PressableLine(x.label, self._press(x.value)), "popup", "focus")
+            for x in options
         ]
         nothing = urwid.AttrMap(urwid.Text(_("No matches.")), "popup")
         self._walker[:] = rows or [nothing]
@@ -83,7 +84,7 @@ class TextPopup:
 
     def _show(self, lines: Sequence[str]) -> None:
         self._length = len(lines)
-        self._walker[:] = [urwid.AttrMap(Line(line), "popup") for line in lines or [""]]
+        self._walker[:] = [urwid.AttrMap(SelectableLine(line), "popup") for line in lines or [""]]
         if self._log:
             self._walker.set_focus(len(self._walker) - 1)
 
@@ -105,11 +106,11 @@ def _overlay(
     box: urwid.Widget, title: str, below: urwid.Widget, size: tuple[int, int], ascii: bool
 ) -> urwid.Widget:
     columns, rows = size
-    framed = urwid.AttrMap(urwid.LineBox(box, title, **frame_lines(ascii)), "popup")
+    framed = urwid.AttrMap(urwid.LineBox(box, title, **border_characters(ascii)), "popup")
     return urwid.Overlay(framed, below, "center", columns, "middle", max(rows, 5))
 
 
-def frame_lines(ascii: bool) -> dict[str, str]:
+def border_characters(ascii: bool) -> dict[str, str]:
     """Return urwid's border arguments: ASCII for terminals that may lack box characters."""
     if not ascii:
         return {}

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from installer.report.events import INSTALLATION, Event
-from installer.report.lines import event_line
-from installer.session.protocol import Step
+from installer.report.events import INSTALLATION_STEP, Event
+from installer.report.text_listeners import format_event
+from installer.session.protocol import ProgressStep
 
-LOG_LINES = 500
+MAX_LOG_LINES = 500
 
 
 @dataclass(frozen=True)
-class Stage:
+class FinishedStep:
     """A finished step and its duration."""
 
     text: str
@@ -22,20 +22,24 @@ class Stage:
 
 
 @dataclass(frozen=True)
-class Progress:
+class InstallationProgress:
     """A summary of all events so far. `part` is the current step's progress, from 0 to 1."""
 
     current: str = ""
     part: float = 0.0
-    stages: tuple[Stage, ...] = ()
+    stages: tuple[FinishedStep, ...] = ()
     log: tuple[str, ...] = ()
 
-    def after(self, event: Event) -> Progress:
+    def after(self, event: Event) -> InstallationProgress:
         """Return the progress after one more event."""
-        log = (*self.log, event_line(event))[-LOG_LINES:] if event.phase != "start" else self.log
-        if event.path == (INSTALLATION,) and event.phase == "start":
-            return Progress(log=log)
-        if len(event.path) != 2 or event.path[0] != INSTALLATION:
+        log = (
+            (*self.log, format_event(event))[-MAX_LOG_LINES:]
+            if event.phase != "start"
+            else self.log
+        )
+        if event.path == (INSTALLATION_STEP,) and event.phase == "start":
+            return InstallationProgress(log=log)
+        if len(event.path) != 2 or event.path[0] != INSTALLATION_STEP:
             return replace(self, log=log)
         text = event.path[1]
         match event.phase:
@@ -45,11 +49,11 @@ class Progress:
                 part = event.done_bytes / max(event.total_bytes, 1)
                 return replace(self, current=text, part=part, log=log)
             case "finish":
-                stage = Stage(text, event.seconds, event.result == "success")
-                return Progress(stages=(*self.stages, stage), log=log)
+                stage = FinishedStep(text, event.seconds, event.result == "success")
+                return InstallationProgress(stages=(*self.stages, stage), log=log)
         return replace(self, log=log)
 
-    def done(self, steps: Sequence[Step]) -> float:
+    def done(self, steps: Sequence[ProgressStep]) -> float:
         """Return the weighted progress through these steps, from 0 to 1.
 
         Steps run in order, so all steps before the current one are complete, either in this run or

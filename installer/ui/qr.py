@@ -8,7 +8,7 @@ import qrcode
 BORDER = 2
 
 
-def qr_lines(text: str, *, ascii: bool) -> list[str]:
+def render_qr_code(text: str, *, ascii: bool) -> list[str]:
     """Render the text as a QR code. Printed characters form the light modules.
 
     With half blocks, a character is two modules high. In ASCII, a module is two characters wide.

@@ -7,30 +7,30 @@ from collections.abc import Callable
 import urwid
 
 from agent import __version__
-from installer.ui.dialogue import Dialogue
+from installer.ui.dialogue import PageController
+from installer.ui.i18n import _
 from installer.ui.page import (
-    Bar,
     Button,
-    Choice,
-    Drawing,
     Effects,
     Field,
-    Go,
-    Many,
+    GoToPage,
+    MultiChoice,
     Page,
-    Text,
+    PreformattedText,
+    ProgressBar,
+    SingleChoice,
+    TextField,
 )
 from installer.ui.popup import ListPopup, TextPopup
-from installer.ui.text import _
 from installer.ui.widgets import (
-    BarWidget,
     ButtonWidget,
     ChoiceWidget,
-    DrawingWidget,
     FieldWidget,
-    ManyWidget,
+    MultiChoiceWidget,
+    PreformattedTextWidget,
+    ProgressBarWidget,
     TextWidget,
-    same_kind,
+    can_display_field,
 )
 
 # Name, foreground, background and monochrome style. Colour is never the only cue: errors start with
@@ -48,16 +48,16 @@ PALETTE = [
     ("bar", "light green", "default", "default"),
 ]
 # These pages have no menu, because the session accepts no commands yet, or no longer does.
-WITHOUT_MENU = ("looking", "leaving")
+PAGES_WITHOUT_MENU = ("looking", "leaving")
 # The rows that a page needs around a scrolling text, and that text's minimum height.
-AROUND_ROWS = 13
-LEAST_ROWS = 4
+RESERVED_ROWS = 13
+MIN_SCROLL_ROWS = 4
 
 
 class Screen:
     """The widgets of the current page. A field keeps its widget when the page is rebuilt."""
 
-    def __init__(self, dialogue: Dialogue) -> None:
+    def __init__(self, dialogue: PageController) -> None:
         self._dialogue = dialogue
         self._widgets: dict[tuple[str, str], FieldWidget] = {}
         self._page: Page | None = None
@@ -107,7 +107,7 @@ class Screen:
 
     def _key_texts(self, page: Page) -> list[str]:
         texts = [_("F1 Help")]
-        if page.name in WITHOUT_MENU:
+        if page.name in PAGES_WITHOUT_MENU:
             return texts
         if page.name == "installing":
             return [*texts, _("F4 Log"), _("F10 Menu")]
@@ -143,7 +143,7 @@ class Screen:
     def _widget(self, field: Field) -> FieldWidget:
         key = self._page.name if self._page else "", field.name
         existing = self._widgets.get(key)
-        if existing and same_kind(existing, field):
+        if existing and can_display_field(existing, field):
             existing.update(field, pending=self._dialogue.pending)  # type: ignore[attr-defined]
             return existing
         widget = self._make(field)
@@ -153,24 +153,26 @@ class Screen:
     def _make(self, field: Field) -> FieldWidget:
         view = self._dialogue.view
         match field:
-            case Text():
+            case TextField():
                 return TextWidget(field, self.apply)
-            case Choice():
+            case SingleChoice():
                 return ChoiceWidget(field, self.apply, self._open_list)
-            case Many():
-                return ManyWidget(field, self.apply)
+            case MultiChoice():
+                return MultiChoiceWidget(field, self.apply)
             case Button():
                 return ButtonWidget(field, self.apply)
-            case Drawing():
-                return DrawingWidget(field, self.apply, max(LEAST_ROWS, view.height - AROUND_ROWS))
-            case Bar():
-                return BarWidget(field, self.apply, ascii=view.ascii)
+            case PreformattedText():
+                return PreformattedTextWidget(
+                    field, self.apply, max(MIN_SCROLL_ROWS, view.height - RESERVED_ROWS)
+                )
+            case ProgressBar():
+                return ProgressBarWidget(field, self.apply, ascii=view.ascii)
 
     def _navigation_buttons(self, page: Page) -> list[urwid.Widget]:
         """Return the Next and Back buttons at the end of a page."""
         buttons = []
         if page.next and page.name != "installing":
-            button = Button("next", page.next_label or _("Next"), (Go(_NEXT),))
+            button = Button("next", page.next_label or _("Next"), (GoToPage(_NEXT),))
             buttons.append(self._widget(button).widget)
         if page.back and page.name not in ("menu", "save", "send-log"):
             buttons.append(self._widget(Button("way-back", _("Back"), page.back)).widget)
@@ -179,7 +181,7 @@ class Screen:
     def apply(self, effects: Effects) -> None:
         """Apply the effects of a key press and redraw."""
         for effect in effects:
-            if effect == Go(_NEXT):
+            if effect == GoToPage(_NEXT):
                 self._next()
             else:
                 self._dialogue.apply((effect,))
@@ -203,12 +205,12 @@ class Screen:
             "f4": self.show_log,
             "f8": lambda: self.apply(page.back),
             "esc": lambda: self.apply(page.back),
-            "f9": lambda: self.apply((Go(_NEXT),)),
-            "f10": lambda: self.apply((Go("menu"),)),
+            "f9": lambda: self.apply((GoToPage(_NEXT),)),
+            "f10": lambda: self.apply((GoToPage("menu"),)),
             "tab": lambda: self._move(1),
             "shift tab": lambda: self._move(-1),
         }
-        if key not in keys or (key == "f10" and page.name in WITHOUT_MENU):
+        if key not in keys or (key == "f10" and page.name in PAGES_WITHOUT_MENU):
             return False
         keys[key]()
         return True
@@ -226,7 +228,7 @@ class Screen:
                 self._walker.set_focus(number)
                 return
 
-    def _open_list(self, field: Choice) -> None:
+    def _open_list(self, field: SingleChoice) -> None:
         self._open(ListPopup(field, self._on_selected))
 
     def _on_selected(self, effects: Effects) -> None:

@@ -40,7 +40,7 @@ LAYOUTS = {
     "btrfs-raid10": Layout("btrfs", "btrfs", "raid10", 4),
 }
 # The options that the page offers. All except "compress" are numbers.
-OPTIONS = {
+OPTIONS_BY_TABLE = {
     "lvm": ("hdsize", "swapsize", "maxroot", "maxvz"),
     "zfs": ("hdsize", "compress"),
     "btrfs": ("hdsize", "compress"),
@@ -63,7 +63,7 @@ class StorageChoices:
 
     @property
     def option_names(self) -> tuple[str, ...]:
-        return OPTIONS[LAYOUTS[self.layout].table]
+        return OPTIONS_BY_TABLE[LAYOUTS[self.layout].table]
 
 
 def from_table(table: Table) -> StorageChoices:
@@ -76,7 +76,7 @@ def from_table(table: Table) -> StorageChoices:
         (name for name, x in LAYOUTS.items() if (x.filesystem, x.raid) == (filesystem, raid)),
         "ext4",
     )
-    typed = {name: _text(options[name]) for name in OPTIONS[key] if name in options}
+    typed = {name: _text(options[name]) for name in OPTIONS_BY_TABLE[key] if name in options}
     return StorageChoices(layout, tuple(table.get("disk-list") or ()), typed)
 
 
@@ -86,7 +86,7 @@ def to_table(choices: StorageChoices, kept: Table) -> Table:
     replaced = ("lvm", "zfs", "btrfs", "disk-list", "filesystem", "filter", "select")
     table = {key: value for key, value in kept.items() if key not in replaced}
     options: Table = {"raid": layout.raid} if layout.raid else {}
-    for name in OPTIONS[layout.table]:
+    for name in OPTIONS_BY_TABLE[layout.table]:
         if choices.options.get(name):
             options[name] = _number(choices.options[name])
     table["filesystem"] = layout.filesystem

@@ -14,10 +14,10 @@ from pathlib import Path
 from agent.core.consoles import ACTIVE
 
 # The default size for a terminal that reports none. A new serial console reports 0 by 0.
-COLUMNS, ROWS = 80, 24
-SCREEN = re.compile(r"tty\d+")
+DEFAULT_COLUMNS, DEFAULT_ROWS = 80, 24
+VIRTUAL_TERMINAL_PATTERN = re.compile(r"tty\d+")
 # These terminal types cannot move the cursor.
-PLAIN = frozenset({"", "dumb", "unknown", "network", "dialup"})
+DUMB_TERMINAL_TYPES = frozenset({"", "dumb", "unknown", "network", "dialup"})
 
 
 @dataclass(frozen=True)
@@ -33,32 +33,32 @@ class Terminal:
 
     name: str
     console: str = ""
-    columns: int = COLUMNS
-    rows: int = ROWS
+    columns: int = DEFAULT_COLUMNS
+    rows: int = DEFAULT_ROWS
     ascii: bool = False
     plain: bool = False
 
 
-def this_terminal() -> Terminal:
+def detect_terminal() -> Terminal:
     """Detect the terminal on standard input. Set a default size if it has none."""
     if not sys.stdin.isatty():
         return Terminal("ssh" if "SSH_CONNECTION" in os.environ else "pipe", plain=True)
     descriptor = sys.stdin.fileno()
     rows, columns = termios.tcgetwinsize(descriptor)
     if not rows or not columns:
-        rows, columns = ROWS, COLUMNS
+        rows, columns = DEFAULT_ROWS, DEFAULT_COLUMNS
         termios.tcsetwinsize(descriptor, (rows, columns))
     name = os.ttyname(descriptor).removeprefix("/dev/")
     if "SSH_CONNECTION" in os.environ:
         client = os.environ["SSH_CONNECTION"].split()[0]
         return Terminal(f"SSH {client}", "", columns, rows, False, _is_plain())
     # A virtual terminal's font has box-drawing characters. A serial terminal's may not.
-    ascii = not SCREEN.fullmatch(name) and not name.startswith("pts/")
-    console = name if name in kernel_consoles() else ""
+    ascii = not VIRTUAL_TERMINAL_PATTERN.fullmatch(name) and not name.startswith("pts/")
+    console = name if name in read_kernel_consoles() else ""
     return Terminal(name, console, columns, rows, ascii, _is_plain())
 
 
-def kernel_consoles(active: Path = ACTIVE) -> frozenset[str]:
+def read_kernel_consoles(active: Path = ACTIVE) -> frozenset[str]:
     """List the kernel's consoles. tty0 is reported as tty1, the first virtual terminal."""
     try:
         names = active.read_text().split()
@@ -87,4 +87,4 @@ def without_echo() -> Iterator[None]:
 
 
 def _is_plain() -> bool:
-    return os.environ.get("TERM", "") in PLAIN
+    return os.environ.get("TERM", "") in DUMB_TERMINAL_TYPES

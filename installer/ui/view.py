@@ -7,9 +7,9 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from installer.inventory.model import Inventory
-from installer.session.draft import HIDDEN, value_at
-from installer.session.protocol import Reply, Set, State
-from installer.ui.progress import Progress
+from installer.session.draft import SECRET_PLACEHOLDER, value_at
+from installer.session.protocol import CommandReply, SessionState, SetDraftValue
+from installer.ui.progress import InstallationProgress
 
 
 @dataclass(frozen=True)
@@ -23,12 +23,12 @@ class View:
         height: The terminal's height in characters.
     """
 
-    state: State = State()
+    state: SessionState = SessionState()
     inventory: Inventory | None = None
-    progress: Progress = Progress()
+    progress: InstallationProgress = InstallationProgress()
     page: str = "hardware"
     memory: dict[str, str] = field(default_factory=dict)
-    replies: dict[str, Reply] = field(default_factory=dict)
+    replies: dict[str, CommandReply] = field(default_factory=dict)
     width: int = 80
     height: int = 24
     ascii: bool = False
@@ -45,11 +45,11 @@ class View:
         value = self.at(*path)
         if isinstance(value, list):
             return ", ".join(map(str, value))
-        return "" if value in (None, HIDDEN) else str(value)
+        return "" if value in (None, SECRET_PLACEHOLDER) else str(value)
 
-    def set(self, path: Sequence[str], value: object) -> Set:
+    def set(self, path: Sequence[str], value: object) -> SetDraftValue:
         """Return the command that sets the draft's value at this path."""
-        return Set(path=tuple(path), value=value, version=self.state.version)
+        return SetDraftValue(path=tuple(path), value=value, version=self.state.version)
 
     def problem(self, *path: str) -> str:
         """Return the first error at or below this path. Missing values are not reported."""
@@ -59,11 +59,11 @@ class View:
         return ""
 
 
-def listed(text: str) -> list[str]:
+def split_list(text: str) -> list[str]:
     """Split a line at commas and spaces."""
     return text.replace(",", " ").split()
 
 
-def joined(text: str) -> str:
+def normalize_list(text: str) -> str:
     """Normalize a list separated by commas or spaces to its displayed form."""
-    return ", ".join(listed(text))
+    return ", ".join(split_list(text))

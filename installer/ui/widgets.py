@@ -6,13 +6,23 @@ from collections.abc import Callable
 
 import urwid
 
-from installer.ui.page import Bar, Button, Choice, Drawing, Effects, Field, Many, Option, Text
+from installer.ui.page import (
+    Button,
+    Effects,
+    Field,
+    MultiChoice,
+    Option,
+    PreformattedText,
+    ProgressBar,
+    SingleChoice,
+    TextField,
+)
 
-Apply = Callable[[Effects], None]
+EffectHandler = Callable[[Effects], None]
 LABEL_COLUMNS = 24
 
 
-class Pressed(urwid.SelectableIcon):  # type: ignore[misc]
+class PressableLine(urwid.SelectableIcon):  # type: ignore[misc]
     """A line that calls `press` when Enter or the space bar is pressed on it."""
 
     def __init__(self, text: str, press: Callable[[], None]) -> None:
@@ -29,7 +39,7 @@ class Pressed(urwid.SelectableIcon):  # type: ignore[misc]
 class FieldWidget:
     """The base class of field widgets. It shows a field's error below the field."""
 
-    def __init__(self, apply: Apply) -> None:
+    def __init__(self, apply: EffectHandler) -> None:
         self._apply = apply
         self._problem = urwid.Text("")
         self.widget: urwid.Widget = urwid.Pile([])
@@ -50,7 +60,7 @@ class FieldWidget:
 class TextWidget(FieldWidget):
     """A text input field."""
 
-    def __init__(self, field: Text, apply: Apply) -> None:
+    def __init__(self, field: TextField, apply: EffectHandler) -> None:
         super().__init__(apply)
         self._field = field
         self._edit = urwid.Edit("", field.value, mask="*" if field.secret else None)
@@ -69,7 +79,7 @@ class TextWidget(FieldWidget):
         self._updating = False
         self.update(field, pending=False)
 
-    def update(self, field: Text, *, pending: bool) -> None:
+    def update(self, field: TextField, *, pending: bool) -> None:
         """Show the field's value, unless the typed text is equivalent or newer."""
         self._field = field
         self._label.set_text(field.label)
@@ -88,24 +98,26 @@ class TextWidget(FieldWidget):
 class ChoiceWidget(FieldWidget):
     """Shows the selected option, and opens the option list when pressed."""
 
-    def __init__(self, field: Choice, apply: Apply, open_list: Callable[[Choice], None]) -> None:
+    def __init__(
+        self, field: SingleChoice, apply: EffectHandler, open_list: Callable[[SingleChoice], None]
+    ) -> None:
         super().__init__(apply)
         self._field = field
-        self._line = Pressed("", lambda: open_list(self._field))
+        self._line = PressableLine("", lambda: open_list(self._field))
         self._framed = urwid.AttrMap(self._line, "field", "focus")
         self.update(field, pending=False)
 
-    def update(self, field: Choice, *, pending: bool) -> None:
+    def update(self, field: SingleChoice, *, pending: bool) -> None:
         self._field = field
         shown = next((x.label for x in field.options if x.value == field.value), field.value)
         self._line.set_text(f"{_label(field.label)}[ {shown} ]")
         self._frame([self._framed], field.problem)
 
 
-class ManyWidget(FieldWidget):
+class MultiChoiceWidget(FieldWidget):
     """A check box for each option."""
 
-    def __init__(self, field: Many, apply: Apply) -> None:
+    def __init__(self, field: MultiChoice, apply: EffectHandler) -> None:
         super().__init__(apply)
         self._field = field
         self._boxes: dict[str, urwid.CheckBox] = {}
@@ -113,7 +125,7 @@ class ManyWidget(FieldWidget):
         self._shown: tuple[Option, ...] = ()
         self.update(field, pending=False)
 
-    def update(self, field: Many, *, pending: bool) -> None:
+    def update(self, field: MultiChoice, *, pending: bool) -> None:
         self._field = field
         if field.options != self._shown:
             self._make(field)
@@ -121,7 +133,7 @@ class ManyWidget(FieldWidget):
             box.set_state(value in field.values, do_callback=False)
         self._frame(self._rows, field.problem)
 
-    def _make(self, field: Many) -> None:
+    def _make(self, field: MultiChoice) -> None:
         self._shown = field.options
         self._rows = [urwid.Text(field.label)]
         self._boxes = {
@@ -148,10 +160,10 @@ class ManyWidget(FieldWidget):
 class ButtonWidget(FieldWidget):
     """A button that applies its field's effects."""
 
-    def __init__(self, field: Button, apply: Apply) -> None:
+    def __init__(self, field: Button, apply: EffectHandler) -> None:
         super().__init__(apply)
         self._field = field
-        self._line = Pressed("", lambda: self._apply(self._field.press))
+        self._line = PressableLine("", lambda: self._apply(self._field.press))
         self._framed = urwid.AttrMap(self._line, "button", "focus")
         self.update(field, pending=False)
 
@@ -161,7 +173,7 @@ class ButtonWidget(FieldWidget):
         self._frame([self._framed], "")
 
 
-class Line(urwid.Text):  # type: ignore[misc]
+class SelectableLine(urwid.Text):  # type: ignore[misc]
     """A selectable line of text, which makes a long text scrollable."""
 
     _selectable = True
@@ -170,22 +182,22 @@ class Line(urwid.Text):  # type: ignore[misc]
         return key
 
 
-class DrawingWidget(FieldWidget):
+class PreformattedTextWidget(FieldWidget):
     """Preformatted lines. Long content scrolls within a part of the screen."""
 
-    def __init__(self, field: Drawing, apply: Apply, rows: int) -> None:
+    def __init__(self, field: PreformattedText, apply: EffectHandler, rows: int) -> None:
         super().__init__(apply)
         self._shown: tuple[str, ...] | None = None
         self._rows = rows
         self.update(field, pending=False)
 
-    def update(self, field: Drawing, *, pending: bool) -> None:
+    def update(self, field: PreformattedText, *, pending: bool) -> None:
         if field.lines == self._shown:
             return
         self._shown = field.lines
         if field.long and len(field.lines) > self._rows:
             lines = [
-                urwid.AttrMap(Line(line or " ", wrap="clip"), "drawing", "focus")
+                urwid.AttrMap(SelectableLine(line or " ", wrap="clip"), "drawing", "focus")
                 for line in field.lines
             ]
             walker = urwid.SimpleFocusListWalker(lines)
@@ -195,16 +207,16 @@ class DrawingWidget(FieldWidget):
             self._frame([urwid.AttrMap(text, "drawing")], "")
 
 
-class BarWidget(FieldWidget):
+class ProgressBarWidget(FieldWidget):
     """A progress bar with its percentage."""
 
-    def __init__(self, field: Bar, apply: Apply, *, ascii: bool) -> None:
+    def __init__(self, field: ProgressBar, apply: EffectHandler, *, ascii: bool) -> None:
         super().__init__(apply)
         self._text = urwid.Text("", wrap="clip")
         self._full, self._rest = ("#", ".") if ascii else ("█", "░")
         self.update(field, pending=False)
 
-    def update(self, field: Bar, *, pending: bool) -> None:
+    def update(self, field: ProgressBar, *, pending: bool) -> None:
         width = 68
         full = round(width * field.done)
         bar = self._full * full + self._rest * (width - full)
@@ -216,14 +228,14 @@ def _label(text: str) -> str:
     return f"{text:{LABEL_COLUMNS}}" if len(text) < LABEL_COLUMNS else f"{text} "
 
 
-def same_kind(widget: FieldWidget, field: Field) -> bool:
+def can_display_field(widget: FieldWidget, field: Field) -> bool:
     """Return whether the widget can display this type of field."""
     kinds = {
-        Text: TextWidget,
-        Choice: ChoiceWidget,
-        Many: ManyWidget,
+        TextField: TextWidget,
+        SingleChoice: ChoiceWidget,
+        MultiChoice: MultiChoiceWidget,
         Button: ButtonWidget,
-        Drawing: DrawingWidget,
-        Bar: BarWidget,
+        PreformattedText: PreformattedTextWidget,
+        ProgressBar: ProgressBarWidget,
     }
     return isinstance(widget, kinds[type(field)])

@@ -7,7 +7,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from agent.__main__ import make_parser
-from agent.guests.containers.look import choose_storage
+from agent.guests.containers.query import choose_storage
 from agent.node import config
 from tests.accidents.containers import Containers
 from tests.accidents.machines import Machines

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from agent.core import commands
+from agent.core import command_plan
 from agent.core.errors import CommandFailed
 
 FAILURES = ("fails", "ends badly", "interrupted")
@@ -18,7 +18,11 @@ class PowerCut(BaseException):
     """Nothing runs after it."""
 
 
-PROVE, RUN, TAKE_BACK = commands._check_preconditions, commands._run, commands._StartedStep.undo
+PROVE, RUN, TAKE_BACK = (
+    command_plan._check_preconditions,
+    command_plan._run,
+    command_plan._StartedStep.undo,
+)
 
 
 @dataclass
@@ -41,9 +45,11 @@ class Incident:
     def meet(self, function: Callable[[], object]) -> object:
         """Call the function; gives None after a power cut. Raises what it raises."""
         with pytest.MonkeyPatch.context() as patched:
-            patched.setattr(commands, "_check_preconditions", self._prove)
-            patched.setattr(commands, "_run", self._run)
-            patched.setattr(commands._StartedStep, "undo", lambda *given: self._take_back(*given))
+            patched.setattr(command_plan, "_check_preconditions", self._prove)
+            patched.setattr(command_plan, "_run", self._run)
+            patched.setattr(
+                command_plan._StartedStep, "undo", lambda *given: self._take_back(*given)
+            )
             try:
                 return function()
             except PowerCut:

@@ -8,13 +8,19 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from agent.core.command import run
-from agent.core.commands import perform
+from agent.core.command_plan import run_plan
+from agent.core.process import run
 from agent.guests.containers import lxc
-from agent.guests.containers.guest import FIRST_ID
-from agent.guests.containers.model import FOLDER, Container, Network, Record, rootfs_of
-from agent.guests.containers.plan import RECORD
-from agent.guests.containers.volumes import volumes_of
+from agent.guests.containers.model import (
+    LXC_DIR,
+    ContainerMetadata,
+    ContainerNetwork,
+    ContainerSpec,
+    rootfs_dir,
+)
+from agent.guests.containers.plan import METADATA_FILE
+from agent.guests.containers.rootfs import FIRST_ID
+from agent.guests.containers.volumes import make_volume_backend
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 from tests.accidents.guests import Guest, Guests
 from tests.accidents.node import Node
@@ -29,21 +35,21 @@ class Containers(Guests):
 
     def __init__(self, node: Node, storage: GuestStorage) -> None:
         super().__init__(node)
-        self.storage, self.volumes = storage, volumes_of(storage)
+        self.storage, self.volumes = storage, make_volume_backend(storage)
         if isinstance(storage, LvmThin):
             node.restarted = self.start_again
         for name in ("mail", "web"):
             self.make(name)
 
     def make(self, name: str) -> None:
-        perform((*self.volumes.create(name, DISK_BYTES), *self.volumes.close(name)))
-        network = Network("vmbr0", "00:16:3e:00:00:01")
-        record = Record(storage=self.storage, disk_bytes=DISK_BYTES, template="debian")
-        folder = FOLDER / name
+        run_plan((*self.volumes.create(name, DISK_BYTES), *self.volumes.close(name)))
+        network = ContainerNetwork("vmbr0", "00:16:3e:00:00:01")
+        record = ContainerMetadata(storage=self.storage, disk_bytes=DISK_BYTES, template="debian")
+        folder = LXC_DIR / name
         folder.mkdir(exist_ok=True)
-        (folder / RECORD).write_text(record.model_dump_json())
-        container = Container(name, network, memory_bytes=512 << 20, cores=1)
-        (folder / "config").write_text(lxc.configuration(container, self.volumes.rootfs(name)))
+        (folder / METADATA_FILE).write_text(record.model_dump_json())
+        container = ContainerSpec(name, network, memory_bytes=512 << 20, cores=1)
+        (folder / "config").write_text(lxc.render_config(container, self.volumes.rootfs(name)))
         self.guests[name] = Guest({""})
         self.go_on(name)
 
@@ -68,7 +74,7 @@ class Containers(Guests):
                     yield Path(place)
                 case _:
                     snapshot = Path(".zfs/snapshot", label) if label else Path()
-                    yield rootfs_of(name) / snapshot
+                    yield rootfs_dir(name) / snapshot
 
     def read(self, name: str, label: str = "") -> str:
         with self.disk(name, label) as disk:
@@ -82,7 +88,7 @@ class Containers(Guests):
     def give_up(self, name: str) -> None:
         """What was cut off can be ended."""
         done = self.node.slipway("container", "remove", name)
-        if not done and (FOLDER / name / RECORD).exists():
+        if not done and (LXC_DIR / name / METADATA_FILE).exists():
             self.end(name)
 
     def end(self, name: str) -> None:
@@ -90,7 +96,7 @@ class Containers(Guests):
 
     def start_again(self) -> None:
         """Nothing is mounted after a power cut."""
-        for place in FOLDER.glob("*/rootfs"):
+        for place in LXC_DIR.glob("*/rootfs"):
             while place.is_mount():
                 run(["umount", place])
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import Argument, run
+from agent.core.process import Argument, run
 from tests.accidents.node import Node
 from tests.unit.agent.own_node import stand_in
 

@@ -7,9 +7,9 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from tempfile import NamedTemporaryFile
 
-from agent.core.command import run
+from agent.core.process import run
 from agent.node import hypervisor
-from agent.storages.disks import disks_of
+from agent.storages.disks import list_vm_disks
 from tests.accidents.guests import Guest, Guests
 from tests.accidents.node import Node
 
@@ -45,8 +45,8 @@ class Machines(Guests):
 
     def disk(self, name: str) -> Path:
         """Where its definition says that it is."""
-        xml = next(each.xml for each in hypervisor.guests() if each.name == name)
-        return next(Path(disk.place) for disk in disks_of(xml, {}))
+        xml = next(each.xml for each in hypervisor.list_domain_definitions() if each.name == name)
+        return next(Path(disk.place) for disk in list_vm_disks(xml, {}))
 
     def read(self, name: str) -> str:
         """Its file has nothing else that looks like it, and is not compressed."""
@@ -93,5 +93,5 @@ class Machines(Guests):
         super().check()
         for folder in self.folder.iterdir():
             assert (folder / "content").read_text() == folder.name
-        pools = hypervisor.pools()
+        pools = hypervisor.read_pool_states()
         assert all(pools.get(name) for name in self.storages), pools

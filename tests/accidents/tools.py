@@ -18,8 +18,8 @@ from types import SimpleNamespace
 from typing import Any, Literal
 
 from agent.__main__ import main
-from agent.core import command
-from agent.core.command import sh
+from agent.core import process
+from agent.core.process import sh
 
 # These change nothing, so there is nothing to lose beside them.
 ASKING = re.compile(
@@ -50,7 +50,7 @@ class Programs:
     happened: mmap | bytearray
     cut: Callable[[], object]
     begun: int = 0
-    starter: Any = field(default_factory=lambda: command.sh)
+    starter: Any = field(default_factory=lambda: process.sh)
 
     def __getattr__(self, name: str) -> Any:
         return getattr(sh, name)
@@ -95,7 +95,7 @@ def slipway(words: Iterable[str], accident: Accident | None = None) -> Ended:
         child = os.fork()
         if child == 0:
             if accident:
-                command.sh = Programs(accident, happened, partial(os.kill, os.getpid(), SIGKILL))
+                process.sh = Programs(accident, happened, partial(os.kill, os.getpid(), SIGKILL))
             _run(tuple(words), said)
         _, status = os.waitpid(child, 0)
         ended = Ended(status, os.WIFSIGNALED(status), happened[0] == 1, said.read_text())

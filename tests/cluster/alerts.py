@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from agent.core.command import run
-from agent.health import certificates, look
-from image.tryout.wait import until
+from agent.core.process import run
+from agent.health import certificates, collector
+from image.tryout.wait import wait_until
 from tests.cluster.laboratory import Laboratory
 from tests.cluster.node import Node
 from tests.lab.mail import LIMIT, Mailbox
@@ -34,15 +34,15 @@ def rounds(node: Node, count: int) -> None:
     seen = set()
 
     def enough() -> bool | None:
-        seen.add(node.run(["stat", "--format=%y", str(look.PATH)], check=False).stdout)
+        seen.add(node.run(["stat", "--format=%y", str(collector.HEALTH_PATH)], check=False).stdout)
         return len(seen) > count or None
 
-    until(enough, count * LIMIT, f"{count} looks", where=node.name, interval=1)
+    wait_until(enough, count * LIMIT, f"{count} looks", where=node.name, interval=1)
 
 
 def end_certificates(node: Node, count: int) -> None:
     """Cockpit has so many certificates that end in three days, from one moment to the next."""
-    folder = node.root / certificates.COCKPIT.relative_to("/")
+    folder = node.root / certificates.COCKPIT_CERTIFICATE_DIR.relative_to("/")
     new = ["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-keyout", "/dev/null"]
     text = run([*new, "-days", "3", "-subj", "/CN=example.org"]).stdout
     for path in folder.glob("given-*"):

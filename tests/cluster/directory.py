@@ -9,8 +9,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from agent.core.command import run
-from image.tryout.wait import until
+from agent.core.process import run
+from image.tryout.wait import wait_until
 
 BASE = "dc=example,dc=org"
 BIND_DN, BIND_PASSWORD = f"cn=node,{BASE}", "geheim of the node"
@@ -118,7 +118,7 @@ class Directory:
         """Start it, and wait until it answers."""
         argv = ["slapd", "-f", str(self.folder / "slapd.conf"), "-h", self.uri, "-d", "0"]
         self._process = subprocess.Popen(argv)
-        until(self._answers, 30, "slapd to answer", where=self.uri)
+        wait_until(self._answers, 30, "slapd to answer", where=self.uri)
 
     def stop(self) -> None:
         """End it."""

@@ -12,9 +12,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from agent.core.command import Result, run
-from image.core.chroot import run_inside, system_mounts
-from image.packaging.agent_deb import LIBRARY
+from agent.core.process import ProcessResult, run
+from image.core.chroot import mount_system_filesystems, run_in_chroot
+from image.packaging.agent_deb import LIBRARY_DIR
 from image.tryout.answers import PASSWORD
 from tests.cluster.laboratory import Laboratory
 from tests.cluster.node import Node
@@ -37,7 +37,7 @@ class Shell:
 
     def run(
         self, argv: Sequence[str], *, check: bool = True, limit: float = 120, input: str = ""
-    ) -> Result:
+    ) -> ProcessResult:
         return self.node.run(argv, check=check, input=input, timeout=limit)
 
     def output(self, *argv: str) -> str:
@@ -68,7 +68,7 @@ def blank_host(lab: Laboratory, number: int) -> Node:
     node = lab.blank(number, guests=True)
     add_disk(node)
     run(["unsquashfs", "-quiet", "-no-progress", "-force", "-dest", node.root, template()])
-    without_limits(node.root / LIBRARY / "config-templates/agent/container/config.j2")
+    without_limits(node.root / LIBRARY_DIR / "config-templates/agent/container/config.j2")
     return node
 
 
@@ -90,12 +90,12 @@ def start_libvirt(node: Node) -> None:
 def add_disk(node: Node) -> None:
     """Give the node a disk with btrfs, where its guests lie."""
     run(["truncate", f"--size={DISK_SIZE}", node.root / DISK])
-    with system_mounts(node.root):
-        run_inside(node.root, ["mkfs.btrfs", "--quiet", f"/{DISK}"])
+    with mount_system_filesystems(node.root):
+        run_in_chroot(node.root, ["mkfs.btrfs", "--quiet", f"/{DISK}"])
     # The kernel reads no disk from an overlay.
     place = node.root / IMAGES.lstrip("/")
     run(["mount", "-o", "loop", node.folder / "upper" / DISK, place])
-    run_inside(node.root, ["btrfs", "quota", "enable", IMAGES])
+    run_in_chroot(node.root, ["btrfs", "quota", "enable", IMAGES])
 
 
 def without_limits(configuration: Path) -> None:

@@ -12,8 +12,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from xml.etree import ElementTree
 
-from agent.core.command import Result, run
-from image.tryout.wait import until
+from agent.core.process import ProcessResult, run
+from image.tryout.wait import wait_until
 from tests.cluster.network import Switch, switch
 from tests.cluster.node import Node
 from tests.cluster.tree import CACHE, TOP, shared_tree
@@ -60,7 +60,7 @@ class Laboratory:
         """A token, made on a member."""
         return member.run(["slipway", "token", "create", *arguments]).stdout.strip()
 
-    def join(self, node: Node, token: str) -> Result:
+    def join(self, node: Node, token: str) -> ProcessResult:
         """Join with a token, and wait for the end; the status may be any."""
         return node.run(join_command(node), input=f"{token}\n", check=False, timeout=JOIN_SECONDS)
 
@@ -114,7 +114,7 @@ def online(member: Node) -> set[str]:
 def wait_online(member: Node, names: set[str], seconds: float = 120.0) -> None:
     """Wait until exactly these are online."""
     what = f"{', '.join(sorted(names))} to be online"
-    until(lambda: online(member) == names or None, seconds, what, where=member.name)
+    wait_until(lambda: online(member) == names or None, seconds, what, where=member.name)
 
 
 def configuration(node: Node) -> str:
@@ -188,7 +188,7 @@ def keep_log(node: Node) -> None:
 
 def remove_groups(top: Path) -> None:
     """Remove a control group and all below it, once the last process is gone."""
-    until(lambda: _removed(top), 30, "processes to end", where=str(top))
+    wait_until(lambda: _removed(top), 30, "processes to end", where=str(top))
 
 
 def _removed(top: Path) -> bool | None:

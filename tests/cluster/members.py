@@ -6,7 +6,7 @@ import json
 from collections.abc import Iterable
 from typing import Any
 
-from image.tryout.wait import until
+from image.tryout.wait import wait_until
 from tests.cluster.guests import Shell, start_libvirt
 from tests.cluster.laboratory import Laboratory, wait_online
 from tests.cluster.node import Node
@@ -69,7 +69,7 @@ def running(node: Node) -> list[str]:
 def wait_running(node: Node, *names: str) -> None:
     """Wait until these run there, and no others."""
     what = f"{' and '.join(names) or 'nothing'} to run there"
-    until(lambda: running(node) == sorted(names) or None, MOVED_SECONDS, what, where=node.name)
+    wait_until(lambda: running(node) == sorted(names) or None, MOVED_SECONDS, what, where=node.name)
 
 
 def said(node: Node, *argv: str) -> Any:
@@ -85,7 +85,7 @@ def owner(node: Node, name: str) -> str:
 
 def wait_for_owner(node: Node, name: str, wanted: str) -> None:
     what = f"{name} to belong to {wanted}"
-    until(lambda: owner(node, name) == wanted or None, MOVED_SECONDS, what, where=node.name)
+    wait_until(lambda: owner(node, name) == wanted or None, MOVED_SECONDS, what, where=node.name)
 
 
 def wait_for_ha(node: Node, name: str, place: str) -> None:
@@ -96,4 +96,4 @@ def wait_for_ha(node: Node, name: str, place: str) -> None:
         row = next(each for each in guests if each["name"] == name)
         return (row["node"], row["state"]) == (place, "started") or None
 
-    until(there, MOVED_SECONDS, f"{name} to run on {place}", where=node.name)
+    wait_until(there, MOVED_SECONDS, f"{name} to run on {place}", where=node.name)

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from image.tryout.wait import until
+from image.tryout.wait import wait_until
 from tests.cluster.node import Node
 
 SOCKET = "/var/lib/nas"
@@ -22,6 +22,6 @@ def shared(image: Path, nodes: Iterable[Node]) -> Iterator[None]:
             socket = node.root / SOCKET.lstrip("/")
             argv = ["qemu-nbd", "--persistent", "--socket", str(socket), "--image-opts", source]
             stack.callback(stack.enter_context(subprocess.Popen(argv)).terminate)
-            until(lambda at=socket: at.exists() or None, 300, "the disk", where=str(socket))
+            wait_until(lambda at=socket: at.exists() or None, 300, "the disk", where=str(socket))
             socket.chmod(0o666)
         yield

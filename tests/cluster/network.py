@@ -9,7 +9,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 
 LINKS = 2
 CABLE = Path(__file__).with_name("slow_cable.py")

@@ -12,8 +12,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from agent.core.command import Result, run
-from image.tryout.wait import until
+from agent.core.process import ProcessResult, run
+from image.tryout.wait import wait_until
 from tests.cluster.network import Switch
 
 START = Path(__file__).with_name("start_node.py")
@@ -111,7 +111,7 @@ class Node:
             start_new_session=True,
         )
         log.close()
-        until(self._booted, BOOT_SECONDS, "systemd to have started", where=self.name)
+        wait_until(self._booted, BOOT_SECONDS, "systemd to have started", where=self.name)
 
     def power_off(self) -> None:
         """Pull the plug."""
@@ -124,7 +124,7 @@ class Node:
     def shut_down(self) -> None:
         """As a person does it, and wait until it is off."""
         self.run(["systemctl", "--no-block", "poweroff"])
-        until(self.ended, OFF_SECONDS, "the node to be off", where=self.name)
+        wait_until(self.ended, OFF_SECONDS, "the node to be off", where=self.name)
 
     def ended(self) -> bool | None:
         """Whether the node has switched itself off."""
@@ -147,7 +147,7 @@ class Node:
         check: bool = True,
         input: str | None = None,
         timeout: float = 300,
-    ) -> Result:
+    ) -> ProcessResult:
         """Run a program in the node."""
         return run(self.enter(argv), check=check, input=input, timeout=timeout)
 

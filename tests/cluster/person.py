@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from agent.core.command import run
+from agent.core.process import run
 from tests.cluster.network import Switch
 from tests.cluster.node import Node
 

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
-from image.core.cache import Cache, Step
+from agent.core.process import run
+from image.core.cache import BuildStep, StepCache
 from image.core.site_keys import SiteKeys
 from tests.cluster.tree import CACHE, TOP, layers
 
@@ -47,7 +47,7 @@ def released_layer(version: str) -> Path:
             run(["python3", "-c", MAKE, packages, keys.folder, folder], cwd=source)
 
     inputs = {"packages": str(packages), "key": keys.packages.read_text(), "code": MAKE}
-    step, cache = Step(f"node-{version}", inputs, make), Cache(CACHE)
+    step, cache = BuildStep(f"node-{version}", inputs, make), StepCache(CACHE)
     return (cache.find(step) or cache.make(step, print)) / "layer"
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-from image.tryout.wait import until
+from image.tryout.wait import wait_until
 from tests.cluster.members import MOVED_SECONDS, define, domain, wait_for_owner
 from tests.cluster.node import Node
 from tests.places import DATA
@@ -38,7 +38,7 @@ def replicate(name: str, source: Node) -> None:
     def done() -> bool | None:
         return source.run(["slipway", "replicate", "run", name], check=False).status == 0 or None
 
-    until(done, MOVED_SECONDS, f"a replica of {name}", where=source.name, interval=5)
+    wait_until(done, MOVED_SECONDS, f"a replica of {name}", where=source.name, interval=5)
 
 
 def _give_zfs(node: Node) -> None:

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from image.tryout.wait import until
+from image.tryout.wait import wait_until
 from tests.cluster.laboratory import Laboratory, record
 from tests.cluster.members import (
     ENABLE_SECONDS,
@@ -214,7 +214,7 @@ def test_replication_has_keys_and_a_timer_where_the_guest_is(members: Members) -
         there = path.exists() and "slipway-node1" in path.read_text()
         return (there and "node2 " in known.read_text()) or None
 
-    until(trusts, 300, "keys at both members", where=second.name)
+    wait_until(trusts, 300, "keys at both members", where=second.name)
     ssh = ["ssh", "-i", "/etc/slipway/replication/id_ed25519", "-o", "BatchMode=yes"]
     ssh += ["-o", "UserKnownHostsFile=/etc/slipway/replication/known_hosts", "root@node2"]
     assert first.run([*ssh, "echo -n"]).status == 0

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
+from agent.core.process import run
 from tests.cluster.guests import Shell, blank_host, start_bridge, start_libvirt
 from tests.cluster.laboratory import Laboratory, record, wait_online
 from tests.cluster.members import ENABLE_SECONDS, define, domain, said, wait_for_ha, wait_for_owner

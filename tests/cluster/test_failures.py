@@ -6,9 +6,9 @@ import time
 
 import pytest
 
-from agent.cluster.trust.folder import Folder
-from agent.cluster.trust.token import Token
-from image.tryout.wait import until
+from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.cluster.trust.token import JoinToken
+from image.tryout.wait import wait_until
 from tests.cluster.conftest import members, quorum_kept
 from tests.cluster.laboratory import (
     Laboratory,
@@ -66,7 +66,7 @@ def test_workers_of_pcsd_that_have_stopped_go_on(lab: Laboratory, first: Node) -
     """As after a race in pcsd; a token is made with what pcsd says of the members."""
     first.run(["pkill", "--signal", "STOP", "--full", "multiprocessing.forkserver"])
     begin = time.monotonic()
-    token_id = Token.decode(lab.token(first)).id
+    token_id = JoinToken.decode(lab.token(first)).id
     record(test="pcsd's workers stopped", seconds=time.monotonic() - begin)
     first.run(["slipway", "token", "revoke", token_id])
 
@@ -79,13 +79,15 @@ def test_the_joiner_loses_power(lab: Laboratory, first: Node, boundary: int) -> 
     with quorum_kept(first):
         process = lab.start_join(node, token)
         written = node.root / BOUNDARIES[boundary]
-        until(lambda: written.exists() or None, 120, str(written), where=node.name, interval=0.01)
+        wait_until(
+            lambda: written.exists() or None, 120, str(written), where=node.name, interval=0.01
+        )
         node.power_off()
         process.wait(timeout=60)
         begin = time.monotonic()
         node.boot()
         # Where the power went before the token was kept, it has to be given once more.
-        again = "" if Folder(node.root / STATE).request.exists() else token
+        again = "" if ClusterStateDir(node.root / STATE).request.exists() else token
         done = lab.join(node, again)
         joined = done.status == 0 or "is a member of a cluster already" in done.stderr
         assert joined, done.stdout + done.stderr
@@ -125,10 +127,12 @@ def test_the_first_node_is_down_for_ten_minutes(lab: Laboratory, first: Node) ->
         process = lab.start_join(node, token)
         log = node.folder / "join.log"
         what = "the reason why it waits"
-        until(lambda: "node1" in log.read_text() or None, 120, what, where=node.name)
+        wait_until(lambda: "node1" in log.read_text() or None, 120, what, where=node.name)
         end = time.monotonic() + DOWN_SECONDS
         passed = "ten minutes to pass"
-        until(lambda: time.monotonic() > end or None, 2 * DOWN_SECONDS, passed, where=first.name)
+        wait_until(
+            lambda: time.monotonic() > end or None, 2 * DOWN_SECONDS, passed, where=first.name
+        )
         assert process.poll() is None
         begin = time.monotonic()
         first.boot()
@@ -149,7 +153,7 @@ def test_the_member_that_adds_dies(lab: Laboratory, first: Node) -> None:
     with quorum_kept(other):
         process = lab.start_join(node, token)
         key = node.root / "etc/corosync/authkey"
-        until(lambda: key.exists() or None, 120, str(key), where=node.name, interval=0.01)
+        wait_until(lambda: key.exists() or None, 120, str(key), where=node.name, interval=0.01)
         leading.power_off()
         begin = time.monotonic()
         leading.boot()

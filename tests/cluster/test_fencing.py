@@ -19,9 +19,9 @@ from pathlib import Path
 import pytest
 
 from agent.cluster import kit
-from agent.cluster.pacemaker.fencing import timeouts
-from agent.cluster.trust.token import Token
-from image.tryout.wait import until
+from agent.cluster.pacemaker.fencing import choose_timeouts
+from agent.cluster.trust.token import JoinToken
+from image.tryout.wait import wait_until
 from tests.cluster import nas
 from tests.cluster.guests import Shell
 from tests.cluster.laboratory import (
@@ -84,7 +84,7 @@ class Home:
         def enough() -> bool | None:
             return len(self.lease.writers) >= number or None
 
-        until(enough, MOVED_SECONDS, what, where=str(self.lease.image))
+        wait_until(enough, MOVED_SECONDS, what, where=str(self.lease.image))
 
 
 @pytest.fixture(scope="module")
@@ -93,9 +93,9 @@ def cluster(lab: Laboratory) -> Iterator[Cluster]:
     members = first, second, third = lab.machine(1), lab.machine(2), lab.machine(3)
     names = [node.name for node in members]
     addresses = {node.name: node.addresses[0] for node in members}
-    made = kit.make("lab", names, addresses, datetime.now(UTC))
+    made = kit.create_kit("lab", names, addresses, datetime.now(UTC))
     with ExitStack() as stack:
-        seconds = timeouts(len(members)).watchdog
+        seconds = choose_timeouts(len(members)).watchdog
         resets = {node.name: stack.enter_context(watchdog(node, seconds)) for node in members}
         begin = time.monotonic()
         lab.create(1, f"{made[first.name].table()}ha = true\n")
@@ -115,12 +115,12 @@ def cluster(lab: Laboratory) -> Iterator[Cluster]:
         yield Cluster(members, resets)
 
 
-def token_of(ticket: kit.Create | kit.Join) -> Token:
-    assert isinstance(ticket, kit.Join)
+def token_of(ticket: kit.CreateTable | kit.JoinTable) -> JoinToken:
+    assert isinstance(ticket, kit.JoinTable)
     return ticket.token
 
 
-def refused(lab: Laboratory, node: Node, token: Token) -> None:
+def refused(lab: Laboratory, node: Node, token: JoinToken) -> None:
     """A node that guesses the token's secret is told so, and stays as it was."""
     done = lab.join(node, token.model_copy(update={"secret": "x" * 43}).encode())
     assert done.status == 1

@@ -16,8 +16,8 @@ from pathlib import Path
 import pytest
 
 from agent.cluster import kit
-from agent.core.command import run
-from image.tryout.wait import until
+from agent.core.process import run
+from image.tryout.wait import wait_until
 from tests.cluster.guests import Shell
 from tests.cluster.laboratory import Laboratory, finish, wait_online
 from tests.cluster.members import (
@@ -123,7 +123,7 @@ class Guest:
         def found() -> Node | None:
             return next((node for node in self.members if node.life and running(node)), None)
 
-        return until(found, MOVED_SECONDS, "the VM to run", where="the cluster")
+        return wait_until(found, MOVED_SECONDS, "the VM to run", where="the cluster")
 
 
 def host(lab: Laboratory, number: int, nas: Path) -> Node:
@@ -144,7 +144,7 @@ def guest(lab: Laboratory, tmp_path_factory: pytest.TempPathFactory) -> Iterator
     nas.mkdir()
     members = first, second, third = host(lab, 1, nas), host(lab, 2, nas), host(lab, 3, nas)
     addresses = {node.name: node.addresses[0] for node in members}
-    tickets = kit.make("lab", list(addresses), addresses, datetime.now(UTC))
+    tickets = kit.create_kit("lab", list(addresses), addresses, datetime.now(UTC))
     lab.create(1, f"{tickets[first.name].table()}ha = true\n")
     joining = [(lab.start_join(n, tickets[n.name].token.encode()), n) for n in (second, third)]
     for process, node in joining:
@@ -214,7 +214,7 @@ def test_a_failover_keeps_the_state(guest: Guest) -> None:
     guest.write(failed, "before failure")
     others = [node for node in guest.members if node is not failed]
     for other in others:
-        until(lambda to=other: state_sent(failed, to), 120, "the state", where=other.name)
+        wait_until(lambda to=other: state_sent(failed, to), 120, "the state", where=other.name)
     guest.forget_consoles()
     failed.power_off()
     node = guest.place()
@@ -224,7 +224,7 @@ def test_a_failover_keeps_the_state(guest: Guest) -> None:
     # It returns with older state, and receives the newer one.
     failed.boot()
     wait_online(node, {each.name for each in guest.members}, MOVED_SECONDS)
-    until(lambda: state_sent(node, failed), MOVED_SECONDS, "the state", where=failed.name)
+    wait_until(lambda: state_sent(node, failed), MOVED_SECONDS, "the state", where=failed.name)
 
 
 def test_the_state_is_secret(guest: Guest) -> None:

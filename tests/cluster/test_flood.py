@@ -39,7 +39,7 @@ def wrong_request() -> str:
             "secret": "s" * 43,
             "node": "node7",
             "addresses": ["10.99.0.7", "10.99.1.7"],
-            "request": authority.request(authority.new_key(), "node7"),
+            "request": authority.create_signing_request(authority.new_key(), "node7"),
         }
     )
 

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from image.tryout.wait import until
+from image.tryout.wait import wait_until
 from tests.cluster.conftest import quorum_kept
 from tests.cluster.laboratory import Laboratory, record, wait_online
 from tests.cluster.members import Members, define, domain, three_members
@@ -54,7 +54,7 @@ def wait_for_copies(nodes: tuple[Node, ...], text: str) -> None:
         def there(node: Node = node) -> bool | None:
             return (text in copy_at(node) and not guests(node)["stale"]) or None
 
-        until(there, SYNCED_SECONDS, f"a copy with {text}", where=node.name)
+        wait_until(there, SYNCED_SECONDS, f"a copy with {text}", where=node.name)
 
 
 @pytest.fixture(scope="module")
@@ -105,7 +105,7 @@ def test_the_same_name_on_another_member_does_not_start(
     done = second.run(["virsh", "start", "web"], check=False)
     assert done.status != 0 and "vm web belongs to node1" in done.stderr, done.stderr
     what = "the conflict to be named"
-    until(lambda: guests(second)["elsewhere"] or None, SYNCED_SECONDS, what, where=second.name)
+    wait_until(lambda: guests(second)["elsewhere"] or None, SYNCED_SECONDS, what, where=second.name)
     assert "<memory unit='KiB'>73728</memory>" in copy_at(second)
     second.run(["virsh", "undefine", "web"])
 
@@ -142,7 +142,7 @@ def test_the_old_owner_returns_and_does_not_start_it(members: Members) -> None:
     done = first.run(["virsh", "start", "web"], check=False)
     assert done.status != 0 and "vm web belongs to node" in done.stderr, done.stderr
     what = "what is left on node1 to be named"
-    until(lambda: guests(first)["elsewhere"] or None, SYNCED_SECONDS, what, where=first.name)
+    wait_until(lambda: guests(first)["elsewhere"] or None, SYNCED_SECONDS, what, where=first.name)
 
 
 def test_a_machine_that_starts_with_the_node_starts_once_there_is_quorum(
@@ -153,7 +153,7 @@ def test_a_machine_that_starts_with_the_node_starts_once_there_is_quorum(
     second.run(["virsh", "autostart", "early"])
     copy = members[0].root / "var/lib/slipway/definitions/vm-early.xml"
     what = "a copy of the machine"
-    until(lambda: copy.exists() or None, SYNCED_SECONDS, what, where=members[0].name)
+    wait_until(lambda: copy.exists() or None, SYNCED_SECONDS, what, where=members[0].name)
     second.power_off()
     wait_online(members[0], {"node1", "node3"})
     lab.switch.cut(second.number, connected=False)
@@ -163,12 +163,12 @@ def test_a_machine_that_starts_with_the_node_starts_once_there_is_quorum(
         argv = ["journalctl", "-u", "libvirtd", "--no-pager", "--grep", "vm early does not start"]
         return "in no cluster with quorum" in second.run(argv, check=False).stdout or None
 
-    until(refused, 120, "the start to be refused", where=second.name)
+    wait_until(refused, 120, "the start to be refused", where=second.name)
     assert "early" not in running(second)
     lab.switch.cut(second.number, connected=True)
     begin = time.monotonic()
     what = "the machine to start"
-    until(lambda: "early" in running(second) or None, 300, what, where=second.name)
+    wait_until(lambda: "early" in running(second) or None, 300, what, where=second.name)
     record(test="guest started once there is quorum", seconds=time.monotonic() - begin)
 
 
@@ -187,7 +187,7 @@ def test_a_machine_that_is_undefined_leaves_no_copies(members: Members) -> None:
         def gone(path: Path = path) -> bool | None:
             return not path.exists() or None
 
-        until(gone, SYNCED_SECONDS, "its copy to go", where=node.name)
+        wait_until(gone, SYNCED_SECONDS, "its copy to go", where=node.name)
 
 
 def test_a_container_does_not_start_from_a_copy(members: Members) -> None:
@@ -198,7 +198,7 @@ def test_a_container_does_not_start_from_a_copy(members: Members) -> None:
     (folder / "config").write_text(CONTAINER)
     name = "var/lib/slipway/definitions/container-mail.conf"
     what = "a copy of the container's definition"
-    until(lambda: (third.root / name).exists() or None, SYNCED_SECONDS, what, where=third.name)
+    wait_until(lambda: (third.root / name).exists() or None, SYNCED_SECONDS, what, where=third.name)
     log = ["--logfile", "/dev/stdout", "--logpriority", "DEBUG"]
     done = third.run(["lxc-start", "--name", "mail", "--rcfile", f"/{name}", *log], check=False)
     assert done.status != 0 and "container mail belongs to node1" in done.stdout, done.stdout

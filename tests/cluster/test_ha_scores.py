@@ -14,12 +14,12 @@ from xml.etree import ElementTree
 
 import pytest
 
-from agent.core.command import run
-from agent.core.commands import Command
+from agent.core.command_plan import Command
+from agent.core.process import run
 from agent.guests.definitions.model import Claim
 from agent.guests.ha import plan
-from agent.guests.ha.model import Group, groups, resources
-from agent.guests.ha.plan import Candidate, HaSituation
+from agent.guests.ha.model import HaGroup, parse_ha_groups, parse_ha_resources
+from agent.guests.ha.plan import HaCandidate, HaSituation
 from agent.guests.ha.transaction import AFTER
 from tests.cluster.tree import CACHE, shared_tree
 
@@ -40,9 +40,9 @@ EMPTY = f"""\
 <nodes>{"".join(f'<node id="{n}" uname="{name}"/>' for n, name in enumerate(NODES, 1))}</nodes>
 <resources/><constraints/></configuration><status>{STATES}</status></cib>
 """
-WEB = Candidate("vm-web", Claim("node1", ("1" * 64,)))
-PROD = Group(name="prod", nodes={"node1": 100, "node3": 300, "node2": 200}, restricted=False)
-ONLY = Group(name="only", nodes={"node2": 200, "node1": 100}, restricted=True)
+WEB = HaCandidate("vm-web", Claim("node1", ("1" * 64,)))
+PROD = HaGroup(name="prod", nodes={"node1": 100, "node3": 300, "node2": 200}, restricted=False)
+ONLY = HaGroup(name="only", nodes={"node2": 200, "node1": 100}, restricted=True)
 
 
 @dataclass(frozen=True)
@@ -58,7 +58,12 @@ class Offline:
     def situation(self) -> HaSituation:
         """As `slipway ha` sees it on node1, with fencing on."""
         cib = ElementTree.parse(self.file).getroot()
-        return HaSituation("node1", frozenset(NODES), groups=groups(cib), resources=resources(cib))
+        return HaSituation(
+            "node1",
+            frozenset(NODES),
+            groups=parse_ha_groups(cib),
+            resources=parse_ha_resources(cib),
+        )
 
     def do(self, commands: Sequence[Command]) -> None:
         """Do the changes of the CIB, and nothing else."""
@@ -106,22 +111,22 @@ def offline(tmp_path: Path) -> Iterator[Offline]:
 
 
 def test_priorities_place_a_guest_and_the_next_node_takes_it_over(offline: Offline) -> None:
-    offline.do(plan.set_group(PROD, offline.situation()))
+    offline.do(plan.plan_set_group(PROD, offline.situation()))
     assert offline.situation().groups == {"prod": PROD}
-    offline.do(plan.add(WEB, "prod", offline.situation(), failback=True))
+    offline.do(plan.plan_ha_add(WEB, "prod", offline.situation(), failback=True))
     under = offline.situation().resources["vm-web"]
     assert (under.group, under.failback, under.local) == ("prod", True, False)
     assert offline.place("vm-web") == "node3"
     assert offline.place("vm-web", "--node-down", "node3") == "node2"
     changed = PROD.model_copy(update={"nodes": {"node1": 300, "node3": 100}})
-    offline.do(plan.set_group(changed, offline.situation()))
+    offline.do(plan.plan_set_group(changed, offline.situation()))
     assert offline.situation().groups == {"prod": changed}
     assert offline.place("vm-web") == "node1"
 
 
 def test_a_restricted_group_has_no_other_nodes(offline: Offline) -> None:
-    offline.do(plan.set_group(ONLY, offline.situation()))
-    offline.do(plan.add(WEB, "only", offline.situation(), failback=False))
+    offline.do(plan.plan_set_group(ONLY, offline.situation()))
+    offline.do(plan.plan_ha_add(WEB, "only", offline.situation(), failback=False))
     said = offline.simulate()
     for node, score in (("node1", "100"), ("node2", "200"), ("node3", "-INFINITY")):
         assert f"vm-web allocation score on {node}: {score}" in said
@@ -133,30 +138,30 @@ def test_a_restricted_group_has_no_other_nodes(offline: Offline) -> None:
 @pytest.mark.parametrize(("failback", "place"), [(True, "node3"), (False, "node1")])
 def test_a_guest_goes_back_only_if_asked(offline: Offline, failback: bool, place: str) -> None:
     """It runs on node1, and the better node3 is back."""
-    offline.do(plan.set_group(PROD, offline.situation()))
-    offline.do(plan.add(WEB, "prod", offline.situation(), failback=failback))
+    offline.do(plan.plan_set_group(PROD, offline.situation()))
+    offline.do(plan.plan_ha_add(WEB, "prod", offline.situation(), failback=failback))
     offline.remember(1, _start(code=0))
     assert "vm-web" in offline.simulate()
     assert offline.place("vm-web") == place
 
 
 def test_the_last_change_takes_a_guest_out(offline: Offline) -> None:
-    offline.do(plan.set_group(ONLY, offline.situation()))
-    offline.do(plan.add(WEB, "only", offline.situation(), failback=False))
+    offline.do(plan.plan_set_group(ONLY, offline.situation()))
+    offline.do(plan.plan_ha_add(WEB, "only", offline.situation(), failback=False))
     delete = ("pcs", "resource", "delete", "--force", "vm-web")
-    commands = plan.remove("vm-web", offline.situation(), node="node1", copied=True)
+    commands = plan.plan_ha_remove("vm-web", offline.situation(), node="node1", copied=True)
     assert delete in [each.argv for each in commands.begin]
     run(["chroot", offline.root, "pcs", "-f", str(AFTER), *delete[1:]])
     situation = offline.situation()
     assert situation.resources == {} and "rsc_location" not in offline.file.read_text()
-    offline.do(plan.remove_group("only", replace(situation)))
+    offline.do(plan.plan_remove_group("only", replace(situation)))
     assert offline.situation().groups == {}
 
 
 def test_a_guest_that_could_start_nowhere_is_tried_again(offline: Offline) -> None:
     """The server of its disks was off after a power cut, and is back."""
     failed = 1_800_000_000
-    offline.do(plan.add(WEB, None, offline.situation(), failback=False))
+    offline.do(plan.plan_ha_add(WEB, None, offline.situation(), failback=False))
     for number in range(1, len(NODES) + 1):
         offline.remember(number, _failures(number, failed), _start(code=1, seconds=failed))
     for later, place in ((60, ""), (660, "node1")):

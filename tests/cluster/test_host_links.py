@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from image.tryout.wait import until
+from image.tryout.wait import wait_until
 from tests.cluster.laboratory import Laboratory, online
 from tests.cluster.node import Node
 
@@ -36,7 +36,7 @@ def test_a_node_joins_and_the_port_closes_again(lab: Laboratory) -> None:
     assert online(second) == {"node1", "node2"}
     for member in (first, second):
         rules = member.root / "etc/slipway/cluster.nft"
-        until(
+        wait_until(
             lambda path=rules: ANYWHERE not in path.read_text() or None,
             60,
             "the enrolment port to close",

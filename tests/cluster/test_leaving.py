@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from image.tryout.wait import until
+from image.tryout.wait import wait_until
 from tests.cluster.laboratory import Laboratory, configuration, wait_online
 from tests.cluster.node import Node
 
@@ -34,7 +34,7 @@ def test_a_member_leaves_and_joins_again(lab: Laboratory) -> None:
         made = first.run(["slipway", "token", "create", "--node", "node2"], check=False)
         return made.stdout.strip() or None
 
-    done = lab.join(second, until(token, SECONDS, "the first to let it go", where=first.name))
+    done = lab.join(second, wait_until(token, SECONDS, "the first to let it go", where=first.name))
     assert done.status == 0, done.stdout + done.stderr
     wait_online(first, {"node1", "node2"})
 
@@ -43,7 +43,7 @@ def test_members_take_certificates_of_a_new_authority(lab: Laboratory) -> None:
     first, second = lab.nodes[1], lab.nodes[2]
     before = authority(first)
     second.run(["slipway", "cluster", "renew-authority"], timeout=300)
-    until(
+    wait_until(
         lambda: authority(first) == authority(second) != before or None,
         SECONDS,
         "both members to have the new authority",
@@ -51,7 +51,7 @@ def test_members_take_certificates_of_a_new_authority(lab: Laboratory) -> None:
     )
     first.run(["systemctl", "start", "libvirtd.service"])
     ask = ["virsh", "--connect", "qemu+tls://node1/system", "uri"]
-    until(
+    wait_until(
         lambda: second.run(ask, check=False).status == 0 or None,
         SECONDS,
         "the other member to be let in",

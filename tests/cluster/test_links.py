@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from agent.core.command import run
+from agent.core.process import run
 from tests.cluster.laboratory import Laboratory, configuration, wait_online
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]

@@ -11,8 +11,8 @@ import time
 import pytest
 
 from agent.alerts import outbox
-from agent.commands.watch import SECONDS
-from image.tryout.wait import until
+from agent.commands.watch import CHECK_INTERVAL_SECONDS
+from image.tryout.wait import wait_until
 from tests.cluster.alerts import end_certificates, mailbox_of, rounds, watch
 from tests.cluster.guests import start_libvirt
 from tests.cluster.laboratory import Laboratory, record
@@ -22,7 +22,7 @@ from tests.lab.mail import LIMIT, Mailbox
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
-OUTAGE = float(os.environ.get("SLIPWAY_OUTAGE_SECONDS", SECONDS))
+OUTAGE = float(os.environ.get("SLIPWAY_OUTAGE_SECONDS", CHECK_INTERVAL_SECONDS))
 
 
 @pytest.fixture(scope="module")
@@ -53,12 +53,12 @@ def test_nothing_is_lost_and_nothing_comes_twice(lab: Laboratory, mailbox: Mailb
         rounds(node, 2)
     node.power_off()
     node.boot()
-    rounds(node, round(OUTAGE / SECONDS))
-    queue, down = node.root / outbox.FOLDER.relative_to("/"), time.monotonic() - begin
+    rounds(node, round(OUTAGE / CHECK_INTERVAL_SECONDS))
+    queue, down = node.root / outbox.OUTBOX_DIR.relative_to("/"), time.monotonic() - begin
     stuck = "alerts cannot be delivered by mail"
-    until(lambda: stuck in problems(node) or None, LIMIT, stuck, where=node.name, interval=10)
+    wait_until(lambda: stuck in problems(node) or None, LIMIT, stuck, where=node.name, interval=10)
     with mailbox.served():
-        until(
+        wait_until(
             lambda: not any(queue.glob("*-mail")) or None, LIMIT, "all to be sent", where=node.name
         )
         record(test="mail server down", seconds=down, then=time.monotonic() - begin - down)

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from image.tryout.wait import until
+from image.tryout.wait import wait_until
 from tests.cluster.busy import MOVING, STAYING, UNITS, all_are_home, busy_members
 from tests.cluster.guests import Shell
 from tests.cluster.laboratory import Laboratory, wait_online
@@ -34,7 +34,7 @@ def wait_until_over(node: Node) -> None:
     def over() -> bool | None:
         return not any(said(node, "maintenance", "status").values()) or None
 
-    until(over, MOVED_SECONDS, "all to be noted at home", where=node.name)
+    wait_until(over, MOVED_SECONDS, "all to be noted at home", where=node.name)
 
 
 def test_what_happens_is_shown_first(members: Members) -> None:
@@ -87,7 +87,7 @@ def test_the_stack_is_installed_again_below_its_guests(members: Members) -> None
     install_again(Shell(first))
     wait_online(second, {"node1", "node2", "node3"}, MOVED_SECONDS)
     assert writers.starts([Shell(node) for node in members], *MOVING, *STAYING) == [1, 1, 3, 3]
-    until(lambda: is_held(first) or None, MOVED_SECONDS, "apt to hold it", where=first.name)
+    wait_until(lambda: is_held(first) or None, MOVED_SECONDS, "apt to hold it", where=first.name)
 
 
 def test_the_last_node_that_takes_guests_is_refused(members: Members) -> None:

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from image.tryout.wait import until
+from image.tryout.wait import wait_until
 from tests.cluster.conftest import quorum_kept
 from tests.cluster.laboratory import Laboratory, record, wait_online, why_not_quorate
 from tests.cluster.node import Node
@@ -35,14 +35,14 @@ def lost_links(node: Node) -> dict[str, list[int]]:
 
 def wait_for_links(node: Node, wanted: dict[str, list[int]]) -> None:
     what = f"lost links to be {wanted}"
-    until(lambda: lost_links(node) == wanted or None, START_SECONDS, what, where=node.name)
+    wait_until(lambda: lost_links(node) == wanted or None, START_SECONDS, what, where=node.name)
 
 
 def wait_for_quorum(nodes: Sequence[Node]) -> None:
     def quorate() -> bool | None:
         return all(why_not_quorate(node) is None for node in nodes) or None
 
-    until(quorate, START_SECONDS, "quorum", where=", ".join(node.name for node in nodes))
+    wait_until(quorate, START_SECONDS, "quorum", where=", ".join(node.name for node in nodes))
 
 
 def wait_for_pacemaker_without_quorum(node: Node, missing: str) -> None:
@@ -54,7 +54,7 @@ def wait_for_pacemaker_without_quorum(node: Node, missing: str) -> None:
         named = f"quorum, {missing} is missing" in reason
         return (found["running"] and not found["quorum"]["quorate"] and named) or None
 
-    until(waits, START_SECONDS, f"the node to wait for {missing}", where=node.name)
+    wait_until(waits, START_SECONDS, f"the node to wait for {missing}", where=node.name)
 
 
 def test_two_nodes_and_the_loss_of_each(lab: Laboratory) -> None:
@@ -69,7 +69,7 @@ def test_two_nodes_and_the_loss_of_each(lab: Laboratory) -> None:
         wait_online(first, {first.name, second.name})
     first.power_off()
     what = "the second node to be without quorum"
-    until(lambda: why_not_quorate(second), START_SECONDS, what, where=second.name)
+    wait_until(lambda: why_not_quorate(second), START_SECONDS, what, where=second.name)
     first.boot()
     wait_for_quorum((first, second))
     wait_online(second, {first.name, second.name})

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 import pytest
 from selenium.webdriver.common.keys import Keys
 
-from image.tryout.wait import until
+from image.tryout.wait import wait_until
 from tests.cluster.cockpit import PHONE, Cockpit, browsing
 from tests.cluster.conftest import quorum_kept
 from tests.cluster.laboratory import Laboratory, record, wait_online
@@ -112,7 +112,7 @@ def test_a_machine_migrates_while_it_runs(cluster: Cluster) -> None:
     assert "nomad" in second.run(["virsh", "list", "--name"]).stdout.split()
     gone = ["virsh", "domstate", "nomad"]
     away = "node1 to forget the machine"
-    until(lambda: first.run(gone, check=False).status or None, 60, away, where="node1")
+    wait_until(lambda: first.run(gone, check=False).status or None, 60, away, where="node1")
     wait_for_owner(first, "nomad", "node2")
     second.run(["virsh", "destroy", "nomad"])
     second.run(["virsh", "undefine", "nomad"])

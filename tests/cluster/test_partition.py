@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from image.tryout.wait import until
+from image.tryout.wait import wait_until
 from tests.cluster.laboratory import leader, wait_online, why_not_quorate
 from tests.cluster.members import three_members
 
@@ -82,7 +82,7 @@ def test_acknowledged_writes_survive_a_partition(lab, members, role):
         def written():
             return any(line.startswith("probe-") for line in output(node)[begin:]) or None
 
-        until(written, 180, "an acknowledged write", where=node.name)
+        wait_until(written, 180, "an acknowledged write", where=node.name)
 
     writers = []
     for node in (isolated, majority):
@@ -91,7 +91,7 @@ def test_acknowledged_writes_survive_a_partition(lab, members, role):
         wait_for_new_write(node)
 
     lab.switch.cut(isolated.number, connected=False)
-    until(lambda: why_not_quorate(isolated), 120, "the loss of quorum", where=isolated.name)
+    wait_until(lambda: why_not_quorate(isolated), 120, "the loss of quorum", where=isolated.name)
     assert schedule(majority, f"kept-{role}").status == 0
     refused = schedule(isolated, f"refused-{role}")
     assert refused.status == 1 and "no quorum" in refused.stderr

@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from agent.cluster.view import read_device_votes
-from agent.core.command import run
-from image.tryout.wait import until
+from agent.cluster.view import parse_device_vote
+from agent.core.process import run
+from image.tryout.wait import wait_until
 from tests.cluster.conftest import quorum_kept
 from tests.cluster.laboratory import (
     Laboratory,
@@ -67,7 +67,7 @@ def certificates(server: Node) -> str:
 
 def device_votes(node: Node) -> bool | None:
     said = node.run(["corosync-quorumtool", "-s"], check=False).stdout
-    return read_device_votes(said) or None
+    return parse_device_vote(said) or None
 
 
 def silent(node: Node) -> bool | None:
@@ -75,7 +75,7 @@ def silent(node: Node) -> bool | None:
 
 
 def wait_for_vote(node: Node) -> None:
-    until(lambda: device_votes(node), VOTE_SECONDS, "the device's vote", where=node.name)
+    wait_until(lambda: device_votes(node), VOTE_SECONDS, "the device's vote", where=node.name)
 
 
 def started(node: Node) -> str:
@@ -136,14 +136,14 @@ def test_a_node_that_joins_waits_for_the_device_and_gets_it(
 ) -> None:
     server.run(["systemctl", "stop", UNIT])
     for node in (first, lab.nodes[2]):
-        until(lambda: silent(node), VOTE_SECONDS, "the device to be missed", where=node.name)
+        wait_until(lambda: silent(node), VOTE_SECONDS, "the device to be missed", where=node.name)
     assert "GIVES NO VOTE" in first.run(["slipway", "cluster", "status"]).stdout
     third = lab.machine(3)
     with quorum_kept(first):
         process = lab.start_join(third, lab.token(first, "--node", third.name))
         log = third.folder / "join.log"
         what = "the reason why it waits"
-        until(lambda: "no vote now" in log.read_text() or None, 180, what, where=third.name)
+        wait_until(lambda: "no vote now" in log.read_text() or None, 180, what, where=third.name)
         server.run(["systemctl", "start", UNIT])
         begin = time.monotonic()
         finish(process, third)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import pytest
 
-from agent.core.command import run
+from agent.core.process import run
 from agent.guests.ha.transaction import AFTER
 from tests.cluster.test_ha_scores import Offline, offline
 

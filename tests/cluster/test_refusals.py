@@ -8,10 +8,10 @@ import shutil
 import pytest
 
 from agent.cluster.trust import authority
-from agent.cluster.trust.authority import Authority
-from agent.cluster.trust.folder import Folder
-from agent.cluster.trust.token import Token
-from image.tryout.wait import until
+from agent.cluster.trust.authority import CertificateAuthority
+from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.cluster.trust.token import JoinToken
+from image.tryout.wait import wait_until
 from tests.cluster.conftest import members, quorum_kept
 from tests.cluster.laboratory import Laboratory, online, wait_online
 from tests.cluster.node import Node
@@ -28,7 +28,7 @@ def third(lab: Laboratory) -> Node:
     return lab.machine(3)
 
 
-def refused(lab: Laboratory, node: Node, token: Token | str) -> str:
+def refused(lab: Laboratory, node: Node, token: JoinToken | str) -> str:
     """Why a node is not let in."""
     word = token if isinstance(token, str) else token.encode()
     done = lab.join(node, word)
@@ -40,7 +40,7 @@ def refused(lab: Laboratory, node: Node, token: Token | str) -> str:
 def test_wrong_expired_revoked_and_foreign_tokens(
     lab: Laboratory, first: Node, third: Node
 ) -> None:
-    good = Token.decode(lab.token(first, "--node", "node3"))
+    good = JoinToken.decode(lab.token(first, "--node", "node3"))
     with quorum_kept(first):
         assert "is refused" in refused(lab, third, good.model_copy(update={"secret": "x" * 43}))
         assert "is refused" in refused(lab, third, good.model_copy(update={"id": "0" * 16}))
@@ -50,7 +50,7 @@ def test_wrong_expired_revoked_and_foreign_tokens(
         other = lab.token(first, "--node", "node9")
         assert "the token is for node9, and this is node3" in refused(lab, third, other)
         # Also where the token's own word is changed, the members' record counts.
-        forged = Token.decode(other).model_copy(update={"node": "node3"})
+        forged = JoinToken.decode(other).model_copy(update={"node": "node3"})
         assert "is refused" in refused(lab, third, forged)
         first.run(["slipway", "token", "revoke", good.id])
         assert "is refused" in refused(lab, third, good)
@@ -77,12 +77,12 @@ def test_a_name_that_is_a_member(lab: Laboratory, first: Node, third: Node) -> N
 def test_an_impostor(lab: Laboratory, first: Node, third: Node) -> None:
     """A server of another cluster at a member's address: it is not told anything."""
     impostor = lab.create(8)
-    token = Token.decode(lab.token(first, "--node", "node3"))
+    token = JoinToken.decode(lab.token(first, "--node", "node3"))
     place = f"{impostor.addresses[0]}:2226"
     process = lab.start_join(third, token.model_copy(update={"members": (place,)}).encode())
     log = third.folder / "join.log"
     what = "the impostor to be noticed"
-    until(lambda: "another cluster" in log.read_text() or None, 60, what, where=third.name)
+    wait_until(lambda: "another cluster" in log.read_text() or None, 60, what, where=third.name)
     assert "nothing was sent to it" in log.read_text()
     lab.stop_join(third, process)
     heard = impostor.run(["journalctl", "--boot", "--no-pager", "--grep", "node3"], check=False)
@@ -98,16 +98,16 @@ def test_a_clock_that_is_a_day_off(lab: Laboratory, first: Node, third: Node) ->
     renewal = [f"slipway-certificates.{kind}" for kind in ("path", "timer", "service")]
     for member in members:
         member.run(["systemctl", "stop", *renewal])
-        folder = Folder(member.root / STATE)
-        own = Authority.load((first.root / STATE / "authority.pem").read_text())
+        folder = ClusterStateDir(member.root / STATE)
+        own = CertificateAuthority.load((first.root / STATE / "authority.pem").read_text())
         key = authority.load_key(folder.key.read_text()).public_key()
         tomorrow = datetime.datetime.now(datetime.UTC) + DAY
         made = own.sign(key, member.name, member.addresses, tomorrow)
         serving = folder.serving_key.read_text()
         shown = own.sign_server(authority.load_key(serving).public_key(), made)
         texts = {
-            folder.certificate: authority.pem(made),
-            folder.serving: authority.pem(shown) + serving,
+            folder.certificate: authority.to_pem(made),
+            folder.serving: authority.to_pem(shown) + serving,
         }
         for path, text in texts.items():
             path.write_text(text)
@@ -115,7 +115,7 @@ def test_a_clock_that_is_a_day_off(lab: Laboratory, first: Node, third: Node) ->
     process = lab.start_join(third, token)
     log = third.folder / "join.log"
     what = "the clock to be named"
-    until(lambda: "a clock is wrong" in log.read_text() or None, 60, what, where=third.name)
+    wait_until(lambda: "a clock is wrong" in log.read_text() or None, 60, what, where=third.name)
     for member in members:
         member.run(["systemctl", "start", "--no-block", *renewal])
     assert process.wait(timeout=300) == 0, log.read_text()
@@ -148,10 +148,10 @@ def test_the_same_machine_installed_anew(lab: Laboratory, first: Node) -> None:
 
 def test_a_removed_node_opens_nothing(lab: Laboratory, first: Node) -> None:
     _, gone = members(lab, first, 3, 4)
-    folder = Folder(gone.root / STATE)
+    folder = ClusterStateDir(gone.root / STATE)
     # One that does not sign has it from a member that does.
     what = "a certificate that serves alone"
-    until(lambda: serves_alone(folder) or None, 180, what, where=gone.name)
+    wait_until(lambda: serves_alone(folder) or None, 180, what, where=gone.name)
     stolen = gone.folder / "stolen"
     shutil.copytree(gone.root / STATE, stolen)
     key = (first.root / "etc/corosync/authkey").read_bytes()
@@ -174,17 +174,17 @@ def test_a_removed_node_opens_nothing(lab: Laboratory, first: Node) -> None:
     assert handshake(fresh, f"{first.addresses[0]}:2226") == 0
 
 
-def serves_alone(folder: Folder) -> bool:
+def serves_alone(folder: ClusterStateDir) -> bool:
     return folder.serving.read_text().endswith(folder.serving_key.read_text())
 
 
 def wait_for_rotation(member: Node) -> None:
     """Wait until a member has taken its part in the renewal of keys."""
     done = member.root / STATE / "rotation"
-    until(lambda: done.exists() or None, 180, "keys to be renewed", where=member.name)
+    wait_until(lambda: done.exists() or None, 180, "keys to be renewed", where=member.name)
     crl = member.root / STATE / "revoked.crl"
     what = "the list of revoked certificates"
-    until(lambda: crl.stat().st_size or None, 180, what, where=member.name)
+    wait_until(lambda: crl.stat().st_size or None, 180, what, where=member.name)
 
 
 def handshake(node: Node, place: str) -> int:
@@ -196,12 +196,12 @@ def handshake(node: Node, place: str) -> int:
 
 def test_a_certificate_is_renewed_in_time(lab: Laboratory, first: Node) -> None:
     (member,) = members(lab, first, 3)
-    folder = Folder(member.root / STATE)
-    own = Authority.load((first.root / STATE / "authority.pem").read_text())
+    folder = ClusterStateDir(member.root / STATE)
+    own = CertificateAuthority.load((first.root / STATE / "authority.pem").read_text())
     key = authority.load_key(folder.key.read_text()).public_key()
     long_ago = datetime.datetime.now(datetime.UTC) - 700 * DAY
     old = own.sign(key, member.name, member.addresses, long_ago)
-    folder.certificate.write_text(authority.pem(old))
+    folder.certificate.write_text(authority.to_pem(old))
     member.run(["slipway", "certificates", "refresh"])
     renewed = authority.load_certificate(folder.certificate.read_text())
     assert renewed.not_valid_after_utc > old.not_valid_after_utc
@@ -210,4 +210,4 @@ def test_a_certificate_is_renewed_in_time(lab: Laboratory, first: Node) -> None:
     # The tunnel was started anew with it.
     argv = ["pcs", "status", "pcsd"]
     what = "pcsd of all members to be reached"
-    until(lambda: first.run(argv, check=False).status == 0 or None, 60, what, where=first.name)
+    wait_until(lambda: first.run(argv, check=False).status == 0 or None, 60, what, where=first.name)

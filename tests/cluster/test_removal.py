@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from image.tryout.wait import until
+from image.tryout.wait import wait_until
 from tests.cluster.laboratory import Laboratory, configuration, wait_online
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
@@ -28,15 +28,17 @@ def test_who_was_off_when_a_member_was_removed_comes_back(lab: Laboratory) -> No
     def turned_away() -> bool | None:
         return fourth.run(refused, check=False).status != 0 or None
 
-    until(turned_away, BACK_SECONDS, "the removed member to be refused", where=first.name)
+    wait_until(turned_away, BACK_SECONDS, "the removed member to be refused", where=first.name)
     assert second.run(["slipway", "cluster", "status"], check=False).status == 0
     third.boot()
     wait_online(first, {"node1", "node2", "node3"}, BACK_SECONDS)
-    until(
+    wait_until(
         lambda: "node4" not in configuration(third) or None,
         BACK_SECONDS,
         "the configuration of now",
         where=third.name,
     )
-    until(lambda: key.read_bytes() != before or None, BACK_SECONDS, "a new key", where=first.name)
+    wait_until(
+        lambda: key.read_bytes() != before or None, BACK_SECONDS, "a new key", where=first.name
+    )
     assert (third.root / "etc/corosync/authkey").read_bytes() == key.read_bytes()

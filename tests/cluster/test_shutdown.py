@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
-from agent.guests.containers.guest import FIRST_ID
-from image.tryout.wait import until
+from agent.core.process import run
+from agent.guests.containers.rootfs import FIRST_ID
+from image.tryout.wait import wait_until
 from tests.cluster.guests import start_host
 from tests.cluster.laboratory import Laboratory
 from tests.cluster.members import wait_running
@@ -91,7 +91,7 @@ def test_no_write_is_lost_and_all_run_again(lab: Laboratory, host: Host) -> None
     wait_running(node, *CONTAINERS, *MACHINES)
     assert not any(is_clean(node, name) for name in MACHINES)
     for name in CONTAINERS:
-        until(lambda: writes(node, name) or None, OFF_SECONDS, "a write", where=name)
+        wait_until(lambda: writes(node, name) or None, OFF_SECONDS, "a write", where=name)
     node.shut_down()
     for name in CONTAINERS:
         *numbers, last = writes(node, name)

@@ -17,15 +17,15 @@ from typing import Any
 import pytest
 import requests
 
-from agent.core.command import run
+from agent.core.process import run
 from agent.node.second_factor import FOLDER
 from installer.answers.sign_in import SignIn
 from installer.execute.files import write_files, write_secret
 from installer.plan.sign_in import (
-    sign_in_commands,
-    sign_in_files,
-    sign_in_secret_files,
-    sign_in_secrets,
+    build_sign_in_secrets,
+    plan_pam_commands,
+    plan_sign_in_files,
+    plan_sign_in_secret_files,
 )
 from tests.cluster.directory import BASE, BIND_DN, BIND_PASSWORD, Directory, directory, password_of
 from tests.cluster.laboratory import Laboratory
@@ -80,11 +80,11 @@ def node(lab: Laboratory, people: Directory) -> Node:
 
 def ask(node: Node, sign_in: SignIn) -> None:
     """Do on a node that runs what its installation would have done."""
-    write_files(sign_in_files(sign_in), node.root)
-    for secret in sign_in_secret_files(sign_in):
-        content = sign_in_secrets(sign_in)[secret.secret].get_secret_value()
+    write_files(plan_sign_in_files(sign_in), node.root)
+    for secret in plan_sign_in_secret_files(sign_in):
+        content = build_sign_in_secrets(sign_in)[secret.secret].get_secret_value()
         write_secret(content, secret.path, node.root)
-    for command in sign_in_commands(sign_in):
+    for command in plan_pam_commands(sign_in):
         node.run(command.argv)
     node.run(["systemctl", "daemon-reload"])
     node.run(["systemctl", "start", "sssd.service"])

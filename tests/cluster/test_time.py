@@ -17,12 +17,12 @@ import pytest
 
 from agent.cluster.clock import peers
 from agent.cluster.clock.sntp import read_clock
-from agent.core.command import run
-from agent.core.errors import Retry
+from agent.core.errors import TransientError
+from agent.core.process import run
 from agent.core.template import render
 from agent.node.chrony import Chrony
-from image.tryout.dilation import LIBRARY
-from image.tryout.wait import until
+from image.tryout.dilation import LIBFAKETIME
+from image.tryout.wait import wait_until
 
 pytestmark = pytest.mark.lab
 
@@ -79,11 +79,11 @@ class Host:
         argv = [
             *("nsenter", f"--net=/run/netns/{self.name}"),
             *("setpriv", "--bounding-set", "-sys_time", "--pdeathsig", "KILL"),
-            *("env", f"LD_PRELOAD={LIBRARY}", f"FAKETIME={error:+d}"),
+            *("env", f"LD_PRELOAD={LIBFAKETIME}", f"FAKETIME={error:+d}"),
             *("chronyd", "-x", "-d", "-u", "root", "-f", f"{self.folder}/chrony.conf"),
         ]
         self.daemon = subprocess.Popen(argv)
-        until(lambda: self.chrony.socket.exists() or None, LIMIT, "chrony", where=self.address)
+        wait_until(lambda: self.chrony.socket.exists() or None, LIMIT, "chrony", where=self.address)
 
     def stop(self) -> None:
         if self.daemon:
@@ -105,7 +105,7 @@ class Host:
         """One run of slipway-clock.service; returns whether it succeeded."""
         try:
             self.call(peers.share_time, self.chrony, self.sources)
-        except Retry:
+        except TransientError:
             return False
         return True
 
@@ -145,14 +145,14 @@ def settle(members: list[Host]) -> None:
         waiting[:] = [member for member in waiting if not member.share_time()]
         return not waiting or None
 
-    until(attempt, LIMIT, "verified clocks", where="members")
+    wait_until(attempt, LIMIT, "verified clocks", where="members")
 
 
 def wait_for_strata(members: list[Host], *strata: int) -> None:
     def reached() -> bool | None:
         return tuple(member.stratum() for member in members) == strata or None
 
-    until(reached, LIMIT, f"the strata {strata}", where="members")
+    wait_until(reached, LIMIT, f"the strata {strata}", where="members")
 
 
 def test_a_wrong_clock_with_the_lowest_address_follows_the_majority(hosts) -> None:

@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
-from agent.upgrade.releases import REPOSITORY, on_medium
+from agent.core.process import run
+from agent.upgrade.releases import REPOSITORY, read_medium_releases
 from image.core.site_keys import SiteKeys
 from image.core.version import compose_version, read_source_date
 from image.packaging import agent_deb, repository
-from image.packaging.metapackage import Metapackage, make_metapackage
-from image.tryout.wait import until
+from image.packaging.metapackage import Metapackage, build_metapackage
+from image.tryout.wait import wait_until
 from tests.cluster import replicas
 from tests.cluster.busy import UNITS, all_are_home, busy_members
 from tests.cluster.guests import Shell
@@ -48,10 +48,12 @@ def publish_build(folder: Path, number: int) -> str:
     """
     keys, made = SiteKeys(Path(os.environ["SLIPWAY_KEYS"])), folder / f"build{number}"
     version = compose_version(read_source_date(TOP), number, keys.read_date())
-    agent_deb.make_packages(TOP, TOP / "image/stacks/kvm-ha.toml", keys, made, version, layers()[1])
-    make_metapackage(Metapackage(FIXED, str(number), "has security updates"), ["libc6"], TOP, made)
+    agent_deb.build_node_debs(
+        TOP, TOP / "image/stacks/kvm-ha.toml", keys, made, version, layers()[1]
+    )
+    build_metapackage(Metapackage(FIXED, str(number), "has security updates"), ["libc6"], TOP, made)
     debs = sorted(made.glob("*.deb"))
-    repository.make_release(repository.derive_name(debs), debs, keys, made, "trixie")
+    repository.build_release(repository.derive_release_name(debs), debs, keys, made, "trixie")
     repository.publish_release(made, folder / REPOSITORY)
     return version
 
@@ -93,7 +95,7 @@ def wait_for_steps(members: Members, wanted: list[str]) -> None:
         assert "failed" not in steps, nodes
         return steps == wanted or None
 
-    until(reached, UPGRADE_SECONDS, f"the steps {wanted}", where=members[1].name, interval=8)
+    wait_until(reached, UPGRADE_SECONDS, f"the steps {wanted}", where=members[1].name, interval=8)
 
 
 def read_versions(node: Node) -> list[str]:
@@ -119,7 +121,7 @@ def test_the_cluster_is_upgraded_and_its_guests_run_on(
     assert first.run(["slipway", "--version"]).stdout == f"slipway {old}\n"
     debs = [builds / f"build1/{FIXED}_1_all.deb"]
     # 0.1.0 has no upgrade command.
-    debs += [agent_deb.package_file(builds / "build1")] if old == "0.1.0" else []
+    debs += [agent_deb.agent_deb_path(builds / "build1")] if old == "0.1.0" else []
     for node in members:
         place = node.root / "etc/systemd/system/slipway-agent.service.d/laboratory.conf"
         place.parent.mkdir()
@@ -173,7 +175,7 @@ def test_a_second_build_of_the_same_commit_is_installed(members: Members, builds
     start = ["slipway", "upgrade", "start", *place, "--accept", "space"]
     refused = second.run(start, check=False)
     assert refused.status == 1 and "is already installed" in refused.stderr, refused
-    (installed,) = on_medium(builds / REPOSITORY)
+    (installed,) = read_medium_releases(builds / REPOSITORY)
     version = publish_build(builds, 2)
     run(["cp", "--recursive", builds / REPOSITORY, second.root / "srv"])
     # Guests have moved in the step before; without them this one takes half as long.

@@ -12,7 +12,7 @@ import pytest
 from agent.core.template import TEMPLATES
 from agent.node.stack import load
 from agent.upgrade.restore import list_owned
-from image.core.chroot import overlay, run_inside, system_mounts
+from image.core.chroot import mount_overlay, mount_system_filesystems, run_in_chroot
 from image.core.site_keys import SiteKeys
 from image.packaging import agent_deb
 from image.rootfs import node
@@ -45,10 +45,12 @@ def built() -> Iterator[Path]:
     folder, packages = CACHE.parent / "lab-files", layers()[1]
     shutil.rmtree(folder, ignore_errors=True)
     keys = SiteKeys(Path(os.environ["SLIPWAY_KEYS"]))
-    agent_deb.make_packages(TOP, STACK, keys, folder, debian=packages)
+    agent_deb.build_node_debs(TOP, STACK, keys, folder, debian=packages)
     with pytest.MonkeyPatch.context() as patched:
-        patched.setattr(node, "write_image", lambda *_: None)
-        node.make_node(load(STACK), packages, agent_deb.package_file(folder), folder, print)
+        patched.setattr(node, "write_squashfs", lambda *_: None)
+        node.build_node_image(
+            load(STACK), packages, agent_deb.agent_deb_path(folder), folder, print
+        )
     yield folder
     shutil.rmtree(folder)
 
@@ -80,13 +82,13 @@ def test_slipways_files_belong_to_its_package(built: Path) -> None:
 def test_an_upgraded_node_equals_a_fresh_one(old: str, built: Path) -> None:
     before, packages = released_layer(old), layers()[1]
     with (
-        overlay([before, packages], built / f"upgraded-{old}") as (upgraded, changed),
-        overlay([built / "layer", packages], built / f"fresh-{old}") as (fresh, _),
+        mount_overlay([before, packages], built / f"upgraded-{old}") as (upgraded, changed),
+        mount_overlay([built / "layer", packages], built / f"fresh-{old}") as (fresh, _),
     ):
         debs = [Path(shutil.copy(deb, upgraded / "tmp")).name for deb in built.glob("*.deb")]
-        with system_mounts(upgraded):
+        with mount_system_filesystems(upgraded):
             # Without --force-confold: a question about a configuration file would fail.
-            run_inside(upgraded, ["dpkg", "--install", *(f"/tmp/{name}" for name in debs)])
+            run_in_chroot(upgraded, ["dpkg", "--install", *(f"/tmp/{name}" for name in debs)])
         names = list_files(before, changed, built / "layer") - STATE - EDITED
         different = {x for x in names if describe(upgraded / x) != describe(fresh / x)}
         # Images are built without documentation.

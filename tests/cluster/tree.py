@@ -9,9 +9,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 from agent.core.template import TEMPLATES
-from image.packaging.agent_deb import LIBRARY, NODE_TEMPLATES, copy_agent, render_package
+from image.packaging.agent_deb import LIBRARY_DIR, NODE_TEMPLATES, copy_agent, render_package_files
 
 TOP = Path(__file__).resolve().parents[2]
 CACHE = Path(os.environ.get("SLIPWAY_CACHE", "/var/cache/slipway")) / "steps"
@@ -103,12 +103,12 @@ def shared_tree(folder: Path, released: Path | None = None) -> Iterator[list[Pat
 
 def lay_checkout(root: Path) -> None:
     """Lay the checkout's agent over the tree."""
-    shutil.rmtree(root / LIBRARY / "agent", ignore_errors=True)
-    shutil.rmtree(root / LIBRARY / "config-templates", ignore_errors=True)
+    shutil.rmtree(root / LIBRARY_DIR / "agent", ignore_errors=True)
+    shutil.rmtree(root / LIBRARY_DIR / "config-templates", ignore_errors=True)
     copy_agent(TOP, root)
     for name in NODE_TEMPLATES:
-        shutil.copytree(TEMPLATES / name, root / LIBRARY / "config-templates" / name)
-    render_package(root)
+        shutil.copytree(TEMPLATES / name, root / LIBRARY_DIR / "config-templates" / name)
+    render_package_files(root)
     shutil.rmtree(root / "DEBIAN")
     run(["systemd-sysusers", f"--root={root}"])
 

@@ -12,15 +12,15 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from image.tryout.answers import answer
-from image.tryout.install import LOGIN_LIMIT, InstalledNode, wait_until_ready
+from image.tryout.answers import make_answer
+from image.tryout.install import LOGIN_TIMEOUT, InstalledNode, wait_until_ready
 from image.tryout.layouts import LAYOUTS
-from image.tryout.spec import Disk, FirmwareName
+from image.tryout.spec import DiskSpec, FirmwareName
 from tests.lab.installer import Installer
 from tests.lab.nodes import power_off
 
 FIRMWARE: tuple[FirmwareName, ...] = ("bios", "uefi")
-NEW = Disk("new", serial="LAB-new")
+NEW = DiskSpec("new", serial="LAB-new")
 NEW_DEVICE = "/dev/disk/by-id/virtio-LAB-new"
 EFI_VARIABLES = "/sys/firmware/efi/efivars"
 # Seconds: ZFS, md or btrfs copies to a new disk.
@@ -40,7 +40,7 @@ class Cell:
 
     @contextmanager
     def copy(
-        self, name: str, *, without: str = "", extra: tuple[Disk, ...] = ()
+        self, name: str, *, without: str = "", extra: tuple[DiskSpec, ...] = ()
     ) -> Iterator[Start]:
         """The same machine as it was installed, without one of its disks.
 
@@ -84,7 +84,7 @@ def install_cell(layout: str, firmware: FirmwareName, installer: Installer, logs
     """Install a layout. logs: an empty folder; gets `disks/`, and in seconds.json the seconds of
     everything that is done with the cell.
     """
-    wanted = answer(LAYOUTS[layout], installer.key.public)
+    wanted = make_answer(LAYOUTS[layout], installer.key.public)
     name = f"{layout}-{firmware}"
     cell = Cell(layout, installer.install(name, firmware, LAYOUTS[layout], wanted, logs), logs)
     cell.record("installed", cell.node.seconds["installed"])
@@ -96,7 +96,7 @@ def becomes_ready(cell: Cell) -> None:
     with cell.copy("ready") as start, start.node.boot(start.folder / "boot") as machine:
         cell.record("ready", wait_until_ready(machine)["ready"])
         ssh = start.node.ssh
-        ssh.wait_until_up(LOGIN_LIMIT)
+        ssh.wait_until_up(LOGIN_TIMEOUT)
         assert "degraded" not in ssh.output("slipway", "status", "--json")
         assert ssh.run(["slipway", "boot", "status"], check=False).status == 0
         pools = set(ssh.output("virsh", "pool-list", "--name").split())
@@ -114,7 +114,7 @@ def start_degraded(start: Start, node: InstalledNode, name: str) -> None:
     """Start the node on disks of which one is missing. name: for its seconds to ready."""
     with node.boot(start.folder / name.replace(" ", "-")) as machine:
         start.cell.record(name, wait_until_ready(machine)["ready"])
-        node.ssh.wait_until_up(LOGIN_LIMIT)
+        node.ssh.wait_until_up(LOGIN_TIMEOUT)
         assert "is degraded" in node.ssh.output("slipway", "status", "--json")
 
 
@@ -127,7 +127,7 @@ def a_new_disk_carries_it(cell: Cell) -> None:
         node = start.node
         with node.boot(start.folder / "degraded") as machine:
             cell.record(f"without {first.name}", wait_until_ready(machine)["ready"])
-            node.ssh.wait_until_up(LOGIN_LIMIT)
+            node.ssh.wait_until_up(LOGIN_TIMEOUT)
             assert "is degraded" in node.ssh.output("slipway", "status", "--json")
             node.ssh.run(["slipway", "disk", "replace", "missing", NEW_DEVICE], limit=COPY_LIMIT)
             assert_healthy(node)
@@ -146,7 +146,7 @@ def a_new_disk_takes_over(cell: Cell) -> None:
         node = start.node
         with node.boot(start.folder / "all") as machine:
             wait_until_ready(machine)
-            node.ssh.wait_until_up(LOGIN_LIMIT)
+            node.ssh.wait_until_up(LOGIN_TIMEOUT)
             old = f"/dev/disk/by-id/virtio-{first.serial}"
             uefi = node.spec.firmware == "uefi"
             if uefi:

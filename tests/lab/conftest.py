@@ -14,15 +14,21 @@ import pytest
 
 from image.tryout import accelerator as accelerators
 from image.tryout import iso
-from image.tryout.accelerator import own_time, slow_time
-from image.tryout.answers import answer
-from image.tryout.fleet import Member, fleet_answers, power_on
-from image.tryout.install import LOGIN_LIMIT, InstalledNode, install, node_spec, wait_until_ready
-from image.tryout.layouts import HOME, LAYOUTS, Layout
-from image.tryout.machine import Machine
+from image.tryout.accelerator import start_dilation, with_dilation
+from image.tryout.answers import make_answer
+from image.tryout.fleet import EmulatedMember, install_fleet, make_fleet_answers
+from image.tryout.install import (
+    LOGIN_TIMEOUT,
+    InstalledNode,
+    install_node,
+    make_node_spec,
+    wait_until_ready,
+)
+from image.tryout.layouts import HOME_CLUSTER_LAYOUT, LAYOUTS, DiskLayout
+from image.tryout.machine import QemuVm
 from image.tryout.qemu_command import Accelerator
-from image.tryout.spec import MachineSpec
-from image.tryout.ssh import Key, Ssh, make_key
+from image.tryout.spec import VmSpec
+from image.tryout.ssh import SshKeyPair, SshLogin, ensure_key_pair
 from tests.lab.cells import FIRMWARE
 from tests.lab.host import Host, InstalledHost
 from tests.lab.installer import Installer
@@ -40,37 +46,37 @@ class RunningNode:
     """A node that was installed from the ISO and is ready. logs: of its whole life."""
 
     installed: InstalledNode
-    machine: Machine
+    machine: QemuVm
     logs: Path
 
     @property
-    def ssh(self) -> Ssh:
+    def ssh(self) -> SshLogin:
         return self.installed.ssh
 
 
 @pytest.fixture(scope="session")
 def built_iso() -> Path:
     """The ISO; an error, not a skip, when it was not built."""
-    return iso.newest()
+    return iso.find_newest_iso()
 
 
 @pytest.fixture(scope="session")
 def kernel(built_iso: Path) -> Path:
-    return iso.extract(built_iso, iso.KERNEL, LAB / "vmlinuz")
+    return iso.extract_file(built_iso, iso.KERNEL, LAB / "vmlinuz")
 
 
 @pytest.fixture(scope="session")
 def accelerator(kernel: Path) -> Accelerator:
-    return accelerators.probe(kernel)
+    return accelerators.detect_accelerator(kernel)
 
 
 @pytest.fixture(scope="session")
-def key() -> Key:
-    return make_key(LAB / "key")
+def key() -> SshKeyPair:
+    return ensure_key_pair(LAB / "key")
 
 
 @pytest.fixture(scope="session")
-def installer(built_iso: Path, accelerator: Accelerator, key: Key) -> Iterator[Installer]:
+def installer(built_iso: Path, accelerator: Accelerator, key: SshKeyPair) -> Iterator[Installer]:
     """For tests of what was installed rather than of the medium's start."""
     home = empty_folder("installer")
     yield Installer(built_iso, key, accelerator, home)
@@ -104,15 +110,15 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 @pytest.fixture(scope="session")
 def installed(
-    request: pytest.FixtureRequest, built_iso: Path, accelerator: Accelerator, key: Key
+    request: pytest.FixtureRequest, built_iso: Path, accelerator: Accelerator, key: SshKeyPair
 ) -> Iterator[RunningNode]:
     """One node for each firmware, installed once for all tests; see `node`."""
     logs = empty_folder(f"node-{request.param}")
-    spec = own_time(with_guests(node_spec(logs.name, request.param, LAYOUT)), accelerator)
-    made, _ = install(spec, answer(LAYOUT, key.public), built_iso, key, accelerator, logs)
+    spec = with_dilation(with_guests(make_node_spec(logs.name, request.param, LAYOUT)), accelerator)
+    made, _ = install_node(spec, make_answer(LAYOUT, key.public), built_iso, key, accelerator, logs)
     with made.boot(logs / "boot") as machine:
         wait_until_ready(machine)
-        made.ssh.wait_until_up(LOGIN_LIMIT)
+        made.ssh.wait_until_up(LOGIN_TIMEOUT)
         machine.pause()
         yield RunningNode(made, machine, logs)
     shutil.rmtree(made.home)
@@ -149,9 +155,9 @@ NUMA = tuple(
 HOST_DILATION = 2
 
 
-def host_spec(spec: MachineSpec, accelerator: Accelerator) -> MachineSpec:
+def host_spec(spec: VmSpec, accelerator: Accelerator) -> VmSpec:
     """The machine of a node that carries guests."""
-    dilation = slow_time(accelerator, HOST_DILATION)
+    dilation = start_dilation(accelerator, HOST_DILATION)
     spec = replace(spec, memory_mib=4096, cpus=2, extra=NUMA, dilation=dilation)
     return with_guests(replace(spec, write_cache=True))
 
@@ -171,23 +177,25 @@ def host(
 @pytest.fixture(scope="session")
 def home_host(installer: Installer) -> Iterator[InstalledHost]:
     """A node with LVM and the ZFS pool `tank`, where no guest runs."""
-    with _installed_host("home", HOME, installer, own_time) as host:
+    with _installed_host("home", HOME_CLUSTER_LAYOUT, installer, with_dilation) as host:
         yield host
 
 
 @contextmanager
 def _installed_host(
     name: str,
-    layout: Layout,
+    layout: DiskLayout,
     installer: Installer,
-    hardware: Callable[[MachineSpec, Accelerator], MachineSpec],
+    hardware: Callable[[VmSpec, Accelerator], VmSpec],
 ) -> Iterator[InstalledHost]:
     logs = empty_folder(f"guests-{name}")
-    made = installer.install(logs.name, "bios", layout, answer(layout, installer.key.public), logs)
+    made = installer.install(
+        logs.name, "bios", layout, make_answer(layout, installer.key.public), logs
+    )
     made = replace(made, spec=hardware(made.spec, installer.accelerator))
     with made.boot(logs / "boot-1") as machine:
         wait_until_ready(machine)
-        made.ssh.wait_until_up(LOGIN_LIMIT)
+        made.ssh.wait_until_up(LOGIN_TIMEOUT)
         host = InstalledHost(
             ssh=made.ssh,
             web_address=made.web_address,
@@ -202,15 +210,17 @@ def _installed_host(
 
 
 @pytest.fixture(scope="session")
-def fleet(built_iso: Path, accelerator: Accelerator, key: Key) -> Iterator[tuple[Member, ...]]:
+def fleet(
+    built_iso: Path, accelerator: Accelerator, key: SshKeyPair
+) -> Iterator[tuple[EmulatedMember, ...]]:
     """Three blank machines with a kit's answers, switched on at once; see `members`.
 
     The times of each are in out/lab/fleet/report.json: seconds of this host, and the dilation.
     """
     folder = empty_folder("fleet")
     specs = home_specs()
-    answers = fleet_answers(3, key.public, HOME)
-    with power_on(specs, answers, built_iso, key, accelerator, folder) as made:
+    answers = make_fleet_answers(3, key.public, HOME_CLUSTER_LAYOUT)
+    with install_fleet(specs, answers, built_iso, key, accelerator, folder) as made:
         seconds = {member.name: member.installed.seconds for member in made}
         report = {"dilation": made[0].installed.spec.slowness, "seconds": seconds}
         (folder / "report.json").write_text(json.dumps(report, indent=2) + "\n")
@@ -222,7 +232,7 @@ def fleet(built_iso: Path, accelerator: Accelerator, key: Key) -> Iterator[tuple
 
 
 @pytest.fixture(scope="module")
-def members(fleet: tuple[Member, ...]) -> Iterator[tuple[Member, ...]]:
+def members(fleet: tuple[EmulatedMember, ...]) -> Iterator[tuple[EmulatedMember, ...]]:
     """The fleet as one cluster, which stands still between modules. Each leaves all of them on."""
     for member in fleet:
         member.machine.resume()

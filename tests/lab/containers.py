@@ -6,8 +6,8 @@ import json
 from dataclasses import dataclass
 from typing import Any
 
-from agent.core.command import Result
-from image.tryout.wait import until
+from agent.core.process import ProcessResult
+from image.tryout.wait import wait_until
 from tests.lab.login import Login
 
 TEMPLATE = "debian/13/amd64"
@@ -24,11 +24,11 @@ class Containers:
     ssh: Login
     storage: str = ""
 
-    def create(self, name: str, *options: str, check: bool = True) -> Result:
+    def create(self, name: str, *options: str, check: bool = True) -> ProcessResult:
         pool = ["--storage", self.storage] if self.storage else []
         return self.slipway("create", name, "--template", TEMPLATE, *pool, *options, check=check)
 
-    def slipway(self, *words: str, check: bool = True) -> Result:
+    def slipway(self, *words: str, check: bool = True) -> ProcessResult:
         argv = ["slipway", "container", *words]
         return self.ssh.run(argv, check=check, limit=COMMAND_LIMIT)
 
@@ -37,7 +37,7 @@ class Containers:
         self.slipway("stop", name, "--force", check=False)
         self.slipway("remove", name)
 
-    def inside(self, name: str, *words: str, check: bool = True) -> Result:
+    def inside(self, name: str, *words: str, check: bool = True) -> ProcessResult:
         """Run a program in a container."""
         argv = ["lxc-attach", "--name", name, "--", *words]
         return self.ssh.run(argv, check=check, limit=COMMAND_LIMIT)
@@ -57,7 +57,7 @@ class Containers:
             return next((address for address in said if "." in address), None)
 
         limit = ADDRESS_LIMIT * self.ssh.patience
-        address = until(attempt, limit, "an IPv4 address", where=name, interval=2)
+        address = wait_until(attempt, limit, "an IPv4 address", where=name, interval=2)
         assert address in self.named(name)["addresses"]
         return address
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 
 GRUB = Path("/usr/lib/grub/i386-pc")
 SIZE = 2 << 30

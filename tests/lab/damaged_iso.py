@@ -6,8 +6,8 @@ import re
 import shutil
 from pathlib import Path
 
-from agent.core.command import run
 from agent.core.errors import SlipwayError
+from agent.core.process import run
 
 BLOCK = 2048
 # xorriso's report_lba: "File data lba:  extent , first block , blocks , bytes , 'path'".

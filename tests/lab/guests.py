@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from image.tryout.wait import until
+from image.tryout.wait import wait_until
 from tests.lab.login import Login
 from tests.lab.tiny_guest import COMMAND_LINE
 
@@ -77,7 +77,7 @@ class Guests:
 
     def wait_for(self, name: str) -> None:
         """Wait for the shell of a guest that was started. Raises LabTimeout."""
-        until(
+        wait_until(
             lambda: self.is_up(name) or None,
             BOOT_LIMIT * self.ssh.patience,
             "the guest's shell",

@@ -16,8 +16,8 @@ from pathlib import Path
 
 import pytest
 
-from image.tryout.fleet import Member
-from image.tryout.ssh import Key
+from image.tryout.fleet import EmulatedMember
+from image.tryout.ssh import SshKeyPair
 from tests.lab.host import InstalledHost
 
 
@@ -38,11 +38,11 @@ class Held:
         return value
 
 
-def test_host(key: Key, guest_initrd: Path, host: InstalledHost) -> None:
+def test_host(key: SshKeyPair, guest_initrd: Path, host: InstalledHost) -> None:
     run_others({"key": key, "guest_initrd": guest_initrd, "host": host})
 
 
-def test_fleet(key: Key, guest_initrd: Path, fleet: tuple[Member, ...]) -> None:
+def test_fleet(key: SshKeyPair, guest_initrd: Path, fleet: tuple[EmulatedMember, ...]) -> None:
     run_others({"key": key, "guest_initrd": guest_initrd, "fleet": fleet})
 
 

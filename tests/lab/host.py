@@ -9,9 +9,9 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from image.tryout.install import LOGIN_LIMIT, InstalledNode, wait_until_ready
-from image.tryout.machine import Machine
-from image.tryout.wait import until
+from image.tryout.install import LOGIN_TIMEOUT, InstalledNode, wait_until_ready
+from image.tryout.machine import QemuVm
+from image.tryout.wait import wait_until
 from tests.lab.guests import Guests
 from tests.lab.login import Login
 
@@ -52,7 +52,7 @@ class Host:
         interval: float = 0.5,
     ) -> T:
         """Wait for something on the node; limit: seconds of its time. See image.tryout.wait."""
-        return until(attempt, limit * self.ssh.patience, what, where=where, interval=interval)
+        return wait_until(attempt, limit * self.ssh.patience, what, where=where, interval=interval)
 
     @contextmanager
     def timed(self, step: str) -> Iterator[None]:
@@ -67,7 +67,7 @@ class InstalledHost(Host):
     """A machine that was installed, and is ready. starts: from its disks, see `cut_power`."""
 
     node: InstalledNode
-    machine: Machine
+    machine: QemuVm
     starts: int = 1
 
     def switch_off(self) -> None:
@@ -81,4 +81,4 @@ class InstalledHost(Host):
         self.starts += 1
         self.machine = self.node.boot(self.logs / f"boot-{self.starts}")
         wait_until_ready(self.machine)
-        self.node.ssh.wait_until_up(LOGIN_LIMIT)
+        self.node.ssh.wait_until_up(LOGIN_TIMEOUT)

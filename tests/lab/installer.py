@@ -6,22 +6,22 @@ import shutil
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from image.tryout.accelerator import own_time
-from image.tryout.answer_volume import make_volume
-from image.tryout.answers import Answer, as_toml
+from image.tryout.accelerator import with_dilation
+from image.tryout.answer_volume import create_fat_volume
+from image.tryout.answers import AnswerTables, format_answer_toml
 from image.tryout.install import (
     INSTALLER_FAILED,
     INSTALLER_MILESTONES,
-    REBOOT_LIMIT,
+    REBOOT_TIMEOUT,
     InstalledNode,
-    follow,
-    node_spec,
+    make_node_spec,
+    wait_for_milestones,
 )
-from image.tryout.layouts import NAMES, Layout
-from image.tryout.machine import Machine
+from image.tryout.layouts import DISK_NAMES, DiskLayout
+from image.tryout.machine import QemuVm
 from image.tryout.qemu_command import Accelerator
-from image.tryout.spec import FirmwareName, MachineSpec, Medium
-from image.tryout.ssh import Key
+from image.tryout.spec import FirmwareName, MediumSpec, VmSpec
+from image.tryout.ssh import SshKeyPair
 from tests.lab.live import RUN, leave_for_shell, plug_in
 
 START_LIMIT = 1800.0
@@ -44,7 +44,7 @@ class Installer:
     disks of its own, and saves the minute in which an emulated machine starts from the medium.
     """
 
-    def __init__(self, iso: Path, key: Key, accelerator: Accelerator, home: Path) -> None:
+    def __init__(self, iso: Path, key: SshKeyPair, accelerator: Accelerator, home: Path) -> None:
         """home: an empty folder for the states."""
         self.iso = iso
         self.key = key
@@ -53,24 +53,33 @@ class Installer:
         self._starts: dict[FirmwareName, Start] = {}
 
     def install(
-        self, name: str, firmware: FirmwareName, layout: Layout, wanted: Answer, folder: Path
+        self,
+        name: str,
+        firmware: FirmwareName,
+        layout: DiskLayout,
+        wanted: AnswerTables,
+        folder: Path,
     ) -> InstalledNode:
         """Install a node on the layout's disks; its seconds count from the installer's start.
 
         folder: gets `disks/`, and the logs in `install/`.
         """
         home = folder / "disks"
-        volume = make_volume(folder / "answer.img", {"answer.toml": as_toml(wanted)})
-        spec = own_time(node_spec(name, firmware, layout), self.accelerator)
+        volume = create_fat_volume(
+            folder / "answer.img", {"answer.toml": format_answer_toml(wanted)}
+        )
+        spec = with_dilation(make_node_spec(name, firmware, layout), self.accelerator)
         with self.live(spec, home, folder / "install") as machine:
             plug_in(machine, volume)
             machine.serial.send(f"{RUN}\n")
-            seconds = follow(machine.serial, INSTALLER_MILESTONES, INSTALLER_FAILED, spec.slowness)
-            machine.wait_for_reset(REBOOT_LIMIT)
+            seconds = wait_for_milestones(
+                machine.serial, INSTALLER_MILESTONES, INSTALLER_FAILED, spec.slowness
+            )
+            machine.wait_for_reset(REBOOT_TIMEOUT)
         volume.unlink()
         return InstalledNode(spec, home, self.key, self.accelerator, seconds)
 
-    def live(self, spec: MachineSpec, home: Path, logs: Path, iso: Path | None = None) -> Machine:
+    def live(self, spec: VmSpec, home: Path, logs: Path, iso: Path | None = None) -> QemuVm:
         """The live system with root's shell on the serial line, started beside blank disks.
 
         home: a folder for the disks, or with those of such a machine; logs: a folder; iso: a copy
@@ -80,7 +89,7 @@ class Installer:
         if not home.exists():
             shutil.copytree(state, home, ignore=shutil.ignore_patterns("memory"))
         live = replace(self._live(spec, iso or self.iso), incoming=state / "memory")
-        return Machine(live, home, logs, self.accelerator)
+        return QemuVm(live, home, logs, self.accelerator)
 
     def start(self, firmware: FirmwareName) -> Start:
         """The start from which every `live` of this firmware goes on."""
@@ -89,9 +98,11 @@ class Installer:
         return self._starts[firmware]
 
     def _start(self, firmware: FirmwareName) -> Start:
-        spec = self._live(node_spec(f"live-{firmware}", firmware, Layout((), {})), self.iso)
+        spec = self._live(
+            make_node_spec(f"live-{firmware}", firmware, DiskLayout((), {})), self.iso
+        )
         disks, state = self.home / f"{firmware}-disks", self.home / firmware
-        with Machine(spec, disks, self.home / f"{firmware}-logs", self.accelerator) as machine:
+        with QemuVm(spec, disks, self.home / f"{firmware}-logs", self.accelerator) as machine:
             greeting = leave_for_shell(machine, START_LIMIT)
             writes = machine.writes()
             state.mkdir()
@@ -101,8 +112,8 @@ class Installer:
         shutil.rmtree(disks)
         return Start(state, greeting, writes)
 
-    def _live(self, spec: MachineSpec, iso: Path) -> MachineSpec:
+    def _live(self, spec: VmSpec, iso: Path) -> VmSpec:
         """The same hardware for every layout: a state fits no other."""
-        disks = node_spec(spec.name, spec.firmware, Layout(NAMES, {})).disks
-        spec = replace(spec, disks=disks, media=(Medium(iso, "usb"),), stop_at_reboot=True)
-        return own_time(spec, self.accelerator)
+        disks = make_node_spec(spec.name, spec.firmware, DiskLayout(DISK_NAMES, {})).disks
+        spec = replace(spec, disks=disks, media=(MediumSpec(iso, "usb"),), stop_at_reboot=True)
+        return with_dilation(spec, self.accelerator)

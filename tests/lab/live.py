@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from image.tryout.machine import Machine
+from image.tryout.machine import QemuVm
 
 PROMPT = r"# $"
 STICK = "stick"
@@ -18,7 +18,7 @@ RUN = (
 )
 
 
-def leave_for_shell(machine: Machine, limit: float) -> str:
+def leave_for_shell(machine: QemuVm, limit: float) -> str:
     """Wait until people are asked, and get a shell on the serial line; limit is in seconds.
 
     The installer and the screen's front end are ended. Gives what the serial line has said.
@@ -37,17 +37,17 @@ def leave_for_shell(machine: Machine, limit: float) -> str:
     return greeting
 
 
-def plug_in(machine: Machine, volume: Path, *, writable: bool = False) -> None:
+def plug_in(machine: QemuVm, volume: Path, *, writable: bool = False) -> None:
     """Plug in a stick that holds an answer file, and wait until the live system sees it."""
     machine.plug_usb(STICK, volume, writable=writable)
     machine.serial.run(f"until test -e {LINK}; do sleep 0.2; done", SHORT)
 
 
-def run_installer(machine: Machine, limit: float) -> tuple[int, list[str]]:
+def run_installer(machine: QemuVm, limit: float) -> tuple[int, list[str]]:
     """Run the installer to its end: its status, and what it says on the serial line."""
     return machine.serial.run(RUN, limit)
 
 
-def log_of(machine: Machine) -> str:
+def log_of(machine: QemuVm) -> str:
     """The log of the last run."""
     return "\n".join(machine.serial.run(f"cat {LOG}", SHORT)[1])

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Protocol
 
-from agent.core.command import Result
+from agent.core.process import ProcessResult
 
 
 class Login(Protocol):
@@ -17,7 +17,7 @@ class Login(Protocol):
 
     def run(
         self, argv: Sequence[str], *, check: bool = True, limit: float = 120, input: str = ""
-    ) -> Result:
+    ) -> ProcessResult:
         """Run a program on the node. Raises CommandFailed, CommandTimeout (limit: seconds)."""
 
     def output(self, *argv: str) -> str:

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from email import message_from_bytes, policy
 from pathlib import Path
 
-from image.tryout.wait import until
+from image.tryout.wait import wait_until
 
 # A stuck queue is reported after five minutes.
 LIMIT = 900.0
@@ -33,7 +33,9 @@ class Mailbox:
         argv = [*self.enter, sys.executable, "-m", "aiosmtpd", "-n", "--listen", self.listens]
         with subprocess.Popen([*argv, "-c", "aiosmtpd.handlers.Mailbox", self.folder]) as server:
             try:
-                until(lambda: self.folder.exists() or None, LIMIT, "a server", where=self.listens)
+                wait_until(
+                    lambda: self.folder.exists() or None, LIMIT, "a server", where=self.listens
+                )
                 yield self
             finally:
                 server.terminate()
@@ -50,7 +52,7 @@ class Mailbox:
     def wait_for(self, words: str, heading: str = "New", *, since: float | None = None) -> float:
         """Wait for the one such mail; gives the seconds to its arrival, from now or time.time()."""
         begin, what = since or time.time(), f"a mail with {heading}: {words}"
-        (mail,) = until(lambda: self.having(words, heading) or None, LIMIT, what, where="mail")
+        (mail,) = wait_until(lambda: self.having(words, heading) or None, LIMIT, what, where="mail")
         return round(mail.stat().st_mtime - begin, 1)
 
 

@@ -8,8 +8,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from threading import Event, Thread
 
-from image.tryout.errors import LabError
-from image.tryout.qmp import Qmp
+from image.tryout.errors import EmulationError
+from image.tryout.qmp import QmpClient
 from image.tryout.spec import MIB
 
 BALLOON = "/machine/peripheral/balloon"
@@ -37,7 +37,7 @@ class MemoryWatch:
     """
 
     def __init__(self, monitor: Path) -> None:
-        self._qmp = Qmp(monitor)
+        self._qmp = QmpClient(monitor)
         self._lowest: int | None = None
         self._stop = Event()
         self._thread = Thread(target=self._watch, daemon=True)
@@ -46,7 +46,7 @@ class MemoryWatch:
     def lowest_mib(self) -> int:
         """The least that programs could have had so far. Raises LabError when nothing is known."""
         if self._lowest is None:
-            raise LabError("the machine never told how much memory it has left")
+            raise EmulationError("the machine never told how much memory it has left")
         return self._lowest // MIB
 
     def stop(self) -> None:
@@ -61,7 +61,7 @@ class MemoryWatch:
         while not self._stop.wait(INTERVAL_SECONDS):
             try:
                 told = self._qmp.execute("qom-get", path=BALLOON, property="guest-stats")
-            except (LabError, OSError):
+            except (EmulationError, OSError):
                 # The machine was switched off.
                 return
             available = told["stats"]["stat-available-memory"]

@@ -11,23 +11,23 @@ from typing import Any, Literal
 import httpx
 import tomlkit
 
-from image.tryout.answers import Answer
+from image.tryout.answers import AnswerTables
 from image.tryout.iso import OUT
-from image.tryout.netboot_server import HTTPS, PASSWORD, run_netboot_server
-from image.tryout.segment import BRIDGE, HOST, LEASES, NETWORK
-from image.tryout.wait import until
+from image.tryout.netboot_server import PASSWORD, SERVER_URL, run_netboot_server
+from image.tryout.segment import BRIDGE, HOST_ADDRESS, LEASES, NETWORK
+from image.tryout.wait import wait_until
 from tests.serve.simulated import trusting
 
 
-def site(answer: Answer, mac: str, dhcp: Literal["proxy", "full"]) -> str:
+def site(answer: AnswerTables, mac: str, dhcp: Literal["proxy", "full"]) -> str:
     """The site file of one machine."""
     server = {
-        "address": HOST,
+        "address": HOST_ADDRESS,
         "netboot": str(OUT / "netboot"),
         "password-file": "password",
         "approve": "listed",
     }
-    leases = {"range": list(LEASES), "router": HOST} if dhcp == "full" else {}
+    leases = {"range": list(LEASES), "router": HOST_ADDRESS} if dhcp == "full" else {}
     tables = {
         "server": server,
         "dhcp": {"interface": BRIDGE, "mode": dhcp, "network": NETWORK, **leases},
@@ -45,7 +45,7 @@ class NetbootServer:
 
     def machine(self) -> dict[str, Any]:
         """The only machine, as the page's JSON has it; empty while none was seen."""
-        reply = self.client.get(f"{HTTPS}/api/machines", auth=("admin", PASSWORD))
+        reply = self.client.get(f"{SERVER_URL}/api/machines", auth=("admin", PASSWORD))
         machines = reply.raise_for_status().json()["machines"]
         assert len(machines) < 2, machines
         return dict(machines[0]) if machines else {}
@@ -57,7 +57,7 @@ class NetbootServer:
             found = self.machine()
             return found if found.get("state") == state else None
 
-        return until(attempt, limit, f"the state {state}", where=HTTPS, interval=2)
+        return wait_until(attempt, limit, f"the state {state}", where=SERVER_URL, interval=2)
 
     def wait_for_log(self, limit: float) -> str:
         """The machine's newest log, as soon as there is one. Raises LabTimeout."""
@@ -66,10 +66,10 @@ class NetbootServer:
             logs: list[str] = self.machine()["logs"]
             return logs[0] if logs else None
 
-        newest = until(attempt, limit, "the log of a machine", where=HTTPS)
-        login = self.client.post(f"{HTTPS}/login", data={"password": PASSWORD})
+        newest = wait_until(attempt, limit, "the log of a machine", where=SERVER_URL)
+        login = self.client.post(f"{SERVER_URL}/login", data={"password": PASSWORD})
         assert login.status_code == 303
-        return self.client.get(f"{HTTPS}{newest}").raise_for_status().text
+        return self.client.get(f"{SERVER_URL}{newest}").raise_for_status().text
 
 
 @contextmanager

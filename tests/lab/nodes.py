@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 
 from image.tryout.answers import ADDRESS
-from image.tryout.fleet import fleet_specs
+from image.tryout.fleet import make_fleet_specs
 from image.tryout.install import InstalledNode
-from image.tryout.layouts import HOME
-from image.tryout.machine import Machine
-from image.tryout.spec import MachineSpec, UserNetwork
+from image.tryout.layouts import HOME_CLUSTER_LAYOUT
+from image.tryout.machine import QemuVm
+from image.tryout.spec import UserNetwork, VmSpec
 
 # The first address for guests of a node that has a fixed one.
 GUESTS_START = "10.0.2.100"
@@ -24,7 +24,7 @@ NODE_ENTRY = "Boot the node that is installed on this server"
 INSTALL_KEY, SECOND_LINE_KEY, RESCUE_KEY = "i", "2", "r"
 
 
-def with_guests(spec: MachineSpec) -> MachineSpec:
+def with_guests(spec: VmSpec) -> VmSpec:
     """The machine of a node with a fixed address; DHCP offers its guests others."""
     nics = tuple(
         (
@@ -43,13 +43,13 @@ def _for_guests(network: UserNetwork) -> UserNetwork:
     return replace(network, forwards=forwards, dhcp_start=GUESTS_START)
 
 
-def power_off(node: InstalledNode, machine: Machine) -> None:
+def power_off(node: InstalledNode, machine: QemuVm) -> None:
     """Let the node shut down. The login may end before the command answers."""
     node.ssh.run(["systemctl", "--no-block", "poweroff"], check=False)
     machine.wait_for_power_off(POWER_OFF_LIMIT)
 
 
-def home_specs() -> tuple[MachineSpec, ...]:
+def home_specs() -> tuple[VmSpec, ...]:
     """Three machines with a disk for ZFS and memory for guests."""
-    specs = fleet_specs(3, "uefi", HOME)
+    specs = make_fleet_specs(3, "uefi", HOME_CLUSTER_LAYOUT)
     return tuple(replace(spec, memory_mib=3072, write_cache=True) for spec in specs)

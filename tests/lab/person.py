@@ -21,8 +21,8 @@ from pathlib import Path
 
 import pyte
 
-from image.tryout.errors import LabError, LabTimeout
-from image.tryout.machine import Machine
+from image.tryout.errors import EmulationError, EmulationTimeoutError
+from image.tryout.machine import QemuVm
 from image.tryout.ssh import ANY_HOST
 
 COLUMNS, ROWS = 80, 24
@@ -97,7 +97,7 @@ class Person(ABC):
         while not found(seen := self.look()):
             waited = time.monotonic() - begin
             if waited > limit:
-                raise LabTimeout(what, limit, where=self.name, hint=seen.text)
+                raise EmulationTimeoutError(what, limit, where=self.name, hint=seen.text)
             time.sleep(min(max(LOOK_SECONDS, waited / 20), LONG_LOOK_SECONDS))
         return seen
 
@@ -119,7 +119,7 @@ class Person(ABC):
             if seen == last:
                 return seen
             last = seen
-        raise LabTimeout("a page that stays", KEY_LIMIT, where=self.name, hint=last.text)
+        raise EmulationTimeoutError("a page that stays", KEY_LIMIT, where=self.name, hint=last.text)
 
     def go_to(self, label: str, key: str = "tab") -> None:
         """Move with a key until the cursor is in the line with this text."""
@@ -129,7 +129,9 @@ class Person(ABC):
                 return
             self.press(key)
             self._wait_until_moved(seen, label)
-        raise LabTimeout(f"the field {label!r}", STEPS, where=self.name, hint=self.text())
+        raise EmulationTimeoutError(
+            f"the field {label!r}", STEPS, where=self.name, hint=self.text()
+        )
 
     def _wait_until_moved(self, before: Look, label: str) -> None:
         what = f"the cursor to move, on the way to {label!r}"
@@ -178,7 +180,7 @@ class Emulated(Person):
 class AtSerialLine(Emulated):
     """At the other end of the serial cable, with a terminal of 80 by 24."""
 
-    def __init__(self, machine: Machine) -> None:
+    def __init__(self, machine: QemuVm) -> None:
         super().__init__("serial line")
         self._machine = machine
         machine.serial.on_data = self.feed
@@ -248,7 +250,7 @@ class AtScreen(Person):
     What the screen shows is read through a shell on the serial line.
     """
 
-    def __init__(self, machine: Machine) -> None:
+    def __init__(self, machine: QemuVm) -> None:
         self.name = "screen"
         self._machine = machine
 
@@ -256,7 +258,9 @@ class AtScreen(Person):
         command = "od -An -tu1 -N4 /dev/vcsa1; iconv -f UTF-32LE -t UTF-8 /dev/vcsu1"
         status, output = self._machine.serial.run(command, 120)
         if status != 0:
-            raise LabError("the screen cannot be read", where=self.name, hint="\n".join(output))
+            raise EmulationError(
+                "the screen cannot be read", where=self.name, hint="\n".join(output)
+            )
         shown = "".join(output[1:])
         _rows, columns, column, row = map(int, output[0].split())
         lines = [shown[at : at + columns] for at in range(0, len(shown), columns)]

@@ -6,13 +6,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from image.tryout.answer_volume import make_volume
-from image.tryout.answers import Answer, as_toml
-from image.tryout.install import INSTALLER_FAILED, INSTALLER_MILESTONES, follow
-from image.tryout.machine import Machine
+from image.tryout.answer_volume import create_fat_volume
+from image.tryout.answers import AnswerTables, format_answer_toml
+from image.tryout.install import INSTALLER_FAILED, INSTALLER_MILESTONES, wait_for_milestones
+from image.tryout.machine import QemuVm
 from image.tryout.qemu_command import Accelerator
-from image.tryout.spec import MachineSpec, Medium
-from image.tryout.wait import until
+from image.tryout.spec import MediumSpec, VmSpec
+from image.tryout.wait import wait_until
 from tests.lab.installer import START_LIMIT
 from tests.lab.live import RUN, SHORT, leave_for_shell, plug_in
 
@@ -30,18 +30,22 @@ class Instant:
     milestone: str
     writes: int = 0
 
-    def wait(self, machine: Machine) -> None:
+    def wait(self, machine: QemuVm) -> None:
         """Until an installer that is about to start has come so far. Raises LabError."""
         passed = [each.name for each in INSTALLER_MILESTONES].index(self.milestone) + 1
         slowness, name = machine.spec.slowness, machine.spec.name
-        follow(machine.serial, INSTALLER_MILESTONES[:passed], INSTALLER_FAILED, slowness)
+        wait_for_milestones(
+            machine.serial, INSTALLER_MILESTONES[:passed], INSTALLER_FAILED, slowness
+        )
         reached = machine.writes() + self.writes
-        until(lambda: machine.writes() >= reached or None, SHORT * slowness, "writes", where=name)
+        wait_until(
+            lambda: machine.writes() >= reached or None, SHORT * slowness, "writes", where=name
+        )
 
 
 def cut_off(
-    spec: MachineSpec,
-    wanted: Answer,
+    spec: VmSpec,
+    wanted: AnswerTables,
     instants: Sequence[Instant],
     iso: Path,
     accelerator: Accelerator,
@@ -52,14 +56,14 @@ def cut_off(
     The live system starts once, and each try goes on from its memory. folder: gets `disks/`.
     """
     home, memory = folder / "disks", folder / "memory"
-    volume = make_volume(folder / "answer.img", {"answer.toml": as_toml(wanted)})
-    live = replace(spec, media=(Medium(iso),), stop_at_reboot=True, write_cache=True)
-    with Machine(live, home, folder / "live", accelerator) as machine:
+    volume = create_fat_volume(folder / "answer.img", {"answer.toml": format_answer_toml(wanted)})
+    live = replace(spec, media=(MediumSpec(iso),), stop_at_reboot=True, write_cache=True)
+    with QemuVm(live, home, folder / "live", accelerator) as machine:
         leave_for_shell(machine, START_LIMIT * spec.slowness)
         machine.save_memory(memory)
     for number, instant in enumerate(instants, 1):
         logs = folder / f"cut-{number}"
-        with Machine(replace(live, incoming=memory), home, logs, accelerator) as machine:
+        with QemuVm(replace(live, incoming=memory), home, logs, accelerator) as machine:
             assert machine.serial.run(LOOK, SHORT * spec.slowness)[0] == 0
             plug_in(machine, volume)
             machine.serial.send(f"{RUN}\n")

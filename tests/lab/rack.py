@@ -9,25 +9,25 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
-from image.tryout.accelerator import own_time
-from image.tryout.answers import Answer, answer
+from image.tryout.accelerator import with_dilation
+from image.tryout.answers import AnswerTables, make_answer
 from image.tryout.install import (
     AGENT_FAILED,
     AGENT_MILESTONES,
     INSTALLER_MILESTONES,
-    LOGIN_LIMIT,
-    REBOOT_LIMIT,
+    LOGIN_TIMEOUT,
+    REBOOT_TIMEOUT,
     SSH_PORT,
-    follow,
+    wait_for_milestones,
 )
 from image.tryout.iso import OUT
-from image.tryout.layouts import Layout
-from image.tryout.machine import Machine
-from image.tryout.netboot_server import FAILED, HTTPS, NEWS_LIMIT, PATIENCE
+from image.tryout.layouts import DiskLayout
+from image.tryout.machine import QemuVm
+from image.tryout.netboot_server import FAILURE_PATTERN, REPORT_TIMEOUT, SERVER_URL, TIMEOUT_FACTOR
 from image.tryout.qemu_command import Accelerator
-from image.tryout.segment import HOST, segment
-from image.tryout.spec import Disk, FirmwareName, Kernel, MachineSpec, Nic, TapNetwork
-from image.tryout.ssh import Key, Ssh
+from image.tryout.segment import HOST_ADDRESS, enter_private_segment
+from image.tryout.spec import DirectKernel, DiskSpec, FirmwareName, NicSpec, TapNetwork, VmSpec
+from image.tryout.ssh import SshKeyPair, SshLogin
 from tests.lab.memory import MemoryWatch, balloon, monitor_socket
 from tests.lab.netboot import NetbootServer, netboot_server, site
 from tests.lab.nodes import DISKS_READY
@@ -37,7 +37,7 @@ from tests.serve.browser import Browser, browsing
 ADDRESS = "192.0.2.77"
 MAC, IDLE_MAC = "52:54:00:00:00:01", "52:54:00:00:00:02"
 SERIAL = "LAB-0001"
-RESTART_LIMIT = REBOOT_LIMIT * PATIENCE
+RESTART_LIMIT = REBOOT_TIMEOUT * TIMEOUT_FACTOR
 NETBOOT = OUT / "netboot"
 # Headers of frames, packets and segments, acknowledgements, answers, and what is sent twice.
 OVERHEAD = 1.1
@@ -49,10 +49,10 @@ SPARE_MIB = 100
 class Rack:
     """One machine, switched on, and the server that it asks. browser: logged in at its page."""
 
-    machine: Machine
+    machine: QemuVm
     server: NetbootServer
     browser: Browser
-    ssh: Ssh
+    ssh: SshLogin
     memory: MemoryWatch
 
     def install(self, files: tuple[str, ...], attempt: int = 1, before: int = 0) -> None:
@@ -62,41 +62,43 @@ class Rack:
         Raises LabError when its disk starts instead.
         """
         serial = self.machine.serial
-        started = rf"{FAILED}|{AGENT_MILESTONES[0].line}"
-        follow(serial, INSTALLER_MILESTONES[:DISKS_READY], started, PATIENCE)
-        self.browser.wait_for_state(MAC, "installing", NEWS_LIMIT)
+        started = rf"{FAILURE_PATTERN}|{AGENT_MILESTONES[0].line}"
+        wait_for_milestones(serial, INSTALLER_MILESTONES[:DISKS_READY], started, TIMEOUT_FACTOR)
+        self.browser.wait_for_state(MAC, "installing", REPORT_TIMEOUT)
         self.browser.screenshot("installing")
-        follow(serial, INSTALLER_MILESTONES[DISKS_READY:], FAILED, PATIENCE)
-        self.machine.wait_for_reset(REBOOT_LIMIT)
+        wait_for_milestones(
+            serial, INSTALLER_MILESTONES[DISKS_READY:], FAILURE_PATTERN, TIMEOUT_FACTOR
+        )
+        self.machine.wait_for_reset(REBOOT_TIMEOUT)
         if attempt == 1:
             self._measure(files, bytes_to("tap0") - before)
-        installed = self.server.wait_for("installed", NEWS_LIMIT)
+        installed = self.server.wait_for("installed", REPORT_TIMEOUT)
         assert installed["boot"] == "disk" and installed["percent"] < 100
         self.wait_until_ready(attempt)
         self.browser.screenshot("ready")
 
     def wait_until_ready(self, attempt: int) -> None:
         """Wait until the node, the server and its page all say so."""
-        follow(self.machine.serial, AGENT_MILESTONES, AGENT_FAILED, PATIENCE)
-        ready = self.server.wait_for("ready", NEWS_LIMIT)
+        wait_for_milestones(self.machine.serial, AGENT_MILESTONES, AGENT_FAILED, TIMEOUT_FACTOR)
+        ready = self.server.wait_for("ready", REPORT_TIMEOUT)
         stages = [stage["state"] for stage in ready["stages"]]
         assert stages == ["approved", "installing", "installed"]
         assert (ready["percent"], ready["attempt"], ready["serial"]) == (100, attempt, SERIAL)
-        self.browser.wait_for_state(MAC, "ready", NEWS_LIMIT)
-        self.ssh.wait_until_up(LOGIN_LIMIT)
+        self.browser.wait_for_state(MAC, "ready", REPORT_TIMEOUT)
+        self.ssh.wait_until_up(LOGIN_TIMEOUT)
 
     def install_again(self, files: tuple[str, ...], attempt: int) -> None:
         """Press "Install again", restart the node, and wait as `install` does."""
         self.browser.press("retry", MAC)
         self.browser.confirm()
-        self.browser.wait_for_state(MAC, "approved", NEWS_LIMIT)
+        self.browser.wait_for_state(MAC, "approved", REPORT_TIMEOUT)
         self.reboot()
         self.install(files, attempt)
 
     def reboot(self) -> None:
         """Let the node restart. The login may end before the command answers."""
         self.ssh.run(["systemctl", "--no-block", "reboot"], check=False)
-        self.machine.wait_for_reset(REBOOT_LIMIT)
+        self.machine.wait_for_reset(REBOOT_TIMEOUT)
 
     def identity(self) -> str:
         """What each installation makes anew."""
@@ -114,16 +116,16 @@ class Rack:
         assert figures["lowest_available_mib"] >= SPARE_MIB, figures
 
 
-def node_answer(layout: Layout, key: Key) -> Answer:
+def node_answer(layout: DiskLayout, key: SshKeyPair) -> AnswerTables:
     """Its network card is chosen by its address: there may be others."""
     network = {
         "source": "from-answer",
         "cidr": f"{ADDRESS}/24",
-        "gateway": HOST,
-        "dns": HOST,
+        "gateway": HOST_ADDRESS,
+        "dns": HOST_ADDRESS,
         "filter": {"ID_NET_NAME_MAC": f"*{MAC.replace(':', '')}"},
     }
-    content = answer(layout, key.public)
+    content = make_answer(layout, key.public)
     # Of the usual password the server would take a part for a template.
     content["global"]["root-password"] = "correct horse"
     return content | {"network": network}
@@ -133,12 +135,12 @@ def node_answer(layout: Layout, key: Key) -> Answer:
 def rack(
     firmware: FirmwareName,
     dhcp: Literal["proxy", "full"],
-    content: Answer,
-    key: Key,
+    content: AnswerTables,
+    key: SshKeyPair,
     accelerator: Accelerator,
     folder: Path,
     *,
-    kernel: Kernel | None = None,
+    kernel: DirectKernel | None = None,
     extra: tuple[str, ...] = (),
 ) -> Iterator[Rack]:
     """A machine whose first network card leads nowhere and whose second starts it, unless it is
@@ -148,26 +150,26 @@ def rack(
     disks = tuple(content["disk-setup"]["disk-list"])
     with ExitStack() as stack:
         monitor = stack.enter_context(monitor_socket())
-        spec = MachineSpec(
+        spec = VmSpec(
             "netboot",
             firmware,
-            disks=tuple(Disk(name, serial=f"LAB-{name}") for name in disks),
+            disks=tuple(DiskSpec(name, serial=f"LAB-{name}") for name in disks),
             nics=(
-                Nic(IDLE_MAC, TapNetwork("tap1"), plugged=firmware == "bios"),
-                Nic(MAC, TapNetwork("tap0"), boot=kernel is None),
+                NicSpec(IDLE_MAC, TapNetwork("tap1"), plugged=firmware == "bios"),
+                NicSpec(MAC, TapNetwork("tap0"), boot=kernel is None),
             ),
             kernel=kernel,
             extra=("-smbios", f"type=1,serial={SERIAL}", *balloon(monitor), *extra),
         )
-        stack.enter_context(segment(["tap0"], idle=["tap1"]))
+        stack.enter_context(enter_private_segment(["tap0"], idle=["tap1"]))
         if dhcp == "proxy":
             stack.enter_context(dhcp_server(folder / "dhcp"))
         text = site(content, MAC, dhcp)
         server = stack.enter_context(netboot_server(folder / "server", text))
-        browser = stack.enter_context(browsing(HTTPS, folder / "page"))
+        browser = stack.enter_context(browsing(SERVER_URL, folder / "page"))
         # After the server has made its certificate.
-        spec = own_time(spec, accelerator)
-        machine = stack.enter_context(Machine(spec, folder / "disks", folder / "logs", accelerator))
+        spec = with_dilation(spec, accelerator)
+        machine = stack.enter_context(QemuVm(spec, folder / "disks", folder / "logs", accelerator))
         if firmware != "bios":
             # It would wait for minutes for an answer at the card that leads nowhere.
             machine.serial.wait_for(
@@ -177,4 +179,6 @@ def rack(
         memory = MemoryWatch(monitor)
         stack.callback(memory.stop)
         browser.log_in()
-        yield Rack(machine, server, browser, Ssh(SSH_PORT, key, ADDRESS, spec.slowness), memory)
+        yield Rack(
+            machine, server, browser, SshLogin(SSH_PORT, key, ADDRESS, spec.slowness), memory
+        )

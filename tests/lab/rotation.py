@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from functools import cache
 
-from agent.core.command import run
+from agent.core.process import run
 from image.tryout.layouts import LAYOUTS
 from image.tryout.spec import FirmwareName
 from tests.lab.cells import FIRMWARE

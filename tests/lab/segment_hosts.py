@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 from image.tryout.segment import BRIDGE, LEASES
 
 OTHER_HOST = "192.0.2.2"

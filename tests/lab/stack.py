@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from agent.upgrade.releases import REPOSITORY
-from image.serve.out import OUT
+from image.serve.paths import OUT
 from tests.lab.login import Login
 
 STACK = ("pacemaker", "corosync", "libvirt-daemon-system", "lxc")

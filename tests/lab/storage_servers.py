@@ -9,9 +9,9 @@ from contextlib import contextmanager
 from datetime import UTC, datetime
 from pathlib import Path
 
-from agent.core.command import run
-from image.tryout.dilation import Dilation, dilated
-from image.tryout.wait import until
+from agent.core.process import run
+from image.tryout.dilation import Dilation, wrap_with_dilation
+from image.tryout.wait import wait_until
 
 # Where QEMU's user network leads to this host's loopback.
 ADDRESS = "10.0.2.2"
@@ -107,7 +107,9 @@ def nfs(folder: Path, dilation: Dilation | None = None) -> Iterator[Path]:
     server = ["ganesha.nfsd", "-F", "-f", str(configuration), *log]
     with (
         _running(["rpcbind", "-f"], folder / "rpcbind.log", 111),
-        _running(dilated(server, dilation, datetime.now(UTC)), folder / "output", NFS_PORT),
+        _running(
+            wrap_with_dilation(server, dilation, datetime.now(UTC)), folder / "output", NFS_PORT
+        ),
     ):
         yield files
 
@@ -217,7 +219,7 @@ def _running(
     try:
         if port:
             what = f"{address}:{port}"
-            until(lambda: _answers(address, port), START_LIMIT, what, where=str(argv[0]))
+            wait_until(lambda: _answers(address, port), START_LIMIT, what, where=str(argv[0]))
         yield
     finally:
         process.kill()

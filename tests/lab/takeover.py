@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import re
 
-from image.tryout.errors import LabError
-from image.tryout.ssh import Ssh
+from image.tryout.errors import EmulationError
+from image.tryout.ssh import SshLogin
 
 
-def shares(ssh: Ssh, lost: str, resource: str, moment: float) -> dict[str, float]:
+def shares(ssh: SshLogin, lost: str, resource: str, moment: float) -> dict[str, float]:
     """The seconds of each part, from the journal of the node that took the guest over.
 
     moment: of the loss, by that node's clock, in seconds since 1970. Raises LabError.
@@ -30,7 +30,7 @@ def parse(journal: str, lost: str, resource: str, moment: float) -> dict[str, fl
     for what, marker in parts.items():
         found = next((n for n, line in enumerate(lines) if re.search(marker, line)), None)
         if found is None:
-            raise LabError(f"the journal does not say when {what}", where=resource)
+            raise EmulationError(f"the journal does not say when {what}", where=resource)
         at = float(lines[found].split(maxsplit=1)[0])
         seconds[what] = round(at - before, 1)
         lines, before = lines[found + 1 :], at

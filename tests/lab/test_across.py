@@ -17,8 +17,8 @@ from typing import Any
 import pytest
 
 from image.tryout.answers import PASSWORD
-from image.tryout.cluster import SETTLED_LIMIT, complete
-from image.tryout.fleet import MEMBER_LIMIT, Member, link_address
+from image.tryout.cluster import SETTLE_TIMEOUT, make_completeness_check
+from image.tryout.fleet import JOIN_TIMEOUT, EmulatedMember, link_address
 from image.tryout.install import WEB_PORT
 from tests.cluster.cockpit import PHONE, Cockpit, browsing
 from tests.lab import storage_servers as servers
@@ -55,7 +55,7 @@ class Home:
     What was measured is kept in out/lab/across/seconds.json, in the machines' own time.
     """
 
-    members: dict[str, Member]
+    members: dict[str, EmulatedMember]
     nas: Path
     seconds: dict[str, float] = field(default_factory=dict)
 
@@ -98,7 +98,9 @@ class Home:
     def wait_for_all(self, seen_from: str) -> None:
         """Wait until all members are online, with HA."""
         what = "all members to be online"
-        self.members[seen_from].wait_for(complete(len(self.members)), MEMBER_LIMIT, what)
+        self.members[seen_from].wait_for(
+            make_completeness_check(len(self.members)), JOIN_TIMEOUT, what
+        )
 
     def known(self, node: str, *names: str) -> None:
         """Wait until all members have the definitions of these machines and no others."""
@@ -155,14 +157,16 @@ class Home:
 
 
 @pytest.fixture(scope="module")
-def home(members: tuple[Member, ...], guest_initrd: Path) -> Iterator[Home]:
+def home(members: tuple[EmulatedMember, ...], guest_initrd: Path) -> Iterator[Home]:
     """Step 1: three nodes have installed themselves, form a cluster with HA, and there is a NAS."""
     folder = empty_folder("across")
     with ExitStack() as stack:
         nas = stack.enter_context(servers.nfs(folder / "nfs", members[0].installed.spec.dilation))
         stack.enter_context(servers.smb(folder / "smb"))
         for member in members:
-            member.wait_for(complete(len(members)), SETTLED_LIMIT, "a whole cluster with HA")
+            member.wait_for(
+                make_completeness_check(len(members)), SETTLE_TIMEOUT, "a whole cluster with HA"
+            )
             Guests(member.ssh).prepare(guest_initrd)
         home = Home({member.name: member for member in members}, nas)
         yield home

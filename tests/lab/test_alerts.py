@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from image.tryout.answers import GATEWAY, PASSWORD
-from image.tryout.install import WEB_PORT, free_port
+from image.tryout.install import WEB_PORT, find_free_port
 from tests.cluster.cockpit import browsing
 from tests.lab.host import InstalledHost
 from tests.lab.mail import LIMIT, Mailbox
@@ -68,7 +68,7 @@ def type_in(host: InstalledHost, script: str) -> None:
 
 @pytest.fixture
 def mailbox(home_host: InstalledHost, folder: Path) -> Iterator[Mailbox]:
-    port = free_port()
+    port = find_free_port()
     with Mailbox(folder / "mail", f"127.0.0.1:{port}").served() as made:
         home_host.run("slipway", "alerts", "set", "smarthost", f"{GATEWAY}:{port}")
         yield made

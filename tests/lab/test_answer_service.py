@@ -18,12 +18,12 @@ from pathlib import Path
 import pytest
 
 from image.tryout import iso
-from image.tryout.answers import answer, as_toml
-from image.tryout.install import INSTALLER_MILESTONES, free_port
-from image.tryout.machine import Machine
+from image.tryout.answers import format_answer_toml, make_answer
+from image.tryout.install import INSTALLER_MILESTONES, find_free_port
+from image.tryout.machine import QemuVm
 from image.tryout.qemu_command import Accelerator
-from image.tryout.spec import GIB, Disk, Kernel, MachineSpec, Medium, Nic, UserNetwork
-from image.tryout.ssh import Key
+from image.tryout.spec import GIB, DirectKernel, DiskSpec, MediumSpec, NicSpec, UserNetwork, VmSpec
+from image.tryout.ssh import SshKeyPair
 from tests.lab.conftest import LAB, LAYOUT, empty_folder
 from tests.lab.live import leave_for_shell, run_installer
 from tests.unit.installer.answers.servers import (
@@ -37,7 +37,7 @@ from tests.unit.installer.answers.servers import (
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
-DISK = Disk("vda", GIB, serial="LAB-vda")
+DISK = DiskSpec("vda", GIB, serial="LAB-vda")
 GRUB_MENU = "/boot/grub/grub.cfg"
 KERNEL_LINE = re.compile(r"^\s*linux /live/vmlinuz (.*)$", re.MULTILINE)
 # This host, seen from the machine.
@@ -64,7 +64,7 @@ class Live:
     server: whom it asked then.
     """
 
-    machine: Machine
+    machine: QemuVm
     greeting: str
     server: AnswerServer
 
@@ -97,11 +97,11 @@ def certificate(tmp_path_factory: pytest.TempPathFactory) -> Certificate:
 
 
 @pytest.fixture(scope="module")
-def good(key: Key) -> bytes:
+def good(key: SshKeyPair) -> bytes:
     """An answer file that is valid, for another machine."""
-    content = answer(LAYOUT, key.public)
+    content = make_answer(LAYOUT, key.public)
     content["disk-setup"]["disk-list"] = [REFUSED]
-    return as_toml(content).encode()
+    return format_answer_toml(content).encode()
 
 
 @pytest.fixture(scope="module")
@@ -110,19 +110,21 @@ def live(
 ) -> Iterator[Live]:
     folder = empty_folder("answer-service")
     home = folder / "disks"
-    menu = KERNEL_LINE.search(iso.extract(built_iso, GRUB_MENU, folder / "grub.cfg").read_text())
+    menu = KERNEL_LINE.search(
+        iso.extract_file(built_iso, GRUB_MENU, folder / "grub.cfg").read_text()
+    )
     assert menu
-    initrd = iso.extract(built_iso, iso.INITRD, LAB / "initrd.img")
+    initrd = iso.extract_file(built_iso, iso.INITRD, LAB / "initrd.img")
     with serving(*[reply(500)] * 3, reply(200, good), certificate=certificate.path) as server:
         line = " ".join([menu[1], *parameters(server.port, certificate.fingerprint)])
-        spec = MachineSpec(
+        spec = VmSpec(
             "answer-service",
             disks=(DISK,),
-            nics=(Nic("52:54:00:00:00:01", UserNetwork()),),
-            media=(Medium(built_iso, boot=False),),
-            kernel=Kernel(kernel, line, initrd),
+            nics=(NicSpec("52:54:00:00:00:01", UserNetwork()),),
+            media=(MediumSpec(built_iso, boot=False),),
+            kernel=DirectKernel(kernel, line, initrd),
         )
-        with Machine(spec, home, folder, accelerator) as machine:
+        with QemuVm(spec, home, folder, accelerator) as machine:
             machine.serial.wait_for(STARTED.line, STARTED.limit, repr(STARTED.line))
             greeting = leave_for_shell(machine, RUN_LIMIT)
             yield Live(machine, greeting, server)
@@ -151,7 +153,7 @@ def test_a_service_that_fails_three_times(live: Live) -> None:
 
 
 def test_a_service_that_is_down(live: Live, certificate: Certificate) -> None:
-    said = live.install(*parameters(free_port(), certificate.fingerprint, timeout=8))
+    said = live.install(*parameters(find_free_port(), certificate.fingerprint, timeout=8))
     assert re.search("Connection refused" + RETRY, said)
     assert re.search("within 8 seconds; last error: Connection refused", said.partition(FAILED)[2])
 

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from image.tryout.answer_volume import make_volume
-from image.tryout.answers import answer, as_toml
-from image.tryout.install import INSTALLER_MILESTONES, node_spec
+from image.tryout.answer_volume import create_fat_volume
+from image.tryout.answers import format_answer_toml, make_answer
+from image.tryout.install import INSTALLER_MILESTONES, make_node_spec
 from image.tryout.layouts import LAYOUTS
 from tests.lab.conftest import empty_folder
 from tests.lab.installer import Installer
@@ -39,12 +39,12 @@ CHOICES: dict[str, dict[str, Any]] = {
 @pytest.mark.parametrize("choice", CHOICES)
 def test_it_is_as_it_was(choice: str, installer: Installer) -> None:
     folder = empty_folder("answer-stick")
-    wanted = answer(LAYOUTS["lvm-ext4"], installer.key.public)
+    wanted = make_answer(LAYOUTS["lvm-ext4"], installer.key.public)
     wanted["disk-setup"] = {"filesystem": "btrfs", "btrfs": {"raid": "raid0"}, **CHOICES[choice]}
-    volume = make_volume(folder / "answer.img", {"answer.toml": as_toml(wanted)})
+    volume = create_fat_volume(folder / "answer.img", {"answer.toml": format_answer_toml(wanted)})
     os.truncate(volume, STICK_BYTES)
     before = content(volume)
-    spec = node_spec("stick", "uefi", LAYOUTS["lvm-ext4"])
+    spec = make_node_spec("stick", "uefi", LAYOUTS["lvm-ext4"])
     with installer.live(spec, folder / "disks", folder / "install") as machine:
         plug_in(machine, volume, writable=True)
         machine.serial.send(f"{RUN}\n")

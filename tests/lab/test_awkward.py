@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from image.tryout.answers import answer
+from image.tryout.answers import make_answer
 from image.tryout.awkward import CLOCK_ERROR_SECONDS, make_awkward, poll_until_ready
-from image.tryout.install import install, node_spec
+from image.tryout.install import install_node, make_node_spec
 from image.tryout.qemu_command import Accelerator
-from image.tryout.ssh import Key
+from image.tryout.ssh import SshKeyPair
 from tests.lab.conftest import LAYOUT
 from tests.lab.planned_network import find_unplanned
 
@@ -19,11 +19,11 @@ pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
 
 def test_no_serial_port_a_fast_clock_no_time_server_and_the_network_of_lxc(
-    built_iso: Path, accelerator: Accelerator, key: Key, folder: Path
+    built_iso: Path, accelerator: Accelerator, key: SshKeyPair, folder: Path
 ) -> None:
-    spec = make_awkward(node_spec("awkward", "uefi", LAYOUT))
-    wanted = answer(LAYOUT, key.public, dhcp=True)
-    node, _ = install(spec, wanted, built_iso, key, accelerator, folder)
+    spec = make_awkward(make_node_spec("awkward", "uefi", LAYOUT))
+    wanted = make_answer(LAYOUT, key.public, dhcp=True)
+    node, _ = install_node(spec, wanted, built_iso, key, accelerator, folder)
     with node.boot(folder / "boot") as machine:
         poll_until_ready(node, machine)
         output = node.ssh.output

@@ -15,11 +15,11 @@ from pathlib import Path
 import pytest
 
 from image.tryout import iso
-from image.tryout.answer_volume import make_volume
-from image.tryout.answers import PASSWORD, Answer, answer, as_toml
-from image.tryout.install import REBOOT_LIMIT, node_spec
-from image.tryout.machine import Machine
-from image.tryout.ssh import Key
+from image.tryout.answer_volume import create_fat_volume
+from image.tryout.answers import PASSWORD, AnswerTables, format_answer_toml, make_answer
+from image.tryout.install import REBOOT_TIMEOUT, make_node_spec
+from image.tryout.machine import QemuVm
+from image.tryout.ssh import SshKeyPair
 from tests.lab.conftest import LAYOUT, empty_folder
 from tests.lab.damaged_iso import with_flipped_byte
 from tests.lab.installer import Installer
@@ -38,7 +38,7 @@ RUN_LIMIT = 600
 class Live:
     """The live system as it waits for a person."""
 
-    machine: Machine
+    machine: QemuVm
 
     def nothing_was_written(self) -> bool:
         """Also not from the caches."""
@@ -55,7 +55,7 @@ class Live:
 
     def plug_in(self, text: str, folder: Path) -> None:
         """Plug in a stick with this answer file."""
-        volume = make_volume(folder / "answer.img", {"answer.toml": text})
+        volume = create_fat_volume(folder / "answer.img", {"answer.toml": text})
         plug_in(self.machine, volume)
 
 
@@ -63,7 +63,7 @@ class Live:
 def live(installer: Installer) -> Iterator[Live]:
     folder = empty_folder("bad-input")
     damaged = with_flipped_byte(installer.iso, iso.NODE_IMAGE, DAMAGED_AT, folder / "damaged.iso")
-    spec = node_spec("bad-input", part_of_this_commit().firmware, LAYOUT)
+    spec = make_node_spec("bad-input", part_of_this_commit().firmware, LAYOUT)
     with installer.live(spec, folder / "disks", folder, damaged) as machine:
         # The saved memory has what was read of the sound medium.
         assert machine.serial.run("echo 3 > /proc/sys/vm/drop_caches", 60)[0] == 0
@@ -73,9 +73,9 @@ def live(installer: Installer) -> Iterator[Live]:
 
 
 @pytest.fixture
-def good(key: Key) -> Answer:
+def good(key: SshKeyPair) -> AnswerTables:
     """An answer that this machine could be installed with."""
-    return answer(LAYOUT, key.public)
+    return make_answer(LAYOUT, key.public)
 
 
 def refusal(live: Live, text: str, folder: Path) -> str:
@@ -99,32 +99,32 @@ def test_without_an_answer_nothing_happens(installer: Installer) -> None:
     assert start.writes == 0
 
 
-def malformed(good: Answer) -> str:
-    return as_toml(good).replace("[network]", "[network")
+def malformed(good: AnswerTables) -> str:
+    return format_answer_toml(good).replace("[network]", "[network")
 
 
-def incomplete(good: Answer) -> str:
+def incomplete(good: AnswerTables) -> str:
     del good["global"]["timezone"]
-    return as_toml(good)
+    return format_answer_toml(good)
 
 
-def unknown_key(good: Answer) -> str:
+def unknown_key(good: AnswerTables) -> str:
     good["network"]["gatewy"] = good["network"].pop("gateway")
-    return as_toml(good)
+    return format_answer_toml(good)
 
 
-def no_matching_disk(good: Answer) -> str:
+def no_matching_disk(good: AnswerTables) -> str:
     good["disk-setup"]["disk-list"] = ["vdz"]
-    return as_toml(good)
+    return format_answer_toml(good)
 
 
-def too_little_space(good: Answer) -> str:
+def too_little_space(good: AnswerTables) -> str:
     good["disk-setup"]["lvm"] = {"hdsize": 4}
-    return as_toml(good)
+    return format_answer_toml(good)
 
 
 # What makes the answer bad, and the words of the message.
-CASES: dict[Callable[[Answer], str], tuple[str, ...]] = {
+CASES: dict[Callable[[AnswerTables], str], tuple[str, ...]] = {
     malformed: (r"SLIPWAY:answer\.toml:\d+:\d+: not valid TOML: Expected ']'",),
     incomplete: (r"SLIPWAY:answer\.toml:\d+:\d+: global\.timezone: is missing",),
     unknown_key: (
@@ -147,7 +147,7 @@ ALWAYS = unknown_key
     ],
 )
 def test_a_bad_answer_is_refused(
-    spoil: Callable[[Answer], str], live: Live, good: Answer, folder: Path
+    spoil: Callable[[AnswerTables], str], live: Live, good: AnswerTables, folder: Path
 ) -> None:
     said = refusal(live, spoil(good), folder)
     log, screen = live.log(), live.screen()
@@ -160,19 +160,21 @@ def test_a_bad_answer_is_refused(
 
 
 @pytest.mark.matrix
-def test_a_damaged_medium_is_refused(live: Live, good: Answer, folder: Path) -> None:
-    said = refusal(live, as_toml(good), folder)
+def test_a_damaged_medium_is_refused(live: Live, good: AnswerTables, folder: Path) -> None:
+    said = refusal(live, format_answer_toml(good), folder)
     assert "10-node.squashfs: the installation medium is damaged" in said
     assert "10-node.squashfs: the installation medium is damaged" in live.log()
     assert "theinstallationmediumisdamaged" in live.screen()
     assert live.nothing_was_written()
 
 
-def test_a_restart_when_the_answer_asks_for_it(live: Live, good: Answer, folder: Path) -> None:
+def test_a_restart_when_the_answer_asks_for_it(
+    live: Live, good: AnswerTables, folder: Path
+) -> None:
     """Comes last: the machine is gone afterwards."""
     good["global"]["reboot-on-error"] = True
     live.plug_in(no_matching_disk(good), folder)
     live.machine.serial.send(f"{RUN}\n")
     live.machine.serial.wait_for(f"{FAILED}.*vdz", RUN_LIMIT, repr(FAILED))
-    live.machine.wait_for_reset(REBOOT_LIMIT)
+    live.machine.wait_for_reset(REBOOT_TIMEOUT)
     assert live.machine.writes() == 0

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
+from agent.core.process import run
 from image.tryout import iso
 from tests.places import TOP
 

@@ -9,9 +9,9 @@ from xml.etree import ElementTree
 
 import pytest
 
-from agent.cluster.pacemaker.monitor import PacemakerView, parse
-from image.tryout.cluster import SETTLED_LIMIT, complete
-from image.tryout.fleet import MEMBER_LIMIT, Member, link_address
+from agent.cluster.pacemaker.crm_mon import PacemakerView, parse_status
+from image.tryout.cluster import SETTLE_TIMEOUT, make_completeness_check
+from image.tryout.fleet import JOIN_TIMEOUT, EmulatedMember, link_address
 from tests.cluster.members import domain
 from tests.lab.containers import COMMAND_LIMIT, Containers
 
@@ -26,9 +26,11 @@ COPIED_LIMIT = 450.0
 SECRETS = "/var/lib/slipway/secrets"
 
 
-def test_one_cluster_with_fencing_everywhere(members: tuple[Member, ...]) -> None:
+def test_one_cluster_with_fencing_everywhere(members: tuple[EmulatedMember, ...]) -> None:
     for member in members:
-        state = member.wait_for(complete(COUNT), SETTLED_LIMIT, "a whole cluster with HA")
+        state = member.wait_for(
+            make_completeness_check(COUNT), SETTLE_TIMEOUT, "a whole cluster with HA"
+        )
         assert state["quorum"]["quorate"] is True
         assert state["quorum"]["may_fail"] == 1
         assert state["fencing"]["running"] is True and state["fencing"]["hardware"] is True
@@ -37,7 +39,7 @@ def test_one_cluster_with_fencing_everywhere(members: tuple[Member, ...]) -> Non
         assert {step["state"] for step in ready["steps"].values()} == {"done"}
 
 
-def test_every_member_knows_every_name(members: tuple[Member, ...]) -> None:
+def test_every_member_knows_every_name(members: tuple[EmulatedMember, ...]) -> None:
     for member in members:
         for number, other in enumerate(members, start=1):
             if other is not member:
@@ -45,15 +47,17 @@ def test_every_member_knows_every_name(members: tuple[Member, ...]) -> None:
                 assert address == link_address(number)
 
 
-def test_the_secrets_are_gone(members: tuple[Member, ...]) -> None:
+def test_the_secrets_are_gone(members: tuple[EmulatedMember, ...]) -> None:
     for member in members:
         assert member.ssh.run(["test", "-e", SECRETS], check=False).status == 1
 
 
-def test_guests_start_where_they_belong(members: tuple[Member, ...]) -> None:
+def test_guests_start_where_they_belong(members: tuple[EmulatedMember, ...]) -> None:
     """A machine and a container of the first member; AppArmor is around the hooks."""
     first, other = members[0], members[-1]
-    before = first.wait_for(complete(COUNT), SETTLED_LIMIT, "a whole cluster")["guests"]["known"]
+    before = first.wait_for(make_completeness_check(COUNT), SETTLE_TIMEOUT, "a whole cluster")[
+        "guests"
+    ]["known"]
     define = ["virsh", "define", "/dev/stdin"]
     first.ssh.run(define, input=domain("web"), limit=COMMAND_LIMIT)
     Containers(first.ssh).create("mail", "--memory", "128M", "--disk", "400M")
@@ -61,7 +65,7 @@ def test_guests_start_where_they_belong(members: tuple[Member, ...]) -> None:
         copy = f"/var/lib/slipway/definitions/{name}"
         for member in members:
 
-            def there(member: Member = member, copy: str = copy) -> bool | None:
+            def there(member: EmulatedMember = member, copy: str = copy) -> bool | None:
                 return member.ssh.run(["test", "-s", copy], check=False).status == 0 or None
 
             member.until(there, COPIED_LIMIT, f"a copy {copy}")
@@ -82,7 +86,7 @@ def test_guests_start_where_they_belong(members: tuple[Member, ...]) -> None:
     other.wait_for(_current(before), COPIED_LIMIT, "both to be forgotten")
 
 
-def test_a_node_without_network_resets_itself(members: tuple[Member, ...]) -> None:
+def test_a_node_without_network_resets_itself(members: tuple[EmulatedMember, ...]) -> None:
     first, alone = members[0], members[1]
     alone.plug_links(plugged=False)
     alone.wait_for_reset()
@@ -90,16 +94,18 @@ def test_a_node_without_network_resets_itself(members: tuple[Member, ...]) -> No
     missed = _is(alone.name, "to be fenced", "offline")
     first.wait_for(missed, FENCED_LIMIT, f"{alone.name} to be missed")
     alone.plug_links(plugged=True)
-    first.wait_for(complete(COUNT), MEMBER_LIMIT, f"{alone.name} to come back by itself")
+    first.wait_for(
+        make_completeness_check(COUNT), JOIN_TIMEOUT, f"{alone.name} to come back by itself"
+    )
 
 
-def test_a_node_without_power_is_fenced_and_comes_back(members: tuple[Member, ...]) -> None:
+def test_a_node_without_power_is_fenced_and_comes_back(members: tuple[EmulatedMember, ...]) -> None:
     first, lost = members[0], members[-1]
     # Pacemaker fences nobody as long as there is nothing to keep safe.
     first.ssh.run(["pcs", "resource", "create", "probe", "ocf:heartbeat:Dummy"], limit=300)
     first.ssh.run(["pcs", "constraint", "location", "probe", "prefers", lost.name], limit=300)
     first.until(
-        lambda: _runs_on(first) == lost.name or None, SETTLED_LIMIT, f"probe on {lost.name}"
+        lambda: _runs_on(first) == lost.name or None, SETTLE_TIMEOUT, f"probe on {lost.name}"
     )
     lost.pull_power()
     for member in members[:-1]:
@@ -117,7 +123,9 @@ def test_a_node_without_power_is_fenced_and_comes_back(members: tuple[Member, ..
         (event.action, event.status) for event in _view(first).fenced if event.target == lost.name
     ]
     lost.switch_on()
-    first.wait_for(complete(COUNT), MEMBER_LIMIT, f"{lost.name} to come back by itself")
+    first.wait_for(
+        make_completeness_check(COUNT), JOIN_TIMEOUT, f"{lost.name} to come back by itself"
+    )
     first.ssh.run(["pcs", "resource", "delete", "probe"], limit=300)
 
 
@@ -130,11 +138,11 @@ def _current(known: int) -> Callable[[dict[str, Any]], bool]:
     return check
 
 
-def _view(member: Member) -> PacemakerView:
-    return parse(member.ssh.output("crm_mon", "--one-shot", "--output-as=xml", "--inactive"))
+def _view(member: EmulatedMember) -> PacemakerView:
+    return parse_status(member.ssh.output("crm_mon", "--one-shot", "--output-as=xml", "--inactive"))
 
 
-def _runs_on(member: Member) -> str:
+def _runs_on(member: EmulatedMember) -> str:
     """The node that runs the resource, empty while none does."""
     found = ElementTree.fromstring(
         member.ssh.output("crm_mon", "--one-shot", "--output-as=xml", "--inactive")

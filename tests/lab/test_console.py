@@ -11,19 +11,19 @@ from pathlib import Path
 import pytest
 
 from image.tryout.install import (
-    LOGIN_LIMIT,
-    REBOOT_LIMIT,
+    LOGIN_TIMEOUT,
+    REBOOT_TIMEOUT,
     SSH_PORT,
     InstalledNode,
-    node_spec,
+    make_node_spec,
     wait_until_ready,
 )
-from image.tryout.layouts import LAYOUTS, Layout
-from image.tryout.machine import Machine
+from image.tryout.layouts import LAYOUTS, DiskLayout
+from image.tryout.machine import QemuVm
 from image.tryout.qemu_command import Accelerator
-from image.tryout.spec import MIB, Medium
-from image.tryout.ssh import Key
-from image.tryout.wait import until
+from image.tryout.spec import MIB, MediumSpec
+from image.tryout.ssh import SshKeyPair
+from image.tryout.wait import wait_until
 from tests.lab.installer import START_LIMIT
 from tests.lab.person import AtScreen, AtSerialLine, OverSsh, Person
 
@@ -44,28 +44,33 @@ TOOL = "/usr/bin/unsquashfs"
 class Live:
     """The installer in a machine without an answer file."""
 
-    machine: Machine
+    machine: QemuVm
     node: InstalledNode
-    layout: Layout
+    layout: DiskLayout
 
 
 def live(
-    name: str, layout: Layout, iso: Path, accelerator: Accelerator, key: Key, folder: Path
+    name: str,
+    layout: DiskLayout,
+    iso: Path,
+    accelerator: Accelerator,
+    key: SshKeyPair,
+    folder: Path,
 ) -> Iterator[Live]:
-    spec = node_spec(name, "uefi", layout)
+    spec = make_node_spec(name, "uefi", layout)
     home = folder / "disks"
-    started = replace(spec, media=(Medium(iso),), stop_at_reboot=True)
-    with Machine(started, home, folder / "install", accelerator) as machine:
+    started = replace(spec, media=(MediumSpec(iso),), stop_at_reboot=True)
+    with QemuVm(started, home, folder / "install", accelerator) as machine:
         yield Live(machine, InstalledNode(spec, home, key, accelerator, {}), layout)
 
 
 @pytest.fixture
-def lvm(built_iso: Path, accelerator: Accelerator, key: Key, folder: Path) -> Iterator[Live]:
+def lvm(built_iso: Path, accelerator: Accelerator, key: SshKeyPair, folder: Path) -> Iterator[Live]:
     yield from live("console", LAYOUTS["lvm-ext4"], built_iso, accelerator, key, folder)
 
 
 @pytest.fixture
-def zfs(built_iso: Path, accelerator: Accelerator, key: Key, folder: Path) -> Iterator[Live]:
+def zfs(built_iso: Path, accelerator: Accelerator, key: SshKeyPair, folder: Path) -> Iterator[Live]:
     yield from live("console", LAYOUTS["zfs-raid1"], built_iso, accelerator, key, folder)
 
 
@@ -74,7 +79,7 @@ def next_page(person: Person, page: str) -> None:
     person.wait_for(page)
 
 
-def root(person: Person, key: Key) -> None:
+def root(person: Person, key: SshKeyPair) -> None:
     """Root's password and key, on the page for them."""
     person.go_to("Password")
     person.press(PASSWORD, "tab", PASSWORD)
@@ -103,12 +108,12 @@ def confirm(person: Person) -> None:
 def finish(person: Person, live: Live, folder: Path) -> None:
     """Restart, and wait until the node is ready."""
     person.push("Reboot")
-    live.machine.wait_for_reset(REBOOT_LIMIT)
+    live.machine.wait_for_reset(REBOOT_TIMEOUT)
     live.machine.stop()
     with live.node.boot(folder / "boot") as machine:
         wait_until_ready(machine)
         ssh = live.node.ssh
-        ssh.wait_until_up(LOGIN_LIMIT)
+        ssh.wait_until_up(LOGIN_TIMEOUT)
         assert ssh.output("hostname", "-f") == NAME
         assert json.loads(ssh.output("slipway", "status", "--json"))["ready"] is True
         filesystem = ssh.output("findmnt", "-no", "FSTYPE", "/")
@@ -182,7 +187,9 @@ def try_keys(person: Person, typed: str, shown: str) -> None:
         person.replace("Test the keyboard", typed)
         return f"[{shown}" in person.settled().line or None
 
-    until(seen, KEYBOARD_LIMIT, f"the keyboard that makes {shown!r} of {typed!r}", where="screen")
+    wait_until(
+        seen, KEYBOARD_LIMIT, f"the keyboard that makes {shown!r} of {typed!r}", where="screen"
+    )
 
 
 def test_a_zfs_mirror_by_hand_on_the_screen(zfs: Live, folder: Path) -> None:

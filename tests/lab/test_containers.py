@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from image.tryout.answers import answer
-from image.tryout.install import LOGIN_LIMIT, install, node_spec, wait_until_ready
+from image.tryout.answers import make_answer
+from image.tryout.install import LOGIN_TIMEOUT, install_node, make_node_spec, wait_until_ready
 from image.tryout.layouts import LAYOUTS
 from image.tryout.qemu_command import Accelerator
-from image.tryout.ssh import Key
-from image.tryout.wait import until
+from image.tryout.ssh import SshKeyPair
+from image.tryout.wait import wait_until
 from tests.lab.conftest import RunningNode, empty_folder
 from tests.lab.container_life import lives
 from tests.lab.containers import COMMAND_LIMIT, LIMITS, TEMPLATE, Containers
@@ -60,7 +60,7 @@ def test_the_manual_and_completion(node: RunningNode) -> None:
 
 
 @pytest.fixture(scope="module")
-def host(built_iso: Path, accelerator: Accelerator, key: Key) -> Iterator[InstalledHost]:
+def host(built_iso: Path, accelerator: Accelerator, key: SshKeyPair) -> Iterator[InstalledHost]:
     """Installed with an answer that wants a template from this host, and one that nobody has."""
     logs = empty_folder("containers")
     layout = LAYOUTS["data-pools"]
@@ -78,14 +78,14 @@ def host(built_iso: Path, accelerator: Accelerator, key: Key) -> Iterator[Instal
             {"name": "gone", "url": f"https://{HOST}:1/", **own},
             {"name": "own", "url": f"{url}/t", **own},
         ]
-        wanted = answer(layout, key.public)
+        wanted = make_answer(layout, key.public)
         names = [TEMPLATE, "tiny/1/amd64", "missing/1/amd64"]
         wanted["templates"] = {"fetch": names, "sources": sources}
-        spec = with_guests(replace(node_spec("containers", "bios", layout), write_cache=True))
-        node, _ = install(spec, wanted, built_iso, key, accelerator, logs)
+        spec = with_guests(replace(make_node_spec("containers", "bios", layout), write_cache=True))
+        node, _ = install_node(spec, wanted, built_iso, key, accelerator, logs)
         with node.boot(logs / "boot-1") as machine:
             wait_until_ready(machine)
-            node.ssh.wait_until_up(LOGIN_LIMIT)
+            node.ssh.wait_until_up(LOGIN_TIMEOUT)
             host = InstalledHost(
                 ssh=node.ssh,
                 web_address=node.web_address,
@@ -107,7 +107,7 @@ def test_templates_of_the_answer(host: InstalledHost) -> None:
         listed = ssh.output("slipway", "template", "list")
         return listed if "tiny/1/amd64" in listed else None
 
-    assert TEMPLATE in until(fetched, 300, "the template", where="node", interval=2)
+    assert TEMPLATE in wait_until(fetched, 300, "the template", where="node", interval=2)
     reached = json.loads(ssh.output("slipway", "status", "--json"))
     assert reached["ready"] is True
     assert "missing/1/amd64" in reached["steps"]["templates"]["reason"]

@@ -7,18 +7,18 @@ from pathlib import Path
 
 import pytest
 
-from image.tryout.answers import answer
-from image.tryout.install import LOGIN_LIMIT, wait_until_ready
-from image.tryout.layouts import Layout
-from image.tryout.spec import Disk
-from image.tryout.ssh import Ssh
+from image.tryout.answers import make_answer
+from image.tryout.install import LOGIN_TIMEOUT, wait_until_ready
+from image.tryout.layouts import DiskLayout
+from image.tryout.spec import DiskSpec
+from image.tryout.ssh import SshLogin
 from tests.lab.cells import COPY_LIMIT, assert_healthy
 from tests.lab.installer import Installer
 from tests.lab.nodes import power_off
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
-MIRRORED = Layout(
+MIRRORED = DiskLayout(
     ("vda",),
     {
         "filesystem": "ext4",
@@ -40,7 +40,7 @@ MIRRORED = Layout(
     ("vdb", "vdc", "vdd", "vde"),
 )
 # The disk that goes and the pool it is of, and the new one.
-FRESH = (Disk("new1", serial="LAB-new1"), Disk("new2", serial="LAB-new2"))
+FRESH = (DiskSpec("new1", serial="LAB-new1"), DiskSpec("new2", serial="LAB-new2"))
 PLACES = {"vdb": "new1", "vdd": "new2"}
 PARTNERS = ("vdc", "vde")
 FILES = ("/tank-files/file", "/var/lib/slipway/pools/bulk/file")
@@ -52,12 +52,12 @@ def by_id(name: str) -> str:
 
 def test_working_disks_of_extra_pools_are_replaced(installer: Installer, folder: Path) -> None:
     """Afterwards the node starts without their partners, and the pools' files are whole."""
-    wanted = answer(MIRRORED, installer.key.public)
+    wanted = make_answer(MIRRORED, installer.key.public)
     node = installer.install("mirrored-pools", "uefi", MIRRORED, wanted, folder)
     node = replace(node, spec=replace(node.spec, disks=(*node.spec.disks, *FRESH)))
     with node.boot(folder / "replace") as machine:
         wait_until_ready(machine)
-        node.ssh.wait_until_up(LOGIN_LIMIT)
+        node.ssh.wait_until_up(LOGIN_TIMEOUT)
         sums = make_files(node.ssh)
         refuse_data(node.ssh)
         for old, new in PLACES.items():
@@ -70,14 +70,14 @@ def test_working_disks_of_extra_pools_are_replaced(installer: Installer, folder:
     left = tuple(disk for disk in node.spec.disks if disk.name not in gone)
     with replace(node, spec=replace(node.spec, disks=left)).boot(folder / "left") as machine:
         wait_until_ready(machine)
-        node.ssh.wait_until_up(LOGIN_LIMIT)
+        node.ssh.wait_until_up(LOGIN_TIMEOUT)
         status = node.ssh.output("slipway", "status")
         assert "zfs tank is degraded (1 of 2 disks)" in status
         assert "btrfs /var/lib/slipway/pools/bulk is degraded (1 of 2 disks)" in status
         assert node.ssh.output("sha256sum", *FILES) == sums
 
 
-def make_files(ssh: Ssh) -> str:
+def make_files(ssh: SshLogin) -> str:
     """Put a file in each pool, and make the first new disk one of an old pool: the digests.
 
     The old pool's partition begins and ends where the new one will, labels and all.
@@ -93,7 +93,7 @@ def make_files(ssh: Ssh) -> str:
     return ssh.output("sha256sum", *FILES)
 
 
-def refuse_data(ssh: Ssh) -> None:
+def refuse_data(ssh: SshLogin) -> None:
     """Without --wipe the disk that carries data is refused, and keeps it."""
     refused = ssh.run(["slipway", "disk", "replace", by_id("vdb"), by_id("new1")], check=False)
     assert refused.status != 0

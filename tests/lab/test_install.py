@@ -11,7 +11,7 @@ import pytest
 
 from agent.node import stack
 from image.tryout.answers import ADDRESS, DNS, FQDN, GATEWAY, PASSWORD
-from image.tryout.install import AGENT_MILESTONES, LOGIN_LIMIT, WEB_PORT, wait_until_ready
+from image.tryout.install import AGENT_MILESTONES, LOGIN_TIMEOUT, WEB_PORT, wait_until_ready
 from tests.lab.conftest import RunningNode
 from tests.lab.planned_network import find_unplanned
 from tests.places import TOP
@@ -147,7 +147,7 @@ def test_hardware_virtualization_is_reported(node: RunningNode) -> None:
 
 def test_root_logs_in_at_the_console(node: RunningNode) -> None:
     serial = node.machine.serial
-    serial.log_in("root", PASSWORD, LOGIN_LIMIT)
+    serial.log_in("root", PASSWORD, LOGIN_TIMEOUT)
     code, output = serial.run("hostname -f", 60)
     serial.send("exit\n")
     assert (code, output[-1]) == (0, FQDN)
@@ -169,7 +169,7 @@ def test_a_reboot_changes_nothing(node: RunningNode) -> None:
     node.ssh.run(["systemctl", "reboot"], check=False)
     node.machine.wait_for_reset(180)
     wait_until_ready(node.machine)
-    node.ssh.wait_until_up(LOGIN_LIMIT)
+    node.ssh.wait_until_up(LOGIN_TIMEOUT)
     after = status(node)
     assert node.ssh.output("cat", "/proc/sys/kernel/random/boot_id") != boot
     assert after["ready"] is True

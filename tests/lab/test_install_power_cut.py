@@ -11,14 +11,14 @@ from pathlib import Path
 
 import pytest
 
-from image.tryout.answers import Answer
-from image.tryout.cluster import SETTLED_LIMIT, complete
-from image.tryout.fleet import Member, fleet_answers, started
-from image.tryout.install import InstalledNode, install
-from image.tryout.layouts import HOME
+from image.tryout.answers import AnswerTables
+from image.tryout.cluster import SETTLE_TIMEOUT, make_completeness_check
+from image.tryout.fleet import EmulatedMember, make_fleet_answers, run_fleet
+from image.tryout.install import InstalledNode, install_node
+from image.tryout.layouts import HOME_CLUSTER_LAYOUT
 from image.tryout.qemu_command import Accelerator
-from image.tryout.spec import MachineSpec, Medium
-from image.tryout.ssh import Key
+from image.tryout.spec import MediumSpec, VmSpec
+from image.tryout.ssh import SshKeyPair
 from tests.lab.conftest import empty_folder
 from tests.lab.nodes import NODE_ENTRY, home_specs
 from tests.lab.power_cuts import Instant, cut_off
@@ -44,32 +44,38 @@ CUTS = {
 
 
 @pytest.fixture(scope="module")
-def fleet(built_iso: Path, accelerator: Accelerator, key: Key) -> Iterator[tuple[Member, ...]]:
+def fleet(
+    built_iso: Path, accelerator: Accelerator, key: SshKeyPair
+) -> Iterator[tuple[EmulatedMember, ...]]:
     folder = empty_folder("power-cuts")
 
-    def installed(spec: MachineSpec, wanted: Answer) -> tuple[InstalledNode, float | None]:
+    def installed(spec: VmSpec, wanted: AnswerTables) -> tuple[InstalledNode, float | None]:
         assert "wipe" not in wanted
         own = folder / spec.name
         cut_off(spec, wanted, CUTS[spec.name], built_iso, accelerator, own)
         if CUTS[spec.name][-1] == END:
             return InstalledNode(spec, own / "disks", key, accelerator, {}), None
-        left_in = replace(spec, media=(Medium(built_iso),))
-        return install(left_in, wanted, built_iso, key, accelerator, own)
+        left_in = replace(spec, media=(MediumSpec(built_iso),))
+        return install_node(left_in, wanted, built_iso, key, accelerator, own)
 
-    answers = fleet_answers(len(CUTS), key.public, HOME)
-    with started(home_specs(), answers, installed, accelerator) as made:
+    answers = make_fleet_answers(len(CUTS), key.public, HOME_CLUSTER_LAYOUT)
+    with run_fleet(home_specs(), answers, installed, accelerator) as made:
         yield made
     for member in made:
         shutil.rmtree(member.installed.home)
 
 
-def test_they_are_one_cluster_with_all_their_pools(fleet: tuple[Member, ...]) -> None:
-    fleet[0].wait_for(complete(len(fleet)), SETTLED_LIMIT, "a whole cluster with HA")
+def test_they_are_one_cluster_with_all_their_pools(fleet: tuple[EmulatedMember, ...]) -> None:
+    fleet[0].wait_for(
+        make_completeness_check(len(fleet)), SETTLE_TIMEOUT, "a whole cluster with HA"
+    )
     for member in fleet:
         assert member.ssh.output("zpool", "list", "-H", "-o", "name,health") == "tank\tONLINE"
         assert "unfinished" not in member.ssh.output("lsblk", "--output", "PARTLABEL")
 
 
-def test_a_cd_that_stays_in_starts_a_node_only_when_it_is_whole(fleet: tuple[Member, ...]) -> None:
+def test_a_cd_that_stays_in_starts_a_node_only_when_it_is_whole(
+    fleet: tuple[EmulatedMember, ...],
+) -> None:
     """The firmware starts from the CD each time: after the cut it has installed again."""
     assert any(NODE_ENTRY in line.text for line in fleet[-1].machine.serial.lines)

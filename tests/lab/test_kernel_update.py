@@ -10,15 +10,26 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
 from agent.core.files import write_atomically
-from image.core.cache import Cache, Step
-from image.core.chroot import ARCHIVES, apt_install, kernel_version, overlay, system_mounts
+from agent.core.process import run
+from image.core.cache import BuildStep, StepCache
+from image.core.chroot import (
+    APT_CACHE_DIR,
+    apt_install,
+    mount_overlay,
+    mount_system_filesystems,
+    read_kernel_version,
+)
 from image.core.site_keys import SiteKeys
-from image.rootfs.base import ZFS_VERSION
-from image.rootfs.zfs import Compiled, make_zfs_modules, make_zfs_packages, modules_package
-from image.tryout.install import LOGIN_LIMIT, InstalledNode, wait_until_ready
-from image.tryout.ssh import Ssh
+from image.rootfs.base import ZFS_VERSION_FILE
+from image.rootfs.zfs import (
+    CompiledModules,
+    build_zfs_debs,
+    compile_zfs_modules,
+    format_modules_package_name,
+)
+from image.tryout.install import LOGIN_TIMEOUT, InstalledNode, wait_until_ready
+from image.tryout.ssh import SshLogin
 from tests.lab.cells import install_cell
 from tests.lab.conftest import empty_folder
 from tests.lab.installer import Installer
@@ -54,8 +65,8 @@ def update(built_iso: Path) -> Update:
     manifest = json.loads((built_iso.parent / "manifest.json").read_text())
     tree = CACHE / "steps/packages" / manifest["steps"]["packages"]
     inputs = {"zfs-packages": manifest["steps"]["zfs-packages"]}
-    step = Step("kernel-update", inputs, lambda folder, _: make_update(tree, folder))
-    cache = Cache(CACHE / "steps")
+    step = BuildStep("kernel-update", inputs, lambda folder, _: make_update(tree, folder))
+    cache = StepCache(CACHE / "steps")
     repository = cache.find(step) or cache.make(step, lambda _: None)
     (image,) = repository.glob("linux-image-*.deb")
     return Update(image.name.partition("_")[0].removeprefix("linux-image-"), repository)
@@ -65,23 +76,23 @@ def make_update(tree: Path, repository: Path) -> None:
     """Fill the folder, as a build does it for its own kernel. tree: of the build's packages."""
     work = empty_folder("kernel-update")
     keys, apt = SiteKeys(Path(os.environ["SLIPWAY_KEYS"])), CACHE / "apt"
-    with overlay([tree / "root"], work / "overlay") as (root, _):
-        made = Update(kernel_version(root).replace("-amd64", "-cloud-amd64"), repository)
-        (root / "boot" / f"vmlinuz-{kernel_version(root)}").unlink()
-        with system_mounts(root):
+    with mount_overlay([tree / "root"], work / "overlay") as (root, _):
+        made = Update(read_kernel_version(root).replace("-amd64", "-cloud-amd64"), repository)
+        (root / "boot" / f"vmlinuz-{read_kernel_version(root)}").unlink()
+        with mount_system_filesystems(root):
             apt_install(root, apt, [made.image], lambda _: None)
-        (package,) = (root / ARCHIVES).glob(f"{made.image}_*.deb")
+        (package,) = (root / APT_CACHE_DIR).glob(f"{made.image}_*.deb")
         shutil.copy(package, repository)
         modules = work / "modules"
-        make_zfs_modules(root, apt, modules, lambda _: None)
-        compiled = Compiled(root, modules, (tree / ZFS_VERSION).read_text())
-        make_zfs_packages(compiled, keys, apt, TOP, repository)
+        compile_zfs_modules(root, apt, modules, lambda _: None)
+        compiled = CompiledModules(root, modules, (tree / ZFS_VERSION_FILE).read_text())
+        build_zfs_debs(compiled, keys, apt, TOP, repository)
     shutil.rmtree(work)
     listed = run(["dpkg-scanpackages", "--multiversion", "."], cwd=repository).stdout
     write_atomically(repository / "Packages", listed)
 
 
-def install_update(ssh: Ssh, update: Update, packages: list[str]) -> None:
+def install_update(ssh: SshLogin, update: Update, packages: list[str]) -> None:
     """Install the packages from the repository, and no others."""
     with served(update.repository) as address:
         ssh.run(["tee", SOURCE], input=f"deb [trusted=yes] {address} ./\n")
@@ -102,10 +113,10 @@ def update_and_restart(node: InstalledNode, update: Update, logs: Path, *, zfs: 
     packages = [update.image]
     with node.boot(logs / "update") as machine:
         wait_until_ready(machine)
-        node.ssh.wait_until_up(LOGIN_LIMIT)
+        node.ssh.wait_until_up(LOGIN_TIMEOUT)
         assert node.ssh.output("uname", "-r") != update.kernel
         if zfs:
-            packages.append(modules_package(update.kernel))
+            packages.append(format_modules_package_name(update.kernel))
         install_update(node.ssh, update, packages)
         status = node.ssh.run(["slipway", "boot", "status"], check=False)
         assert status.status == 0, status.stdout
@@ -115,7 +126,7 @@ def update_and_restart(node: InstalledNode, update: Update, logs: Path, *, zfs: 
     alone = replace(node, spec=replace(node.spec, disks=node.spec.disks[:1]))
     with alone.boot(logs / "updated") as machine:
         wait_until_ready(machine)
-        node.ssh.wait_until_up(LOGIN_LIMIT)
+        node.ssh.wait_until_up(LOGIN_TIMEOUT)
         assert node.ssh.output("uname", "-r") == update.kernel
         if zfs:
             assert node.ssh.output("findmnt", "-no", "FSTYPE", "/") == "zfs"

@@ -8,8 +8,8 @@ from functools import partial
 
 import pytest
 
-from image.tryout.errors import LabError
-from image.tryout.layouts import LAYOUTS, REDUNDANT
+from image.tryout.errors import EmulationError
+from image.tryout.layouts import LAYOUTS, REDUNDANT_LAYOUTS
 from image.tryout.spec import FirmwareName
 from tests.lab.cells import (
     FIRMWARE,
@@ -35,9 +35,9 @@ def checks(layout: str, firmware: FirmwareName) -> dict[str, Check]:
     The loss of the first disk is part of `replaced`, after which the node is healthy; so the start
     with all disks is left to the other firmware.
     """
-    if layout not in REDUNDANT:
+    if layout not in REDUNDANT_LAYOUTS:
         return {"ready": becomes_ready}
-    turn = REDUNDANT.index(layout) + FIRMWARE.index(firmware)
+    turn = REDUNDANT_LAYOUTS.index(layout) + FIRMWARE.index(firmware)
     found: dict[str, Check] = {"ready": becomes_ready} if turn % len(FIRMWARE) else {}
     for number, disk in enumerate(LAYOUTS[layout].disks):
         if (turn + number) % len(FIRMWARE):
@@ -76,7 +76,7 @@ class Cells:
         if self.last is None or self.last.logs.name != name:
             self.drop()
             if name == self.tried:
-                raise LabError("the installation failed in an earlier check", where=name)
+                raise EmulationError("the installation failed in an earlier check", where=name)
             self.tried = name
             logs = empty_folder(name)
             self.last = install_cell(layout, firmware, self.installer, logs)

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
+from agent.core.process import run
 from image.tryout import iso
 
 pytestmark = pytest.mark.lab
@@ -30,7 +30,7 @@ def root(built_iso: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The live system's root as it is before it starts."""
     folder = tmp_path_factory.mktemp("live")
     for number, name in enumerate(IMAGES):
-        image = iso.extract(built_iso, name, folder / f"{number}.squashfs")
+        image = iso.extract_file(built_iso, name, folder / f"{number}.squashfs")
         run(["unsquashfs", "-quiet", "-no-progress", "-force", "-dest", folder / "root", image])
         image.unlink()
     return folder / "root"

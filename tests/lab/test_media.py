@@ -13,22 +13,22 @@ from typing import Literal
 
 import pytest
 
-from image.media.prepare import Wanted, prepare
-from image.tryout.accelerator import own_time
-from image.tryout.answers import answer, as_toml
+from image.media.prepare import PrepareOptions, prepare_iso
+from image.tryout.accelerator import with_dilation
+from image.tryout.answers import format_answer_toml, make_answer
 from image.tryout.install import (
     INSTALLER_FAILED,
     INSTALLER_MILESTONES,
-    MENU_LIMIT,
+    MENU_TIMEOUT,
     Milestone,
-    install,
-    node_spec,
+    install_node,
+    make_node_spec,
     wait_until_ready,
 )
-from image.tryout.machine import Machine
+from image.tryout.machine import QemuVm
 from image.tryout.qemu_command import Accelerator
-from image.tryout.spec import FirmwareName, MachineSpec, Medium
-from image.tryout.ssh import Key
+from image.tryout.spec import FirmwareName, MediumSpec, VmSpec
+from image.tryout.ssh import SshKeyPair
 from tests.lab.conftest import LAYOUT
 from tests.lab.copied_stick import copied_stick
 from tests.lab.nodes import NODE_ENTRY, SECOND_LINE_KEY
@@ -47,8 +47,8 @@ def test_the_installer_starts(
     accelerator: Accelerator,
     folder: Path,
 ) -> None:
-    spec = MachineSpec("media", firmware, media=(Medium(built_iso, kind),))
-    with Machine(own_time(spec, accelerator), folder / "disks", folder, accelerator) as machine:
+    spec = VmSpec("media", firmware, media=(MediumSpec(built_iso, kind),))
+    with QemuVm(with_dilation(spec, accelerator), folder / "disks", folder, accelerator) as machine:
         machine.serial.wait_for(STARTED.line, STARTED.limit, repr(STARTED.line))
         if firmware == "uefi-sb":
             log = [line.text for line in machine.serial.lines]
@@ -61,26 +61,26 @@ def test_its_files_start_from_a_stick_with_fat(
 ) -> None:
     (folder / "disks").mkdir()
     stick = copied_stick(built_iso, folder / "disks" / "stick.img")
-    spec = MachineSpec("copied", firmware, media=(Medium(stick, "usb"),))
-    with Machine(own_time(spec, accelerator), folder / "disks", folder, accelerator) as machine:
+    spec = VmSpec("copied", firmware, media=(MediumSpec(stick, "usb"),))
+    with QemuVm(with_dilation(spec, accelerator), folder / "disks", folder, accelerator) as machine:
         machine.serial.wait_for(STARTED.line, STARTED.limit, repr(STARTED.line))
 
 
 @pytest.mark.parametrize("firmware", ["bios", "uefi"])
 def test_a_stick_of_another_site_is_left_alone(
-    firmware: FirmwareName, built_iso: Path, accelerator: Accelerator, key: Key, folder: Path
+    firmware: FirmwareName, built_iso: Path, accelerator: Accelerator, key: SshKeyPair, folder: Path
 ) -> None:
     """Both have a live system and an answer, each with a disk that no machine has."""
     home = folder / "disks"
     home.mkdir()
     for site in ("old", "new"):
-        content = answer(LAYOUT, key.public)
+        content = make_answer(LAYOUT, key.public)
         content["disk-setup"]["disk-list"] = [f"disk-of-the-{site}-site"]
-        (home / f"{site}.toml").write_text(as_toml(content))
-        prepare(built_iso, Wanted(home / f"{site}.toml"), home / f"{site}.iso")
-    media = (Medium(home / "old.iso", "usb", boot=False), Medium(home / "new.iso", "usb"))
-    spec = replace(node_spec("two-sites", firmware, LAYOUT), media=media)
-    with Machine(own_time(spec, accelerator), home, folder, accelerator) as machine:
+        (home / f"{site}.toml").write_text(format_answer_toml(content))
+        prepare_iso(built_iso, PrepareOptions(home / f"{site}.toml"), home / f"{site}.iso")
+    media = (MediumSpec(home / "old.iso", "usb", boot=False), MediumSpec(home / "new.iso", "usb"))
+    spec = replace(make_node_spec("two-sites", firmware, LAYOUT), media=media)
+    with QemuVm(with_dilation(spec, accelerator), home, folder, accelerator) as machine:
         limit = STARTED.limit + INSTALLER_MILESTONES[1].limit
         found = machine.serial.wait_for(INSTALLER_FAILED, limit, "the missing disk")
         assert "disk-of-the-new-site" in found.match[0]
@@ -89,28 +89,30 @@ def test_a_stick_of_another_site_is_left_alone(
 
 @pytest.mark.parametrize("firmware", ["bios", "uefi"])
 def test_a_cd_that_stays_in_the_machine_starts_the_node(
-    firmware: FirmwareName, built_iso: Path, accelerator: Accelerator, key: Key, folder: Path
+    firmware: FirmwareName, built_iso: Path, accelerator: Accelerator, key: SshKeyPair, folder: Path
 ) -> None:
     """The firmware is told to start from the CD each time, and the answer would let it erase."""
-    spec = own_time(node_spec("left", firmware, LAYOUT), accelerator)
-    wanted = answer(LAYOUT, key.public) | {"wipe": "selected"}
-    node, _ = install(spec, wanted, built_iso, key, accelerator, folder)
-    left = replace(node, spec=replace(spec, media=(Medium(built_iso),)))
+    spec = with_dilation(make_node_spec("left", firmware, LAYOUT), accelerator)
+    wanted = make_answer(LAYOUT, key.public) | {"wipe": "selected"}
+    node, _ = install_node(spec, wanted, built_iso, key, accelerator, folder)
+    left = replace(node, spec=replace(spec, media=(MediumSpec(built_iso),)))
     with left.boot(folder / "boot") as machine:
-        machine.serial.wait_for(NODE_ENTRY, MENU_LIMIT, "the boot menu")
+        machine.serial.wait_for(NODE_ENTRY, MENU_TIMEOUT, "the boot menu")
         wait_until_ready(machine)
 
 
 @pytest.mark.parametrize("firmware", ["bios", "uefi"])
 def test_people_may_be_on_the_second_serial_line(
-    firmware: FirmwareName, built_iso: Path, accelerator: Accelerator, key: Key, folder: Path
+    firmware: FirmwareName, built_iso: Path, accelerator: Accelerator, key: SshKeyPair, folder: Path
 ) -> None:
     """Many boards have their serial-over-LAN there. The boot menu is on both, Linux on the one that
     is chosen in it, also on the node.
     """
-    spec = replace(node_spec("second-line", firmware, LAYOUT), second_line=True)
-    wanted = answer(LAYOUT, key.public)
-    node, _ = install(spec, wanted, built_iso, key, accelerator, folder, menu_key=SECOND_LINE_KEY)
+    spec = replace(make_node_spec("second-line", firmware, LAYOUT), second_line=True)
+    wanted = make_answer(LAYOUT, key.public)
+    node, _ = install_node(
+        spec, wanted, built_iso, key, accelerator, folder, menu_key=SECOND_LINE_KEY
+    )
     with node.boot(folder / "boot") as machine:
-        machine.serial.wait_for("Slipway, Linux", MENU_LIMIT, "the node's menu")
+        machine.serial.wait_for("Slipway, Linux", MENU_TIMEOUT, "the node's menu")
         wait_until_ready(machine)

@@ -13,13 +13,13 @@ from typing import Literal
 
 import pytest
 
-from image.tryout.install import INSTALLER_MILESTONES, follow
+from image.tryout.install import INSTALLER_MILESTONES, wait_for_milestones
 from image.tryout.layouts import LAYOUTS
-from image.tryout.netboot_server import FAILED, NEWS_LIMIT, PATIENCE
+from image.tryout.netboot_server import FAILURE_PATTERN, REPORT_TIMEOUT, TIMEOUT_FACTOR
 from image.tryout.qemu_command import Accelerator
-from image.tryout.segment import HOST
-from image.tryout.spec import Kernel
-from image.tryout.ssh import Key
+from image.tryout.segment import HOST_ADDRESS
+from image.tryout.spec import DirectKernel
+from image.tryout.ssh import SshKeyPair
 from tests.lab.conftest import empty_folder
 from tests.lab.netboot import NetbootServer
 from tests.lab.nodes import SECURE_BOOT
@@ -51,27 +51,31 @@ def sent_by_tftp(server: NetbootServer) -> list[str]:
     return [line for line in lines if re.search(r"dnsmasq-tftp\[\d+\]: sent ", line)]
 
 
-def test_a_failure_is_on_the_servers_page(accelerator: Accelerator, key: Key, folder: Path) -> None:
+def test_a_failure_is_on_the_servers_page(
+    accelerator: Accelerator, key: SshKeyPair, folder: Path
+) -> None:
     """The short way through all of it: Secure Boot, GRUB, initrd, installer, answer, events."""
     content = node_answer(LAYOUTS["lvm-ext4"], key)
     missing = content | {"disk-setup": content["disk-setup"] | {"disk-list": ["vdz"]}}
     with rack("uefi-sb", "full", missing, key, accelerator, folder) as one:
-        follow(one.machine.serial, INSTALLER_MILESTONES[:1], FAILED, PATIENCE)
+        wait_for_milestones(
+            one.machine.serial, INSTALLER_MILESTONES[:1], FAILURE_PATTERN, TIMEOUT_FACTOR
+        )
         failed = one.server.wait_for(
-            "failed", NEWS_LIMIT + INSTALLER_MILESTONES[1].limit * PATIENCE
+            "failed", REPORT_TIMEOUT + INSTALLER_MILESTONES[1].limit * TIMEOUT_FACTOR
         )
         assert "vdz" in failed["reason"]
         assert failed["boot"] == "hold"
-        assert "vdz" in one.server.wait_for_log(NEWS_LIMIT)
-        one.browser.wait_for(MAC, str(failed["reason"]), NEWS_LIMIT)
-        one.browser.wait_for(MAC, "Log", NEWS_LIMIT)
+        assert "vdz" in one.server.wait_for_log(REPORT_TIMEOUT)
+        one.browser.wait_for(MAC, str(failed["reason"]), REPORT_TIMEOUT)
+        one.browser.wait_for(MAC, "Log", REPORT_TIMEOUT)
         one.browser.screenshot("failed")
         text = "\n".join(line.text for line in one.machine.serial.lines)
         assert "UEFI Secure Boot is enabled" in text
 
 
 @pytest.fixture(scope="class")
-def one(accelerator: Accelerator, key: Key) -> Iterator[Rack]:
+def one(accelerator: Accelerator, key: SshKeyPair) -> Iterator[Rack]:
     """With Secure Boot, beside another DHCP server."""
     folder = empty_folder("installed-by-network")
     content = node_answer(LAYOUTS["lvm-ext4"], key)
@@ -109,7 +113,7 @@ class TestInstalledByNetwork:
 
 
 @pytest.mark.matrix
-def test_bios_and_zfs(accelerator: Accelerator, key: Key, folder: Path) -> None:
+def test_bios_and_zfs(accelerator: Accelerator, key: SshKeyPair, folder: Path) -> None:
     """The layer for ZFS is fetched too. QEMU's card brings iPXE."""
     content = node_answer(LAYOUTS["zfs-raid1"], key)
     with rack("bios", "full", content, key, accelerator, folder) as one:
@@ -119,25 +123,29 @@ def test_bios_and_zfs(accelerator: Accelerator, key: Key, folder: Path) -> None:
 
 
 @pytest.mark.matrix
-def test_bios_takes_ipxe_by_tftp(accelerator: Accelerator, key: Key, folder: Path) -> None:
+def test_bios_takes_ipxe_by_tftp(accelerator: Accelerator, key: SshKeyPair, folder: Path) -> None:
     """undionly.kpxe runs on the PXE of a card. QEMU has no card whose PXE is not iPXE's, so iPXE
     is this too, started by itself and told to fetch the file instead of going on.
     """
     script = folder / "script.ipxe"
-    script.write_text(f"#!ipxe\ndhcp net1\nchain tftp://{HOST}/undionly.kpxe\n")
+    script.write_text(f"#!ipxe\ndhcp net1\nchain tftp://{HOST_ADDRESS}/undionly.kpxe\n")
     content = node_answer(LAYOUTS["lvm-ext4"], key)
-    start = Kernel(IPXE, "", script)
+    start = DirectKernel(IPXE, "", script)
     with rack("bios", "full", content, key, accelerator, folder, kernel=start) as one:
-        follow(one.machine.serial, INSTALLER_MILESTONES[:1], FAILED, PATIENCE)
+        wait_for_milestones(
+            one.machine.serial, INSTALLER_MILESTONES[:1], FAILURE_PATTERN, TIMEOUT_FACTOR
+        )
         assert any("/undionly.kpxe to" in line for line in sent_by_tftp(one.server))
 
 
 @pytest.mark.matrix
 @pytest.mark.parametrize("dhcp", ["proxy", "full"])
 def test_uefi_starts_by_http(
-    accelerator: Accelerator, key: Key, folder: Path, dhcp: Literal["proxy", "full"]
+    accelerator: Accelerator, key: SshKeyPair, folder: Path, dhcp: Literal["proxy", "full"]
 ) -> None:
     content = node_answer(LAYOUTS["lvm-ext4"], key)
     with rack("uefi-sb", dhcp, content, key, accelerator, folder, extra=HTTP_BOOT) as one:
-        follow(one.machine.serial, INSTALLER_MILESTONES[:1], FAILED, PATIENCE)
+        wait_for_milestones(
+            one.machine.serial, INSTALLER_MILESTONES[:1], FAILURE_PATTERN, TIMEOUT_FACTOR
+        )
         assert not sent_by_tftp(one.server)

@@ -17,19 +17,19 @@ from typing import Any
 
 import pytest
 
-from image.tryout.answers import ADDRESS, DNS, FQDN, GATEWAY, PASSWORD, answer
+from image.tryout.answers import ADDRESS, DNS, FQDN, GATEWAY, PASSWORD, make_answer
 from image.tryout.install import (
-    LOGIN_LIMIT,
+    LOGIN_TIMEOUT,
     SSH_PORT,
-    free_port,
-    install,
-    node_spec,
+    find_free_port,
+    install_node,
+    make_node_spec,
     wait_until_ready,
 )
 from image.tryout.qemu_command import Accelerator
-from image.tryout.spec import Forward, Nic, UserNetwork
-from image.tryout.ssh import Key, Ssh
-from image.tryout.wait import until
+from image.tryout.spec import NicSpec, PortForward, UserNetwork
+from image.tryout.ssh import SshKeyPair, SshLogin
+from image.tryout.wait import wait_until
 from tests.lab.conftest import LAYOUT, RunningNode, empty_folder
 from tests.lab.wire import connect_wire
 
@@ -47,7 +47,7 @@ GREETING = b"SSH-2.0-OpenSSH"
 COMMAND_LIMIT = 60
 FAILOVER_LIMIT = 60
 
-Pair = tuple[Nic, Nic]
+Pair = tuple[NicSpec, NicSpec]
 
 
 @dataclass(frozen=True)
@@ -56,24 +56,24 @@ class Laboratory:
 
     iso: Path
     accelerator: Accelerator
-    key: Key
+    key: SshKeyPair
 
     @contextmanager
     def node(
         self,
         name: str,
         network: dict[str, Any],
-        nics: tuple[Nic, ...],
-        later: tuple[Nic, ...] | None = None,
+        nics: tuple[NicSpec, ...],
+        later: tuple[NicSpec, ...] | None = None,
     ) -> Iterator[RunningNode]:
         """Install a node with this [network] on a machine with these NICs, and start it.
 
         later: the machine's NICs once the node is installed.
         """
         folder = empty_folder(name)
-        spec = replace(node_spec(name, "bios", LAYOUT), nics=nics)
-        wanted = {**answer(LAYOUT, self.key.public), "network": network}
-        made, _ = install(spec, wanted, self.iso, self.key, self.accelerator, folder)
+        spec = replace(make_node_spec(name, "bios", LAYOUT), nics=nics)
+        wanted = {**make_answer(LAYOUT, self.key.public), "network": network}
+        made, _ = install_node(spec, wanted, self.iso, self.key, self.accelerator, folder)
         made = replace(made, spec=replace(spec, nics=later or nics))
         with made.boot(folder / "boot") as machine:
             wait_until_ready(machine)
@@ -82,19 +82,19 @@ class Laboratory:
 
 
 @pytest.fixture(scope="session")
-def laboratory(built_iso: Path, accelerator: Accelerator, key: Key) -> Laboratory:
+def laboratory(built_iso: Path, accelerator: Accelerator, key: SshKeyPair) -> Laboratory:
     return Laboratory(built_iso, accelerator, key)
 
 
 def user_network(**more: Any) -> UserNetwork:
     """QEMU's network, with the node's SSH port within reach."""
-    return UserNetwork((Forward(free_port(), SSH_PORT),), **more)
+    return UserNetwork((PortForward(find_free_port(), SSH_PORT),), **more)
 
 
-def ssh_through(node: RunningNode, nic: Nic) -> Ssh:
+def ssh_through(node: RunningNode, nic: NicSpec) -> SshLogin:
     """The node's SSH server behind this NIC."""
     assert isinstance(nic.network, UserNetwork)
-    return Ssh(nic.network.forwards[0].host, node.installed.key)
+    return SshLogin(nic.network.forwards[0].host, node.installed.key)
 
 
 def host(address: str) -> str:
@@ -112,14 +112,14 @@ def default_routes(shown: str) -> list[tuple[str, str]]:
     return [(route["gateway"], route["dev"]) for route in json.loads(shown)]
 
 
-def hardware(ssh: Ssh, name: str) -> tuple[str, str]:
+def hardware(ssh: SshLogin, name: str) -> tuple[str, str]:
     """A NIC's own address, whatever a bond gave it, and its place on the bus."""
     link = json.loads(ssh.output("ip", "-json", "link", "show", "dev", name))[0]
     place = ssh.output("readlink", "-f", f"/sys/class/net/{name}/device")
     return link.get("permaddr", link["address"]), place
 
 
-def bond_ports(ssh: Ssh) -> tuple[str, set[str]]:
+def bond_ports(ssh: SshLogin) -> tuple[str, set[str]]:
     """The port that the bond uses, and all that have carrier."""
     text = ssh.output("cat", BOND)
     active = re.search(r"^Currently Active Slave: (\S+)$", text, re.MULTILINE)
@@ -134,8 +134,8 @@ class TestBond:
     @pytest.fixture(scope="class")
     def nics(self) -> Pair:
         """The second one has its cable pulled."""
-        first = Nic(MAC_0, user_network(wire=True))
-        return first, Nic(MAC_1, user_network(), plugged=False)
+        first = NicSpec(MAC_0, user_network(wire=True))
+        return first, NicSpec(MAC_1, user_network(), plugged=False)
 
     @pytest.fixture(scope="class")
     def node(self, laboratory: Laboratory, nics: Pair) -> Iterator[RunningNode]:
@@ -155,21 +155,21 @@ class TestBond:
             yield node
 
     @pytest.fixture(scope="class")
-    def ssh(self, node: RunningNode, nics: Pair) -> Ssh:
+    def ssh(self, node: RunningNode, nics: Pair) -> SshLogin:
         """The node, through the one NIC with a cable."""
         ssh = ssh_through(node, nics[0])
-        ssh.wait_until_up(LOGIN_LIMIT)
+        ssh.wait_until_up(LOGIN_TIMEOUT)
         return ssh
 
-    def test_names_stay_with_the_cards(self, ssh: Ssh) -> None:
+    def test_names_stay_with_the_cards(self, ssh: SshLogin) -> None:
         (mac_0, place_0), (mac_1, place_1) = hardware(ssh, "lan0"), hardware(ssh, "lan1")
         assert (mac_0, mac_1) == (MAC_0, MAC_1)
         assert place_0 > place_1
 
-    def test_the_bond_uses_the_card_with_a_cable(self, ssh: Ssh) -> None:
+    def test_the_bond_uses_the_card_with_a_cable(self, ssh: SshLogin) -> None:
         assert bond_ports(ssh) == ("lan0", {"lan0"})
 
-    def test_addresses_and_gateways(self, ssh: Ssh) -> None:
+    def test_addresses_and_gateways(self, ssh: SshLogin) -> None:
         shown = ssh.output("ip", "-json", "address", "show", "dev", BRIDGE)
         assert kept_addresses(shown) == {ADDRESS, ADDRESS6}
         for version, gateway in (("-4", GATEWAY), ("-6", GATEWAY6)):
@@ -177,34 +177,36 @@ class TestBond:
             assert default_routes(routes) == [(gateway, BRIDGE)]
             ssh.run(["ping", version, "-c", "1", "-W", "10", gateway])
 
-    def test_the_node_answers_over_ipv6(self, node: RunningNode, ssh: Ssh, nics: Pair) -> None:
+    def test_the_node_answers_over_ipv6(self, node: RunningNode, ssh: SshLogin, nics: Pair) -> None:
         with connect_wire(node.machine, nics[0]) as wire:
             assert wire.greeting(host(ADDRESS6), SSH_PORT).startswith(GREETING)
 
-    def test_the_node_answers_in_the_vlan(self, node: RunningNode, ssh: Ssh, nics: Pair) -> None:
+    def test_the_node_answers_in_the_vlan(
+        self, node: RunningNode, ssh: SshLogin, nics: Pair
+    ) -> None:
         shown = ssh.output("ip", "-json", "address", "show", "dev", VLAN)
         assert kept_addresses(shown) == {VLAN_ADDRESS}
         with connect_wire(node.machine, nics[0]) as wire:
             wire.resolve(host(VLAN_ADDRESS), MAC_0, VLAN_NEIGHBOR, vlan=VLAN_ID)
 
-    def test_the_other_card_takes_over(self, node: RunningNode, ssh: Ssh, nics: Pair) -> None:
+    def test_the_other_card_takes_over(self, node: RunningNode, ssh: SshLogin, nics: Pair) -> None:
         """Comes last: the first cable stays out."""
 
         def second_is_up() -> bool | None:
             return "lan1" in bond_ports(ssh)[1] or None
 
         node.machine.plug_cable(nics[1], plugged=True)
-        until(second_is_up, FAILOVER_LIMIT, "lan1 to be up", where=BOND)
+        wait_until(second_is_up, FAILOVER_LIMIT, "lan1 to be up", where=BOND)
         node.machine.plug_cable(nics[0], plugged=False)
         other = ssh_through(node, nics[1])
-        other.wait_until_up(LOGIN_LIMIT)
+        other.wait_until_up(LOGIN_TIMEOUT)
         assert bond_ports(other) == ("lan1", {"lan1"})
 
 
 class TestIpv6Only:
     """No IPv4 anywhere: the network has none either, so the console is the way in."""
 
-    NIC = Nic(MAC_0, UserNetwork(ipv4=False, wire=True))
+    NIC = NicSpec(MAC_0, UserNetwork(ipv4=False, wire=True))
 
     @pytest.fixture(scope="class")
     def node(self, laboratory: Laboratory) -> Iterator[RunningNode]:
@@ -245,14 +247,14 @@ class TestDhcp:
     """The DHCP server offers another address after the installation."""
 
     @pytest.fixture(scope="class")
-    def ssh(self, laboratory: Laboratory) -> Iterator[Ssh]:
-        before = Nic(MAC_0, user_network())
-        later = Nic(MAC_0, user_network(dhcp_start=LATER_ADDRESS))
+    def ssh(self, laboratory: Laboratory) -> Iterator[SshLogin]:
+        before = NicSpec(MAC_0, user_network())
+        later = NicSpec(MAC_0, user_network(dhcp_start=LATER_ADDRESS))
         with laboratory.node("network-dhcp", {"source": "dhcp"}, (before,), (later,)) as node:
-            node.ssh.wait_until_up(LOGIN_LIMIT)
+            node.ssh.wait_until_up(LOGIN_TIMEOUT)
             yield node.ssh
 
-    def test_the_address_is_todays_lease(self, ssh: Ssh) -> None:
+    def test_the_address_is_todays_lease(self, ssh: SshLogin) -> None:
         shown = ssh.output("ip", "-json", "-4", "address", "show", "dev", BRIDGE)
         assert kept_addresses(shown) == {f"{LATER_ADDRESS}/24"}
         assert [item["dynamic"] for item in json.loads(shown)[0]["addr_info"]] == [True]
@@ -260,7 +262,7 @@ class TestDhcp:
         assert default_routes(routes) == [(GATEWAY, BRIDGE)]
         assert f"nameserver {DNS}" in ssh.output("cat", "/etc/resolv.conf").splitlines()
 
-    def test_the_name_has_the_address_of_today(self, ssh: Ssh) -> None:
+    def test_the_name_has_the_address_of_today(self, ssh: SshLogin) -> None:
         assert ssh.output("hostname", "-f") == FQDN
         known = ssh.output("getent", "ahostsv4", FQDN).splitlines()
         assert {line.split()[0] for line in known} == {LATER_ADDRESS}

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
+from agent.core.process import run
 from image.tryout import iso
 
 pytestmark = pytest.mark.lab
@@ -89,7 +89,7 @@ NOT_IN_DEBIAN = (
 
 @pytest.fixture(scope="module")
 def image(built_iso: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return iso.extract(built_iso, IMAGE, tmp_path_factory.mktemp("image") / "node.squashfs")
+    return iso.extract_file(built_iso, IMAGE, tmp_path_factory.mktemp("image") / "node.squashfs")
 
 
 @pytest.fixture(scope="module")

@@ -13,9 +13,9 @@ from pathlib import Path
 import pytest
 
 from agent.node.storage import MOUNTS
-from image.tryout.cluster import SETTLED_LIMIT, complete
-from image.tryout.fleet import FAILED, MEMBER_LIMIT, Member
-from image.tryout.install import AGENT_MILESTONES, LOGIN_LIMIT, follow
+from image.tryout.cluster import SETTLE_TIMEOUT, make_completeness_check
+from image.tryout.fleet import FAILURE_PATTERN, JOIN_TIMEOUT, EmulatedMember
+from image.tryout.install import AGENT_MILESTONES, LOGIN_TIMEOUT, wait_for_milestones
 from tests.lab import storage_servers as servers
 from tests.lab import writers
 from tests.lab.conftest import empty_folder
@@ -23,7 +23,7 @@ from tests.lab.stack import install_again
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
-Members = tuple[Member, ...]
+Members = tuple[EmulatedMember, ...]
 # Machines: under HA with a shared disk, and with a local one.
 LIVE = ("web", "db")
 # Containers with a replica: under HA, and outside of it.
@@ -44,8 +44,8 @@ def nas(members: Members) -> Iterator[Path]:
             slipway(member, "storage", "remove", "nas")
 
 
-def slipway(member: Member, *words: str) -> str:
-    return member.ssh.run(["slipway", *words], limit=MEMBER_LIMIT).stdout
+def slipway(member: EmulatedMember, *words: str) -> str:
+    return member.ssh.run(["slipway", *words], limit=JOIN_TIMEOUT).stdout
 
 
 def wait_running(members: Members, *names: str) -> None:
@@ -55,19 +55,21 @@ def wait_running(members: Members, *names: str) -> None:
         found = [name for member in members for name in writers.running(member.ssh)]
         return sorted(found) == sorted(names) or None
 
-    members[0].until(there, MEMBER_LIMIT, f"{names} to run")
+    members[0].until(there, JOIN_TIMEOUT, f"{names} to run")
 
 
-def restart(member: Member) -> None:
+def restart(member: EmulatedMember) -> None:
     member.ssh.run(["reboot"], check=False)
-    limit = MEMBER_LIMIT * member.machine.spec.slowness
+    limit = JOIN_TIMEOUT * member.machine.spec.slowness
     # The firmware comes without this line when the watchdog has reset it.
     member.machine.serial.wait_for("reboot: Restarting system", limit, "its end", unless="BdsDxe")
 
 
-def wait_until_ready(member: Member) -> None:
-    follow(member.machine.serial, AGENT_MILESTONES, FAILED, member.machine.spec.slowness)
-    member.ssh.wait_until_up(LOGIN_LIMIT)
+def wait_until_ready(member: EmulatedMember) -> None:
+    wait_for_milestones(
+        member.machine.serial, AGENT_MILESTONES, FAILURE_PATTERN, member.machine.spec.slowness
+    )
+    member.ssh.wait_until_up(LOGIN_TIMEOUT)
 
 
 def all_are_home(members: Members, *, stops: int) -> None:
@@ -79,14 +81,14 @@ def all_are_home(members: Members, *, stops: int) -> None:
 
 def test_machines(members: Members, nas: Path) -> None:
     first = members[0]
-    first.wait_for(complete(len(members)), SETTLED_LIMIT, "a whole cluster with HA")
+    first.wait_for(make_completeness_check(len(members)), SETTLE_TIMEOUT, "a whole cluster with HA")
     share = ("--server", servers.ADDRESS, "--export", servers.EXPORT, "--version", "4.2")
     with ThreadPoolExecutor() as pool:
         list(pool.map(lambda one: slipway(one, "storage", "add", "nfs", "nas", *share), members))
     writers.make_disk(nas / "web.img")
     for name, disk in (("web", writers.in_file(f"{MOUNTS}/nas/web.img")), ("db", ""), ("card", "")):
         writers.define_machine(first.ssh, name, disk)
-        first.ssh.run(["virsh", "start", name], limit=MEMBER_LIMIT)
+        first.ssh.run(["virsh", "start", name], limit=JOIN_TIMEOUT)
 
 
 def test_containers(members: Members) -> None:
@@ -94,7 +96,7 @@ def test_containers(members: Members) -> None:
     for name in (*REPLICATED, "mail"):
         writers.create_container(first.ssh, name, *(("--storage", "tank") * (name in REPLICATED)))
         slipway(first, "container", "start", name)
-    first.ssh.run(["systemctl", "start", "slipway-guests.service"], limit=MEMBER_LIMIT)
+    first.ssh.run(["systemctl", "start", "slipway-guests.service"], limit=JOIN_TIMEOUT)
 
 
 def test_replicas(members: Members) -> None:
@@ -107,7 +109,7 @@ def test_replicas(members: Members) -> None:
         assert not any(job["error"] for job in jobs), jobs
         return {job["guest"] for job in jobs if job["last"]} == set(REPLICATED) or None
 
-    third.until(replicated, MEMBER_LIMIT, "the first replicas")
+    third.until(replicated, JOIN_TIMEOUT, "the first replicas")
 
 
 def test_ha(members: Members) -> None:
@@ -147,5 +149,7 @@ def test_a_plain_reboot_does_the_same(members: Members) -> None:
 def test_the_stack_is_installed_again_below_its_guests(members: Members) -> None:
     """Pacemaker restarts, and its guests leave in order; all others run on."""
     install_again(members[0].ssh)
-    members[2].wait_for(complete(len(members)), MEMBER_LIMIT, "all members to be online")
+    members[2].wait_for(
+        make_completeness_check(len(members)), JOIN_TIMEOUT, "all members to be online"
+    )
     assert writers.starts([member.ssh for member in members], *ALL) == [1, 1, 6, 5, 3, 3]

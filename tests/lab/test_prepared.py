@@ -7,22 +7,22 @@ from pathlib import Path
 
 import pytest
 
-from image.media.prepare import Wanted, prepare
-from image.tryout.answers import FQDN, PASSWORD, answer, as_toml
+from image.media.prepare import PrepareOptions, prepare_iso
+from image.tryout.answers import FQDN, PASSWORD, format_answer_toml, make_answer
 from image.tryout.install import (
     INSTALLER_FAILED,
     INSTALLER_MILESTONES,
-    LOGIN_LIMIT,
-    REBOOT_LIMIT,
+    LOGIN_TIMEOUT,
+    REBOOT_TIMEOUT,
     InstalledNode,
-    follow,
-    node_spec,
+    make_node_spec,
+    wait_for_milestones,
     wait_until_ready,
 )
-from image.tryout.machine import Machine
+from image.tryout.machine import QemuVm
 from image.tryout.qemu_command import Accelerator
-from image.tryout.spec import Medium
-from image.tryout.ssh import Key
+from image.tryout.spec import MediumSpec
+from image.tryout.ssh import SshKeyPair
 from tests.lab.conftest import LAYOUT
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
@@ -31,18 +31,18 @@ FOUND = "answer file: /run/live/medium/slipway/answer.toml"
 
 
 def test_a_stick_with_its_answer_installs_a_node(
-    built_iso: Path, accelerator: Accelerator, key: Key, folder: Path
+    built_iso: Path, accelerator: Accelerator, key: SshKeyPair, folder: Path
 ) -> None:
     home = folder / "disks"
     home.mkdir()
     file, stick = home / "answer.toml", home / "prepared.iso"
-    file.write_text(as_toml(answer(LAYOUT, key.public)))
-    prepare(built_iso, Wanted(file), stick)
-    spec = node_spec("prepared", "uefi", LAYOUT)
-    live = replace(spec, media=(Medium(stick, "usb"),), stop_at_reboot=True)
-    with Machine(live, home, folder / "install", accelerator) as machine:
-        seconds = follow(machine.serial, INSTALLER_MILESTONES, INSTALLER_FAILED)
-        machine.wait_for_reset(REBOOT_LIMIT)
+    file.write_text(format_answer_toml(make_answer(LAYOUT, key.public)))
+    prepare_iso(built_iso, PrepareOptions(file), stick)
+    spec = make_node_spec("prepared", "uefi", LAYOUT)
+    live = replace(spec, media=(MediumSpec(stick, "usb"),), stop_at_reboot=True)
+    with QemuVm(live, home, folder / "install", accelerator) as machine:
+        seconds = wait_for_milestones(machine.serial, INSTALLER_MILESTONES, INSTALLER_FAILED)
+        machine.wait_for_reset(REBOOT_TIMEOUT)
         console = "\n".join(line.text for line in machine.serial.lines)
     assert FOUND in console
     assert PASSWORD not in console
@@ -50,5 +50,5 @@ def test_a_stick_with_its_answer_installs_a_node(
     node = InstalledNode(spec, home, key, accelerator, seconds)
     with node.boot(folder / "boot") as machine:
         wait_until_ready(machine)
-        node.ssh.wait_until_up(LOGIN_LIMIT)
+        node.ssh.wait_until_up(LOGIN_TIMEOUT)
         assert node.ssh.output("hostname", "-f") == FQDN

@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from image.tryout.answers import FQDN
-from image.tryout.install import LOGIN_LIMIT, MENU_LIMIT, REBOOT_LIMIT, wait_until_ready
+from image.tryout.install import LOGIN_TIMEOUT, MENU_TIMEOUT, REBOOT_TIMEOUT, wait_until_ready
 from image.tryout.layouts import LAYOUTS
-from image.tryout.machine import Machine
-from image.tryout.spec import FirmwareName, Medium
+from image.tryout.machine import QemuVm
+from image.tryout.spec import FirmwareName, MediumSpec
 from tests.lab.cells import Cell, Start, install_cell
 from tests.lab.conftest import empty_folder
 from tests.lab.installer import START_LIMIT, Installer
@@ -46,7 +46,7 @@ def cell(request: pytest.FixtureRequest, installer: Installer) -> Iterator[Cell]
 
 def choose_rescue(serial: AtSerialLine, screen: AtScreen) -> None:
     """In the boot menu, with the machine's own keyboard."""
-    serial.wait_for("rescue an installed system", MENU_LIMIT)
+    serial.wait_for("rescue an installed system", MENU_TIMEOUT)
     screen.press(RESCUE_KEY)
     serial.wait_for("Scan for installed systems", START_LIMIT)
 
@@ -54,8 +54,8 @@ def choose_rescue(serial: AtSerialLine, screen: AtScreen) -> None:
 def mend(start: Start, iso: Path) -> None:
     """Start the medium on the node's disks; damage them there, and have the damage mended."""
     node = start.node
-    spec = replace(node.spec, media=(Medium(iso),), stop_at_reboot=True)
-    with Machine(spec, node.home, start.folder / "rescue", node.accelerator) as machine:
+    spec = replace(node.spec, media=(MediumSpec(iso),), stop_at_reboot=True)
+    with QemuVm(spec, node.home, start.folder / "rescue", node.accelerator) as machine:
         serial, screen = AtSerialLine(machine), AtScreen(machine)
         choose_rescue(serial, screen)
         screen.photograph("rescue")
@@ -77,10 +77,10 @@ def mend(start: Start, iso: Path) -> None:
         serial.push("Set the password")
         serial.wait_for("the root password was changed", COMMAND_LIMIT)
         serial.push("Reboot")
-        machine.wait_for_reset(REBOOT_LIMIT)
+        machine.wait_for_reset(REBOOT_TIMEOUT)
 
 
-def damage(machine: Machine, start: Start) -> None:
+def damage(machine: QemuVm, start: Start) -> None:
     """In the installed system, whose shell is on the serial line."""
     kind = LAYOUTS[start.cell.layout].disk_setup["filesystem"]
     commands = {"cat /etc/hostname": HOST, "findmnt -no FSTYPE /": kind}
@@ -98,6 +98,6 @@ def test_a_damaged_node_is_mended(cell: Cell, built_iso: Path) -> None:
         mend(start, built_iso)
         with start.node.boot(start.folder / "boot") as machine:
             wait_until_ready(machine)
-            machine.serial.log_in("root", PASSWORD, LOGIN_LIMIT)
+            machine.serial.log_in("root", PASSWORD, LOGIN_TIMEOUT)
             status, said = machine.serial.run("slipway boot status", COMMAND_LIMIT)
             assert status == 0, said

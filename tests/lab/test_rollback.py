@@ -10,17 +10,17 @@ from pathlib import Path
 
 import pytest
 
-from agent.upgrade.old_system import REPLACED
 from agent.upgrade.releases import REPOSITORY
+from agent.upgrade.rollback import REPLACED
 from image.core.site_keys import SiteKeys
-from image.packaging.deb import MAINTAINER, make_deb
-from image.packaging.repository import make_release
-from image.tryout.accelerator import own_time
-from image.tryout.answers import answer
-from image.tryout.install import LOGIN_LIMIT, install, node_spec, wait_until_ready
+from image.packaging.deb import MAINTAINER, build_deb
+from image.packaging.repository import build_release
+from image.tryout.accelerator import with_dilation
+from image.tryout.answers import make_answer
+from image.tryout.install import LOGIN_TIMEOUT, install_node, make_node_spec, wait_until_ready
 from image.tryout.layouts import LAYOUTS
 from image.tryout.qemu_command import Accelerator
-from image.tryout.ssh import Key
+from image.tryout.ssh import SshKeyPair
 from tests.lab.conftest import RunningNode, empty_folder
 from tests.lab.test_upgrade import COMMAND_LIMIT, system, upgrade
 from tests.lab.web_server import served
@@ -58,8 +58,8 @@ def second(tmp_path_factory: pytest.TempPathFactory) -> Path:
     for name, text in {"DEBIAN/control": CONTROL, ADDED: "new"}.items():
         (tree / name).parent.mkdir(parents=True)
         (tree / name).write_text(text)
-    make_deb(tree, TOP, deb)
-    make_release(VERSION, [deb], keys, folder, "trixie")
+    build_deb(tree, TOP, deb)
+    build_release(VERSION, [deb], keys, folder, "trixie")
     return folder / REPOSITORY
 
 
@@ -69,13 +69,15 @@ def layout(request: pytest.FixtureRequest) -> str:
 
 
 @pytest.fixture(scope="module")
-def node(layout: str, built_iso: Path, accelerator: Accelerator, key: Key) -> Iterator[RunningNode]:
+def node(
+    layout: str, built_iso: Path, accelerator: Accelerator, key: SshKeyPair
+) -> Iterator[RunningNode]:
     logs, disks = empty_folder(f"rollback-{layout}"), LAYOUTS[layout]
-    spec = own_time(node_spec(logs.name, "uefi", disks), accelerator)
-    made, _ = install(spec, answer(disks, key.public), built_iso, key, accelerator, logs)
+    spec = with_dilation(make_node_spec(logs.name, "uefi", disks), accelerator)
+    made, _ = install_node(spec, make_answer(disks, key.public), built_iso, key, accelerator, logs)
     with made.boot(logs / "boot") as machine:
         wait_until_ready(machine)
-        made.ssh.wait_until_up(LOGIN_LIMIT)
+        made.ssh.wait_until_up(LOGIN_TIMEOUT)
         yield RunningNode(made, machine, logs)
     shutil.rmtree(made.home)
 

@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from image.tryout.install import node_spec
+from image.tryout.install import make_node_spec
 from image.tryout.layouts import LAYOUTS
 from tests.lab.conftest import empty_folder
 from tests.lab.installer import Installer
@@ -29,7 +29,7 @@ LIMIT = 600
 
 def test_the_array_is_there_in_the_end(installer: Installer) -> None:
     logs = empty_folder("slow-udev")
-    spec = node_spec("slow-udev", part_of_this_commit().firmware, LAYOUTS["md-raid1"])
+    spec = make_node_spec("slow-udev", part_of_this_commit().firmware, LAYOUTS["md-raid1"])
     with installer.live(spec, logs / "disks", logs) as machine:
         run = machine.serial.run
         assert run(f'mkdir -p /run/udev/rules.d; echo "{SLOW}" > {RULES}', LIMIT)[0] == 0

@@ -15,21 +15,21 @@ import pytest
 
 from agent import __version__
 from agent.core.errors import CommandTimeout
-from agent.upgrade.model import NODE, Progress
+from agent.upgrade.model import NODE, UpgradeProgress
+from agent.upgrade.operations import OWN
 from agent.upgrade.releases import REPOSITORY
-from agent.upgrade.work import OWN
 from image.core.site_keys import SiteKeys
-from image.packaging.agent_deb import package_file
-from image.packaging.deb import MAINTAINER, make_deb
-from image.packaging.repository import make_release
-from image.tryout.accelerator import own_time
-from image.tryout.answers import answer
-from image.tryout.install import LOGIN_LIMIT, install, node_spec, wait_until_ready
+from image.packaging.agent_deb import agent_deb_path
+from image.packaging.deb import MAINTAINER, build_deb
+from image.packaging.repository import build_release
+from image.tryout.accelerator import with_dilation
+from image.tryout.answers import make_answer
+from image.tryout.install import LOGIN_TIMEOUT, install_node, make_node_spec, wait_until_ready
 from image.tryout.iso import OUT
 from image.tryout.layouts import LAYOUTS
 from image.tryout.qemu_command import Accelerator
-from image.tryout.ssh import Key
-from image.tryout.wait import until
+from image.tryout.ssh import SshKeyPair
+from image.tryout.wait import wait_until
 from tests.cluster.released import released_iso
 from tests.lab import writers
 from tests.lab.conftest import RunningNode, empty_folder
@@ -66,30 +66,30 @@ def broken(tmp_path_factory: pytest.TempPathFactory) -> Path:
     (tree / "DEBIAN/control").write_text(CONTROL)
     (tree / "DEBIAN/postinst").write_text(BREAK)
     (tree / "DEBIAN/postinst").chmod(0o755)
-    make_deb(tree, TOP, deb)
-    make_release(BROKEN, [deb], keys, folder)
+    build_deb(tree, TOP, deb)
+    build_release(BROKEN, [deb], keys, folder)
     return folder / REPOSITORY
 
 
 @pytest.fixture(scope="module", params=["lvm-ext4", "btrfs-raid0", "zfs-raid0"])
 def node(
-    request: pytest.FixtureRequest, accelerator: Accelerator, key: Key
+    request: pytest.FixtureRequest, accelerator: Accelerator, key: SshKeyPair
 ) -> Iterator[RunningNode]:
     """Installed from the ISO of 0.1.0."""
     logs, layout = empty_folder(f"upgrade-{request.param}"), LAYOUTS[request.param]
     iso = released_iso("0.1.0")
-    spec = own_time(node_spec(logs.name, "uefi", layout), accelerator)
-    made, _ = install(spec, answer(layout, key.public), iso, key, accelerator, logs)
+    spec = with_dilation(make_node_spec(logs.name, "uefi", layout), accelerator)
+    made, _ = install_node(spec, make_answer(layout, key.public), iso, key, accelerator, logs)
     with made.boot(logs / "boot") as machine:
         wait_until_ready(machine)
-        made.ssh.wait_until_up(LOGIN_LIMIT)
+        made.ssh.wait_until_up(LOGIN_TIMEOUT)
         yield RunningNode(made, machine, logs)
     shutil.rmtree(made.home)
 
 
 def test_the_first_command_brings_the_second(node: RunningNode) -> None:
     assert node.ssh.output("slipway", "--version") == "slipway 0.1.0"
-    node.ssh.copy(package_file(OUT), "/root/slipway.deb")
+    node.ssh.copy(agent_deb_path(OUT), "/root/slipway.deb")
     node.ssh.run(["dpkg", "--install", "/root/slipway.deb"], limit=COMMAND_LIMIT)
     node.ssh.run(["tee", BEFORE], input=system(node))
     writers.create_container(node.ssh, "mail")
@@ -157,9 +157,9 @@ def upgrade(node: RunningNode, *words: str) -> tuple[str, str]:
             said = node.ssh.run(["sh", "-c", f"cat {OWN.folder}/{NODE}*"], check=False, limit=15)
         except CommandTimeout:
             return None
-        now = Progress.model_validate_json(said.stdout or "{}")
+        now = UpgradeProgress.model_validate_json(said.stdout or "{}")
         return (now.step, now.why) if now.step in ("done", "failed") else None
 
     node.ssh.run(["slipway", "upgrade", *words], limit=COMMAND_LIMIT)
     limit, interval = UPGRADE_LIMIT * slowness, 5 * slowness
-    return until(over, limit, "the upgrade to end", where=node.logs.name, interval=interval)
+    return wait_until(over, limit, "the upgrade to end", where=node.logs.name, interval=interval)

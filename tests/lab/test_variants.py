@@ -8,27 +8,27 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
+from agent.core.process import run
 from image.core.site_keys import SiteKeys
-from image.tryout.answers import ADDRESS, answer
-from image.tryout.install import LOGIN_LIMIT, install, node_spec, wait_until_ready
+from image.tryout.answers import ADDRESS, make_answer
+from image.tryout.install import LOGIN_TIMEOUT, install_node, make_node_spec, wait_until_ready
 from image.tryout.layouts import LAYOUTS
 from image.tryout.qemu_command import FIRMWARE, Accelerator
-from image.tryout.ssh import Key
+from image.tryout.ssh import SshKeyPair
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
 
 def test_secure_boot_xfs_and_dhcp(
-    built_iso: Path, accelerator: Accelerator, key: Key, folder: Path
+    built_iso: Path, accelerator: Accelerator, key: SshKeyPair, folder: Path
 ) -> None:
     layout = LAYOUTS["lvm-xfs"]
-    wanted = answer(layout, key.public, dhcp=True)
-    spec = node_spec("variant", "uefi-sb", layout)
-    node, _ = install(spec, wanted, built_iso, key, accelerator, folder)
+    wanted = make_answer(layout, key.public, dhcp=True)
+    spec = make_node_spec("variant", "uefi-sb", layout)
+    node, _ = install_node(spec, wanted, built_iso, key, accelerator, folder)
     with node.boot(folder / "boot") as machine:
         wait_until_ready(machine)
-        node.ssh.wait_until_up(LOGIN_LIMIT)
+        node.ssh.wait_until_up(LOGIN_TIMEOUT)
         address = json.loads(node.ssh.output("ip", "-json", "-4", "address", "show", "vmbr0"))
         assert address[0]["addr_info"][0]["dynamic"] is True
         assert address[0]["addr_info"][0]["local"] == ADDRESS.partition("/")[0]
@@ -40,16 +40,16 @@ def test_secure_boot_xfs_and_dhcp(
 
 
 def test_zfs_while_the_firmware_knows_the_sites_key(
-    built_iso: Path, accelerator: Accelerator, key: Key, folder: Path
+    built_iso: Path, accelerator: Accelerator, key: SshKeyPair, folder: Path
 ) -> None:
     layout = LAYOUTS["zfs-raid0"]
-    spec = node_spec("secure-zfs", "uefi-sb", layout)
+    spec = make_node_spec("secure-zfs", "uefi-sb", layout)
     learn_key(folder / "disks")
-    wanted = answer(layout, key.public)
-    node, _ = install(spec, wanted, built_iso, key, accelerator, folder)
+    wanted = make_answer(layout, key.public)
+    node, _ = install_node(spec, wanted, built_iso, key, accelerator, folder)
     with node.boot(folder / "boot") as machine:
         wait_until_ready(machine)
-        node.ssh.wait_until_up(LOGIN_LIMIT)
+        node.ssh.wait_until_up(LOGIN_TIMEOUT)
         assert node.ssh.output("findmnt", "-no", "FSTYPE", "/") == "zfs"
         assert "Secure boot enabled" in node.ssh.output("dmesg")
 

@@ -6,7 +6,7 @@ import lzma
 import shutil
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 from image.tryout import iso
 
 # The console's loop: every line is a command, its output ends with a line that has its status.
@@ -44,7 +44,7 @@ COMMAND_LINE = "console=ttyS0 quiet panic=-1"
 
 def make_initrd(image: Path, folder: Path, *drivers: str) -> Path:
     """Make the guest's initrd from an ISO's node image, in an empty folder. drivers: more."""
-    node = iso.extract(image, iso.NODE_IMAGE, folder / "node.squashfs")
+    node = iso.extract_file(image, iso.NODE_IMAGE, folder / "node.squashfs")
     tree = folder / "node"
     wanted = ["usr/lib/klibc", "usr/lib/klibc-*.so", "usr/lib/modules/*"]
     run(["unsquashfs", "-quiet", "-no-progress", "-dest", tree, node, *wanted])

@@ -14,9 +14,9 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self
 
-from image.tryout.machine import Machine
-from image.tryout.spec import Nic
-from image.tryout.wait import until
+from image.tryout.machine import QemuVm
+from image.tryout.spec import NicSpec
+from image.tryout.wait import wait_until
 from tests.lab import frames
 from tests.lab.frames import ACK, RST, SYN, Segment
 
@@ -126,11 +126,11 @@ class Wire:
                     return found
             return None
 
-        return until(attempt, LIMIT, what, where=str(self._here), interval=0)
+        return wait_until(attempt, LIMIT, what, where=str(self._here), interval=0)
 
 
 @contextmanager
-def connect_wire(machine: Machine, nic: Nic) -> Iterator[Wire]:
+def connect_wire(machine: QemuVm, nic: NicSpec) -> Iterator[Wire]:
     """The wire at a NIC whose network has one.
 
     QEMU's own network is cut off meanwhile: it speaks for every address there is, and would

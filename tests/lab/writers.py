@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from agent.core.command import run
-from agent.guests.templates.store import FOLDER
-from image.tryout.wait import until
+from agent.core.process import run
+from agent.guests.templates.store import STORE_DIR
+from image.tryout.wait import wait_until
 from tests.lab.containers import Containers
 from tests.lab.guests import BOOT_LIMIT
 from tests.lab.login import Login
@@ -39,7 +39,7 @@ done
 echo -
 """
 # Of the node's own shell: Debian's takes an emulated node minutes to unpack, and to replicate.
-TEMPLATE = f"""cd {FOLDER}
+TEMPLATE = f"""cd {STORE_DIR}
 [ ! -e writer ] || exit 0
 tree=$(mktemp -d)
 mkdir -p writer/1 $tree/dev $tree/proc $tree/sys
@@ -120,7 +120,7 @@ def next_write(nodes: Sequence[Login], name: str) -> Heard:
         now = heard(nodes, name)
         return now if now.numbers != before else None
 
-    return until(more, BOOT_LIMIT * nodes[0].patience, "a write", where=name)
+    return wait_until(more, BOOT_LIMIT * nodes[0].patience, "a write", where=name)
 
 
 def starts(nodes: Sequence[Login], *names: str) -> list[int]:

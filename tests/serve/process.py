@@ -17,7 +17,7 @@ from pathlib import Path
 
 import httpx
 
-from image.serve.front import TFTP_FILES
+from image.serve.daemons import TFTP_FILES
 from tests.serve.forked import Forked
 from tests.serve.simulated import trusting
 

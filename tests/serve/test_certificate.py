@@ -9,7 +9,7 @@ from pathlib import Path
 import httpx
 import pytest
 
-from agent.core.command import run
+from agent.core.process import run
 from tests.serve.process import Serving, serving, site_text
 from tests.serve.simulated import SimulatedMachine
 

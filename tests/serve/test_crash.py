@@ -13,8 +13,8 @@ import httpx
 import pytest
 from pydantic import SecretStr
 
-from installer.answers.fetch import StartFromDisk, fetch
-from installer.answers.places import Web
+from installer.answers.fetch import BootFromDiskError, fetch_answer
+from installer.answers.locations import AnswerServer
 from tests.serve.process import (
     STOP_SECONDS,
     Serving,
@@ -143,7 +143,9 @@ def test_the_state_is_lost(tmp_path: Path, client: httpx.Client) -> None:
         wait_until_it_answers(server)
         assert machine.understand(client.get(machine.boot_url()).text) == "install"
         told = {key.removeprefix("slipway."): x for key, x in machine.parameters.items()}
-        place = Web(told["answer"], told["answer-fingerprint"], SecretStr(told["answer-token"]))
-        with pytest.raises(StartFromDisk):
-            fetch(place, identity(1, *machine.nodes), print)
+        place = AnswerServer(
+            told["answer"], told["answer-fingerprint"], SecretStr(told["answer-token"])
+        )
+        with pytest.raises(BootFromDiskError):
+            fetch_answer(place, identity(1, *machine.nodes), print)
         assert machine.understand(client.get(machine.boot_url()).text) == "disk"

@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
-from image.serve import front
+from agent.core.process import run
+from image.serve import daemons
 from image.serve.site import Dhcp
 from tests.serve import firmware
 from tests.serve.process import free_ports, make_site, site_text, start, stop
@@ -39,7 +39,9 @@ FULL = Dhcp(
 def test_dnsmasq_takes_the_configuration(dhcp: Dhcp, tmp_path: Path) -> None:
     path = tmp_path / "dnsmasq.conf"
     path.write_text(
-        front.dnsmasq_configuration(dhcp, SERVER, f"http://{SERVER}", tmp_path, tmp_path / "leases")
+        daemons.dnsmasq_configuration(
+            dhcp, SERVER, f"http://{SERVER}", tmp_path, tmp_path / "leases"
+        )
     )
     said = run(["dnsmasq", f"--conf-file={path}", "--test"])
     assert "syntax check OK" in said.stderr

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import sys
 
-from agent.core.command import run
+from agent.core.process import run
 from tests.serve.process import TOP
 from tests.serve.test_dhcp import SERVER, Wire, enter, wire
 
@@ -13,9 +13,9 @@ __all__ = ["wire"]
 MACHINE = "192.0.2.9"
 ASK = """
 import asyncio, sys
-from image.serve.neighbours import at_others
+from image.serve.address_probe import addresses_in_use
 addresses, macs = sys.argv[1].split(","), sys.argv[2:]
-print(*sorted(asyncio.run(at_others(addresses, macs))))
+print(*sorted(asyncio.run(addresses_in_use(addresses, macs))))
 """
 
 

@@ -7,7 +7,7 @@ import shutil
 
 import pytest
 
-from agent.core.command import run
+from agent.core.process import run
 from tests.places import TOP
 
 MINE = ("out/slipway-1-prepared.iso", "cache/letters/one", "cache/photo")

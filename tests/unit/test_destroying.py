@@ -21,8 +21,8 @@ DESTROYING = re.compile(
 SAFE = {"destroy", "make"}
 # Where else something is destroyed, and what proves that it is the right thing.
 PROVEN = {
-    "agent/cluster/trust/folder.py": "the folder is Slipway's own, and not in use",
-    "agent/core/commands.py": "`remove_tree` is the words alone",
+    "agent/cluster/trust/state_dir.py": "the folder is Slipway's own, and not in use",
+    "agent/core/command_plan.py": "`remove_tree` is the words alone",
     "agent/first_boot/steps/secrets.py": "the folder is Slipway's own",
     "agent/guests/backup/schedule.py": "units with Slipway's name",
     "agent/guests/containers/btrfs.py": "`_delete` is the words alone",
@@ -34,20 +34,20 @@ PROVEN = {
     "agent/guests/replication/align.py": "an interrupted transfer, which no guest can use",
     "agent/guests/replication/plan.py": "units with Slipway's name",
     "agent/guests/replication/snapshots.py": "a snapshot of syncoid that no target needs",
-    "agent/node/boot/trial.py": "the folder of an old system on an ESP",
-    "agent/node/disk/clear.py": "its callers prove the disk",
+    "agent/node/boot/fallback_menu.py": "the folder of an old system on an ESP",
+    "agent/node/disk/wipe.py": "its callers prove the disk",
     "agent/node/disk/execute.py": "`slipway disk` proves the disk before each action",
-    "agent/node/disk/look.py": "reads the table",
-    "agent/node/disk/unfinished.py": "only the mark's own partition gets another name",
+    "agent/node/disk/query.py": "reads the table",
+    "agent/node/disk/install_marker.py": "only the mark's own partition gets another name",
     "agent/storages/images.py": "a volume that has the name of an unfinished one",
     "agent/storages/plan.py": "units with Slipway's name",
-    "agent/upgrade/old_system.py": "files that a rollback replaced more than a week ago",
+    "agent/upgrade/rollback.py": "files that a rollback replaced more than a week ago",
     "agent/upgrade/releases.py": "a copy of a release, which members fetch",
     "agent/upgrade/restore.py": "files of packages that it has set aside itself, on a full disk",
     "installer/execute/storage/filesystems.py": "the executor proves all disks before each action",
     "installer/execute/storage/lvm.py": "the executor proves all disks before each action",
     "installer/execute/storage/raid.py": "the executor proves all disks before each action",
-    "installer/execute/storage/trial.py": "a pool on files that were made for it",
+    "installer/execute/storage/preflight.py": "a pool on files that were made for it",
     "installer/execute/storage/zfs.py": "the executor proves all disks before each action",
 }
 

@@ -12,7 +12,7 @@ import pytest
 from agent.__main__ import make_parser as slipway
 from image import administrator
 from image.__main__ import make_parser as image
-from image.packaging.manpages import commands_of
+from image.packaging.manpages import list_subcommands
 from installer.__main__ import make_parser as installer
 from tests.places import TOP
 
@@ -110,7 +110,7 @@ def test_a_command_that_there_is_not(command):
 def names(parser, name="slipway"):
     """The commands of people, and their actions."""
     yield name
-    for word, _, command in commands_of(parser) if name.count(" ") < 2 else ():
+    for word, _, command in list_subcommands(parser) if name.count(" ") < 2 else ():
         yield from names(command, f"{name} {word}")
 
 

@@ -8,16 +8,17 @@ from pathlib import Path
 
 import pytest
 
-from agent.alerts import memory, settings
+from agent.alerts import settings
+from agent.alerts import state as alerts_state
 from agent.alerts.outbox import Outbox
-from agent.cluster.alone import OwnTexts
+from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.pacemaker.cib import Cib
-from agent.core import command, history
-from agent.core.command import run
-from agent.guests.backup import failures, own, schedule, work
-from agent.guests.definitions import away, replicas
+from agent.core import event_log, process
+from agent.core.process import run
+from agent.guests.backup import failures, local_guests, operations, schedule
+from agent.guests.definitions import replication_records, unavailable_nodes
 from agent.guests.maintenance import model as maintenance
-from agent.node import cards
+from agent.node import nics
 from agent.storages.images import POOL_PATH
 from agent.upgrade import model as upgrade
 from tests.places import DATA
@@ -43,19 +44,21 @@ def node(tmp_path_factory, monkeypatch):
         )
         for folder in ("etc", "var"):
             shutil.copytree(SAMPLES / folder, f"/{folder}", dirs_exist_ok=True)
-        monkeypatch.setitem(command.ENVIRONMENT, "CIB_file", "/var/lib/pacemaker/cib/cib.xml")
+        monkeypatch.setitem(process.ENVIRONMENT, "CIB_file", "/var/lib/pacemaker/cib/cib.xml")
         yield
 
 
 def test_alert_settings_of_a_node_and_of_a_cluster(tmp_path):
     assert ALERT_SETTINGS.items() <= settings.load().model_dump().items()
-    assert settings.agree(Cib().texts(), settings.cluster_key(), tmp_path / "alerts.json")
+    assert settings.sync_from_cluster(
+        Cib().texts(), settings.derive_cluster_key(), tmp_path / "alerts.json"
+    )
     assert settings.load(tmp_path / "alerts.json") == settings.load()
 
 
-@pytest.mark.parametrize("store", [Cib, memory.Files])
+@pytest.mark.parametrize("store", [Cib, alerts_state.FileAlertStore])
 def test_active_alerts_and_silences(store):
-    state = memory.recall(store().texts())
+    state = alerts_state.parse_alert_state(store().texts())
     alert = state.known["node1/disk/sda"]
     assert (alert.level, alert.what, alert.node) == ("danger", "sda is failing", "node1")
     assert (alert.since, alert.told) == (1790000000, 1790000040)
@@ -69,20 +72,22 @@ def test_queued_notifications():
 
 
 def test_the_event_log():
-    assert [(each.kind, each.who, each.what) for each in history.events(1790000200)] == [
+    assert [(each.kind, each.who, each.what) for each in event_log.read_events(1790000200)] == [
         ("danger", "", "sda is failing"),
         ("done", "root", "slipway ha enable"),
     ]
 
 
 def test_nic_slots():
-    (slot,) = cards.KNOWN.validate_json(cards.PATH.read_text()).values()
+    (slot,) = nics.SLOTS_ADAPTER.validate_json(nics.PATH.read_text()).values()
     assert (slot.place, slot.mac) == ("pci-0000:01:00.0", "52:54:00:00:00:01")
 
 
-@pytest.mark.parametrize("store", [Cib(), OwnTexts(upgrade.FOLDER)])
+@pytest.mark.parametrize("store", [Cib(), LocalRecordStore(upgrade.FOLDER)])
 def test_an_upgrade_in_progress(store):
-    plan, progress = upgrade.upgrade(store.texts()), upgrade.progress(store.texts(), "node2")
+    plan, progress = upgrade.parse_upgrade_plan(store.texts()), upgrade.parse_upgrade_progress(
+        store.texts(), "node2"
+    )
     assert (plan.release, plan.order) == ("0.2.0-1a2b3c", ("node2", "node1"))
     assert plan.source == "http://192.0.2.1/repository/0.2.0-1a2b3c"
     assert (plan.accepted, plan.pause, plan.begun) == (("space",), True, 1790000000)
@@ -91,36 +96,41 @@ def test_an_upgrade_in_progress(store):
 
 def test_maintenance():
     records = Cib().texts()
-    assert maintenance.maintained(records) == {
-        "node2": maintenance.Maintenance(
+    assert maintenance.parse_maintenance_records(records) == {
+        "node2": maintenance.MaintenanceRecord(
             "emptying", 1790000000, True, "vm web: no node can take it"
         )
     }
-    assert maintenance.moved(records) == {"vm-web": "node2"}
-    assert maintenance.stopping(records) == {"vm-db"}
-    assert away.leaving(records) == {"node3": 1790000200}
+    assert maintenance.parse_home_nodes(records) == {"vm-web": "node2"}
+    assert maintenance.parse_stop_rules(records) == {"vm-db"}
+    assert unavailable_nodes.parse_leaving_nodes(records) == {"node3": 1790000200}
 
 
 def test_replication():
     records = Cib().texts()
-    assert replicas.replicas(records) == {"vm-web": {"node2"}}
-    assert replicas.sent_disks(records, "vm-web") == ("rpool/data/web-a", "rpool/data/web-b")
-    assert replicas.ahead(records) == {
-        ("vm-web", "node2"): replicas.Ahead(1790000900, 1790000000, ("rpool/data/web-a-returned",))
+    assert replication_records.parse_replica_nodes(records) == {"vm-web": {"node2"}}
+    assert replication_records.parse_replicated_disks(records, "vm-web") == (
+        "rpool/data/web-a",
+        "rpool/data/web-b",
+    )
+    assert replication_records.parse_divergences(records) == {
+        ("vm-web", "node2"): replication_records.Divergence(
+            1790000900, 1790000000, ("rpool/data/web-a-returned",)
+        )
     }
 
 
 def test_backup_schedules_and_failures():
-    nightly = schedule.Schedule(7, "nas", ("web", "mail"), "Sat 03:00")
-    assert schedule.schedules(Cib().texts()) == {"nightly": nightly}
+    nightly = schedule.BackupSchedule(7, "nas", ("web", "mail"), "Sat 03:00")
+    assert schedule.parse_schedules(Cib().texts()) == {"nightly": nightly}
     assert failures.load() == {"nas": {"web": "No space left on device"}}
 
 
 def test_a_vm_is_restored_from_its_backup(tmp_path, monkeypatch):
     """`vda` was a qcow2 image, `vdb` a raw one."""
-    monkeypatch.setattr(own, "_claims", dict)
+    monkeypatch.setattr(local_guests, "_claims", dict)
     with libvirt():
-        work.restore("old", SAMPLES / "srv/backups", None, "old", show=False)
+        operations.restore_guest("old", SAMPLES / "srv/backups", None, "old", show=False)
     for target in ("vda", "vdb"):
         original = Path(tmp_path, target)
         original.write_text(f"made-up {target}\n" * 5000)

@@ -6,7 +6,7 @@ import shutil
 import sys
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 from tests.places import TOP
 
 SOURCE = '''"""A docstring."""

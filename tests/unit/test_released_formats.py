@@ -18,34 +18,40 @@ from xml.etree import ElementTree
 
 import pytest
 
-from agent.cluster import address
-from agent.cluster.join import joined, pending
-from agent.cluster.lock import add_lock
-from agent.cluster.pacemaker.cib import Cib, texts_among
+from agent.cluster import floating_ip
+from agent.cluster.join import joined_node_name, read_pending_join
+from agent.cluster.membership_lock import lock_membership
+from agent.cluster.pacemaker.cib import Cib, extract_records
 from agent.cluster.trust import authority, identity
-from agent.cluster.trust.folder import Folder
-from agent.cluster.trust.records import Certificate, Enrolment, Records
-from agent.cluster.trust.token import Record, Token, accepts
-from agent.core import command
-from agent.core.command import run
-from agent.core.errors import Retry, SlipwayError
+from agent.cluster.trust.records import Enrolment, IssuedCertificate, TrustRecords
+from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.cluster.trust.token import JoinToken, TokenRecord, is_secret_accepted
+from agent.core import process
+from agent.core.errors import SlipwayError, TransientError
 from agent.core.model import Model
+from agent.core.process import run
 from agent.first_boot import journal, status, webhook
 from agent.first_boot.steps.cluster import ClusterStep
-from agent.guests.backup import own as own_guests
-from agent.guests.backup import schedule, work
-from agent.guests.backup.schedule import Schedule
-from agent.guests.containers import look as containers
+from agent.guests.backup import local_guests as own_guests
+from agent.guests.backup import operations, schedule
+from agent.guests.backup.schedule import BackupSchedule
 from agent.guests.containers import lxc
-from agent.guests.containers.guest import FIRST_ID
-from agent.guests.containers.model import FOLDER as CONTAINERS
-from agent.guests.containers.volumes import volumes_of
-from agent.guests.definitions import look as definitions
-from agent.guests.definitions.model import claims, wanting
-from agent.guests.definitions.replicas import Job, Outcome, jobs, outcomes, replicas
+from agent.guests.containers import query as containers
+from agent.guests.containers.model import LXC_DIR as CONTAINERS
+from agent.guests.containers.rootfs import FIRST_ID
+from agent.guests.containers.volumes import make_volume_backend
+from agent.guests.definitions import query as definitions
+from agent.guests.definitions.model import parse_claims, parse_copy_requests
+from agent.guests.definitions.replication_records import (
+    ReplicationJob,
+    ReplicationOutcome,
+    parse_outcomes,
+    parse_replica_nodes,
+    parse_replication_jobs,
+)
 from agent.guests.ha import model as ha
-from agent.guests.replication import trust
-from agent.guests.templates.store import Store
+from agent.guests.replication import ssh_keys
+from agent.guests.templates.store import TemplateStore
 from agent.node import config, hypervisor, second_factor
 from agent.node.storage import GuestStorage
 from agent.node.systemd import Systemd
@@ -55,13 +61,13 @@ from agent.storages.model import needs_secret
 from image.serve import certificate
 from image.serve.load_site import load_site
 from image.serve.page import session
-from image.serve.preview import preview
-from installer.answers import prepared
+from image.serve.preview import preview_answer
+from installer.answers import prepared_iso
 from installer.answers.load import load_answer
 from installer.inventory.model import Inventory
-from installer.plan.model import Plan
+from installer.plan.model import InstallationPlan
 from installer.plan.planner import make_plan
-from installer.session.draft import document_of
+from installer.session.draft import draft_from_answer
 from tests.places import DATA
 from tests.unit.agent.own_node import install, libvirt, own_folders
 
@@ -97,7 +103,7 @@ def test_answer_files(name: str) -> None:
     """`saved.toml` is of the console, the others are of people."""
     content = (SAMPLES / "answers" / name).read_bytes()
     loaded = load_answer(content, name, "json" if name.endswith(".json") else "toml")
-    assert changed(read(f"answers/{name}"), document_of(loaded.answer)) == []
+    assert changed(read(f"answers/{name}"), draft_from_answer(loaded.answer)) == []
     inventory = Inventory.model_validate_json((SAMPLES / "inventory.json").read_text())
     assert make_plan(loaded.answer, inventory).actions
 
@@ -109,25 +115,25 @@ def test_kits() -> None:
         for node in ("node1", "node2", "node3")
     )
     assert first.cluster.name == "Lab-1" and first.cluster.authority
-    own = authority.Authority.load(first.cluster.authority.get_secret_value())
+    own = authority.CertificateAuthority.load(first.cluster.authority.get_secret_value())
     for name, answer, known in zip(
         ("node2", "node3"), (second, third), first.cluster.tokens, strict=True
     ):
         assert answer.cluster.token
-        token = Token.decode(answer.cluster.token.get_secret_value())
+        token = JoinToken.decode(answer.cluster.token.get_secret_value())
         assert token.fingerprint == own.fingerprint and "192.0.2.11:2226" in token.members
-        assert accepts(Record.parse(known), token.secret, name, token.expires - 1)
+        assert is_secret_accepted(TokenRecord.parse(known), token.secret, name, token.expires - 1)
 
 
 def test_inventory_and_plan() -> None:
-    for kind, name in ((Inventory, "inventory.json"), (Plan, "plan.json")):
+    for kind, name in ((Inventory, "inventory.json"), (InstallationPlan, "plan.json")):
         opened = kind.model_validate_json((SAMPLES / name).read_text())
         assert opened.schema_version == 1
         assert changed(read(name), said(opened)) == []
 
 
 def test_a_prepared_iso() -> None:
-    source = prepared.load(SAMPLES / "source.toml")
+    source = prepared_iso.read_prepared_source(SAMPLES / "source.toml")
     assert source.token and source.token.get_secret_value() == "made-up"
     assert (source.url, source.fingerprint) == ("https://install.example.org/answer", "0f" * 32)
 
@@ -136,7 +142,7 @@ def test_a_site_and_what_it_gives_to_machines() -> None:
     loaded = load_site(SAMPLES / "site.toml")
     assert changed(read("site.toml"), said(loaded.site)) == []
     for machine, answer in read("served.json").items():
-        rendered, _ = preview(loaded, Path(), machine)
+        rendered, _ = preview_answer(loaded, Path(), machine)
         # Each kit has other tokens.
         answer.get("cluster", {}).pop("tokens", None)
         assert changed(answer, json.loads(rendered.shown)) == []
@@ -148,7 +154,7 @@ def test_files_of_a_netboot_server(tmp_path: Path) -> None:
     assert new == "" and sessions.right(SERVER_PASSWORD)
     # Computers that are being installed trust no other.
     fingerprint = "87dafffdb2001ec08409f99b139d87798e4bcf5e799d40a5392500a39e713570"
-    assert certificate.own(tmp_path, "192.0.2.1").fingerprint == fingerprint
+    assert certificate.load_self_signed(tmp_path, "192.0.2.1").fingerprint == fingerprint
 
 
 @pytest.mark.parametrize("node", ["node1", "node2"])
@@ -159,12 +165,12 @@ def test_configuration_of_a_node(node: str) -> None:
 
 def test_a_node_that_is_joining() -> None:
     state = SAMPLES / "node2/var/lib/slipway"
-    folder = Folder(state / "cluster")
-    request = pending(folder)
-    assert request and joined(folder) is None
+    folder = ClusterStateDir(state / "cluster")
+    request = read_pending_join(folder)
+    assert request and joined_node_name(folder) is None
     assert (request.node, request.links) == ("node2", ("2001:db8::12", "203.0.113.12"))
-    assert request.token == Token.decode((state / "secrets/join-token").read_text())
-    assert request.token.node == "node2" and identity.own_key(folder)
+    assert request.token == JoinToken.decode((state / "secrets/join-token").read_text())
+    assert request.token.node == "node2" and identity.ensure_node_key(folder)
 
 
 @pytest.fixture(scope="module")
@@ -173,7 +179,7 @@ def node1(tmp_path_factory: pytest.TempPathFactory) -> Iterator[config.NodeConfi
     with own_folders(tmp_path_factory.mktemp("node")), pytest.MonkeyPatch.context() as patch:
         for folder in ("etc", "var", "run"):
             shutil.copytree(SAMPLES / "node1" / folder, f"/{folder}", dirs_exist_ok=True)
-        patch.setitem(command.ENVIRONMENT, "CIB_file", str(definitions.CIB_FILE))
+        patch.setitem(process.ENVIRONMENT, "CIB_file", str(definitions.CIB_FILE))
         yield config.load()
 
 
@@ -183,21 +189,23 @@ def test_storages() -> None:
     assert len(opened) == 11
     for name, storage in opened.items():
         assert changed(read(f"node1/etc/slipway/storages/{name}.toml"), said(storage)) == []
-        assert needs_secret(storage) is registry.secret_of(name).exists()
+        assert needs_secret(storage) is registry.secret_path(name).exists()
 
 
 @pytest.mark.usefixtures("node1")
 def test_journal_and_status() -> None:
-    opened = journal.Journal(journal.PATH)
+    opened = journal.StepJournal(journal.JOURNAL_PATH)
     steps = read("node1/var/lib/slipway/journal.json")["steps"]
     assert changed(steps, {name: said(opened.record(name)) for name in steps}) == []
     assert opened.record("templates").unfinished
-    assert changed(read("node1/run/slipway/status.json"), said(status.load(status.PATH))) == []
+    assert (
+        changed(read("node1/run/slipway/status.json"), said(status.load(status.STATUS_PATH))) == []
+    )
 
 
 def test_secrets_of_the_first_boot(node1: config.NodeConfig) -> None:
     kit, tokens = ClusterStep(node1, Systemd())._kit()
-    assert kit and authority.Authority.load(kit)
+    assert kit and authority.CertificateAuthority.load(kit)
     assert [each.node for each in tokens] == ["node2", "node3"]
     hook = webhook._load(config.WEBHOOK)
     assert hook and hook.url == "https://install.example.org/hooks"
@@ -206,22 +214,24 @@ def test_secrets_of_the_first_boot(node1: config.NodeConfig) -> None:
 
 @pytest.mark.usefixtures("node1")
 def test_membership() -> None:
-    folder = Folder()
-    assert joined() == "node1" and pending() is None
-    certificate_ = identity.own_certificate(folder)
-    assert certificate_ and certificate_.public_key() == identity.own_key(folder).public_key()
-    own = authority.Authority.load(folder.authority_secret.read_text())
+    folder = ClusterStateDir()
+    assert joined_node_name() == "node1" and read_pending_join() is None
+    certificate_ = identity.read_node_certificate(folder)
+    assert (
+        certificate_ and certificate_.public_key() == identity.ensure_node_key(folder).public_key()
+    )
+    own = authority.CertificateAuthority.load(folder.authority_secret.read_text())
     authority.check_issued(certificate_, own.certificate)
     assert authority.load_certificate(folder.authority.read_text()) == own.certificate
     assert authority.node_addresses(certificate_) == ("192.0.2.11", "203.0.113.11")
-    known = Records(Cib().texts())
+    known = TrustRecords(Cib().texts())
     assert folder.revoked.read_text() == known.revocation_list()
     assert folder.rotation.read_text() == str(known.rotation()) == "1"
 
 
 @pytest.mark.usefixtures("node1")
 def test_what_members_know_of_tokens_and_certificates() -> None:
-    known = Records(Cib().texts())
+    known = TrustRecords(Cib().texts())
     made = sorted((each.node, each.replace) for each in known.tokens().values())
     assert made == [("*", False), ("node2", False), ("node3", False), ("node3", True)]
     used = {each.node: each for each in known.enrolments().values()}
@@ -229,63 +239,68 @@ def test_what_members_know_of_tokens_and_certificates() -> None:
         "node2": Enrolment("node2", "5" * 64, used["node2"].expires, replace=False),
         "node3": Enrolment("node3", "6" * 64, used["node3"].expires, replace=True),
     }
-    own = identity.own_certificate(Folder())
+    own = identity.read_node_certificate(ClusterStateDir())
     assert own
     ends = int(own.not_valid_after_utc.timestamp())
-    assert Certificate(own.serial_number, "node1", ends) in known.certificates()
+    assert IssuedCertificate(own.serial_number, "node1", ends) in known.certificates()
     assert sorted(each.node for each in known.certificates()) == ["node1", "node3"]
     revoked = {each.serial for each in known.revocations()}
     assert len(revoked) == 1 and authority.revoked_serials(known.revocation_list()) == revoked
     assert known.signers() == ("node1", "node3")
     # Nobody takes node1 for a machine that another one has replaced.
-    key = authority.key_digest(identity.own_key(Folder()).public_key())
+    key = authority.key_digest(identity.ensure_node_key(ClusterStateDir()).public_key())
     assert not known.replaced("node1", own.serial_number, key)
 
 
 @pytest.mark.usefixtures("node1")
 def test_what_members_know_of_guests() -> None:
     texts = Cib().texts()
-    claimed, copies = claims(texts), definitions.copies()
+    claimed, copies = parse_claims(texts), definitions.read_copy_digests()
     assert claimed.keys() == copies.keys() == KEYS
     for key, claim in claimed.items():
         assert claim.node == "node1" and claim.digests[-1] == copies[key]
     assert len(claimed["container-mail"].digests) == 2 and claimed["vm-web"].generation == 2
-    assert wanting(texts) == {"node3"}
-    assert jobs(texts) == {
-        "vm-web": Job(900, ("node1", "node2", "node3")),
-        "container-mail": Job(60, ("node1", "node3")),
+    assert parse_copy_requests(texts) == {"node3"}
+    assert parse_replication_jobs(texts) == {
+        "vm-web": ReplicationJob(900, ("node1", "node2", "node3")),
+        "container-mail": ReplicationJob(60, ("node1", "node3")),
     }
-    assert outcomes(texts) == {
-        ("vm-web", "node2"): Outcome("node1", 1790000000, 123456789),
-        ("vm-web", "node3"): Outcome("node1", 1790000000, 5, "cannot receive: out of space"),
+    assert parse_outcomes(texts) == {
+        ("vm-web", "node2"): ReplicationOutcome("node1", 1790000000, 123456789),
+        ("vm-web", "node3"): ReplicationOutcome(
+            "node1", 1790000000, 5, "cannot receive: out of space"
+        ),
     }
-    assert replicas(texts)["vm-web"] == {"node2", "node3"}
-    assert trust.own_keys() == texts["ssh-node1"]
+    assert parse_replica_nodes(texts)["vm-web"] == {"node2", "node3"}
+    assert ssh_keys.ensure_local_keys() == texts["ssh-node1"]
 
 
 @pytest.mark.usefixtures("node1")
 def test_a_lock_that_another_member_holds(tmp_path: Path) -> None:
     ends = int(Cib().texts()["add-lock"].rpartition(":")[2])
-    with pytest.raises(Retry), add_lock(Cib(), "node1", lambda: ends - 1, tmp_path / "lock"):
+    with (
+        pytest.raises(TransientError),
+        lock_membership(Cib(), "node1", lambda: ends - 1, tmp_path / "lock"),
+    ):
         pass
-    with add_lock(Cib(), "node1", lambda: ends, tmp_path / "lock"):
+    with lock_membership(Cib(), "node1", lambda: ends, tmp_path / "lock"):
         assert Cib().texts()["add-lock"].startswith("node1:")
 
 
 @pytest.mark.usefixtures("node1")
 def test_ha() -> None:
     cib = ElementTree.parse(definitions.CIB_FILE).getroot()
-    assert ha.groups(cib) == {
-        "big": ha.Group(name="big", nodes={"node1": 20, "node3": 10}, restricted=True),
-        "prod": ha.Group(name="prod", nodes={"node1": 300, "node2": 200}, restricted=False),
+    assert ha.parse_ha_groups(cib) == {
+        "big": ha.HaGroup(name="big", nodes={"node1": 20, "node3": 10}, restricted=True),
+        "prod": ha.HaGroup(name="prod", nodes={"node1": 300, "node2": 200}, restricted=False),
     }
-    assert ha.resources(cib) == {
-        "container-mail": ha.Resource("container-mail", "big", "started", False, True),
-        "vm-B_C3_BCro_201": ha.Resource("vm-B_C3_BCro_201", None, "stopped", False, False),
-        "vm-web": ha.Resource("vm-web", "prod", "started", True, True),
+    assert ha.parse_ha_resources(cib) == {
+        "container-mail": ha.HaResource("container-mail", "big", "started", False, True),
+        "vm-B_C3_BCro_201": ha.HaResource("vm-B_C3_BCro_201", None, "stopped", False, False),
+        "vm-web": ha.HaResource("vm-web", "prod", "started", True, True),
     }
-    assert definitions.managed() == KEYS
-    assert str(address.read()) == "192.0.2.10/24"
+    assert definitions.list_ha_guests() == KEYS
+    assert str(floating_ip.read_virtual_ip()) == "192.0.2.10/24"
 
 
 def test_containers(node1: config.NodeConfig) -> None:
@@ -294,39 +309,39 @@ def test_containers(node1: config.NodeConfig) -> None:
         "log": node1.data_pools["archive"],
         "mail": node1.storage,
     }
-    assert containers.names() == tuple(places)
+    assert containers.list_containers() == tuple(places)
     for name, storage in places.items():
-        record = containers.record_in(CONTAINERS / name)
+        record = containers.read_metadata(CONTAINERS / name)
         assert record.storage == storage
         assert (record.disk_bytes, record.template) == (8 << 30, "debian/13/amd64")
-        settings = lxc.values((CONTAINERS / name / "config").read_text())
-        assert settings["lxc.rootfs.path"] == (volumes_of(storage).rootfs(name),)
+        settings = lxc.parse_config_values((CONTAINERS / name / "config").read_text())
+        assert settings["lxc.rootfs.path"] == (make_volume_backend(storage).rootfs(name),)
 
 
 @pytest.mark.usefixtures("node1")
 def test_templates_schedules_and_second_factors() -> None:
-    stored = Store().entries()
+    stored = TemplateStore().entries()
     assert [each.name for each in stored] == ["debian/13/amd64", "debian/trixie/amd64"]
     for each in stored:
         assert hashlib.sha256(each.path.read_bytes()).hexdigest() == each.sha256
-    assert schedule.of_node() == {
-        "nightly": Schedule(7, "nas", (), "Sat 03:00"),
-        "web": Schedule(2, "/srv/backups", ("web", "mail"), "*:0/15"),
+    assert schedule.list_local_schedules() == {
+        "nightly": BackupSchedule(7, "nas", (), "Sat 03:00"),
+        "web": BackupSchedule(2, "/srv/backups", ("web", "mail"), "*:0/15"),
     }
     with pytest.raises(SlipwayError, match="root has a second factor"):
-        second_factor.enrol("root", "node1.example.org")
+        second_factor.enrol_user("root", "node1.example.org")
 
 
 def test_a_container_comes_back_from_its_backup(
     node1: config.NodeConfig, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(hypervisor, "guests", lambda: ())
+    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: ())
     install("btrfs")
     place = node1.data_pools["archive"].path
     place.mkdir(parents=True)
     before = {path.name: path.read_text() for path in (CONTAINERS / "log").iterdir()}
     shutil.rmtree(CONTAINERS / "log")
-    work.restore("log", BACKUPS, None, "log", show=False)
+    operations.restore_guest("log", BACKUPS, None, "log", show=False)
     hostname = place / "container-log/etc/hostname"
     assert hostname.read_text() == "log\n" and hostname.stat().st_uid == FIRST_ID + 42
     assert before == {path.name: path.read_text() for path in (CONTAINERS / "log").iterdir()}
@@ -338,7 +353,7 @@ def test_a_machine_comes_back_from_its_backup(
     """`vda` was an image, `vdb` a raw disk, as volumes of ZFS are."""
     monkeypatch.setattr(own_guests, "_claims", dict)
     with libvirt():
-        work.restore("old", BACKUPS, None, "old", show=False)
+        operations.restore_guest("old", BACKUPS, None, "old", show=False)
         listed = run(["virsh", "domblklist", "old"]).stdout
     for target in ("vda", "vdb"):
         disk, before = POOL_PATH / f"old-{target}.qcow2", tmp_path / target
@@ -353,8 +368,8 @@ def test_a_machine_comes_back_from_its_backup(
     ("path", "load"),
     [
         (config.PATH, config.load),
-        (registry.path_of("nas"), registry.load),
-        (CONTAINERS / "log/slipway.json", lambda: containers.record_in(CONTAINERS / "log")),
+        (registry.config_path("nas"), registry.load),
+        (CONTAINERS / "log/slipway.json", lambda: containers.read_metadata(CONTAINERS / "log")),
     ],
 )
 def test_a_file_may_name_its_version(path: Path, load: Callable[[], object]) -> None:
@@ -375,10 +390,10 @@ def test_a_file_may_name_its_version(path: Path, load: Callable[[], object]) -> 
 
 
 def test_records_and_backups_of_a_later_version_are_not_misread(tmp_path: Path) -> None:
-    assert texts_among({"slipway-schema_version": "1", "slipway-a": "b"}) == {"a": "b"}
+    assert extract_records({"slipway-schema_version": "1", "slipway-a": "b"}) == {"a": "b"}
     with pytest.raises(SlipwayError, match="stored as version 2"):
-        texts_among({"slipway-schema_version": "2"})
+        extract_records({"slipway-schema_version": "2"})
     place = shutil.copytree(BACKUPS, tmp_path / "backups")
     (place / "vm/old/20260301T030000Z/schema_version").write_text("2\n")
     with pytest.raises(SlipwayError, match="stored as version 2"):
-        work.restore("old", place, None, "old", show=True)
+        operations.restore_guest("old", place, None, "old", show=True)

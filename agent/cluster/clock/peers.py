@@ -13,9 +13,9 @@ from pathlib import Path
 
 from agent.cluster.clock.sntp import read_clock
 from agent.cluster.clock.vote import Reading, elect_offset
-from agent.core.command import run
-from agent.core.errors import Retry
+from agent.core.errors import TransientError
 from agent.core.files import write_atomically
+from agent.core.process import run
 from agent.core.template import render
 from agent.node.chrony import TIMEOUT_SECONDS, Chrony
 
@@ -67,21 +67,27 @@ def _adopt_cluster_time(chrony: Chrony, own: Reading, others: Sequence[str]) -> 
     with ThreadPoolExecutor(len(others) + 1) as pool:
         readings = [own, *filter(None, pool.map(read_clock, others))]
     if abs(_read_own_clock().offset - own.offset) > TOLERANCE_SECONDS:
-        raise Retry("chrony changed the clock while it was compared with the members' clocks")
+        raise TransientError(
+            "chrony changed the clock while it was compared with the members' clocks"
+        )
     offset = elect_offset(readings, len(others) + 1)
     if offset is None:
-        raise Retry(
+        raise TransientError(
             f"the clock cannot be verified: no time server answers, and the {len(readings)} of "
             f"{len(others) + 1} members that answer are no majority with the same time",
             hint="check the members and UDP port 123 between them: chronyc sources",
         )
     if abs(offset - own.offset) > TOLERANCE_SECONDS:
         chrony.step(offset)
-        raise Retry(f"the clock was set by {offset - own.offset:+.1f} s, and is verified again")
+        raise TransientError(
+            f"the clock was set by {offset - own.offset:+.1f} s, and is verified again"
+        )
 
 
 def _read_own_clock() -> Reading:
     own = read_clock(LOOPBACK)
     if own is None:
-        raise Retry(f"chrony does not answer on {LOOPBACK}", hint="journalctl -b -u chrony")
+        raise TransientError(
+            f"chrony does not answer on {LOOPBACK}", hint="journalctl -b -u chrony"
+        )
     return own

@@ -23,22 +23,22 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import JSONResponse, PlainTextResponse, Response
 from starlette.routing import Route
 
-from agent.cluster.enrolment.limits import REFUSED_COST, RateLimit
-from agent.cluster.messages import (
+from agent.cluster.enrolment.rate_limit import REFUSED_COST, RateLimit
+from agent.cluster.enrolment_protocol import (
     MAXIMUM_BYTES,
-    Answer,
-    DeviceCertificate,
-    Enrol,
+    AddNodeCommand,
+    CheckGuestsCommand,
+    DeviceCertificateCommand,
+    EnrolCommand,
+    EnrolmentMessage,
+    EnrolmentResponse,
     EnrolRequest,
-    Guests,
     GuestsRequest,
-    Message,
-    Ready,
     ReadyRequest,
-    Renew,
+    RenewCommand,
     RenewRequest,
 )
-from agent.cluster.qdevice_certificates import LOOPBACK, Which
+from agent.cluster.qdevice_certificates import LOOPBACK, CertificateRole
 from agent.cluster.trust import authority
 from agent.core.errors import SlipwayError
 
@@ -51,29 +51,29 @@ PEER = "slipway.peer"
 
 # The requests that pcs sends to the quorum device's pcsd. The second carries a signing request,
 # which is ignored because the cluster already has its certificate.
-PCS_ASKS: dict[tuple[str, str], Which] = {
+PCS_ASKS: dict[tuple[str, str], CertificateRole] = {
     ("GET", "/remote/qdevice_net_get_ca_certificate"): "authority",
     ("POST", "/remote/qdevice_net_sign_node_certificate"): "cluster",
 }
 
-Ask = Callable[[Message], Awaitable[Answer]]
-AnyMessage = TypeVar("AnyMessage", bound=Message)
+Ask = Callable[[EnrolmentMessage], Awaitable[EnrolmentResponse]]
+AnyMessage = TypeVar("AnyMessage", bound=EnrolmentMessage)
 
 log = logging.getLogger(__name__)
 
 
-class Queue:
+class RequestQueue:
     """Limits the number of concurrent and of waiting requests."""
 
     def __init__(self) -> None:
         self._workers = asyncio.Semaphore(WORKERS)
         self._inside = 0
 
-    async def run(self, work: Awaitable[Answer]) -> Answer:
+    async def run(self, work: Awaitable[EnrolmentResponse]) -> EnrolmentResponse:
         """Return the work's response, or status 503 if the queue is full."""
         if self._inside >= WORKERS + WAITING:
             asyncio.ensure_future(work).cancel()
-            return Answer(status=503, error="too many requests at once; try again")
+            return EnrolmentResponse(status=503, error="too many requests at once; try again")
         self._inside += 1
         try:
             async with self._workers:
@@ -82,7 +82,7 @@ class Queue:
             self._inside -= 1
 
 
-class Endpoint:
+class EnrolmentEndpoint:
     """The request handlers. `certificate` is the CA's (PEM); `ask` calls the privileged helper."""
 
     def __init__(self, certificate: str, ask: Ask, limit: RateLimit) -> None:
@@ -90,10 +90,10 @@ class Endpoint:
         self._ask = ask
         self._limit = limit
         # A separate queue keeps unauthenticated clients from crowding out enrolled nodes.
-        self._unauthenticated = Queue()
-        self._known = Queue()
+        self._unauthenticated = RequestQueue()
+        self._known = RequestQueue()
         # pcs calls while a node is being added, which already occupies a worker of that queue.
-        self._pcs = Queue()
+        self._pcs = RequestQueue()
 
     def application(self) -> Starlette:
         """The ASGI application."""
@@ -132,19 +132,19 @@ class Endpoint:
     async def _enrol(self, request: Request) -> Response:
         asked = await _read(request, EnrolRequest)
         try:
-            key = authority.public_pem(authority.requested_key(asked.request))
+            key = authority.public_pem(authority.verify_signing_request(asked.request))
         except SlipwayError as error:
             raise _Refused(_refuse(400, error.message)) from error
-        command = Enrol(
+        command = EnrolCommand(
             id=asked.id, secret=asked.secret, node=asked.node, addresses=asked.addresses, key=key
         )
         return await self._ask_unauthenticated(command, request)
 
     async def _guests(self, request: Request) -> Response:
         asked = await _read(request, GuestsRequest)
-        return await self._ask_unauthenticated(Guests(**asked.model_dump()), request)
+        return await self._ask_unauthenticated(CheckGuestsCommand(**asked.model_dump()), request)
 
-    async def _ask_unauthenticated(self, command: Message, request: Request) -> Response:
+    async def _ask_unauthenticated(self, command: EnrolmentMessage, request: Request) -> Response:
         answer = await self._unauthenticated.run(self._ask(command))
         if answer.status == 403:
             self._limit.charge(_host(request), REFUSED_COST)
@@ -153,19 +153,19 @@ class Endpoint:
     async def _ready(self, request: Request) -> Response:
         certificate = _peer(request)
         asked = await _read(request, ReadyRequest)
-        command = Ready(id=asked.id, pcsd_token=asked.pcsd_token, certificate=certificate)
+        command = AddNodeCommand(id=asked.id, pcsd_token=asked.pcsd_token, certificate=certificate)
         return _respond(await self._known.run(self._ask(command)))
 
     async def _renew(self, request: Request) -> Response:
         certificate = _peer(request)
         await _read(request, RenewRequest)
-        return _respond(await self._known.run(self._ask(Renew(certificate=certificate))))
+        return _respond(await self._known.run(self._ask(RenewCommand(certificate=certificate))))
 
     async def _device(self, request: Request) -> Response:
         if _host(request) != LOOPBACK:
             raise _Refused(Response(status_code=404))
         which = PCS_ASKS[request.method, request.url.path]
-        answer = await self._pcs.run(self._ask(DeviceCertificate(which=which)))
+        answer = await self._pcs.run(self._ask(DeviceCertificateCommand(which=which)))
         if not answer.certificate:
             return _respond(answer)
         return PlainTextResponse(base64.b64encode(answer.certificate.encode()))
@@ -199,10 +199,10 @@ def _peer(request: Request) -> str:
     der = request.scope.get(PEER)
     if der is None:
         raise _Refused(_refuse(401, "a certificate of the cluster is needed"))
-    return authority.pem_of_der(der)
+    return authority.der_to_pem(der)
 
 
-def _respond(answer: Answer) -> Response:
+def _respond(answer: EnrolmentResponse) -> Response:
     content = answer.model_dump(exclude_none=True, exclude={"status"})
     return JSONResponse(content, answer.status, {"Connection": "close"})
 

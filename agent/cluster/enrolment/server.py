@@ -20,8 +20,8 @@ import uvicorn
 from uvicorn.protocols.http.h11_impl import H11Protocol
 
 from agent.cluster.enrolment.application import PEER
-from agent.cluster.enrolment.limits import source
-from agent.cluster.messages import MAXIMUM_BYTES
+from agent.cluster.enrolment.rate_limit import rate_limit_key
+from agent.cluster.enrolment_protocol import MAXIMUM_BYTES
 from agent.core import ports
 
 HANDSHAKE_SECONDS = 10.0
@@ -39,7 +39,7 @@ FREEBIND = {socket.AF_INET: (socket.IPPROTO_IP, 15), socket.AF_INET6: (socket.IP
 log = logging.getLogger(__name__)
 
 
-class Protocol(H11Protocol):
+class ConnectionProtocol(H11Protocol):
     """One connection."""
 
     _head_timer: asyncio.TimerHandle | None = None
@@ -71,7 +71,7 @@ class Protocol(H11Protocol):
             self.transport.abort()
 
 
-class Server(uvicorn.Server):
+class EnrolmentServer(uvicorn.Server):
     """uvicorn's server with limits for connections, and for the time of the TLS handshake."""
 
     def __init__(self, config: uvicorn.Config) -> None:
@@ -110,7 +110,7 @@ class Server(uvicorn.Server):
                 log.warning("a connection was not accepted: %s", error)
                 await asyncio.sleep(ACCEPT_SECONDS)
                 continue
-            self._start(self._serve_connection(connection, source(address[0])))
+            self._start(self._serve_connection(connection, rate_limit_key(address[0])))
 
     async def _serve_connection(self, connection: socket.socket, name: str) -> None:
         """Complete the TLS handshake of one connection, and serve it."""
@@ -123,7 +123,9 @@ class Server(uvicorn.Server):
 
         def protocol() -> asyncio.Protocol:
             state = {"ended": ended}
-            return Protocol(config=self.config, server_state=self.server_state, app_state=state)
+            return ConnectionProtocol(
+                config=self.config, server_state=self.server_state, app_state=state
+            )
 
         try:
             await asyncio.get_running_loop().connect_accepted_socket(
@@ -177,11 +179,11 @@ def serve(application: Any, context: ssl.SSLContext, sockets: list[socket.socket
     make_server(application, context).run(sockets)
 
 
-def make_server(application: Any, context: ssl.SSLContext) -> Server:
+def make_server(application: Any, context: ssl.SSLContext) -> EnrolmentServer:
     """Create the server without starting it."""
     config = uvicorn.Config(
         application,
-        http=Protocol,
+        http=ConnectionProtocol,
         loop="asyncio",
         ws="none",
         lifespan="off",
@@ -194,4 +196,4 @@ def make_server(application: Any, context: ssl.SSLContext) -> Server:
     )
     config.load()
     config.ssl = context
-    return Server(config)
+    return EnrolmentServer(config)

@@ -9,31 +9,42 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from pydantic import Field, TypeAdapter
 
-from agent.cluster.messages import Answer, Revoke, Seal, Sign
+from agent.cluster.enrolment_protocol import (
+    EncryptCaKeyCommand,
+    EnrolmentResponse,
+    RevokeCommand,
+    SignCommand,
+)
 from agent.cluster.trust import authority
-from agent.cluster.trust.authority import Authority, Revoked
-from agent.cluster.trust.seal import seal
+from agent.cluster.trust.authority import CertificateAuthority, RevokedCertificate
+from agent.cluster.trust.envelope import encrypt_for_certificate
 from agent.core.errors import SlipwayError
 
-COMMAND: TypeAdapter[Sign | Revoke | Seal] = TypeAdapter(
-    Annotated[Sign | Revoke | Seal, Field(discriminator="command")]
+COMMAND: TypeAdapter[SignCommand | RevokeCommand | EncryptCaKeyCommand] = TypeAdapter(
+    Annotated[SignCommand | RevokeCommand | EncryptCaKeyCommand, Field(discriminator="command")]
 )
 
 
-def answer(line: bytes, own: Authority, now: datetime.datetime) -> Answer:
+def handle_command(
+    line: bytes, own: CertificateAuthority, now: datetime.datetime
+) -> EnrolmentResponse:
     """Run one command. Raises SlipwayError."""
     command = COMMAND.validate_json(line)
     match command:
-        case Sign():
+        case SignCommand():
             made = own.sign(_key(command.key), command.node, command.addresses, now)
-            return Answer(certificate=authority.pem(made))
-        case Revoke():
-            revoked = [Revoked(serial, _time(since)) for serial, since in command.revoked]
-            return Answer(revocations=own.revocation_list(revoked, now))
-        case Seal():
+            return EnrolmentResponse(certificate=authority.to_pem(made))
+        case RevokeCommand():
+            revoked = [
+                RevokedCertificate(serial, _time(since)) for serial, since in command.revoked
+            ]
+            return EnrolmentResponse(revocations=own.revocation_list(revoked, now))
+        case EncryptCaKeyCommand():
             certificate = authority.load_certificate(command.certificate)
             authority.check_issued(certificate, own.certificate)
-            return Answer(authority=seal(own.text(), command.certificate))
+            return EnrolmentResponse(
+                authority=encrypt_for_certificate(own.text(), command.certificate)
+            )
 
 
 def _key(pem: str) -> ec.EllipticCurvePublicKey:

@@ -12,9 +12,9 @@ import hashlib
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from agent.cluster.network.tunnel import alias
-from agent.core.command import run
+from agent.cluster.network.tunnel import tunnel_hostname
 from agent.core.files import write_atomically
+from agent.core.process import run
 from agent.core.template import render
 
 FOLDER = Path("/etc/slipway/csync2")
@@ -27,11 +27,11 @@ SHARED_SECRET = Path("/etc/corosync/authkey")
 SECONDS = 300
 
 
-def configurations(nodes: Iterable[str], own: str) -> dict[Path, str]:
+def render_configurations(nodes: Iterable[str], own: str) -> dict[Path, str]:
     """Render csync2's configuration files for these members."""
     names = sorted(nodes)
-    sending = [alias(name) if name == own else name for name in names]
-    hosts = {SENDING: sending, RECEIVING: [alias(name) for name in names]}
+    sending = [tunnel_hostname(name) if name == own else name for name in names]
+    hosts = {SENDING: sending, RECEIVING: [tunnel_hostname(name) for name in names]}
     return {
         folder
         / "csync2.cfg": render(
@@ -41,7 +41,7 @@ def configurations(nodes: Iterable[str], own: str) -> dict[Path, str]:
     }
 
 
-def secret(shared: bytes) -> str:
+def derive_key(shared: bytes) -> str:
     """Derive csync2's key, which keeps out local users who can bypass the tunnel.
 
     `shared` is Corosync's key, which all members have and which is rotated after a removal.
@@ -51,17 +51,17 @@ def secret(shared: bytes) -> str:
 
 def configure(nodes: Iterable[str], own: str) -> None:
     """Write configurations and key for these members. Raises OSError."""
-    for path, text in configurations(nodes, own).items():
+    for path, text in render_configurations(nodes, own).items():
         write_atomically(path, text)
-    write_atomically(SECRET, secret(SHARED_SECRET.read_bytes()) + "\n", mode=0o600)
+    write_atomically(SECRET, derive_key(SHARED_SECRET.read_bytes()) + "\n", mode=0o600)
 
 
-def send(own: str, files: Sequence[Path], nodes: Sequence[str]) -> None:
+def send_files(own: str, files: Sequence[Path], nodes: Sequence[str]) -> None:
     """Send files to members, overwriting their copies. Raises CommandFailed or CommandTimeout.
 
     The files are marked dirty first, because csync2 remembers what it has sent but not whether the
     copy still exists. Forcing is safe, because only this member writes these files.
     """
-    common, env = ["csync2", "-N", alias(own), "-B"], {"CSYNC2_SYSTEM_DIR": str(SENDING)}
+    common, env = ["csync2", "-N", tunnel_hostname(own), "-B"], {"CSYNC2_SYSTEM_DIR": str(SENDING)}
     run([*common, "-F", "-m", *files], env=env, timeout=SECONDS)
     run([*common, "-P", ",".join(nodes), "-u", *files], env=env, timeout=SECONDS)

@@ -30,7 +30,7 @@ TCP = (
 )
 
 
-def networks(
+def find_join_networks(
     own: Iterable[str],
     addresses: Addresses,
     members: Iterable[str],
@@ -73,7 +73,7 @@ def _join_network(
 
 
 @dataclass(frozen=True)
-class Link:
+class ClusterLink:
     """This node's address on a link, and those of the other members."""
 
     own: str
@@ -85,16 +85,18 @@ class Link:
         return "ip6" if ":" in self.own else "ip"
 
 
-def links_of(members: Mapping[str, Sequence[str]], own: str) -> tuple[Link, ...]:
+def build_links(members: Mapping[str, Sequence[str]], own: str) -> tuple[ClusterLink, ...]:
     """Return this member's links. `members` holds each node's addresses in link order."""
     others = [addresses for name, addresses in members.items() if name != own]
     return tuple(
-        Link(address, tuple(sorted(each[number] for each in others if number < len(each))))
+        ClusterLink(address, tuple(sorted(each[number] for each in others if number < len(each))))
         for number, address in enumerate(members[own])
     )
 
 
-def text(allowed: Sequence[IPv4Network | IPv6Network], links: Sequence[Link] = ()) -> str:
+def render_rules(
+    allowed: Sequence[IPv4Network | IPv6Network], links: Sequence[ClusterLink] = ()
+) -> str:
     """Render the nft rules. Nodes may join from `allowed`; without `links`, all are members."""
     members = [ip_network(each) for link in links for each in (link.own, *link.others)] or allowed
     return render(
@@ -121,11 +123,13 @@ def _by_family(found: Iterable[IPv4Network | IPv6Network]) -> dict[str, list[str
     }
 
 
-def update(
-    allowed: Sequence[IPv4Network | IPv6Network], path: Path = PATH, links: Sequence[Link] = ()
+def write_rules(
+    allowed: Sequence[IPv4Network | IPv6Network],
+    path: Path = PATH,
+    links: Sequence[ClusterLink] = (),
 ) -> bool:
     """Write the rules, and return whether they changed. Raises OSError."""
-    after = text(allowed, links)
+    after = render_rules(allowed, links)
     if path.exists() and path.read_text() == after:
         return False
     write_atomically(path, after)

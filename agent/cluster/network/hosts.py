@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
-from agent.cluster.network.tunnel import alias
+from agent.cluster.network.tunnel import tunnel_hostname
 from agent.core.files import write_atomically
 
 PATH = Path("/etc/hosts")
@@ -13,7 +13,7 @@ BEGIN = "# Members of the cluster, kept by slipway"
 END = "# End of the cluster's members"
 
 
-def with_members(text: str, members: Mapping[str, Sequence[str]], own: str) -> str:
+def replace_member_block(text: str, members: Mapping[str, Sequence[str]], own: str) -> str:
     """Return the file's text with a block for the other members; other lines are unchanged.
 
     Each name resolves to the member's address on the first link, so all its traffic takes one path.
@@ -22,7 +22,7 @@ def with_members(text: str, members: Mapping[str, Sequence[str]], own: str) -> s
     """
     kept = "".join(f"{line}\n" for line in _outside(text.splitlines()))
     lines = [
-        f"{addresses[0]} {name}\n127.0.0.1 {alias(name)}"
+        f"{addresses[0]} {name}\n127.0.0.1 {tunnel_hostname(name)}"
         for name, addresses in sorted(members.items())
         if name != own and addresses
     ]
@@ -30,10 +30,10 @@ def with_members(text: str, members: Mapping[str, Sequence[str]], own: str) -> s
     return kept + region
 
 
-def update(members: Mapping[str, Sequence[str]], own: str, path: Path = PATH) -> bool:
+def update_hosts_file(members: Mapping[str, Sequence[str]], own: str, path: Path = PATH) -> bool:
     """Write the members to the file, and return whether it changed. Raises OSError."""
     before = path.read_text() if path.exists() else ""
-    after = with_members(before, members, own)
+    after = replace_member_block(before, members, own)
     if after != before:
         write_atomically(path, after)
     return after != before

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-from agent.cluster.trust.folder import Folder
-from agent.core.command import run
+from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.core.process import run
 from agent.node.systemd import Systemd
 
 PLACE = Path("/etc/pki")
@@ -18,12 +18,14 @@ SOCKET, SERVICE = "libvirtd-tls.socket", "libvirtd.service"
 SECONDS = 60
 
 
-def uri(node: str) -> str:
+def member_uri(node: str) -> str:
     """Return the URI of a member's libvirt."""
     return f"qemu+tls://{node}/system"
 
 
-def links(folder: Folder, place: Path = PLACE) -> Mapping[Path, Path | None]:
+def certificate_symlinks(
+    folder: ClusterStateDir, place: Path = PLACE
+) -> Mapping[Path, Path | None]:
     """Return the target of each symlink that libvirt needs.
 
     None means that the link must not exist: an empty revocation list keeps libvirt from starting.
@@ -41,11 +43,11 @@ def links(folder: Folder, place: Path = PLACE) -> Mapping[Path, Path | None]:
     }
 
 
-def configure(folder: Folder, place: Path = PLACE) -> bool:
+def link_certificates(folder: ClusterStateDir, place: Path = PLACE) -> bool:
     """Create the symlinks, and return whether any changed. Raises OSError."""
     changed = {
         link: target
-        for link, target in links(folder, place).items()
+        for link, target in certificate_symlinks(folder, place).items()
         if target != (link.readlink() if link.is_symlink() else None)
     }
     for link, target in changed.items():
@@ -57,7 +59,7 @@ def configure(folder: Folder, place: Path = PLACE) -> bool:
     return bool(changed)
 
 
-def take_up(systemd: Systemd) -> None:
+def reload_certificates(systemd: Systemd) -> None:
     """Make a running libvirt load the current certificates. Guests keep running.
 
     Raises Retry or CommandFailed.
@@ -73,9 +75,9 @@ def take_up(systemd: Systemd) -> None:
         systemd.prove([SERVICE, SOCKET])
 
 
-def close(systemd: Systemd, place: Path = PLACE) -> None:
+def stop_listening(systemd: Systemd, place: Path = PLACE) -> None:
     """Stop listening for members. Guests keep running. Raises Retry, CommandFailed or OSError."""
-    for link in links(Folder(), place):
+    for link in certificate_symlinks(ClusterStateDir(), place):
         if link.is_symlink():
             link.unlink()
     run(["systemctl", "stop", SOCKET], timeout=SECONDS)

@@ -16,9 +16,9 @@ from ipaddress import (
     ip_network,
 )
 
-from agent.core.command import run
-from agent.core.errors import Retry, WaitForOperator
-from agent.node.address import REACHABLE
+from agent.core.errors import OperatorRequiredError, TransientError
+from agent.core.process import run
+from agent.node.address import ROUTABLE_SCOPES
 
 Interface = IPv4Interface | IPv6Interface
 Network = IPv4Network | IPv6Network
@@ -26,7 +26,7 @@ Network = IPv4Network | IPv6Network
 Addresses = Mapping[str, Sequence[Interface]]
 
 
-def network_of(place: str) -> IPv4Network | IPv6Network | None:
+def parse_network(place: str) -> IPv4Network | IPv6Network | None:
     """Parse an entry as a network; an address is a network of one. An interface gives None."""
     try:
         return ip_network(place)
@@ -34,9 +34,9 @@ def network_of(place: str) -> IPv4Network | IPv6Network | None:
         return None
 
 
-def addresses_at(place: str, addresses: Addresses) -> tuple[str, ...]:
+def match_addresses(place: str, addresses: Addresses) -> tuple[str, ...]:
     """Return this node's addresses that match an entry, IPv4 first, without prefixes."""
-    network = network_of(place)
+    network = parse_network(place)
     if network is None:
         found = list(addresses.get(place, ()))
     else:
@@ -44,7 +44,7 @@ def addresses_at(place: str, addresses: Addresses) -> tuple[str, ...]:
     return tuple(str(x.ip) for x in sorted(found, key=lambda x: x.version))
 
 
-def resolve(
+def resolve_link_addresses(
     places: Sequence[str], addresses: Addresses, ipv4_links: Collection[str] = ()
 ) -> tuple[str, ...]:
     """Return this node's address on each link, in order.
@@ -55,45 +55,45 @@ def resolve(
     """
     chosen = []
     for place in places:
-        found = addresses_at(place, addresses)
+        found = match_addresses(place, addresses)
         if not found:
-            raise Retry(
+            raise TransientError(
                 f"the node has no address on the cluster's link {place}",
                 hint="check the cable and the settings in Cockpit, nmtui or nmcli",
             )
         if place in ipv4_links and ":" in found[0]:
-            raise Retry(
+            raise TransientError(
                 f"the node has no IPv4 address on the cluster's link {place} yet",
                 hint="check the DHCP server, or remove ipv4_links from /etc/slipway/node.toml",
             )
-        if network_of(place) and len(found) > 1:
-            raise WaitForOperator(
+        if parse_network(place) and len(found) > 1:
+            raise OperatorRequiredError(
                 f"the node has several addresses in {place}: {', '.join(found)}",
                 hint="name one of them in links of [cluster] in /etc/slipway/node.toml",
             )
         chosen.append(found[0])
     if len(set(chosen)) != len(chosen):
-        raise WaitForOperator(
+        raise OperatorRequiredError(
             f"two links of the cluster are the same: {', '.join(chosen)}",
             hint="correct links of [cluster] in /etc/slipway/node.toml",
         )
     return tuple(chosen)
 
 
-def own_addresses() -> Addresses:
+def read_local_addresses() -> Addresses:
     """Return this node's externally reachable addresses by interface. Raises CommandFailed."""
     links = json.loads(run(["ip", "-j", "address", "show"]).stdout)
     return {
         link["ifname"]: tuple(
             ip_interface(f"{entry['local']}/{entry['prefixlen']}")
             for entry in link.get("addr_info", [])
-            if entry["scope"] in REACHABLE and not entry.get("tentative")
+            if entry["scope"] in ROUTABLE_SCOPES and not entry.get("tentative")
         )
         for link in links
     }
 
 
-def own_routes() -> Mapping[str, Sequence[Network]]:
+def read_local_routes() -> Mapping[str, Sequence[Network]]:
     """The destinations of the main routing table by interface, without default routes.
 
     Raises CommandFailed.

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
-from agent.cluster.trust.folder import Folder
+from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import ports
 from agent.core.files import write_atomically
 from agent.core.template import render
@@ -27,12 +27,12 @@ PORTS = (
 )
 
 
-def alias(node: str) -> str:
+def tunnel_hostname(node: str) -> str:
     """Return a member's host name for services behind the tunnel, which see it at 127.0.0.1."""
     return f"{node}.tunnel"
 
 
-def texts(addresses: Sequence[str], folder: Folder) -> dict[Path, str]:
+def render_configurations(addresses: Sequence[str], folder: ClusterStateDir) -> dict[Path, str]:
     """Render the configuration of stunnel and nftables for a node with these addresses."""
     values: dict[str, object] = {"addresses": addresses, "folder": folder, "ports": PORTS}
     values["revoked"] = bool(folder.read(folder.revoked))
@@ -42,11 +42,11 @@ def texts(addresses: Sequence[str], folder: Folder) -> dict[Path, str]:
     }
 
 
-def configure(addresses: Sequence[str], folder: Folder) -> bool:
+def configure(addresses: Sequence[str], folder: ClusterStateDir) -> bool:
     """Write the configuration, and return whether it changed. Raises OSError."""
     changed = {
         path: text
-        for path, text in texts(addresses, folder).items()
+        for path, text in render_configurations(addresses, folder).items()
         if not path.exists() or path.read_text() != text
     }
     for path, text in changed.items():

@@ -11,47 +11,47 @@ from dataclasses import dataclass
 from xml.etree import ElementTree
 
 from agent.cluster.pacemaker import guard
-from agent.cluster.pacemaker.ask import SECONDS, ask, looking
-from agent.core import formats
-from agent.core.command import run
+from agent.cluster.pacemaker.query import SECONDS, is_caching, run_query
+from agent.core import schema_version
+from agent.core.process import run
 
 PREFIX = "slipway-"
 CRM_CONFIG = f"{guard.QUORATE_CIB}/configuration/crm_config"
 
 
-def values(element: ElementTree.Element, kind: str) -> dict[str, str]:
+def parse_nvpairs(element: ElementTree.Element, kind: str) -> dict[str, str]:
     """Return an element's nvpairs by name. `kind` is their set, such as "instance_attributes"."""
     pairs = element.iterfind(f"{kind}/nvpair")
     return {pair.get("name", ""): pair.get("value", "") for pair in pairs}
 
 
-def read() -> ElementTree.Element:
+def read_configuration() -> ElementTree.Element:
     """Read the CIB without its status section, which is most of its size. Raises CommandFailed."""
     whole = ElementTree.Element("cib")
-    output = ask("cibadmin", "--query", "--scope", "configuration")
+    output = run_query("cibadmin", "--query", "--scope", "configuration")
     whole.append(ElementTree.fromstring(output))
     return whole
 
 
-def section(name: str) -> ElementTree.Element:
+def read_section(name: str) -> ElementTree.Element:
     """Read a section of the configuration, such as "resources". Raises CommandFailed."""
-    if looking():
-        found = read().find(f"configuration/{name}")
+    if is_caching():
+        found = read_configuration().find(f"configuration/{name}")
         return ElementTree.Element(name) if found is None else found
-    return ElementTree.fromstring(ask("cibadmin", "--query", "--scope", name))
+    return ElementTree.fromstring(run_query("cibadmin", "--query", "--scope", name))
 
 
-def properties() -> dict[str, str]:
+def read_properties() -> dict[str, str]:
     """Read the cluster properties that are set, by name. Raises CommandFailed."""
-    return values(section("crm_config"), "cluster_property_set")
+    return parse_nvpairs(read_section("crm_config"), "cluster_property_set")
 
 
-def texts_among(properties: Mapping[str, str]) -> dict[str, str]:
+def extract_records(properties: Mapping[str, str]) -> dict[str, str]:
     """Extract Slipway's records from all cluster properties. Raises SlipwayError."""
     found = properties.items()
     own = {name.removeprefix(PREFIX): value for name, value in found if name.startswith(PREFIX)}
     own.pop(guard.RING_PROPERTY.removeprefix(PREFIX), None)
-    return formats.opened(own, "the cluster's records")
+    return schema_version.strip_schema_version(own, "the cluster's records")
 
 
 @dataclass(frozen=True)
@@ -64,7 +64,7 @@ class Cib:
 
     def texts(self) -> dict[str, str]:
         """Return all of Slipway's records by name."""
-        return texts_among(properties())
+        return extract_records(read_properties())
 
     def create(self, name: str, text: str) -> bool:
         """Create a record. Returns False, and changes nothing, if the name exists.
@@ -103,7 +103,8 @@ class Cib:
         update = ElementTree.Element("crm_config")
         guard.add_property(update, PREFIX + name, text)
         return guard.guarded_write(
-            lambda: guard.modify(xpath, update, check=check), lambda: self.texts().get(name) == text
+            lambda: guard.modify_cib(xpath, update, check=check),
+            lambda: self.texts().get(name) == text,
         )
 
 

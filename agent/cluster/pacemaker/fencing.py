@@ -11,9 +11,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from agent.core.command import run
-from agent.core.errors import WaitForOperator
+from agent.core.errors import OperatorRequiredError
 from agent.core.files import write_atomically
+from agent.core.process import run
 from agent.core.template import render
 
 # The kernel's first watchdog, hardware or not, which pcs and sbd use by default.
@@ -38,7 +38,7 @@ class Watchdog:
 
 
 @dataclass(frozen=True)
-class Timeouts:
+class FencingTimeouts:
     """Fencing timeouts in seconds.
 
     Attributes:
@@ -50,40 +50,40 @@ class Timeouts:
     fencing: int
 
 
-def timeouts(nodes: int, *, device: bool = False) -> Timeouts:
+def choose_timeouts(nodes: int, *, device: bool = False) -> FencingTimeouts:
     """Return the timeouts for a cluster size. Fencing is at least twice the watchdog timeout.
 
     With a quorum device, Corosync waits up to 30 s for its vote (sync_timeout), and sbd does not
     trust a quorum that takes longer than the watchdog timeout.
     """
     if device:
-        return Timeouts(35, 70)
-    return Timeouts(15, 45) if nodes >= LARGE else Timeouts(10, 30)
+        return FencingTimeouts(35, 70)
+    return FencingTimeouts(15, 45) if nodes >= LARGE else FencingTimeouts(10, 30)
 
 
-def choose(identities: Iterable[str]) -> Watchdog | None:
+def choose_watchdog(identities: Iterable[str]) -> Watchdog | None:
     """Return the watchdog behind DEVICE, given all identities in the kernel's order."""
     first = next(iter(identities), None)
     return None if first is None else Watchdog(first, first != SOFTDOG_IDENTITY)
 
 
-def present(folder: Path = CLASS) -> Watchdog | None:
+def find_watchdog(folder: Path = CLASS) -> Watchdog | None:
     """Return this node's watchdog, or None."""
     devices = sorted(folder.glob("watchdog[0-9]*"), key=lambda path: int(path.name[8:]))
-    return choose(_identity(device) for device in devices)
+    return choose_watchdog(_identity(device) for device in devices)
 
 
-def prepare(modules: Path = MODULES) -> Watchdog:
+def ensure_watchdog(modules: Path = MODULES) -> Watchdog:
     """Return this node's watchdog. If it has none, load softdog now and at every boot.
 
     Raises CommandFailed if softdog does not load, and WaitForOperator if there is still none.
     """
-    found = present()
+    found = find_watchdog()
     if found is None:
         run(["modprobe", "softdog"])
-        found = present()
+        found = find_watchdog()
     if found is None:
-        raise WaitForOperator(
+        raise OperatorRequiredError(
             "the node has no watchdog, and the kernel offers none",
             hint="boot a kernel with the module softdog, or enable the server's hardware watchdog",
         )
@@ -92,7 +92,7 @@ def prepare(modules: Path = MODULES) -> Watchdog:
     return found
 
 
-def warning(watchdog: Watchdog | None) -> str:
+def format_watchdog_warning(watchdog: Watchdog | None) -> str:
     """Return a warning about a missing or software watchdog, or ""."""
     if watchdog is None:
         return "the node has no watchdog: it cannot be fenced"

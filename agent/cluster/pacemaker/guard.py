@@ -19,11 +19,11 @@ from typing import TypeVar
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element, SubElement
 
-from agent.cluster.pacemaker.ask import SECONDS
-from agent.core.command import Argument, run
-from agent.core.commands import Command, command
-from agent.core.errors import CommandFailed, CommandTimeout, Retry
-from agent.core.wait import look_until
+from agent.cluster.pacemaker.query import SECONDS
+from agent.core.command_plan import Command, command
+from agent.core.errors import CommandFailed, CommandTimeout, TransientError
+from agent.core.process import Argument, run
+from agent.core.wait import poll_until
 
 T = TypeVar("T")
 
@@ -43,7 +43,7 @@ JOIN_SECONDS = 60
 POLL_SECONDS = 0.5
 
 
-class NoQuorumError(Retry):
+class NoQuorumError(TransientError):
     """A change was refused, and nothing was written."""
 
     def __init__(self, reason: str = "this node has no quorum") -> None:
@@ -53,7 +53,7 @@ class NoQuorumError(Retry):
         )
 
 
-class OutcomeUnknownError(Retry):
+class OutcomeUnknownError(TransientError):
     """A change was written locally, but the rest of the cluster may never receive it."""
 
     def __init__(self) -> None:
@@ -122,7 +122,7 @@ def add_property(crm_config: Element, name: str, value: str) -> None:
     SubElement(property_set, "nvpair", id=f"{name}-text", name=name, value=value)
 
 
-def modify(xpath: str, update: Element, *, check: bool = False) -> bool:
+def modify_cib(xpath: str, update: Element, *, check: bool = False) -> bool:
     """Merge an element into the one that the XPath matches.
 
     Returns False if there is no match; with `check`, raises CommandFailed instead.
@@ -137,7 +137,7 @@ def modify(xpath: str, update: Element, *, check: bool = False) -> bool:
 
 def _prepare() -> Membership | None:
     """Wait until this node may write, and return the membership in which it may."""
-    ready, membership = look_until(
+    ready, membership = poll_until(
         lambda attempt: attempt[0], _try_prepare, JOIN_SECONDS, POLL_SECONDS
     )
     if not ready:
@@ -180,7 +180,7 @@ def _raise_admin_epoch(ring: int, recorded_ring: int) -> bool:
     update = Element("cib", admin_epoch=f"admin_epoch+={plan_epoch_step(ring, recorded_ring)}")
     crm_config = SubElement(SubElement(update, "configuration"), "crm_config")
     add_property(crm_config, RING_PROPERTY, str(ring))
-    return modify(QUORATE_CIB, update)
+    return modify_cib(QUORATE_CIB, update)
 
 
 def _has_survived(verify: Callable[[], bool]) -> bool:

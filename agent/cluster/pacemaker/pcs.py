@@ -20,11 +20,11 @@ from pathlib import Path
 from typing import Any
 
 from agent.cluster.pacemaker import cib
-from agent.cluster.pacemaker.configuration import READER
+from agent.cluster.pacemaker.corosync_conf import READER
 from agent.cluster.pacemaker.guard import guarded_write
 from agent.core import ports
-from agent.core.command import run
 from agent.core.errors import SlipwayError
+from agent.core.process import run
 
 SOCKET = Path("/run/pcsd.socket")
 TASK_SECONDS = 300
@@ -43,7 +43,7 @@ TOKEN_CHARACTERS = 64
 TOKEN_COEFFICIENT = 125
 
 
-class PcsFailed(SlipwayError):
+class PcsError(SlipwayError):
     """A pcs operation failed."""
 
 
@@ -59,7 +59,7 @@ class _LocalConnection(http.client.HTTPConnection):
 
 
 @dataclass(frozen=True)
-class Configured:
+class ConfiguredMembers:
     """The members' addresses by name and link, and the quorum device's server, if any."""
 
     members: dict[str, tuple[str, ...]]
@@ -76,11 +76,11 @@ class Pcsd:
         """Names of the nodes in corosync.conf, with their addresses by link. Raises PcsFailed."""
         return self.configured().members
 
-    def configured(self) -> Configured:
+    def configured(self) -> ConfiguredMembers:
         """Return the members and the quorum device in corosync.conf. Raises PcsFailed."""
         command = "cluster.get_corosync_conf_struct"
         made = READER.validate_python(self._task(command, seconds=QUESTION_SECONDS))
-        return Configured({node.name: node.addresses for node in made.nodes}, made.server)
+        return ConfiguredMembers({node.name: node.addresses for node in made.nodes}, made.server)
 
     def set_up(self, cluster: str, name: str, addresses: Sequence[str]) -> None:
         """Create a one-node cluster that starts at boot. Raises PcsFailed.
@@ -164,7 +164,7 @@ class Pcsd:
         body = json.dumps({"command_name": command, "params": params, "options": options})
         answer = json.loads(self._post("/api/v2/task/run", body, "application/json", seconds))
         if answer.get("task_finish_type") != "SUCCESS":
-            raise PcsFailed(_errors(answer) or "pcs gave no reason", where=command)
+            raise PcsError(_errors(answer) or "pcs gave no reason", where=command)
         return answer["result"]
 
     def _post(self, path: str, body: str, kind: str, seconds: float = TASK_SECONDS) -> str:
@@ -174,11 +174,11 @@ class Pcsd:
             response = connection.getresponse()
             text = response.read().decode()
         except (OSError, http.client.HTTPException) as error:
-            raise PcsFailed(f"pcsd does not answer: {error}", where=str(self.path)) from error
+            raise PcsError(f"pcsd does not answer: {error}", where=str(self.path)) from error
         finally:
             connection.close()
         if response.status != http.client.OK:
-            raise PcsFailed(f"pcsd answered {response.status}: {text[:300]}", where=path)
+            raise PcsError(f"pcsd answered {response.status}: {text[:300]}", where=path)
         return text
 
 
@@ -194,7 +194,7 @@ def accept_token(token: str) -> None:
         run(["pcs", "pcsd", "accept_token", file.name], timeout=COMMAND_SECONDS)
 
 
-def accept_only(token: str) -> None:
+def accept_only_token(token: str) -> None:
     """Make the local pcsd accept only this token.
 
     The old tokens are not passed by name, because every local user can see arguments.
@@ -203,7 +203,7 @@ def accept_only(token: str) -> None:
     accept_token(token)
 
 
-def know_self(name: str, address: str, token: str) -> None:
+def authenticate_local_pcs(name: str, address: str, token: str) -> None:
     """Give the local pcs the token of the local pcsd, before there is a cluster."""
     with _token_file(token) as file:
         run(
@@ -212,7 +212,7 @@ def know_self(name: str, address: str, token: str) -> None:
         )
 
 
-def refusing() -> tuple[str, ...]:
+def list_rejecting_members() -> tuple[str, ...]:
     """Return the members whose pcsd rejects this node's token."""
     output = run(["pcs", "pcsd", "status"], check=False, timeout=COMMAND_SECONDS).stdout
     lines = (line.strip().partition(": ") for line in output.splitlines())
@@ -224,20 +224,20 @@ def renew_corosync_key() -> None:
     run(["pcs", "cluster", "authkey", "corosync"], timeout=TASK_SECONDS)
 
 
-def keep_guests_off(node: str) -> None:
+def standby_node(node: str) -> None:
     """Put a member in standby, so that Pacemaker moves its guests away. Raises CommandFailed."""
     _set_standby(node, standby=True)
 
 
-def let_guests_in(node: str) -> None:
+def unstandby_node(node: str) -> None:
     """End a member's standby. Raises CommandFailed."""
     _set_standby(node, standby=False)
 
 
 def _set_standby(node: str, *, standby: bool) -> None:
     def is_applied() -> bool:
-        entries = (each for each in cib.section("nodes") if each.get("uname") == node)
-        states = (cib.values(each, "instance_attributes").get("standby") for each in entries)
+        entries = (each for each in cib.read_section("nodes") if each.get("uname") == node)
+        states = (cib.parse_nvpairs(each, "instance_attributes").get("standby") for each in entries)
         return ("on" in states) == standby
 
     argv = ["pcs", "node", "standby" if standby else "unstandby", node]
@@ -249,7 +249,7 @@ def send_configuration() -> None:
     run(["pcs", "cluster", "sync", "corosync"], timeout=TASK_SECONDS)
 
 
-def destroy() -> None:
+def destroy_local_cluster() -> None:
     """Stop the cluster's daemons and delete their configuration, on this node only."""
     run(["pcs", "cluster", "destroy"], timeout=TASK_SECONDS)
 

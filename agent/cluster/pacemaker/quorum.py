@@ -12,7 +12,7 @@ from typing import Literal
 
 from agent.core import ports
 
-Device = Literal["none", "ffsplit", "lms"]
+DeviceAlgorithm = Literal["none", "ffsplit", "lms"]
 LARGEST_WITHOUT_REMOTES = 32
 ORDINALS = {3: "third", 5: "fifth", 7: "seventh", 9: "ninth"}
 
@@ -31,13 +31,13 @@ class Votes:
 
     nodes: int
     online: int
-    device: Device = "none"
+    device: DeviceAlgorithm = "none"
     tie_breaker: bool = True
     two_node: bool = False
     silent: bool = False
 
 
-def needed(votes: Votes) -> int:
+def count_required_nodes(votes: Votes) -> int:
     """Return how many nodes quorum requires, whichever they are.
 
     An ffsplit device votes for one of two halves. An lms device has so many votes that it forms a
@@ -52,27 +52,27 @@ def needed(votes: Votes) -> int:
     return votes.nodes // 2 + 1
 
 
-def may_fail(votes: Votes) -> int:
+def count_tolerated_failures(votes: Votes) -> int:
     """Return how many of the online nodes may fail at once, whichever they are."""
-    return max(0, votes.online - needed(votes))
+    return max(0, votes.online - count_required_nodes(votes))
 
 
-def spared(votes: Votes) -> int:
+def count_tie_breaker_bonus(votes: Votes) -> int:
     """Return how many more may fail if the node with the lowest id survives."""
     tied = votes.tie_breaker and votes.device == "none" and not votes.two_node
     return 1 if tied and votes.nodes % 2 == 0 and votes.online > votes.nodes // 2 else 0
 
 
-def words(votes: Votes) -> str:
+def format_failure_tolerance(votes: Votes) -> str:
     """Format how many nodes may fail now."""
-    count = may_fail(votes)
+    count = count_tolerated_failures(votes)
     text = f"{count or 'none'} of the {votes.online} online nodes may fail now"
-    if spared(votes):
+    if count_tie_breaker_bonus(votes):
         text += f", {count + 1} if the one with the lowest id is not among them"
     return text
 
 
-def recommended(votes: Votes) -> str:
+def recommend_improvement(votes: Votes) -> str:
     """Return advice that would make the cluster survive more failures, or ""."""
     if votes.silent and votes.device != "none":
         where = f"on its server, TCP port {ports.QNETD}"

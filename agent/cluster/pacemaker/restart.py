@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from agent.cluster.pacemaker import monitor
-from agent.core.commands import command
-from agent.core.errors import Retry, WaitForOperator
+from agent.cluster.pacemaker import crm_mon
+from agent.core.command_plan import command
+from agent.core.errors import OperatorRequiredError, TransientError
 from agent.core.wait import wait_until
 
 # A lone node elects itself after 20 s; an emulated one takes three times as long.
@@ -20,16 +20,16 @@ START = command("pcs", "cluster", "start", "--all")
 STOP = command("pcs", "cluster", "stop", "--all", undo=START.argv)
 
 
-def check(*, quorate: bool, offline: Sequence[str], resources: Sequence[str]) -> None:
+def check_can_restart(*, quorate: bool, offline: Sequence[str], resources: Sequence[str]) -> None:
     """Raise Retry while a member is offline, and WaitForOperator while a resource is active."""
     if offline or not quorate:
-        raise Retry(
+        raise TransientError(
             "all members must change at once, and these are missing: "
             + (", ".join(offline) or "a quorum"),
             hint="start them, or remove them with: slipway cluster remove NODE",
         )
     if resources:
-        raise WaitForOperator(
+        raise OperatorRequiredError(
             "the cluster's daemons must be restarted, and these run under Pacemaker: "
             + ", ".join(resources),
             hint="stop them with pcs resource disable, and try again",
@@ -45,5 +45,5 @@ def wait_until_online() -> None:
 
 
 def _all_online() -> bool:
-    view = monitor.read_pacemaker()
+    view = crm_mon.read_pacemaker()
     return view is not None and view.quorate and len(view.online) == len(view.nodes)

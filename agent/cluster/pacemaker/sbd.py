@@ -8,9 +8,9 @@ from pathlib import Path
 
 from agent.cluster.pacemaker import cib
 from agent.cluster.pacemaker.guard import guarded_write
-from agent.core.command import run
-from agent.core.commands import Command, command
+from agent.core.command_plan import Command, command
 from agent.core.errors import CommandFailed, CommandTimeout
+from agent.core.process import run
 from agent.node.systemd import Systemd
 
 UNIT = "sbd.service"
@@ -22,7 +22,7 @@ _SYSTEMD = Systemd()
 
 
 @dataclass(frozen=True)
-class Sbd:
+class SbdState:
     """The state of sbd on this node. A timeout is 0 if it is not set.
 
     Attributes:
@@ -37,19 +37,19 @@ class Sbd:
     fencing_seconds: int
 
 
-def read(systemd: Systemd | None = None) -> Sbd:
+def read_sbd_state(systemd: Systemd | None = None) -> SbdState:
     """Read sbd's current state. Raises Retry if systemd does not respond."""
     manager = systemd or _SYSTEMD
     (unit,) = manager.units([UNIT])
-    return Sbd(
+    return SbdState(
         enabled=manager.enabled(UNIT),
         running=unit.active_state == "active",
-        watchdog_seconds=_seconds(settings(SETTINGS).get("SBD_WATCHDOG_TIMEOUT", "")),
-        fencing_seconds=fencing_seconds(),
+        watchdog_seconds=_seconds(read_settings(SETTINGS).get("SBD_WATCHDOG_TIMEOUT", "")),
+        fencing_seconds=read_fencing_timeout(),
     )
 
 
-def settings(path: Path) -> dict[str, str]:
+def read_settings(path: Path) -> dict[str, str]:
     """Parse the NAME=VALUE lines of a file, which may be missing."""
     if not path.exists():
         return {}
@@ -59,15 +59,15 @@ def settings(path: Path) -> dict[str, str]:
     }
 
 
-def fencing_seconds() -> int:
+def read_fencing_timeout() -> int:
     """The cluster's stonith-watchdog-timeout in seconds; 0 when unset, or Pacemaker is down."""
     try:
-        return _seconds(cib.properties().get(PROPERTY, ""))
+        return _seconds(cib.read_properties().get(PROPERTY, ""))
     except (CommandFailed, CommandTimeout):
         return 0
 
 
-def enable(watchdog_seconds: int) -> Command:
+def plan_enable_sbd(watchdog_seconds: int) -> Command:
     """Plan to set the watchdog timeout on all members; it applies at their next start.
 
     `Pcsd.enable_sbd` does the same without a plan. Each node has checked its own watchdog, because
@@ -77,10 +77,10 @@ def enable(watchdog_seconds: int) -> Command:
     return command("pcs", "stonith", "sbd", "enable", setting, "--no-watchdog-validation")
 
 
-def tell(seconds: int) -> None:
+def set_fencing_timeout(seconds: int) -> None:
     """Set how long the members wait for a fenced node to reset. Raises CommandFailed."""
     argv = ["pcs", "property", "set", f"{PROPERTY}={seconds}"]
-    guarded_write(lambda: run(argv, timeout=SET_SECONDS), lambda: fencing_seconds() == seconds)
+    guarded_write(lambda: run(argv, timeout=SET_SECONDS), lambda: read_fencing_timeout() == seconds)
 
 
 def _seconds(text: str) -> int:

@@ -33,7 +33,7 @@ RENEWAL_LEFT = NODE_LIFETIME / 3
 
 
 @dataclass(frozen=True)
-class Revoked:
+class RevokedCertificate:
     """The serial number of a revoked certificate, and the time of its revocation."""
 
     serial: int
@@ -41,14 +41,14 @@ class Revoked:
 
 
 @dataclass(frozen=True)
-class Authority:
+class CertificateAuthority:
     """The cluster CA's certificate and private key."""
 
     certificate: x509.Certificate
     key: ec.EllipticCurvePrivateKey
 
     @classmethod
-    def create(cls, cluster: str, now: datetime.datetime) -> Authority:
+    def create(cls, cluster: str, now: datetime.datetime) -> CertificateAuthority:
         """Create a CA for the named cluster, valid for ten years."""
         key = new_key()
         name = _name(f"{cluster} cluster authority")
@@ -62,7 +62,7 @@ class Authority:
         return cls(certificate, key)
 
     @classmethod
-    def load(cls, pem: str) -> Authority:
+    def load(cls, pem: str) -> CertificateAuthority:
         """Load a CA from PEM text with certificate and key. Raises SlipwayError."""
         key = load_key(pem)
         certificate = load_certificate(pem)
@@ -124,7 +124,7 @@ class Authority:
             .sign(self.key, hashes.SHA256())
         )
 
-    def revocation_list(self, revoked: Iterable[Revoked], now: datetime.datetime) -> str:
+    def revocation_list(self, revoked: Iterable[RevokedCertificate], now: datetime.datetime) -> str:
         """Sign a certificate revocation list (PEM).
 
         The cluster distributes it at every change, so it is valid as long as the CA. An expired
@@ -143,11 +143,11 @@ class Authority:
                 .revocation_date(entry.since)
                 .build()
             )
-        return pem(builder.sign(self.key, hashes.SHA256()))
+        return to_pem(builder.sign(self.key, hashes.SHA256()))
 
     def text(self) -> str:
         """Certificate and key as PEM: a secret."""
-        return pem(self.certificate) + key_pem(self.key)
+        return to_pem(self.certificate) + key_pem(self.key)
 
 
 def new_key() -> ec.EllipticCurvePrivateKey:
@@ -155,13 +155,13 @@ def new_key() -> ec.EllipticCurvePrivateKey:
     return ec.generate_private_key(ec.SECP256R1())
 
 
-def request(key: ec.EllipticCurvePrivateKey, name: str) -> str:
+def create_signing_request(key: ec.EllipticCurvePrivateKey, name: str) -> str:
     """Create a certificate signing request (PEM), which proves possession of the key."""
     builder = x509.CertificateSigningRequestBuilder().subject_name(_name(name))
-    return pem(builder.sign(key, hashes.SHA256()))
+    return to_pem(builder.sign(key, hashes.SHA256()))
 
 
-def requested_key(text: str) -> ec.EllipticCurvePublicKey:
+def verify_signing_request(text: str) -> ec.EllipticCurvePublicKey:
     """Verify a signing request's signature, and return its key. Raises SlipwayError."""
     try:
         csr = x509.load_pem_x509_csr(text.encode())
@@ -217,7 +217,7 @@ def revoked_serials(text: str) -> set[int]:
         raise SlipwayError("the list of revoked certificates cannot be read") from error
 
 
-def has_signed(text: str, by: x509.Certificate) -> bool:
+def is_crl_signed_by(text: str, by: x509.Certificate) -> bool:
     """Return whether this CA signed the revocation list (PEM). An empty text always matches."""
     key = by.public_key()
     assert isinstance(key, ec.EllipticCurvePublicKey)
@@ -255,7 +255,7 @@ def node_addresses(certificate: x509.Certificate) -> tuple[str, ...]:
     return tuple(str(address) for address in names.get_values_for_type(x509.IPAddress))
 
 
-def renewal_due(certificate: x509.Certificate, now: datetime.datetime) -> bool:
+def is_renewal_due(certificate: x509.Certificate, now: datetime.datetime) -> bool:
     """Whether it is time for a new certificate: this one expires soon, or is not valid yet."""
     return not is_valid(certificate, now) or certificate.not_valid_after_utc - now < RENEWAL_LEFT
 
@@ -265,14 +265,14 @@ def is_valid(certificate: x509.Certificate, now: datetime.datetime) -> bool:
     return certificate.not_valid_before_utc <= now < certificate.not_valid_after_utc
 
 
-def pem(item: Public) -> str:
+def to_pem(item: Public) -> str:
     """The item as PEM text."""
     return item.public_bytes(serialization.Encoding.PEM).decode()
 
 
-def pem_of_der(der: bytes) -> str:
+def der_to_pem(der: bytes) -> str:
     """Convert a certificate from DER, as TLS provides it, to PEM."""
-    return pem(x509.load_der_x509_certificate(der))
+    return to_pem(x509.load_der_x509_certificate(der))
 
 
 def key_pem(key: ec.EllipticCurvePrivateKey) -> str:

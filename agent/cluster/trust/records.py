@@ -9,9 +9,9 @@
 | `signer-NODE` | flag | while the node has the CA's key |
 | `authority` | PEM on one line | after the first CA was replaced |
 | `renew-NODE`, `renewed-NODE` | see agent.cluster.trust.renewal | during a renewal |
-| `serving-NODE`, `served-NODE` | see agent.cluster.trust.serving | during a request |
+| `serving-NODE`, `served-NODE` | see agent.cluster.trust.server_certificate | during a request |
 | `links-NODE` | see agent.cluster.readdress | until the node has its new certificate |
-| `tokens-NODE` | see agent.cluster.rotation | until the node has distributed its pcsd token |
+| `tokens-NODE` | see agent.cluster.pcsd_token_rotation | until its pcsd token is distributed |
 | `revocations` | the signed list, PEM on one line | after the first removal |
 | `rotation` | a counter of removals | after the first removal |
 | `guest-KEY__N` | node, digests; see agent.guests.definitions | while the guest is defined |
@@ -33,7 +33,7 @@
 | `upgrade`, `upgrade-NODE` | see agent.upgrade.model | after `slipway upgrade start` |
 | `parting-NODE` | flag | from the node's request to leave until its removal |
 | `membership` | see agent.cluster.pacemaker.guard | after the first write |
-| `add-lock` | see agent.cluster.lock | during a change of the membership |
+| `add-lock` | see agent.cluster.membership_lock | during a change of the membership |
 
 Serial numbers are hexadecimal, and times are seconds since 1970.
 """
@@ -50,9 +50,9 @@ from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from agent.cluster.trust.authority import key_digest, node_addresses, node_name
-from agent.cluster.trust.token import SHA256, Record
+from agent.cluster.trust.token import SHA256, TokenRecord
 from agent.core.errors import SlipwayError
-from agent.core.values import NODE_NAME
+from agent.core.field_types import NODE_NAME
 
 PARTING, LINKS = "parting-", "links-"
 # This many members keep the CA's key. If fewer have it, other members fetch it immediately.
@@ -62,7 +62,7 @@ OPEN_SECONDS = 7 * 86400
 _USED = re.compile(rf"({NODE_NAME}):({SHA256}):([0-9]+):(new|replace)")
 
 
-class Texts(Protocol):
+class RecordStore(Protocol):
     """A key-value store of strings: the CIB in a cluster, a directory on a standalone node."""
 
     def texts(self) -> dict[str, str]:
@@ -104,7 +104,7 @@ class Enrolment:
 
 
 @dataclass(frozen=True)
-class Certificate:
+class IssuedCertificate:
     """A certificate that was issued to a node.
 
     `ends` is its expiry. `key` is the digest of the node's key, and is empty in records of 0.1.0.
@@ -126,12 +126,12 @@ class Revocation:
 
 
 @dataclass(frozen=True)
-class Records:
+class TrustRecords:
     """A snapshot of all records, as read from the CIB."""
 
     texts: Mapping[str, str]
 
-    def tokens(self) -> dict[str, Record]:
+    def tokens(self) -> dict[str, TokenRecord]:
         """Return the tokens that are not used up, by id. Damaged records are skipped."""
         return {
             record.id: record for record in map(_record, self._under("token-").values()) if record
@@ -146,12 +146,14 @@ class Records:
         """All open enrolments by their tokens' ids."""
         return {id: Enrolment.parse(text) for id, text in self._under("used-").items()}
 
-    def certificates(self) -> tuple[Certificate, ...]:
+    def certificates(self) -> tuple[IssuedCertificate, ...]:
         """Certificates that were issued and not revoked."""
         parted = ((s, [*text.split(":"), ""]) for s, text in self._under("issued-").items())
-        return tuple(Certificate(int(s, 16), part[0], int(part[1]), part[2]) for s, part in parted)
+        return tuple(
+            IssuedCertificate(int(s, 16), part[0], int(part[1]), part[2]) for s, part in parted
+        )
 
-    def earlier(self, node: str, serial: int, key: str) -> tuple[Certificate, ...]:
+    def earlier(self, node: str, serial: int, key: str) -> tuple[IssuedCertificate, ...]:
         """Return the certificates of the server that this one has replaced under the same name."""
         own = (each for each in self.certificates() if each.node == node)
         return tuple(each for each in own if each.serial != serial and each.key != key)
@@ -161,7 +163,9 @@ class Records:
         own = [each for each in self.certificates() if each.node == node]
         return bool(own) and not any(each.serial == serial or each.key == key for each in own)
 
-    def abandoned(self, enrolment: Enrolment, members: Collection[str]) -> tuple[Certificate, ...]:
+    def abandoned(
+        self, enrolment: Enrolment, members: Collection[str]
+    ) -> tuple[IssuedCertificate, ...]:
         """Return the certificates of a server that enrolled but did not become a member."""
         own = [each for each in self.certificates() if each.node == enrolment.node]
         # A replaced member's certificates are revoked only when the new server has joined.
@@ -209,12 +213,12 @@ class Records:
         }
 
 
-def parting(texts: Mapping[str, str]) -> frozenset[str]:
+def find_leaving_members(texts: Mapping[str, str]) -> frozenset[str]:
     """Return the members that have requested to leave and are not fully removed yet."""
     return frozenset(name.removeprefix(PARTING) for name in texts if name.startswith(PARTING))
 
 
-def consume(shared: Texts, token_id: str, enrolment: Enrolment) -> bool:
+def consume_token(shared: RecordStore, token_id: str, enrolment: Enrolment) -> bool:
     """Use up a token for this node and key, and return whether that succeeded.
 
     It also succeeds if the same node and key used the token before. Of several concurrent attempts
@@ -231,7 +235,7 @@ def consume(shared: Texts, token_id: str, enrolment: Enrolment) -> bool:
 
 
 def record_issued(
-    shared: Texts, certificate: x509.Certificate, node: x509.Certificate | None = None
+    shared: RecordStore, certificate: x509.Certificate, node: x509.Certificate | None = None
 ) -> None:
     """Record a certificate, so that it can be revoked.
 
@@ -244,7 +248,7 @@ def record_issued(
     shared.replace(f"issued-{certificate.serial_number:x}", text)
 
 
-def revoke(shared: Texts, certificates: Iterable[Certificate]) -> None:
+def revoke_certificates(shared: RecordStore, certificates: Iterable[IssuedCertificate]) -> None:
     """Record certificates as revoked. Idempotent."""
     now = int(time.time())
     for each in certificates:
@@ -252,7 +256,7 @@ def revoke(shared: Texts, certificates: Iterable[Certificate]) -> None:
         shared.delete(f"issued-{each.serial:x}")
 
 
-def finish(shared: Texts, token_id: str) -> None:
+def delete_token_records(shared: RecordStore, token_id: str) -> None:
     """Delete a token's records after its node has joined.
 
     The `used` record is deleted last, because without it the token could be used again.
@@ -261,28 +265,30 @@ def finish(shared: Texts, token_id: str) -> None:
     shared.delete(f"used-{token_id}")
 
 
-def purge(shared: Texts, now: float, members: Collection[str] | None = None) -> int:
+def delete_expired_records(
+    shared: RecordStore, now: float, members: Collection[str] | None = None
+) -> int:
     """Delete expired records, and return their number.
 
     If `members` is given, also revoke the certificates of servers that did not join in time.
     """
-    known = Records(shared.texts())
+    known = TrustRecords(shared.texts())
     for enrolment in known.enrolments().values() if members is not None else ():
         if enrolment.expires <= now:
-            revoke(shared, known.abandoned(enrolment, members or ()))
+            revoke_certificates(shared, known.abandoned(enrolment, members or ()))
     names = known.outdated(now)
     for name in names:
         shared.delete(name)
     return len(names)
 
 
-def one_line(pem: str) -> str:
+def pem_to_one_line(pem: str) -> str:
     """Encode PEM text for a record, because XML attributes do not preserve line breaks."""
     return pem.replace("\n", "|")
 
 
-def _record(text: str) -> Record | None:
+def _record(text: str) -> TokenRecord | None:
     try:
-        return Record.parse(text)
+        return TokenRecord.parse(text)
     except SlipwayError:
         return None

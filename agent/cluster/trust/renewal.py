@@ -13,41 +13,43 @@ from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from agent.cluster.trust import authority
-from agent.cluster.trust.authority import Authority
-from agent.cluster.trust.folder import Folder
-from agent.cluster.trust.records import Records, Texts, one_line, record_issued
-from agent.core.errors import Retry, SlipwayError
+from agent.cluster.trust.authority import CertificateAuthority
+from agent.cluster.trust.records import RecordStore, TrustRecords, pem_to_one_line, record_issued
+from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.core.errors import SlipwayError, TransientError
 
 # The names of the records in the CIB.
 AUTHORITY, REQUEST, ANSWER = "authority", "renew-", "renewed-"
 log = logging.getLogger(__name__)
 
 
-def signs(folder: Folder, known: Records) -> bool:
+def is_signer(folder: ClusterStateDir, known: TrustRecords) -> bool:
     """Return whether this member has the key of the current CA."""
     text = folder.read(folder.authority_secret)
     return text is not None and _is_current_ca(authority.load_certificate(text), known)
 
 
-def is_needed(folder: Folder, known: Records, now: datetime.datetime) -> bool:
+def is_certificate_rejected(
+    folder: ClusterStateDir, known: TrustRecords, now: datetime.datetime
+) -> bool:
     """Return whether other members reject this member's certificate."""
     own = authority.load_certificate(folder.certificate.read_text())
     issuer = authority.load_certificate(folder.authority.read_text())
     return not authority.is_valid(own, now) or not _is_current_ca(issuer, known)
 
 
-def ask(folder: Folder, shared: Texts) -> x509.Certificate:
+def renew_through_cib(folder: ClusterStateDir, shared: RecordStore) -> x509.Certificate:
     """Request a renewal, and install the new node and CA certificates. Raises Retry until then."""
     own = authority.load_certificate(folder.certificate.read_text())
     texts, node = shared.texts(), authority.node_name(own)
     if answer := texts.get(ANSWER + node):
         issuer, made = x509.load_pem_x509_certificates(answer.replace("|", "\n").encode())
-        if made.public_key() == own.public_key() and _is_current_ca(issuer, Records(texts)):
-            use(folder, issuer, made)
+        if made.public_key() == own.public_key() and _is_current_ca(issuer, TrustRecords(texts)):
+            store_certificates(folder, issuer, made)
             shared.delete(ANSWER + node)
             return made
-    shared.replace(REQUEST + node, one_line(authority.pem(own)))
-    raise Retry(
+    shared.replace(REQUEST + node, pem_to_one_line(authority.to_pem(own)))
+    raise TransientError(
         "the certificate has expired, is not valid yet, or is from an earlier CA; a member that "
         "has the CA's key will renew it",
         hint="check the clock: chronyc tracking. If no signing member is left: "
@@ -55,67 +57,71 @@ def ask(folder: Folder, shared: Texts) -> x509.Certificate:
     )
 
 
-def answer(folder: Folder, shared: Texts) -> None:
+def answer_renewal_requests(folder: ClusterStateDir, shared: RecordStore) -> None:
     """Renew the certificates that members have requested. Requires the CA's key."""
-    known = Records(shared.texts())
+    known = TrustRecords(shared.texts())
     asked = {name: text for name, text in known.texts.items() if name.startswith(REQUEST)}
     for name, text in asked.items():
-        own = Authority.load(folder.authority_secret.read_text())
+        own = CertificateAuthority.load(folder.authority_secret.read_text())
         before = authority.load_certificate(text.replace("|", "\n"))
         if _is_current(before, own):
             # The member's clock is wrong. It would reject every new certificate, and ask again.
             shared.delete(name, text)
             continue
-        made = sign(own, before, known)
+        made = reissue_certificate(own, before, known)
         record_issued(shared, made)
-        both = authority.pem(own.certificate) + authority.pem(made)
-        shared.replace(ANSWER + name.removeprefix(REQUEST), one_line(both))
+        both = authority.to_pem(own.certificate) + authority.to_pem(made)
+        shared.replace(ANSWER + name.removeprefix(REQUEST), pem_to_one_line(both))
         shared.delete(name, text)
         log.info("the certificate of %s is renewed", authority.node_name(made))
 
 
-def _is_current(certificate: x509.Certificate, own: Authority) -> bool:
+def _is_current(certificate: x509.Certificate, own: CertificateAuthority) -> bool:
     """Whether this CA has issued the certificate, and by this node's clock it needs no renewal."""
     try:
         authority.check_issued(certificate, own.certificate)
     except SlipwayError:
         return False
-    return not authority.renewal_due(certificate, datetime.datetime.now(datetime.UTC))
+    return not authority.is_renewal_due(certificate, datetime.datetime.now(datetime.UTC))
 
 
-def sign(own: Authority, before: x509.Certificate, known: Records) -> x509.Certificate:
+def reissue_certificate(
+    own: CertificateAuthority, before: x509.Certificate, known: TrustRecords
+) -> x509.Certificate:
     """Issue a new certificate for the same key and name."""
     key, now = before.public_key(), datetime.datetime.now(datetime.UTC)
     assert isinstance(key, ec.EllipticCurvePublicKey)
     return own.sign(key, authority.node_name(before), known.addresses(before), now)
 
 
-def use(folder: Folder, issuer: x509.Certificate, made: x509.Certificate) -> None:
+def store_certificates(
+    folder: ClusterStateDir, issuer: x509.Certificate, made: x509.Certificate
+) -> None:
     """Store a node certificate and its CA certificate."""
-    folder.write(folder.authority, authority.pem(issuer), secret=False)
-    folder.write(folder.certificate, authority.pem(made), secret=False)
+    folder.write(folder.authority, authority.to_pem(issuer), secret=False)
+    folder.write(folder.certificate, authority.to_pem(made), secret=False)
 
 
-def replace_authority(cluster: str, own: str, folder: Folder, shared: Texts) -> None:
+def replace_authority(cluster: str, own: str, folder: ClusterStateDir, shared: RecordStore) -> None:
     """Create a new CA on this member, which invalidates all certificates and join tokens.
 
     Every member gets a new certificate within minutes. The call can be repeated after an
     interruption. Raises CommandFailed.
     """
-    made = Authority.create(cluster, datetime.datetime.now(datetime.UTC))
-    known = Records(shared.texts())
+    made = CertificateAuthority.create(cluster, datetime.datetime.now(datetime.UTC))
+    known = TrustRecords(shared.texts())
     for token_id in {*known.tokens(), *known.enrolments()}:
         shared.delete(f"token-{token_id}")
         shared.delete(f"used-{token_id}")
     for node in known.signers():
         shared.delete(f"signer-{node}")
     # Recorded before the key is stored, so that this member does not sign for an unknown CA.
-    shared.replace(AUTHORITY, one_line(authority.pem(made.certificate)))
+    shared.replace(AUTHORITY, pem_to_one_line(authority.to_pem(made.certificate)))
     folder.write(folder.authority_secret, made.text())
     shared.replace(f"signer-{own}", "yes")
 
 
-def _is_current_ca(issuer: x509.Certificate, known: Records) -> bool:
+def _is_current_ca(issuer: x509.Certificate, known: TrustRecords) -> bool:
     """Return whether this is the current CA. The cluster's first CA has no record."""
-    text = one_line(authority.pem(issuer))
+    text = pem_to_one_line(authority.to_pem(issuer))
     return known.texts.get(AUTHORITY, text) == text

@@ -28,7 +28,7 @@ from typing import Annotated, Literal
 from pydantic import BaseModel, ConfigDict, Field, ValidationError
 
 from agent.core.errors import SlipwayError
-from agent.core.values import NODE_NAME
+from agent.core.field_types import NODE_NAME
 
 ID = r"[0-9a-f]{16}"
 SHA256 = r"[0-9a-f]{64}"
@@ -38,10 +38,12 @@ _RECORD = re.compile(rf"({ID}):({SHA256}):([0-9]{{1,12}}):({NODE_NAME}|\*):(new|
 # An unknown token is compared with this, so that it takes as long as a known one.
 _NO_DIGEST = "0" * 64
 
-Member = Annotated[str, Field(pattern=r"^(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9.-]{1,253}):[0-9]{1,5}$")]
+MemberEndpoint = Annotated[
+    str, Field(pattern=r"^(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9.-]{1,253}):[0-9]{1,5}$")
+]
 
 
-class Record(BaseModel):
+class TokenRecord(BaseModel):
     """The members' record of a token.
 
     Attributes:
@@ -64,7 +66,7 @@ class Record(BaseModel):
         return f"{self.id}:{self.digest}:{self.expires}:{self.node}:{mode}"
 
     @classmethod
-    def parse(cls, text: str) -> Record:
+    def parse(cls, text: str) -> TokenRecord:
         """Parse the text form that kits and the CIB use. Raises SlipwayError."""
         match = _RECORD.fullmatch(text)
         if not match:
@@ -78,13 +80,13 @@ class Record(BaseModel):
         )
 
 
-class Token(BaseModel):
+class JoinToken(BaseModel):
     """A join token. Its text is a secret."""
 
     model_config = ConfigDict(frozen=True, extra="forbid", populate_by_name=True)
 
     version: Literal[1] = Field(1, alias="v")
-    members: tuple[Member, ...] = Field(alias="s", min_length=1, max_length=32)
+    members: tuple[MemberEndpoint, ...] = Field(alias="s", min_length=1, max_length=32)
     fingerprint: str = Field(alias="fp", pattern=f"^{SHA256}$")
     id: str = Field(pattern=f"^{ID}$")
     secret: str = Field(alias="k", pattern=r"^[A-Za-z0-9_-]{43}$", repr=False)
@@ -97,7 +99,7 @@ class Token(BaseModel):
         return base64.urlsafe_b64encode(text.encode()).decode().rstrip("=")
 
     @classmethod
-    def decode(cls, text: str) -> Token:
+    def decode(cls, text: str) -> JoinToken:
         """Decode a token, ignoring whitespace. Raises SlipwayError."""
         word = "".join(text.split())
         if not word or len(word) > MAXIMUM_CHARACTERS:
@@ -114,20 +116,22 @@ class Token(BaseModel):
             # The error would show parts of the secret.
             raise _unreadable() from None
 
-    def record(self, *, replace: bool = False) -> Record:
+    def record(self, *, replace: bool = False) -> TokenRecord:
         """Return the record that the members store for this token."""
-        return Record(
+        return TokenRecord(
             id=self.id,
-            digest=digest(self.secret),
+            digest=hash_secret(self.secret),
             expires=self.expires,
             node=self.node or ANY_NODE,
             replace=replace,
         )
 
 
-def issue(members: Sequence[str], fingerprint: str, expires: int, node: str | None = None) -> Token:
+def issue_token(
+    members: Sequence[str], fingerprint: str, expires: int, node: str | None = None
+) -> JoinToken:
     """Create a token. `members` are HOST:PORT endpoints; `expires` is seconds since 1970."""
-    return Token(
+    return JoinToken(
         members=tuple(members),
         fingerprint=fingerprint,
         id=secrets.token_hex(8),
@@ -137,17 +141,17 @@ def issue(members: Sequence[str], fingerprint: str, expires: int, node: str | No
     )
 
 
-def digest(secret: str) -> str:
+def hash_secret(secret: str) -> str:
     """Return the SHA-256 of a secret in hexadecimal. 256 random bits need no salt."""
     return hashlib.sha256(secret.encode()).hexdigest()
 
 
-def accepts(record: Record | None, secret: str, node: str, now: float) -> bool:
+def is_secret_accepted(record: TokenRecord | None, secret: str, node: str, now: float) -> bool:
     """Return whether this secret admits this node.
 
     Every rejection, including that of an unknown token, takes the same code path and time.
     """
-    known = hmac.compare_digest(record.digest if record else _NO_DIGEST, digest(secret))
+    known = hmac.compare_digest(record.digest if record else _NO_DIGEST, hash_secret(secret))
     in_time = now < (record.expires if record else 0)
     own = (record.node if record else ANY_NODE) in (ANY_NODE, node)
     return known & in_time & own

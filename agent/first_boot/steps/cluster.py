@@ -5,19 +5,19 @@ from __future__ import annotations
 import logging
 from pathlib import Path
 
-from agent.cluster import local, members, status, units
-from agent.cluster.create import NewCluster, create
-from agent.cluster.join import JoinRequest, join, joined, pending
+from agent.cluster import local_daemons, peer_config, status, units
+from agent.cluster.create import NewCluster, create_cluster
+from agent.cluster.join import JoinRequest, join, joined_node_name, read_pending_join
 from agent.cluster.kit import parse_secret
-from agent.cluster.network.links import own_addresses, resolve
+from agent.cluster.network.links import read_local_addresses, resolve_link_addresses
 from agent.cluster.pacemaker import fencing, sbd
-from agent.cluster.trust import serving
-from agent.cluster.trust.folder import Folder
-from agent.cluster.trust.token import Record, Token
-from agent.core.errors import Retry, WaitForOperator
+from agent.cluster.trust import server_certificate
+from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.cluster.trust.token import JoinToken, TokenRecord
+from agent.core.errors import OperatorRequiredError, TransientError
 from agent.core.wait import wait_until
 from agent.first_boot.step import Step
-from agent.guests.definitions import clash
+from agent.guests.definitions import name_conflicts
 from agent.node.config import CLUSTER_KIT, JOIN_TOKEN, NodeConfig
 from agent.node.systemd import Systemd
 
@@ -35,7 +35,7 @@ class ClusterStep(Step):
         config: NodeConfig,
         systemd: Systemd,
         *,
-        folder: Folder = Folder(),
+        folder: ClusterStateDir = ClusterStateDir(),
         kit: Path = CLUSTER_KIT,
         token: Path = JOIN_TOKEN,
     ) -> None:
@@ -54,30 +54,30 @@ class ClusterStep(Step):
         """Whether the node is, and should stay, standalone until `slipway join` is run."""
         return (
             (self.config.cluster.mode == "none" or self.folder.left.exists())
-            and joined(self.folder) is None
-            and pending(self.folder) is None
+            and joined_node_name(self.folder) is None
+            and read_pending_join(self.folder) is None
         )
 
     def observe(self) -> tuple[str, ...]:
         if self.alone:
             return ()
-        if joined(self.folder) is None:
+        if joined_node_name(self.folder) is None:
             return ("the node is not a member of a cluster yet",)
         self._check_not_removed()
-        return self.systemd.missing((*local.UNITS, *units.SERVICES))
+        return self.systemd.missing((*local_daemons.UNITS, *units.SERVICES))
 
     def act(self) -> None:
         if self.alone:
             return
-        watchdog = fencing.prepare()
+        watchdog = fencing.ensure_watchdog()
         log.info("cluster: the watchdog is %s", watchdog)
-        if joined(self.folder) is None:
+        if joined_node_name(self.folder) is None:
             self._become_member()
         else:
             # A node that was upgraded from an older version lacks this certificate.
-            serving.stand_in(self.folder)
-        members.refresh(self.systemd)
-        self.systemd.bring_up((*local.UNITS, *units.SERVICES))
+            server_certificate.use_node_certificate(self.folder)
+        peer_config.refresh_peer_config(self.systemd)
+        self.systemd.bring_up((*local_daemons.UNITS, *units.SERVICES))
 
     def prove(self) -> str:
         if self.alone:
@@ -85,57 +85,67 @@ class ClusterStep(Step):
         self._check_not_removed()
         name = self.config.name
         try:
-            wait_until(lambda: local.takes_part(name), local.ONLINE_SECONDS, "the cluster")
-        except Retry:
+            wait_until(
+                lambda: local_daemons.is_online(name), local_daemons.ONLINE_SECONDS, "the cluster"
+            )
+        except TransientError:
             state, _ = status.read_cluster(name)
-            raise status.not_yet("the node is not online in the cluster", state) from None
+            raise status.ha_not_ready_error(
+                "the node is not online in the cluster", state
+            ) from None
         self.systemd.prove(units.SERVICES)
-        members.refresh(self.systemd)
+        peer_config.refresh_peer_config(self.systemd)
         state, _ = status.read_cluster(name)
-        if sbd.read(self.systemd).enabled and not state.ha:
-            raise status.not_yet("HA is disabled", state)
+        if sbd.read_sbd_state(self.systemd).enabled and not state.ha:
+            raise status.ha_not_ready_error("HA is disabled", state)
         return "; ".join(state.advice)
 
     def _become_member(self) -> None:
         cluster = self.config.cluster
-        waiting = pending(self.folder)
+        waiting = read_pending_join(self.folder)
         if waiting is not None:
-            join(waiting, self.systemd, self.folder, say, clash.own())
+            join(
+                waiting,
+                self.systemd,
+                self.folder,
+                log_progress,
+                name_conflicts.read_local_identities(),
+            )
             return
         interfaces = cluster.links or (self.config.management_interface,)
-        links = resolve(interfaces, own_addresses(), cluster.ipv4_links)
+        links = resolve_link_addresses(interfaces, read_local_addresses(), cluster.ipv4_links)
         if cluster.mode == "join":
             request = JoinRequest(token=self._token(), node=self.config.name, links=links)
-            join(request, self.systemd, self.folder, say)
+            join(request, self.systemd, self.folder, log_progress)
             return
         authority, tokens = self._kit()
         new = NewCluster(cluster.name, self.config.name, links, authority, tokens, cluster.ha)
-        create(new, self.systemd, self.folder, say)
+        create_cluster(new, self.systemd, self.folder, log_progress)
 
-    def _token(self) -> Token:
+    def _token(self) -> JoinToken:
         try:
-            return Token.decode(self.token.read_text())
+            return JoinToken.decode(self.token.read_text())
         except FileNotFoundError as error:
-            raise WaitForOperator(
+            raise OperatorRequiredError(
                 "the join token is missing",
                 hint="create one on a member, then run: slipway join TOKEN",
             ) from error
 
-    def _kit(self) -> tuple[str | None, tuple[Record, ...]]:
+    def _kit(self) -> tuple[str | None, tuple[TokenRecord, ...]]:
         try:
             return parse_secret(self.kit.read_text())
         except FileNotFoundError:
             return None, ()
 
     def _check_not_removed(self) -> None:
-        if joined(self.folder) is not None and not local.configured():
-            raise WaitForOperator(
+        if joined_node_name(self.folder) is not None and not local_daemons.is_cluster_configured():
+            raise OperatorRequiredError(
                 "this node was removed from its cluster",
                 hint="to rejoin, create a token on a member and run: slipway join TOKEN; to make "
                 "the node standalone, run: slipway cluster leave",
             )
 
 
-def say(text: str) -> None:
+def log_progress(text: str) -> None:
     """Log a progress message to the consoles."""
     log.info("cluster: %s", text)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from agent.core.errors import Retry, WaitForOperator
+from agent.core.errors import OperatorRequiredError, TransientError
 from agent.first_boot.step import Step
 from agent.node.config import FIRST_BOOT, FIRST_BOOT_UNIT, FirstBootOrdering
 from agent.node.systemd import Systemd
@@ -16,7 +16,7 @@ from agent.node.systemd import Systemd
 UNITS = (FIRST_BOOT_UNIT,)
 
 
-class FirstBoot(Step):
+class FirstBootStep(Step):
     """Done when the program has been deleted, which means that it succeeded."""
 
     name = "first-boot"
@@ -52,9 +52,9 @@ class FirstBoot(Step):
             return ""
         (unit,) = self.systemd.settle(UNITS)
         if not unit.settled:
-            raise Retry("the program is still running", hint=f"journalctl -fu {unit.name}")
+            raise TransientError("the program is still running", hint=f"journalctl -fu {unit.name}")
         if self.program.exists():
-            raise WaitForOperator(
+            raise OperatorRequiredError(
                 f"the program failed: {self.systemd.ending(unit.name)}",
                 hint=f"see: journalctl -b -u {unit.name} - it runs again at the next boot, "
                 f"or now with: systemctl restart {unit.name} slipway-agent",

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import logging
 
-from agent.core.commands import perform
-from agent.core.errors import Retry
-from agent.core.wait import look_until
+from agent.core.command_plan import run_plan
+from agent.core.errors import TransientError
+from agent.core.wait import poll_until
 from agent.first_boot.step import Step
-from agent.node import cards
-from agent.node.address import address_of
+from agent.node import nics
+from agent.node.address import read_interface_address
 
 WAIT_SECONDS = 60.0
 log = logging.getLogger(__name__)
 
 
-class Network(Step):
+class NetworkStep(Step):
     """Waits for an address and a link, and assigns a replaced NIC's profile to its successor."""
 
     name = "network"
@@ -27,34 +27,34 @@ class Network(Step):
         return {"interface": self.interface}
 
     def observe(self) -> tuple[str, ...]:
-        return tuple(map(str, cards.due()))
+        return tuple(map(str, nics.read_pending_takeovers()))
 
     def act(self) -> None:
         """Update the installer's NetworkManager profiles for replaced NICs."""
-        for each in cards.due():
+        for each in nics.read_pending_takeovers():
             log.info("network: %s", each)
-            perform(each.commands, undo=False)
+            run_plan(each.commands, undo=False)
 
     def prove(self) -> str:
-        if not look_until(bool, lambda: address_of(self.interface), WAIT_SECONDS):
-            raise Retry(
+        if not poll_until(bool, lambda: read_interface_address(self.interface), WAIT_SECONDS):
+            raise TransientError(
                 f"{self.interface} has no IP address",
                 hint="check the cable and the settings in Cockpit, nmtui or nmcli",
             )
-        if not look_until(bool, lambda: cards.connected(self.interface), WAIT_SECONDS):
-            raise Retry(_format_no_link(self.interface), hint=_format_hint(self.interface))
-        cards.remember()
+        if not poll_until(bool, lambda: nics.has_connected_nic(self.interface), WAIT_SECONDS):
+            raise TransientError(_format_no_link(self.interface), hint=_format_hint(self.interface))
+        nics.record_slots()
         return ""
 
 
 def _format_no_link(interface: str) -> str:
-    names = ", ".join(sorted(cards.below(interface)))
+    names = ", ".join(sorted(nics.list_lower_nics(interface)))
     return f"{names} has no link" if names else f"no NIC is a port of {interface}"
 
 
 def _format_hint(interface: str) -> str:
-    free = [card.name for card in cards.read() if not card.profile]
-    if cards.below(interface) or not free:
+    free = [card.name for card in nics.list_nics() if not card.profile]
+    if nics.list_lower_nics(interface) or not free:
         return "check the cable and the switch"
     join = f"nmcli connection add type bridge-slave ifname {free[0]} master {interface}"
     return f"on the node's console: {join}; NICs without a profile: {', '.join(free)}"

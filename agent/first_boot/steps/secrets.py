@@ -5,12 +5,12 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-from agent.core.errors import Fatal
+from agent.core.errors import FatalError
 from agent.first_boot.step import Step
 from agent.node.config import SECRETS
 
 
-class Secrets(Step):
+class SecretsStep(Step):
     """Done when no secret from the answer file is left on the node."""
 
     name = "secrets"
@@ -31,5 +31,5 @@ class Secrets(Step):
 
     def prove(self) -> str:
         if self.folder.exists():
-            raise Fatal(f"{self.folder} cannot be deleted", hint="delete it manually")
+            raise FatalError(f"{self.folder} cannot be deleted", hint="delete it manually")
         return ""

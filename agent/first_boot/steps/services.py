@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-from agent.core.errors import Retry
+from agent.core.errors import TransientError
 from agent.first_boot import probes
 from agent.first_boot.step import Step
-from agent.node.stack import Stack
+from agent.node.stack import SoftwareStack
 from agent.node.systemd import Systemd
 
 
-class Services(Step):
+class ServicesStep(Step):
     """Starts all roles together, so that systemd starts their units in parallel."""
 
     name = "services"
 
-    def __init__(self, stack: Stack, systemd: Systemd) -> None:
+    def __init__(self, stack: SoftwareStack, systemd: Systemd) -> None:
         self.roles = stack.roles
         self.systemd = systemd
         self.units = tuple(unit for role in stack.roles for unit in role.units)
@@ -31,8 +31,10 @@ class Services(Step):
     def prove(self) -> str:
         self.systemd.prove(self.units)
         failed = [
-            f"{role.name}: {line}" for role in self.roles for line in probes.failures(role.probes)
+            f"{role.name}: {line}"
+            for role in self.roles
+            for line in probes.collect_probe_failures(role.probes)
         ]
         if failed:
-            raise Retry("; ".join(failed))
+            raise TransientError("; ".join(failed))
         return ""

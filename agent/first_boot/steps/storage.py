@@ -6,24 +6,26 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import assert_never
 
-from agent.core.command import run
-from agent.core.errors import WaitForOperator
+from agent.core.errors import OperatorRequiredError
 from agent.core.files import write_atomically
-from agent.core.obstacle import obstacle_of
+from agent.core.obstacle import obstacle_from_error
+from agent.core.process import run
 from agent.core.template import render
 from agent.first_boot.step import Step
 from agent.node import hypervisor
 from agent.node.config import ZFS_POOL
-from agent.node.disk.sets import degraded, find_sets
+from agent.node.disk.arrays import describe_degraded, list_arrays
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 from agent.node.systemd import Systemd
-from agent.storages import data_pools, system_space, thin, use, zvols
+from agent.storages import data_pools
+from agent.storages import operations as storages_operations
+from agent.storages import system_space, thin, zvols
 from agent.storages.data_pools import DATA_POOLS
-from agent.storages.images import POOL_PATH, Images
+from agent.storages.images import POOL_PATH, ImageFilesystem
 
 # The socket is enough: systemd starts libvirt on the first connection.
 UNITS = ("libvirtd.socket",)
-POOL = "local"
+LOCAL_POOL = "local"
 # These timers come with OpenZFS. Debian uses cron instead, which nodes do not have.
 ZFS_TIMERS = ("zfs-scrub-monthly@{}.timer", "zfs-trim-monthly@{}.timer")
 LXC_CONFIGURATION = Path("/etc/lxc/lxc.conf")
@@ -47,9 +49,9 @@ class StorageStep(Step):
         self.systemd = systemd
         self.lxc_configuration = lxc_configuration
         path = storage.path if isinstance(storage, Directory) else POOL_PATH
-        self.images = (Images(path, storage), *_thin_pools(data_pools))
+        self.images = (ImageFilesystem(path, storage), *_thin_pools(data_pools))
         self.pools: dict[str, GuestStorage] = {
-            POOL: Directory(path=path),
+            LOCAL_POOL: Directory(path=path),
             **({ZFS_POOL: storage} if isinstance(storage, Zfs) else {}),
             **data_pools,
             **{each.path.name: Directory(path=each.path) for each in self.images[1:]},
@@ -81,16 +83,16 @@ class StorageStep(Step):
             if not zvols.are_thin(dataset)
         ]
         system = system_space.system_dataset()
-        if system and not system_space.is_kept(system):
+        if system and not system_space.has_reservation(system):
             missing.append(f"no space is reserved for {system}")
         missing += [
             f"the thin pool {group}/{pool} is not extended automatically"
             for group, pool in self.thin_pools
             if backing_store_exists(LvmThin(volume_group=group, thin_pool=pool))
-            if not thin.grows(group, pool)
+            if not thin.has_autoextend(group, pool)
         ]
         missing += self.systemd.missing(self.units) or [
-            line for name in self.pools for line in hypervisor.pool_missing(name)
+            line for name in self.pools for line in hypervisor.list_pool_problems(name)
         ]
         if not self._lxc_is_configured():
             missing.append(f"{self.lxc_configuration} is missing or out of date")
@@ -101,36 +103,38 @@ class StorageStep(Step):
         self.systemd.prove(self.units)
         for pool in self.data_pools.values():
             if not data_pools.is_attached(pool):
-                data_pools.attach(pool)
+                data_pools.attach_pool(pool)
         late = [images for images in self.images if images.missing()]
         for images in late:
             images.make()
         for dataset in self.datasets:
             zvols.make_thin(dataset)
         system = system_space.system_dataset()
-        if system and not system_space.is_kept(system):
-            system_space.keep(system)
+        if system and not system_space.has_reservation(system):
+            system_space.reserve_space(system)
         for names in self.thin_pools:
-            thin.make_grow(*names)
+            thin.enable_autoextend(*names)
         for name, pool in self.pools.items():
-            hypervisor.register(name, pool)
+            hypervisor.register_pool(name, pool)
         if late:
-            use.start_guests()
+            storages_operations.start_autostart_vms()
         if not self._lxc_is_configured():
             write_atomically(self.lxc_configuration, self.lxc_text)
 
     def prove(self) -> str:
         for storage in (self.storage, *self.data_pools.values()):
             if not backing_store_exists(storage):
-                raise WaitForOperator(
+                raise OperatorRequiredError(
                     f"the configured guest storage is missing: {storage!r}",
                     hint="check the disks, then run: systemctl restart slipway-agent",
                 )
         try:
-            return "; ".join(degraded(find_sets()))
+            return "; ".join(describe_degraded(list_arrays()))
         except Exception as error:
             # This is only a note, and must not keep the node from becoming ready.
-            return f"the redundancy of the disks cannot be checked: {obstacle_of(error).what}"
+            return (
+                f"the redundancy of the disks cannot be checked: {obstacle_from_error(error).what}"
+            )
 
     def _lxc_is_configured(self) -> bool:
         try:
@@ -139,10 +143,10 @@ class StorageStep(Step):
             return False
 
 
-def _thin_pools(data_pools: Mapping[str, GuestStorage]) -> Iterator[Images]:
+def _thin_pools(data_pools: Mapping[str, GuestStorage]) -> Iterator[ImageFilesystem]:
     for name, pool in data_pools.items():
         if isinstance(pool, LvmThin):
-            yield Images(DATA_POOLS / name, pool)
+            yield ImageFilesystem(DATA_POOLS / name, pool)
 
 
 def backing_store_exists(storage: GuestStorage) -> bool:

@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from agent.core.errors import SlipwayError, WaitForOperator
+from agent.core.errors import OperatorRequiredError, SlipwayError
 from agent.first_boot.step import Step
 from agent.node.systemd import Systemd
-from agent.storages import reach, registry, use
+from agent.storages import operations as storages_operations
+from agent.storages import reachability, registry
 from agent.storages.model import Storage
 
 # This unit retries the unreachable storages, and exits when all are connected.
-UNIT = "slipway-storages.service"
+RETRY_UNIT = "slipway-storages.service"
 
 
-class Storages(Step):
+class StoragesStep(Step):
     """Connects each storage whose server responds as a libvirt pool.
 
     The node becomes ready without the others and notes them in its status. They are connected when
@@ -31,18 +32,22 @@ class Storages(Step):
 
     def observe(self) -> tuple[str, ...]:
         declared = self._declared()
-        reachable = [name for name in use.unused() if reach.answering(declared[name]) is not None]
+        reachable = [
+            name
+            for name in storages_operations.list_inactive_storages()
+            if reachability.find_reachable_server(declared[name]) is not None
+        ]
         return tuple(f"the storage {name} is not connected" for name in reachable)
 
     def act(self) -> None:
-        use.connect_all()
+        storages_operations.connect_all()
 
     def prove(self) -> str:
-        if not use.unused():
+        if not storages_operations.list_inactive_storages():
             return ""
-        failed = use.connect_all()
+        failed = storages_operations.connect_all()
         if failed:
-            self.systemd.bring_up((UNIT,))
+            self.systemd.bring_up((RETRY_UNIT,))
         return "; ".join(
             f"the storage {name} is not connected: {why}" for name, why in failed.items()
         )
@@ -51,6 +56,6 @@ class Storages(Step):
         try:
             return registry.load()
         except SlipwayError as error:
-            raise WaitForOperator(
+            raise OperatorRequiredError(
                 error.message, where=error.where, hint="correct or delete the file"
             ) from error

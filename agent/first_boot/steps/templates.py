@@ -6,19 +6,19 @@ the node from becoming ready.
 
 from __future__ import annotations
 
-from agent.core.wait import look_until
+from agent.core.wait import poll_until
 from agent.first_boot.step import Step
-from agent.guests.templates.store import Store
-from agent.node.config import Templates as Wanted
+from agent.guests.templates.store import TemplateStore
+from agent.node.config import TemplateConfig as Wanted
 from agent.node.systemd import Systemd
 
 UNITS = ("slipway-templates.service",)
 WAIT_SECONDS = 60.0
 # systemd's sub-states of a service that has failed and will be restarted.
-AGAIN = ("auto-restart", "auto-restart-queued")
+RESTARTING_STATES = ("auto-restart", "auto-restart-queued")
 
 
-class Templates(Step):
+class TemplatesStep(Step):
     """Waits a limited time for the templates that the answer file lists."""
 
     name = "templates"
@@ -28,7 +28,7 @@ class Templates(Step):
         self,
         wanted: Wanted,
         systemd: Systemd,
-        store: Store,
+        store: TemplateStore,
         wait_seconds: float = WAIT_SECONDS,
     ) -> None:
         self.wanted = wanted
@@ -46,14 +46,14 @@ class Templates(Step):
         self.systemd.bring_up(UNITS)
 
     def prove(self) -> str:
-        look_until(bool, lambda: not self._missing() or self._failed(), self.wait_seconds)
+        poll_until(bool, lambda: not self._missing() or self._failed(), self.wait_seconds)
         if missing := self._missing():
             return f"not downloaded yet: {', '.join(missing)}; see: journalctl -b -u {UNITS[0]}"
         return ""
 
     def _failed(self) -> bool:
         (unit,) = self.systemd.units(UNITS)
-        return unit.active_state == "failed" or unit.sub_state in AGAIN
+        return unit.active_state == "failed" or unit.sub_state in RESTARTING_STATES
 
     def _missing(self) -> tuple[str, ...]:
         return tuple(name for name in self.wanted.fetch if not self.store.find(name))

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from agent.core.errors import Retry
-from agent.core.wait import look_until
+from agent.core.errors import TransientError
+from agent.core.wait import poll_until
 from agent.first_boot.step import Step
 from agent.node.systemd import Systemd
 
 UNITS = ("chrony.service",)
 
 
-class Time(Step):
+class TimeStep(Step):
     """Starts chrony, and waits up to `wait_seconds` for synchronization."""
 
     name = "time"
@@ -42,12 +42,12 @@ class Time(Step):
 
     def prove(self) -> str:
         self.systemd.prove(UNITS)
-        synchronized = look_until(bool, self.synchronized, self.wait_seconds)
+        synchronized = poll_until(bool, self.synchronized, self.wait_seconds)
         return "" if synchronized else self._not_synchronized()
 
     def _not_synchronized(self) -> str:
         if self.required:
-            raise Retry(
+            raise TransientError(
                 "the clock is not synchronized, which a cluster requires",
                 hint="to see which time servers respond, run: chronyc sources",
             )

@@ -8,28 +8,28 @@ from pathlib import Path
 
 from agent.core.errors import SlipwayError
 from agent.guest_model import firmware, restore
-from agent.guest_model.parts import Kind, Part, Source
-from agent.guest_model.policy import Operation, judge
+from agent.guest_model.parts import Part, PartKind, PartSource
+from agent.guest_model.policy import GuestOperation, apply_policy
 from agent.guest_model.vm import DRIVES, Vm
 
 RAW = "raw"
 # The types of <disk> that virtnbdbackup can read.
-SAVED = ("file", "block", "volume")
+SUPPORTED_DISK_TYPES = ("file", "block", "volume")
 # A target becomes a part of file names.
-TARGET = re.compile(r"[a-z]+[0-9]*")
+TARGET_PATTERN = re.compile(r"[a-z]+[0-9]*")
 
 
-def disks_of(xml: str) -> dict[str, str]:
+def list_disk_formats(xml: str) -> dict[str, str]:
     """Return the format of each disk and LUN by its target, such as "vda".
 
     Raises SlipwayError if a disk cannot be backed up.
     """
     vm, found = Vm(xml), {}
     for part in vm.parts_of(*DRIVES):
-        if not TARGET.fullmatch(part.name):
+        if not TARGET_PATTERN.fullmatch(part.name):
             raise SlipwayError(f"the VM's definition has a drive with the target {part.name!r}")
-    refused = judge(vm.parts, Operation.BACKUP).refused
-    for part in vm.parts_of(Kind.DISK, Kind.LUN, Kind.NETWORK_DISK):
+    refused = apply_policy(vm.parts, GuestOperation.BACKUP).refused
+    for part in vm.parts_of(PartKind.DISK, PartKind.LUN, PartKind.NETWORK_DISK):
         if part in refused or part.source is None or part.source.protocol:
             raise SlipwayError(
                 f"the disk {part.name} cannot be backed up: network disks are not supported",
@@ -39,24 +39,24 @@ def disks_of(xml: str) -> dict[str, str]:
     return found
 
 
-def variables_of(xml: str) -> str:
+def find_uefi_variables_path(xml: str) -> str:
     """Return the path of the VM's UEFI variables, or "" if the definition names none."""
-    sources = (part.source for part in Vm(xml).parts_of(Kind.UEFI_VARIABLES))
+    sources = (part.source for part in Vm(xml).parts_of(PartKind.UEFI_VARIABLES))
     return next((source.path for source in sources if source), "")
 
 
-def list_unsaved(vm: Vm, media: Mapping[str, Path]) -> tuple[Part, ...]:
+def list_unsaved_parts(vm: Vm, media: Mapping[str, Path]) -> tuple[Part, ...]:
     """Return the parts that a backup lacks. `media` has the saved media by target."""
     boot_files = restore.list_boot_files(vm)
-    omitted = judge(vm.parts, Operation.BACKUP).omitted
+    omitted = apply_policy(vm.parts, GuestOperation.BACKUP).omitted
     return (
-        *(part for part in vm.parts_of(Kind.MEDIA) if part.name not in media),
+        *(part for part in vm.parts_of(PartKind.MEDIA) if part.name not in media),
         *(part for part in omitted if part.name not in boot_files),
     )
 
 
-def adapt(
-    vm: Vm, name: str, uuid: str, sources: Mapping[str, Source], boot_files: Mapping[str, Path]
+def make_restored_definition(
+    vm: Vm, name: str, uuid: str, sources: Mapping[str, PartSource], boot_files: Mapping[str, Path]
 ) -> tuple[Vm, tuple[Part, ...]]:
     """Return the definition of a restored VM, and the parts that were left out of it.
 
@@ -66,8 +66,8 @@ def adapt(
     """
     omitted = [
         part
-        for part in judge(vm.parts, Operation.RESTORE).omitted
-        if part.kind is not Kind.HOST_FILE or part.name not in boot_files
+        for part in apply_policy(vm.parts, GuestOperation.RESTORE).omitted
+        if part.kind is not PartKind.HOST_FILE or part.name not in boot_files
     ]
     omitted += [part for part in vm.parts_of(*DRIVES) if part.name not in sources]
     new = restore.with_boot_files(restore.with_own_drives(vm.without(omitted), sources), boot_files)
@@ -77,13 +77,13 @@ def adapt(
     return new.with_variables_at(_choose_variables(new)), tuple(dict.fromkeys(omitted))
 
 
-def describe_disk(place: Path) -> Source:
+def make_disk_source(place: Path) -> PartSource:
     """Return the source of a restored disk: a raw device, or a qcow2 file."""
-    return Source(str(place), format=RAW if place.is_relative_to("/dev") else "qcow2")
+    return PartSource(str(place), format=RAW if place.is_relative_to("/dev") else "qcow2")
 
 
 def _choose_variables(vm: Vm) -> Path:
     """Return the path for the UEFI variables. A path outside libvirt's directory is replaced."""
-    path = Path(variables_of(vm.xml))
+    path = Path(find_uefi_variables_path(vm.xml))
     own = path.parent == firmware.VARIABLES_FOLDER and path.name != ".."
     return path if own else firmware.default_variables(vm.name)

@@ -9,17 +9,17 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from agent.core.commands import Command, command, make
+from agent.core.command_plan import Command, command, creating_command
 from agent.guest_model import firmware
 from agent.guest_model.vm import Vm
-from agent.guests.backup.folder import FIRMWARE_STATE, STORED_DEFINITION, medium_of
+from agent.guests.backup.files import FIRMWARE_STATE, STORED_DEFINITION, medium_path
 
 # Enough for a cloud-init seed or a driver floppy, but not for installation media.
 MAX_MEDIUM_BYTES = 64 << 20
 
 
 @dataclass(frozen=True)
-class Extras:
+class VmExtras:
     """What a backup saves besides the disks.
 
     Attributes:
@@ -33,30 +33,30 @@ class Extras:
     media: Mapping[str, Path] = field(default_factory=dict)
 
 
-def save_extras(extras: Extras, folder: Path) -> Iterator[Command]:
+def plan_save_extras(extras: VmExtras, folder: Path) -> Iterator[Command]:
     """Write the extras into a backup's folder."""
-    yield write_secret(folder / STORED_DEFINITION, extras.stored.xml.encode())
+    yield plan_write_secret(folder / STORED_DEFINITION, extras.stored.xml.encode())
     if firmware.has_state(extras.stored):
         paths = "\n".join(map(str, firmware.state_files(extras.stored).values()))
         about = f"the UEFI variables and TPM state, where these files exist:\n{paths}"
-        yield write_secret(folder / FIRMWARE_STATE, firmware.pack(extras.state), about)
+        yield plan_write_secret(folder / FIRMWARE_STATE, firmware.pack(extras.state), about)
     for target, path in extras.media.items():
-        yield command("install", "--mode=0600", path, medium_of(folder, target))
+        yield command("install", "--mode=0600", path, medium_path(folder, target))
 
 
-def write_secret(path: Path, content: bytes, about: str = "") -> Command:
+def plan_write_secret(path: Path, content: bytes, about: str = "") -> Command:
     """Write a file that only root can read. After a failure it has its previous content."""
     argv = ("install", "-D", "--mode=0600", "/dev/stdin", str(path))
     return Command(argv, input=content, about_input=about, writes=str(path))
 
 
-def restore_extras(
+def plan_restore_extras(
     vm: Vm, state: Mapping[str, bytes], copies: Mapping[Path, Path]
 ) -> Iterator[Command]:
     """Plan to write a restored VM's files. `copies` maps each new file to its saved file."""
     for new, saved in copies.items():
-        yield make("cp", "--update=none-fail", saved, new, undo=("rm", new))
+        yield creating_command("cp", "--update=none-fail", saved, new, undo=("rm", new))
     for name, path in firmware.state_files(vm).items():
         if name in state:
             # State that a deleted VM left behind does not match the restored disks.
-            yield write_secret(path, state[name])
+            yield plan_write_secret(path, state[name])

@@ -11,11 +11,11 @@ from agent.core.files import write_atomically
 
 PATH = Path("/var/lib/slipway/failed-backups.json")
 # The error message by backup target and guest.
-Failures = dict[str, dict[str, str]]
-_FAILURES = TypeAdapter(Failures)
+BackupFailures = dict[str, dict[str, str]]
+_FAILURES = TypeAdapter(BackupFailures)
 
 
-def load() -> Failures:
+def load() -> BackupFailures:
     """Return the failures that no successful backup has followed."""
     try:
         return _FAILURES.validate_json(PATH.read_bytes())
@@ -23,7 +23,7 @@ def load() -> Failures:
         return {}
 
 
-def note(place: str, tried: Iterable[str], failed: Mapping[str, str]) -> None:
+def record_results(place: str, tried: Iterable[str], failed: Mapping[str, str]) -> None:
     """Record the results of backups to one target. `failed` has the reason by guest.
 
     Raises OSError.

@@ -14,14 +14,14 @@ from agent.core.errors import SlipwayError
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.vm import Vm
 
-Kind = Literal["vm", "container"]
-KINDS: tuple[Kind, ...] = ("vm", "container")
+BackupKind = Literal["vm", "container"]
+KINDS: tuple[BackupKind, ...] = ("vm", "container")
 # In UTC. It sorts by age and is a valid file name on every file system.
-TIME = "%Y%m%dT%H%M%SZ"
-COMPLETE = re.compile(r"\d{8}T\d{6}Z", re.ASCII)
-PARTIAL = ".partial"
+TIME_FORMAT = "%Y%m%dT%H%M%SZ"
+BACKUP_NAME_PATTERN = re.compile(r"\d{8}T\d{6}Z", re.ASCII)
+PARTIAL_SUFFIX = ".partial"
 # The file with the guest's definition in a backup.
-DEFINITIONS: dict[Kind, str] = {"vm": "vmconfig.copy.xml", "container": "config"}
+DEFINITION_FILES: dict[BackupKind, str] = {"vm": "vmconfig.copy.xml", "container": "config"}
 # The limit for a definition or a record in a backup.
 MAX_TEXT_BYTES = 10 << 20
 
@@ -36,30 +36,30 @@ class Backup:
             a guest of this name.
     """
 
-    kind: Kind
+    kind: BackupKind
     guest: str
     time: str
     path: Path
     owner: str = ""
 
 
-def name_of(instant: datetime, before: Iterable[str] = ()) -> str:
+def make_backup_name(instant: datetime, before: Iterable[str] = ()) -> str:
     """Return the name of a backup that starts at `instant` (UTC).
 
     The name sorts after all names in `before`, even if the clock was set back.
     """
     newest = max(before, default="")
-    if newest >= instant.strftime(TIME):
-        instant = datetime.strptime(newest, TIME).replace(tzinfo=UTC) + timedelta(seconds=1)
-    return instant.strftime(TIME)
+    if newest >= instant.strftime(TIME_FORMAT):
+        instant = datetime.strptime(newest, TIME_FORMAT).replace(tzinfo=UTC) + timedelta(seconds=1)
+    return instant.strftime(TIME_FORMAT)
 
 
-def folder_of(place: Path, kind: Kind, guest: str) -> Path:
+def guest_backup_dir(place: Path, kind: BackupKind, guest: str) -> Path:
     """Return the directory of a guest's backups in the backup target `place`."""
     return place / kind / guest
 
 
-def backups_in(place: Path) -> tuple[Backup, ...]:
+def list_all_backups(place: Path) -> tuple[Backup, ...]:
     """Return every complete backup in a target, sorted by guest and then oldest first."""
     return tuple(
         backup
@@ -69,26 +69,26 @@ def backups_in(place: Path) -> tuple[Backup, ...]:
     )
 
 
-def list_backups(place: Path, kind: Kind, guest: str) -> tuple[Backup, ...]:
+def list_backups(place: Path, kind: BackupKind, guest: str) -> tuple[Backup, ...]:
     """Return the complete backups of one guest, oldest first, without reading other guests'."""
     return tuple(
         Backup(kind, guest, path.name, path, _owner(kind, path))
-        for path in sorted(folder_of(place, kind, guest).glob("*"))
-        if is_time(path.name)
+        for path in sorted(guest_backup_dir(place, kind, guest).glob("*"))
+        if is_backup_name(path.name)
     )
 
 
-def is_time(name: str) -> bool:
+def is_backup_name(name: str) -> bool:
     """Return whether a complete backup can have this name: a valid time with a successor."""
     try:
-        instant = datetime.strptime(name, TIME).replace(tzinfo=UTC)
+        instant = datetime.strptime(name, TIME_FORMAT).replace(tzinfo=UTC)
     except ValueError:
         return False
-    return COMPLETE.fullmatch(name) is not None and instant.year < MAXYEAR
+    return BACKUP_NAME_PATTERN.fullmatch(name) is not None and instant.year < MAXYEAR
 
 
-def _owner(kind: Kind, folder: Path) -> str:
-    path = folder / DEFINITIONS[kind]
+def _owner(kind: BackupKind, folder: Path) -> str:
+    path = folder / DEFINITION_FILES[kind]
     if path.is_symlink() or not path.is_file():
         return ""
     try:
@@ -98,7 +98,7 @@ def _owner(kind: Kind, folder: Path) -> str:
         return ""
 
 
-def choose(backups: Sequence[Backup], guest: str, time: str | None) -> Backup:
+def select_backup(backups: Sequence[Backup], guest: str, time: str | None) -> Backup:
     """Return the guest's backup from `time`, or else its newest. Raises SlipwayError."""
     own = [backup for backup in backups if backup.guest == guest]
     matching = [backup for backup in own if time in (None, backup.time)]
@@ -123,8 +123,8 @@ def choose(backups: Sequence[Backup], guest: str, time: str | None) -> Backup:
     return matching[-1]
 
 
-def outdated(
-    backups: Sequence[Backup], kind: Kind, guest: str, keep: int, owner: str | None = None
+def select_expired_backups(
+    backups: Sequence[Backup], kind: BackupKind, guest: str, keep: int, owner: str | None = None
 ) -> tuple[Backup, ...]:
     """Apply retention: return the guest's backups other than the newest `keep`.
 

@@ -7,56 +7,72 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from agent.cluster.names import own_name
-from agent.core.commands import (
+from agent.cluster.names import local_node_name
+from agent.core.command_plan import (
     EVERY_LINE,
     Command,
     command,
-    destroy,
-    make,
-    make_folder,
-    remove_tree,
-    write_file,
+    creating_command,
+    delete_tree_argv,
+    destructive_command,
+    plan_create_directory,
+    plan_write_file,
 )
-from agent.core.proofs import absent, proof
+from agent.core.preconditions import require_absent, require_output
 from agent.guest_model.restore import list_boot_files
 from agent.guest_model.vm import Vm
-from agent.guests.backup import pieces
-from agent.guests.backup.definition import RAW, variables_of
-from agent.guests.backup.extras import Extras, restore_extras, save_extras, write_secret
-from agent.guests.backup.folder import read_state
-from agent.guests.backup.model import DEFINITIONS, PARTIAL, Backup, Kind, folder_of
+from agent.guests.backup import legacy_raw
+from agent.guests.backup.definition import RAW, find_uefi_variables_path
+from agent.guests.backup.extras import (
+    VmExtras,
+    plan_restore_extras,
+    plan_save_extras,
+    plan_write_secret,
+)
+from agent.guests.backup.files import read_firmware_state
+from agent.guests.backup.model import (
+    DEFINITION_FILES,
+    PARTIAL_SUFFIX,
+    Backup,
+    BackupKind,
+    guest_backup_dir,
+)
 from agent.guests.backup.virtnbd import show_warnings
-from agent.guests.containers.guest import restore as unpack
-from agent.guests.containers.lxc import restored
-from agent.guests.containers.model import CONFIGURATION, Record
-from agent.guests.containers.model import folder_of as container_folder
-from agent.guests.containers.plan import RECORD, Seen, begin, bring_back
-from agent.guests.containers.volumes import Volumes
+from agent.guests.containers.lxc import make_restored_config
+from agent.guests.containers.model import CONFIG_FILE, ContainerMetadata
+from agent.guests.containers.model import container_dir as container_folder
+from agent.guests.containers.plan import (
+    METADATA_FILE,
+    ContainerState,
+    plan_container_dir,
+    plan_undo_interrupted_rollback,
+)
+from agent.guests.containers.rootfs import plan_extract_backup as unpack
+from agent.guests.containers.volumes import VolumeBackend
 
 # Holds the blocks that a VM overwrites during its backup, on the file system of the disks. AppArmor
 # lets QEMU use it (config-templates/package/etc/apparmor.d/local/abstractions/libvirt-qemu).
-SCRATCH = Path("/var/lib/libvirt/images/.backup")
+SCRATCH_DIR = Path("/var/lib/libvirt/images/.backup")
 QEMU_USER = "libvirt-qemu"
 # Used instead of a disk's format when the backup has a qcow2 image, or the LZ4 frames of 0.1.0.
-IMAGE, PIECES = "image", "pieces"
-ARCHIVE = "root.tar.zst"
+QCOW2_IMAGE_FORMAT, LEGACY_LZ4_FORMAT = "image", "pieces"
+ROOTFS_ARCHIVE = "root.tar.zst"
 # The cluster must know a restored guest before the next command, which may add it to HA.
-TELL = Command(("systemctl", "start", "slipway-guests.service"), may_fail=True)
+SYNC_DEFINITIONS_COMMAND = Command(("systemctl", "start", "slipway-guests.service"), may_fail=True)
 # Owners are saved as the node's numeric ids. Capabilities and ACLs are saved too.
-TAR = ("--numeric-owner", "--xattrs", "--xattrs-include=*", "--acls", "--zstd", "--sparse")
+TAR_OPTIONS = ("--numeric-owner", "--xattrs", "--xattrs-include=*", "--acls", "--zstd", "--sparse")
 # Programs create their sockets again.
-QUIET = "--warning=no-file-ignored"
+TAR_IGNORE_SOCKETS = "--warning=no-file-ignored"
 
 
-def backup_vm(
+def plan_vm_backup(
     place: Path,
     guest: str,
     time: str,
     raw: Sequence[str] = (),
     *,
     disks: Iterable[str] = (),
-    extras: Extras | None = None,
+    extras: VmExtras | None = None,
 ) -> tuple[Command, ...]:
     """Plan a point-in-time backup of all disks of a VM, running or stopped.
 
@@ -69,17 +85,19 @@ def backup_vm(
     partial = Path(_partial_path(end))
     compress = () if raw else ("--compress",)
     options = ("--level", "copy", "--raw", *compress, "--noprogress", "--nocolor")
-    thin = (command("fallocate", "--dig-holes", data_of(partial, disk)) for disk in raw)
-    scratch = ("--scratchdir", SCRATCH, "--socketfile", SCRATCH / f"{guest}.socket")
+    thin = (command("fallocate", "--dig-holes", disk_data_path(partial, disk)) for disk in raw)
+    scratch = ("--scratchdir", SCRATCH_DIR, "--socketfile", SCRATCH_DIR / f"{guest}.socket")
     copy = command("virtnbdbackup", "--domain", guest, *options, *scratch, "--output", partial)
     saved = tuple(
-        proof("test", "-s", data_of(partial, disk), says="", otherwise=f"{disk} was not saved")
+        require_output(
+            "test", "-s", disk_data_path(partial, disk), says="", otherwise=f"{disk} was not saved"
+        )
         for disk in disks
     )
     return (
-        command("install", "--directory", "--owner", QEMU_USER, "--mode=0700", SCRATCH),
+        command("install", "--directory", "--owner", QEMU_USER, "--mode=0700", SCRATCH_DIR),
         *begin,
-        *(save_extras(extras, partial) if extras else ()),
+        *(plan_save_extras(extras, partial) if extras else ()),
         replace(copy, guard=functools.partial(show_warnings, guest)),
         # Not every file system can punch holes.
         *(replace(each, may_fail=True) for each in thin),
@@ -88,14 +106,14 @@ def backup_vm(
     )
 
 
-def backup_off_vm(
+def plan_offline_vm_backup(
     place: Path,
     guest: str,
     time: str,
     xml: str,
     disks: Mapping[str, tuple[str, str]],
     *,
-    extras: Extras | None = None,
+    extras: VmExtras | None = None,
 ) -> tuple[Command, ...]:
     """Plan the backup of a stopped HA-managed VM, which libvirt does not know.
 
@@ -106,14 +124,18 @@ def backup_off_vm(
     partial = Path(_partial_path(end))
     # A lock on the images would make a start fail, and the VM is more important than its backup.
     read = ("qemu-img", "convert", "--force-share", "-c", "-O", "qcow2")
-    off = absent("virsh", "domid", guest, otherwise=f"{guest} has started during the backup")
-    files = filter(None, [variables_of(xml), *map(str, list_boot_files(Vm(xml)).values())])
+    off = require_absent(
+        "virsh", "domid", guest, otherwise=f"{guest} has started during the backup"
+    )
+    files = filter(
+        None, [find_uefi_variables_path(xml), *map(str, list_boot_files(Vm(xml)).values())]
+    )
     return (
         *begin,
-        write_secret(partial / DEFINITIONS["vm"], xml.encode()),
-        *(save_extras(extras, partial) if extras else ()),
+        plan_write_secret(partial / DEFINITION_FILES["vm"], xml.encode()),
+        *(plan_save_extras(extras, partial) if extras else ()),
         *(
-            command(*read, "-f", form, path, image_of(partial, disk))
+            command(*read, "-f", form, path, disk_image_path(partial, disk))
             for disk, (form, path) in disks.items()
         ),
         *(
@@ -125,23 +147,23 @@ def backup_off_vm(
     )
 
 
-def image_of(folder: Path, disk: str) -> Path:
+def disk_image_path(folder: Path, disk: str) -> Path:
     """Return the path of a disk that qemu-img saved. `disk` is its target."""
     return folder / f"{disk}.qcow2"
 
 
-def data_of(folder: Path, disk: str) -> Path:
+def disk_data_path(folder: Path, disk: str) -> Path:
     """Return the path of a disk that virtnbdbackup saved. `disk` is its target."""
     return folder / f"{disk}.copy.data"
 
 
-def copy_of(container: str) -> str:
+def temporary_clone_name(container: str) -> str:
     """Return the name of the temporary clone that is archived. No container can have it."""
     return f"{container}_backup"
 
 
-def backup_container(
-    place: Path, seen: Seen, volumes: Volumes, time: str, *, leftover: bool = False
+def plan_container_backup(
+    place: Path, seen: ContainerState, volumes: VolumeBackend, time: str, *, leftover: bool = False
 ) -> tuple[Command, ...]:
     """Plan to archive a container's files, from a snapshot if the storage supports that.
 
@@ -149,26 +171,29 @@ def backup_container(
     """
     begin, end = _begin_and_commit(place, "container", seen.name, time)
     partial = _partial_path(end)
-    copy = copy_of(seen.name)
+    copy = temporary_clone_name(seen.name)
     live = volumes.copies_live
     source = copy if live else seen.name
     own = container_folder(copy)
-    files = ("--file", Path(partial, ARCHIVE), "--directory", volumes.path(source), ".")
+    files = ("--file", Path(partial, ROOTFS_ARCHIVE), "--directory", volumes.path(source), ".")
     cloning = volumes.linked_clone(seen.name, copy, seen.record.disk_bytes) if live else ()
     return (
         *begin,
-        write_file(Path(partial, CONFIGURATION), seen.configuration),
-        write_file(Path(partial, RECORD), seen.record.model_dump_json(indent=2) + "\n"),
-        *bring_back(seen, volumes),
+        plan_write_file(Path(partial, CONFIG_FILE), seen.configuration),
+        plan_write_file(Path(partial, METADATA_FILE), seen.record.model_dump_json(indent=2) + "\n"),
+        *plan_undo_interrupted_rollback(seen, volumes),
         *(_delete_clone(copy, volumes) if leftover else ()),
         # This is safe to delete, because no container can have this name.
-        destroy(*remove_tree(own), proofs=()),
-        *map(_always_undo, (make_folder(own), *cloning)),
+        destructive_command(*delete_tree_argv(own), proofs=()),
+        *map(_always_undo, (plan_create_directory(own), *cloning)),
         *volumes.open(source),
-        replace(command("tar", "--create", *TAR, QUIET, *files), warnings=EVERY_LINE),
+        replace(
+            command("tar", "--create", *TAR_OPTIONS, TAR_IGNORE_SOCKETS, *files),
+            warnings=EVERY_LINE,
+        ),
         *volumes.close(source),
         *(volumes.remove(copy, (), ()) if live else ()),
-        destroy(*remove_tree(own), proofs=()),
+        destructive_command(*delete_tree_argv(own), proofs=()),
         _flush(end),
         end,
     )
@@ -179,7 +204,7 @@ def _always_undo(each: Command) -> Command:
     return replace(each, makes=False)
 
 
-def _delete_clone(copy: str, volumes: Volumes) -> Iterator[Command]:
+def _delete_clone(copy: str, volumes: VolumeBackend) -> Iterator[Command]:
     """Delete the temporary clone, mounted or not."""
     for each in volumes.close(copy):
         yield replace(each, may_fail=True)
@@ -187,19 +212,19 @@ def _delete_clone(copy: str, volumes: Volumes) -> Iterator[Command]:
 
 
 def _begin_and_commit(
-    place: Path, kind: Kind, guest: str, time: str
+    place: Path, kind: BackupKind, guest: str, time: str
 ) -> tuple[tuple[Command, ...], Command]:
     """Return the first commands of a backup, and the last one, which gives it its final name.
 
     Only this node's partial backups are deleted first, because another node may be writing one.
     """
-    folder, own = folder_of(place, kind, guest), f".{own_name()}{PARTIAL}"
+    folder, own = guest_backup_dir(place, kind, guest), f".{local_node_name()}{PARTIAL_SUFFIX}"
     partial, complete = folder / f"{time}{own}", folder / time
-    old = ("-maxdepth", "1", "-name", f"*{own}", "-exec", *remove_tree("{}"), "+")
+    old = ("-maxdepth", "1", "-name", f"*{own}", "-exec", *delete_tree_argv("{}"), "+")
     begin = (
         command("install", "--directory", "--mode=0700", folder),
         command("find", folder, *old),
-        _always_undo(make_folder(partial, "0700")),
+        _always_undo(plan_create_directory(partial, "0700")),
     )
     return begin, command("mv", "--no-target-directory", partial, complete)
 
@@ -213,13 +238,15 @@ def _flush(end: Command) -> Command:
     return command("sync", "--file-system", _partial_path(end))
 
 
-def forget(backups: Sequence[Backup]) -> tuple[Command, ...]:
+def plan_prune(backups: Sequence[Backup]) -> tuple[Command, ...]:
     """Plan to delete backups."""
-    return tuple(destroy(*remove_tree(backup.path), proofs=()) for backup in backups)
+    return tuple(
+        destructive_command(*delete_tree_argv(backup.path), proofs=()) for backup in backups
+    )
 
 
 @dataclass(frozen=True)
-class Volume:
+class RestoreVolume:
     """A volume to restore a disk to. `pool` is a libvirt pool, and `size` is in bytes."""
 
     pool: str
@@ -227,13 +254,13 @@ class Volume:
     size: int
 
 
-def restore_vm(
+def plan_vm_restore(
     backup: Backup,
     name: str,
     xml: str,
     disks: Mapping[str, str],
     images: Path,
-    volumes: Mapping[str, Volume] | None = None,
+    volumes: Mapping[str, RestoreVolume] | None = None,
     *,
     state: Mapping[str, bytes] | None = None,
     copies: Mapping[Path, Path] | None = None,
@@ -250,16 +277,18 @@ def restore_vm(
         copies: The saved file for each new medium or boot file.
     """
     vm = Vm(xml)
-    state = read_state(backup.path, vm) if state is None else state
+    state = read_firmware_state(backup.path, vm) if state is None else state
     new = volumes or {}
-    folder = (SCRATCH if volumes else images) / f".restore-{name}"
+    folder = (SCRATCH_DIR if volumes else images) / f".restore-{name}"
     # This is safe to delete: only one restore per name runs at a time, and it holds no VM's disk.
-    remove = destroy(*remove_tree(folder), proofs=())
-    free = absent("virsh", "domid", name, otherwise=f"a VM named {name} already exists")
-    places = {target: disk_place(images, name, target, new.get(target)) for target in disks}
+    remove = destructive_command(*delete_tree_argv(folder), proofs=())
+    free = require_absent("virsh", "domid", name, otherwise=f"a VM named {name} already exists")
+    places = {target: restored_disk_path(images, name, target, new.get(target)) for target in disks}
     # The VM is from this run if it has a disk that this run created.
-    mine = [proof("virsh", "domblklist", name, says=str(place)) for place in places.values()]
-    defined = make(
+    mine = [
+        require_output("virsh", "domblklist", name, says=str(place)) for place in places.values()
+    ]
+    defined = creating_command(
         *("virsh", "define", "/dev/stdin"),
         # The firmware state is undone separately, because older state may have existed.
         undo=("virsh", "undefine", name, "--keep-nvram", "--keep-tpm"),
@@ -267,13 +296,13 @@ def restore_vm(
     )
     return (
         remove,
-        make_folder(folder, "0700"),
+        plan_create_directory(folder, "0700"),
         *(
             each
             for target, form in disks.items()
             for each in _restore_disk(backup, target, form, folder, places[target], new.get(target))
         ),
-        *restore_extras(vm, state, copies or {}),
+        *plan_restore_extras(vm, state, copies or {}),
         replace(defined, input=xml, proofs=(free,)),
         *([command("virsh", "autostart", name)] if autostart else []),
         replace(remove, may_fail=True),
@@ -281,30 +310,30 @@ def restore_vm(
 
 
 def _restore_disk(
-    backup: Backup, target: str, form: str, folder: Path, disk: Path, volume: Volume | None
+    backup: Backup, target: str, form: str, folder: Path, disk: Path, volume: RestoreVolume | None
 ) -> Iterator[Command]:
     """Restore one disk. It gets its name only when complete, and never replaces another.
 
     The conversion drops zeros, which would otherwise fill the storage.
     """
-    data, whole = data_of(backup.path, target), folder / f"{disk.name}.complete"
-    if form == IMAGE:
-        data, form = image_of(backup.path, target), "qcow2"
-    elif form == PIECES:
-        yield pieces.unpack(data, folder / target)
+    data, whole = disk_data_path(backup.path, target), folder / f"{disk.name}.complete"
+    if form == QCOW2_IMAGE_FORMAT:
+        data, form = disk_image_path(backup.path, target), "qcow2"
+    elif form == LEGACY_LZ4_FORMAT:
+        yield legacy_raw.plan_decompress(data, folder / target)
         data, form = folder / target, RAW
     elif form != RAW:
         yield from _restore_stream(backup.guest, data, folder)
         data = folder / target
     if volume:
         create = ("vol-create-as", volume.pool, volume.name, f"{volume.size}B", "--allocation", "0")
-        yield make(
+        yield creating_command(
             "virsh", *create, undo=("virsh", "vol-delete", "--pool", volume.pool, volume.name)
         )
         yield command("qemu-img", "convert", "-n", "-f", form, "-O", RAW, data, disk)
         return
     yield command("qemu-img", "convert", "-f", form, "-O", "qcow2", data, whole)
-    yield make("ln", whole, disk, undo=("rm", disk))
+    yield creating_command("ln", whole, disk, undo=("rm", disk))
 
 
 def _restore_stream(guest: str, data: Path, folder: Path) -> Iterator[Command]:
@@ -314,19 +343,21 @@ def _restore_stream(guest: str, data: Path, folder: Path) -> Iterator[Command]:
     given = folder / f"{data.name}.input"
     options = ("--noprogress", "--nocolor", "--logfile", folder / "log", "--sequence", data.name)
     unpack_stream = command("virtnbdrestore", *options, "--input", given, "--output", folder)
-    yield make_folder(given)
+    yield plan_create_directory(given)
     yield command("ln", "--symbolic", data, given / data.name)
-    yield write_file(given / DEFINITIONS["vm"], "<domain/>")
+    yield plan_write_file(given / DEFINITION_FILES["vm"], "<domain/>")
     yield replace(unpack_stream, guard=functools.partial(show_warnings, guest))
 
 
-def disk_place(images: Path, name: str, target: str, volume: Volume | None = None) -> Path:
+def restored_disk_path(
+    images: Path, name: str, target: str, volume: RestoreVolume | None = None
+) -> Path:
     """Return the path of a restored VM's disk. `target` is its name in the VM."""
     return images / (volume.name if volume else f"{name}-{target}.qcow2")
 
 
-def restore_container(
-    backup: Backup, record: Record, volumes: Volumes, configuration: str = ""
+def plan_container_restore(
+    backup: Backup, record: ContainerMetadata, volumes: VolumeBackend, configuration: str = ""
 ) -> tuple[Command, ...]:
     """Plan to restore a container. LXC lists it only when it is complete.
 
@@ -334,13 +365,13 @@ def restore_container(
     """
     name, folder = backup.guest, container_folder(backup.guest)
     if not configuration:
-        text = (backup.path / CONFIGURATION).read_text()
-        configuration, _ = restored(text, name, volumes.rootfs(name))
+        text = (backup.path / CONFIG_FILE).read_text()
+        configuration, _ = make_restored_config(text, name, volumes.rootfs(name))
     return (
-        *begin(name, record, volumes),
+        *plan_container_dir(name, record, volumes),
         *volumes.create(name, record.disk_bytes),
-        *unpack(backup.path / ARCHIVE, volumes.path(name)),
+        *unpack(backup.path / ROOTFS_ARCHIVE, volumes.path(name)),
         *volumes.limit(name, record.disk_bytes),
         *volumes.close(name),
-        write_file(folder / CONFIGURATION, configuration),
+        plan_write_file(folder / CONFIG_FILE, configuration),
     )

@@ -12,32 +12,32 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from agent.cluster import local
+from agent.cluster import local_daemons
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.trust.records import Texts
-from agent.core.command import run
-from agent.core.commands import Command, command, perform, write_file
+from agent.cluster.trust.records import RecordStore
+from agent.core.command_plan import Command, command, plan_write_file, run_plan
 from agent.core.errors import SlipwayError
+from agent.core.process import run
 from agent.core.template import render
 from agent.guests.definitions.model import check_name
 
 log = logging.getLogger(__name__)
 
-UNITS = Path("/etc/systemd/system")
-NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,40}")
+UNIT_DIR = Path("/etc/systemd/system")
+NAME_PATTERN = re.compile(r"[a-z0-9][a-z0-9-]{0,40}")
 # systemd expands "%" and "$" in units, and splits words at spaces.
-PLAIN = re.compile(r"[A-Za-z0-9_./:+-]+")
+SAFE_TARGET_PATTERN = re.compile(r"[A-Za-z0-9_./:+-]+")
 
 
 _WORDS = re.compile(r"backup run (.*) --to (\S+) --keep (\d+)")
 _RECORD = re.compile(r"([0-9]{1,9})\|([^|]*)\|([^|]*)\|(.*)")
 _CALENDAR = re.compile(r"^OnCalendar=(.*)$", re.MULTILINE)
 # The prefix of the CIB records, and the option that marks the units of a cluster schedule.
-TEXT, SHARED = "schedule-", "--here"
+RECORD_PREFIX, CLUSTER_SCHEDULE_OPTION = "schedule-", "--here"
 
 
 @dataclass(frozen=True)
-class Schedule:
+class BackupSchedule:
     """A backup schedule.
 
     Attributes:
@@ -56,14 +56,16 @@ class Schedule:
         return f"{self.keep}|{self.place}|{','.join(self.guests)}|{self.calendar}"
 
 
-def schedules(texts: Mapping[str, str]) -> dict[str, Schedule]:
+def parse_schedules(texts: Mapping[str, str]) -> dict[str, BackupSchedule]:
     """Return the schedules among the CIB records `texts` by name, skipping malformed ones."""
     found = {}
     for name, text in texts.items():
-        if name.startswith(TEXT) and (record := _RECORD.fullmatch(text)):
+        if name.startswith(RECORD_PREFIX) and (record := _RECORD.fullmatch(text)):
             keep, place, guests, calendar = record.groups()
             words = tuple(filter(None, guests.split(",")))
-            found[name.removeprefix(TEXT)] = Schedule(int(keep), place, words, calendar)
+            found[name.removeprefix(RECORD_PREFIX)] = BackupSchedule(
+                int(keep), place, words, calendar
+            )
     return found
 
 
@@ -79,26 +81,28 @@ def check_calendar(calendar: str) -> None:
         raise SlipwayError(f"the schedule would never run: {calendar!r} is in the past", hint=hint)
 
 
-def add(
+def plan_add_schedule(
     name: str, guests: Sequence[str], place: str, keep: int, calendar: str
 ) -> tuple[Command, ...]:
     """Plan to add or change a schedule of this node. Empty `guests` means all guests.
 
     Raises SlipwayError.
     """
-    return units(name, Schedule(keep, place, tuple(guests), calendar))
+    return plan_install_units(name, BackupSchedule(keep, place, tuple(guests), calendar))
 
 
-def units(name: str, made: Schedule, *, shared: bool = False) -> tuple[Command, ...]:
+def plan_install_units(
+    name: str, made: BackupSchedule, *, shared: bool = False
+) -> tuple[Command, ...]:
     """Plan to install a schedule's units on this node. `shared` marks a cluster schedule.
 
     Raises SlipwayError.
     """
-    unit = unit_of(name)
+    unit = unit_name(name)
     return (
         *(
-            write_file(UNITS / path, text, "0644")
-            for path, text in texts(name, made, shared=shared).items()
+            plan_write_file(UNIT_DIR / path, text, "0644")
+            for path, text in render_units(name, made, shared=shared).items()
         ),
         command("systemctl", "daemon-reload"),
         command("systemctl", "enable", f"{unit}.timer"),
@@ -107,47 +111,49 @@ def units(name: str, made: Schedule, *, shared: bool = False) -> tuple[Command, 
     )
 
 
-def texts(name: str, made: Schedule, *, shared: bool) -> dict[str, str]:
+def render_units(name: str, made: BackupSchedule, *, shared: bool) -> dict[str, str]:
     """Return the contents of a schedule's units by file name. Raises SlipwayError."""
     place = made.place
-    if not PLAIN.fullmatch(place):
+    if not SAFE_TARGET_PATTERN.fullmatch(place):
         raise SlipwayError(
             "a schedule's target may contain only letters, digits and . _ / : + -", where=place
         )
     words = [*(check_name(guest) for guest in made.guests)] or ["--all"]
-    words += [SHARED] if shared else []
+    words += [CLUSTER_SCHEDULE_OPTION] if shared else []
     arguments = " ".join([*words, "--to", place, "--keep", str(made.keep)])
     service = render("agent/etc/systemd/system/backup.service", name=name, arguments=arguments)
     timer = render("agent/etc/systemd/system/backup.timer", name=name, calendar=made.calendar)
-    unit = unit_of(name)
+    unit = unit_name(name)
     return {f"{unit}.service": service, f"{unit}.timer": timer}
 
 
-def tell(name: str, made: Schedule, *, show: bool, shared: Texts = Cib()) -> None:
+def publish_schedule(
+    name: str, made: BackupSchedule, *, show: bool, shared: RecordStore = Cib()
+) -> None:
     """Store a schedule in the CIB. Raises SlipwayError for an invalid one, before any write."""
-    texts(name, made, shared=True)
+    render_units(name, made, shared=True)
     if not show:
-        shared.replace(TEXT + name, str(made))
+        shared.replace(RECORD_PREFIX + name, str(made))
 
 
-def forget(name: str, *, show: bool, shared: Texts = Cib()) -> None:
+def delete_cluster_schedule(name: str, *, show: bool, shared: RecordStore = Cib()) -> None:
     """Delete a schedule from the CIB, if there is a cluster. Raises CommandFailed."""
-    if local.configured() and not show:
-        shared.delete(TEXT + name)
+    if local_daemons.is_cluster_configured() and not show:
+        shared.delete(RECORD_PREFIX + name)
 
 
-def is_shared(name: str, shared: Texts = Cib()) -> bool:
+def is_cluster_schedule(name: str, shared: RecordStore = Cib()) -> bool:
     """Return whether the CIB has this schedule, valid or not. Raises CommandFailed."""
-    return local.configured() and TEXT + name in shared.texts()
+    return local_daemons.is_cluster_configured() and RECORD_PREFIX + name in shared.texts()
 
 
-def refresh(told: Mapping[str, str]) -> None:
+def reconcile_units(told: Mapping[str, str]) -> None:
     """Update this node's units to match the schedules in the CIB records `told`.
 
     An invalid record is logged and skipped; units from its last valid version stay.
     """
-    wanted = [name.removeprefix(TEXT) for name in told if name.startswith(TEXT)]
-    parsed = schedules(told)
+    wanted = [name.removeprefix(RECORD_PREFIX) for name in told if name.startswith(RECORD_PREFIX)]
+    parsed = parse_schedules(told)
     for name in wanted:
         try:
             commands = _plan_update(name, parsed.get(name))
@@ -155,23 +161,23 @@ def refresh(told: Mapping[str, str]) -> None:
             fix = f"define it again, or run: slipway backup schedule {name} --remove"
             log.warning("the backup schedule %s is invalid (%s); %s", name, error.message, fix)
         else:
-            perform(commands, undo=False)
+            run_plan(commands, undo=False)
     for name, path in _services().items():
-        if name not in wanted and f" {SHARED} " in path.read_text():
-            perform(remove(name), undo=False)
+        if name not in wanted and f" {CLUSTER_SCHEDULE_OPTION} " in path.read_text():
+            run_plan(plan_remove_schedule(name), undo=False)
 
 
-def _plan_update(name: str, made: Schedule | None) -> tuple[Command, ...]:
+def _plan_update(name: str, made: BackupSchedule | None) -> tuple[Command, ...]:
     """Return no commands if the units are current. Raises SlipwayError for a bad schedule."""
     if made is None:
         raise SlipwayError("its record is malformed")
-    if all(_read(path) == text for path, text in texts(name, made, shared=True).items()):
+    if all(_read(path) == text for path, text in render_units(name, made, shared=True).items()):
         return ()
     check_calendar(made.calendar)
-    return units(name, made, shared=True)
+    return plan_install_units(name, made, shared=True)
 
 
-def of_node() -> dict[str, Schedule]:
+def list_local_schedules() -> dict[str, BackupSchedule]:
     """Return the schedules that this node has units for, by name."""
     found = {}
     for name, path in _services().items():
@@ -179,44 +185,44 @@ def of_node() -> dict[str, Schedule]:
         calendar = _CALENDAR.search(timer.read_text()) if timer.exists() else None
         if words and calendar:
             guests = tuple(word for word in words[1].split() if not word.startswith("--"))
-            found[name] = Schedule(int(words[3]), words[2], guests, calendar[1])
+            found[name] = BackupSchedule(int(words[3]), words[2], guests, calendar[1])
     return found
 
 
 def _services() -> dict[str, Path]:
     """Return the service file of each of this node's schedules, by the schedule's name."""
-    paths = sorted(UNITS.glob("slipway-backup-*.service"))
+    paths = sorted(UNIT_DIR.glob("slipway-backup-*.service"))
     return {path.stem.removeprefix("slipway-backup-"): path for path in paths}
 
 
 def _read(path: str) -> str:
-    return (UNITS / path).read_text() if (UNITS / path).exists() else ""
+    return (UNIT_DIR / path).read_text() if (UNIT_DIR / path).exists() else ""
 
 
 def has_units(name: str) -> bool:
     """Return whether this node has the schedule's timer. Raises SlipwayError for a bad name."""
-    return (UNITS / f"{unit_of(name)}.timer").exists()
+    return (UNIT_DIR / f"{unit_name(name)}.timer").exists()
 
 
-def remove(name: str) -> tuple[Command, ...]:
+def plan_remove_schedule(name: str) -> tuple[Command, ...]:
     """Plan to remove a schedule and stop its running backup.
 
     Raises SlipwayError if the schedule does not exist.
     """
-    unit = unit_of(name)
+    unit = unit_name(name)
     if not has_units(name):
         raise SlipwayError(f"there is no schedule {name}", hint="see: systemctl list-timers")
     return (
         command("systemctl", "disable", "--now", f"{unit}.timer"),
         # Without its unit file, a running service would be killed and could not clean up.
         command("systemctl", "stop", f"{unit}.service"),
-        command("rm", UNITS / f"{unit}.timer", UNITS / f"{unit}.service"),
+        command("rm", UNIT_DIR / f"{unit}.timer", UNIT_DIR / f"{unit}.service"),
         command("systemctl", "daemon-reload"),
     )
 
 
-def unit_of(name: str) -> str:
+def unit_name(name: str) -> str:
     """Return the name of the schedule's units, without a suffix. Raises SlipwayError."""
-    if not NAME.fullmatch(name):
+    if not NAME_PATTERN.fullmatch(name):
         raise SlipwayError(f"invalid schedule name: {name!r}", hint="use a-z, 0-9 and -")
     return f"slipway-backup-{name}"

@@ -8,20 +8,20 @@ from collections.abc import Iterable, Iterator, Mapping
 from datetime import UTC, datetime
 from pathlib import Path
 
-from agent.core.command import run
 from agent.core.errors import SlipwayError
 from agent.core.model import Model
-from agent.guests.backup import failures, schedule, work
-from agent.guests.backup.model import TIME, Backup, Kind, backups_in
-from agent.guests.backup.schedule import Schedule
-from agent.guests.definitions.model import SHOWN_KINDS, ShownKind
+from agent.core.process import run
+from agent.guests.backup import failures, operations, schedule
+from agent.guests.backup.model import TIME_FORMAT, Backup, BackupKind, list_all_backups
+from agent.guests.backup.schedule import BackupSchedule
+from agent.guests.definitions.model import JSON_GUEST_KINDS, JsonGuestKind
 
 # A guest may miss one run of its schedule.
-LATE = 2
+LATE_INTERVALS = 2
 # After this many intervals without a backup, an administrator must act.
-VERY_LATE = 3
+VERY_LATE_INTERVALS = 3
 # This many runs include the longest interval of a week.
-ITERATIONS = 8
+CALENDAR_ITERATIONS = 8
 _TIME = re.compile(r"(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d) UTC")
 
 
@@ -38,7 +38,7 @@ class GuestBackups(Model):
     """
 
     guest: str
-    kind: ShownKind
+    kind: JsonGuestKind
     schedules: tuple[str, ...]
     age: int | None
     late: bool
@@ -53,27 +53,29 @@ class BackupStatus(Model):
     guests: tuple[GuestBackups, ...]
 
 
-def read() -> BackupStatus:
-    own, known = work.guests(), schedule.of_node()
+def read_backup_status() -> BackupStatus:
+    own, known = operations.list_guests_to_back_up(), schedule.list_local_schedules()
     found: dict[str, tuple[Backup, ...]] = {}
     errors: dict[str, str] = {}
     for place in {each.place for each in known.values()} if own else ():
         try:
-            found[place] = backups_in(Path(work.place_of(place)))
+            found[place] = list_all_backups(Path(operations.resolve_backup_target(place)))
         except (SlipwayError, OSError) as error:
             errors[place] = str(error)
     pauses = {name: _pause(each.calendar) for name, each in known.items()}
-    return compose(own, known, found, errors, pauses, datetime.now(UTC), failures.load())
+    return build_backup_status(
+        own, known, found, errors, pauses, datetime.now(UTC), failures.load()
+    )
 
 
-def compose(
-    own: Mapping[str, Kind],
-    known: Mapping[str, Schedule],
+def build_backup_status(
+    own: Mapping[str, BackupKind],
+    known: Mapping[str, BackupSchedule],
     found: Mapping[str, tuple[Backup, ...]],
     errors: Mapping[str, str],
     pauses: Mapping[str, float],
     now: datetime,
-    failed: failures.Failures,
+    failed: failures.BackupFailures,
 ) -> BackupStatus:
     """Build the status. Pure.
 
@@ -99,11 +101,11 @@ def compose(
         rows.append(
             GuestBackups(
                 guest=guest,
-                kind=SHOWN_KINDS[kind],
+                kind=JSON_GUEST_KINDS[kind],
                 schedules=tuple(sorted(mine)),
                 age=age,
-                late=bool(mine) and (age is None or age > LATE * pause),
-                very_late=bool(mine) and age is not None and age > VERY_LATE * pause,
+                late=bool(mine) and (age is None or age > LATE_INTERVALS * pause),
+                very_late=bool(mine) and age is not None and age > VERY_LATE_INTERVALS * pause,
                 error="; ".join(errors[place] for place in sorted(places) if place in errors),
                 failure="; ".join(filter(None, reasons)),
             )
@@ -112,13 +114,13 @@ def compose(
 
 
 def _age(backup: Backup, now: datetime) -> int:
-    made = datetime.strptime(backup.time, TIME).replace(tzinfo=UTC)
+    made = datetime.strptime(backup.time, TIME_FORMAT).replace(tzinfo=UTC)
     return max(int((now - made).total_seconds()), 0)
 
 
 def _pause(calendar: str) -> float:
     """Return the longest interval between two runs of a schedule, in seconds."""
-    argv = ["systemd-analyze", "calendar", f"--iterations={ITERATIONS}", calendar]
+    argv = ["systemd-analyze", "calendar", f"--iterations={CALENDAR_ITERATIONS}", calendar]
     times = [datetime.fromisoformat(each) for each in _TIME.findall(_run_in_utc(argv))]
     return max(_differences(times), default=float("inf"))
 

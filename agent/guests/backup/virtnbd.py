@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
-from agent.core.commands import warn
+from agent.core.command_plan import warn
 
-LINE = re.compile(r"WARNING \S+ \S+ - (?P<function>\S+) \[[^]]*\]: (?P<text>.*)")
+WARNING_PATTERN = re.compile(r"WARNING \S+ \S+ - (?P<function>\S+) \[[^]]*\]: (?P<text>.*)")
 # These describe normal operation, or something that Slipway does itself.
-EXPECTED = (
+EXPECTED_WARNINGS = (
     "Domain is offline",
     "New Backup level",
     "Emulated TPM device attached",
@@ -17,7 +17,7 @@ EXPECTED = (
     "No qcow image config found",
     "Restore path",
 )
-CONSEQUENCES = {
+WARNING_CONSEQUENCES = {
     "freeze": "its file systems were not frozen, so the backup is only crash-consistent: ",
     "thaw": "its file systems may still be frozen (virsh domfsthaw releases them): ",
 }
@@ -26,7 +26,7 @@ CONSEQUENCES = {
 def show_warnings(guest: str, call: Callable[[], object]) -> object:
     """Run one of the tools and print its warnings. This is a `Command.guard`."""
     result = call()
-    for match in LINE.finditer(getattr(result, "stderr", "")):
-        if not match["text"].startswith(EXPECTED):
-            warn(f"{guest}: {CONSEQUENCES.get(match['function'], '')}{match['text']}")
+    for match in WARNING_PATTERN.finditer(getattr(result, "stderr", "")):
+        if not match["text"].startswith(EXPECTED_WARNINGS):
+            warn(f"{guest}: {WARNING_CONSEQUENCES.get(match['function'], '')}{match['text']}")
     return result

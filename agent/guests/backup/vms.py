@@ -7,50 +7,59 @@ from dataclasses import replace
 from pathlib import Path
 from uuid import uuid4
 
-from agent.core.commands import Command, warn
+from agent.core.command_plan import Command, warn
 from agent.core.errors import SlipwayError
 from agent.guest_model import firmware, restore
-from agent.guest_model.parts import Kind, Source
+from agent.guest_model.parts import PartKind, PartSource
 from agent.guest_model.vm import Vm
-from agent.guests.backup import definition, folder, own, pieces, plan
+from agent.guests.backup import definition
+from agent.guests.backup import files as backup_files
+from agent.guests.backup import legacy_raw, local_guests, plan
 from agent.guests.backup.definition import RAW
-from agent.guests.backup.extras import MAX_MEDIUM_BYTES, Extras
+from agent.guests.backup.extras import MAX_MEDIUM_BYTES, VmExtras
 from agent.guests.backup.model import Backup
-from agent.guests.definitions.needs import path_of
+from agent.guests.definitions.disk_dependencies import resolve_disk_path
 
 MEGABYTE = 1 << 20
 
 
 def plan_backup(name: str, place: Path, time: str) -> tuple[Command, ...]:
     """Plan a backup, and warn about the parts that it will lack. Raises SlipwayError."""
-    xml, known = own.definition(name)
-    vm, formats = Vm(xml), definition.disks_of(xml)
-    extras = Extras(own.read_stored(name, xml), firmware.read_state(vm), dict(_find_media(vm)))
-    for part in definition.list_unsaved(vm, extras.media):
+    xml, known = local_guests.read_vm_definition(name)
+    vm, formats = Vm(xml), definition.list_disk_formats(xml)
+    extras = VmExtras(
+        local_guests.read_stored_definition(name, xml),
+        firmware.read_state(vm),
+        dict(_find_media(vm)),
+    )
+    for part in definition.list_unsaved_parts(vm, extras.media):
         warn(f"{name}: not in the backup: {part}")
     if known:
         for disk in (disk for disk, form in formats.items() if form not in (RAW, "qcow2")):
             warn(f"{name}: {disk} cannot be restored from this backup; convert it to qcow2 or raw")
         raw = [disk for disk, form in formats.items() if form == RAW]
-        return plan.backup_vm(place, name, time, raw, disks=formats, extras=extras)
-    paths = {part.name: path_of(str(part.source)) for part in vm.parts_of(Kind.DISK, Kind.LUN)}
+        return plan.plan_vm_backup(place, name, time, raw, disks=formats, extras=extras)
+    paths = {
+        part.name: resolve_disk_path(str(part.source))
+        for part in vm.parts_of(PartKind.DISK, PartKind.LUN)
+    }
     disks = {target: (form, paths[target]) for target, form in formats.items()}
-    before = own.read_activity(name, paths.values())
+    before = local_guests.read_vm_activity(name, paths.values())
 
     def unless_started(call: Callable[[], object]) -> object:
-        if own.read_activity(name, paths.values()) != before:
+        if local_guests.read_vm_activity(name, paths.values()) != before:
             raise SlipwayError(f"{name} has started during the backup", hint="run the backup again")
         return call()
 
-    *commands, end = plan.backup_off_vm(place, name, time, xml, disks, extras=extras)
+    *commands, end = plan.plan_offline_vm_backup(place, name, time, xml, disks, extras=extras)
     return (*commands, replace(end, guard=unless_started))
 
 
 def _find_media(vm: Vm) -> Iterator[tuple[str, Path]]:
     """Yield the target and file of each medium that is small enough for every backup."""
-    for part in vm.parts_of(Kind.MEDIA):
+    for part in vm.parts_of(PartKind.MEDIA):
         if part.source and not part.source.protocol and part.source.format in ("", RAW):
-            path = Path(path_of(str(part.source)))
+            path = Path(resolve_disk_path(str(part.source)))
             if path.is_file() and path.stat().st_size <= MAX_MEDIUM_BYTES:
                 yield part.name, path
 
@@ -66,21 +75,23 @@ def plan_restore(
         pool: If given, the disks become volumes of this pool.
         show: The plan will be printed, so it must contain no passwords.
     """
-    running, stored = folder.read_definitions(backup.path)
+    running, stored = backup_files.read_definitions(backup.path)
     disks = _find_disks(backup, running)
     volumes = {
-        target: plan.Volume(pool, f"{name}-{target}", _read_size(backup, target, form))
+        target: plan.RestoreVolume(pool, f"{name}-{target}", _read_size(backup, target, form))
         for target, form in disks.items()
         if pool
     }
-    places = {each: plan.disk_place(images, name, each, volumes.get(each)) for each in disks}
-    sources = {target: definition.describe_disk(place) for target, place in places.items()}
+    places = {
+        each: plan.restored_disk_path(images, name, each, volumes.get(each)) for each in disks
+    }
+    sources = {target: definition.make_disk_source(place) for target, place in places.items()}
     copies, boot_files = {}, {}
-    for part in running.parts_of(Kind.MEDIA):
-        if (saved := folder.medium_of(backup.path, part.name)).is_file():
+    for part in running.parts_of(PartKind.MEDIA):
+        if (saved := backup_files.medium_path(backup.path, part.name)).is_file():
             new = files / f"{name}-{part.name}.iso"
             # QEMU follows no header in a raw file, so this one cannot name other files.
-            copies[new], sources[part.name] = saved, Source(str(new), format=RAW)
+            copies[new], sources[part.name] = saved, PartSource(str(new), format=RAW)
     for role, path in restore.list_boot_files(running).items():
         if (saved := backup.path / path.name).is_file():
             new = files / f"{name}-{role}"
@@ -89,20 +100,22 @@ def plan_restore(
         raise SlipwayError(
             f"these files already exist: {', '.join(taken)}", hint="move or rename them"
         )
-    vm, omitted = definition.adapt(stored, name, str(uuid4()), sources, boot_files)
+    vm, omitted = definition.make_restored_definition(
+        stored, name, str(uuid4()), sources, boot_files
+    )
     _check_identity(vm, name)
-    state = folder.read_state(backup.path, running)
+    state = backup_files.read_firmware_state(backup.path, running)
     notes = [f"left out of the restored VM: {part}" for part in omitted]
     notes += _describe_changes(vm, running, disks, state)
-    if folder.is_legacy(backup.path) and restore.has_open_console(vm):
+    if backup_files.is_legacy(backup.path) and restore.has_open_console(vm):
         vm = restore.close_consoles(vm)
         notes.append("this backup has no console password, so the console is now local")
     for note in notes:
         warn(f"{name}: {note}")
     xml = (restore.mask_passwords(vm) if show else vm).xml
     # A copy beside the original must not start with the node.
-    autostart = stored.name == name and (backup.path / folder.AUTOSTART).exists()
-    return plan.restore_vm(
+    autostart = stored.name == name and (backup.path / backup_files.AUTOSTART_MARKER).exists()
+    return plan.plan_vm_restore(
         backup, name, xml, disks, images, volumes, state=state, copies=copies, autostart=autostart
     )
 
@@ -110,22 +123,24 @@ def plan_restore(
 def _find_disks(backup: Backup, vm: Vm) -> dict[str, str]:
     """Return how the backup stores each disk, by its target. Raises SlipwayError."""
     found = {}
-    luns = {part.name for part in vm.parts_of(Kind.LUN)}
-    for target, form in definition.disks_of(vm.xml).items():
-        image, data = plan.image_of(backup.path, target), plan.data_of(backup.path, target)
+    luns = {part.name for part in vm.parts_of(PartKind.LUN)}
+    for target, form in definition.list_disk_formats(vm.xml).items():
+        image, data = plan.disk_image_path(backup.path, target), plan.disk_data_path(
+            backup.path, target
+        )
         if image.is_file():
-            folder.read_image_size(image)
-            found[target] = plan.IMAGE
+            backup_files.read_image_size(image)
+            found[target] = plan.QCOW2_IMAGE_FORMAT
         elif not data.is_file():
             # Earlier releases left LUNs out of the backups of stopped HA-managed VMs.
             if target not in luns:
                 raise SlipwayError(f"the backup lacks the disk {target}", where=str(backup.path))
         elif form != RAW:
-            folder.read_stream_size(data, target)
+            backup_files.read_stream_size(data, target)
             found[target] = "qcow2"
-        elif folder.is_legacy(backup.path) and pieces.is_compressed(data):
-            found[target] = plan.PIECES
-            if missing := pieces.lost(data):
+        elif backup_files.is_legacy(backup.path) and legacy_raw.is_compressed(data):
+            found[target] = plan.LEGACY_LZ4_FORMAT
+            if missing := legacy_raw.count_lost_bytes(data):
                 what = f"{missing} bytes of {target} are not in this backup of an earlier version"
                 warn(f"{what}: check its file systems, and the largest files")
         else:
@@ -136,7 +151,7 @@ def _find_disks(backup: Backup, vm: Vm) -> dict[str, str]:
 def _check_identity(vm: Vm, name: str) -> None:
     """Raise SlipwayError if the restore would overwrite another VM's firmware state."""
     files = set(firmware.state_files(vm).values())
-    for other in own.list_vms() if files else ():
+    for other in local_guests.list_vms() if files else ():
         # A definition of the same name is a leftover of the lost or deleted VM.
         if other.name != name and files & set(firmware.state_files(other).values()):
             raise SlipwayError(
@@ -148,25 +163,25 @@ def _check_identity(vm: Vm, name: str) -> None:
 def _describe_changes(
     vm: Vm, saved: Vm, disks: Mapping[str, str], state: Mapping[str, bytes]
 ) -> Iterator[str]:
-    for part in saved.parts_of(Kind.LUN):
+    for part in saved.parts_of(PartKind.LUN):
         if part.name in disks:
             yield f"an ordinary disk with the saved data replaces the {part}"
-    if vm.parts_of(Kind.UEFI_VARIABLES) and firmware.VARIABLES not in state:
+    if vm.parts_of(PartKind.UEFI_VARIABLES) and firmware.VARIABLES not in state:
         yield "this backup has no UEFI variables, so the VM's boot entries may be missing"
-    if vm.parts_of(Kind.TPM_STATE) and not state.keys() & firmware.TPM_FILES:
+    if vm.parts_of(PartKind.TPM_STATE) and not state.keys() & firmware.TPM_FILES:
         yield "this backup has no TPM state, so encrypted disks may need their recovery keys"
 
 
 def _read_size(backup: Backup, target: str, form: str) -> int:
     """Return the size of a volume for the disk: bytes, in whole MiB. Raises SlipwayError."""
-    path = plan.data_of(backup.path, target)
+    path = plan.disk_data_path(backup.path, target)
     size: int | None
-    if form == plan.IMAGE:
-        size = folder.read_image_size(plan.image_of(backup.path, target))
-    elif form in (RAW, plan.PIECES):
+    if form == plan.QCOW2_IMAGE_FORMAT:
+        size = backup_files.read_image_size(plan.disk_image_path(backup.path, target))
+    elif form in (RAW, plan.LEGACY_LZ4_FORMAT):
         size = path.stat().st_size
     else:
-        size = folder.read_stream_size(path, target)
+        size = backup_files.read_stream_size(path, target)
     if size is None:
         raise SlipwayError("the backup does not record the disk's size", where=str(path))
     return -(-size // MEGABYTE) * MEGABYTE

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from agent.core.commands import Command, command, destroy, make
-from agent.core.proofs import Proof, absent, proof
-from agent.guests.containers.model import moment_of
+from agent.core.command_plan import Command, command, creating_command, destructive_command
+from agent.core.preconditions import Precondition, require_absent, require_output
+from agent.guests.containers.model import temporary_snapshot_name
 from agent.node.storage import Directory
 
 
@@ -38,7 +38,7 @@ class BtrfsVolumes:
     def create(self, name: str, size: int) -> tuple[Command, ...]:
         """Create a subvolume with a limit of `size` bytes."""
         path = self.path(name)
-        made = make("btrfs", "subvolume", "create", path, undo=_delete(path))
+        made = creating_command("btrfs", "subvolume", "create", path, undo=_delete(path))
         return (made, *self._limit(name, size))
 
     def limit(self, _name: str, _size: int) -> tuple[Command, ...]:
@@ -67,7 +67,7 @@ class BtrfsVolumes:
         """Replace the subvolume with a snapshot of the snapshot. All snapshots are kept."""
         path, aside = self.path(name), self.path(f"{name}+old")
         return (
-            make(*_rename(path, aside), undo=_rename(aside, path)),
+            creating_command(*_rename(path, aside), undo=_rename(aside, path)),
             _snapshot(self.path(f"{name}.{label}"), path),
             *self._limit(name, size),
             *self.forget_aside(name),
@@ -79,8 +79,10 @@ class BtrfsVolumes:
 
     def forget_aside(self, name: str) -> tuple[Command, ...]:
         """Delete the disk that a rollback has replaced, if the new disk exists."""
-        there = proof(*self.question(name), says="", otherwise="the new disk does not exist")
-        gone = destroy(*_delete(self.path(f"{name}+old")), proofs=[there])
+        there = require_output(
+            *self.question(name), says="", otherwise="the new disk does not exist"
+        )
+        gone = destructive_command(*_delete(self.path(f"{name}+old")), proofs=[there])
         return (replace(gone, final=True),)
 
     def question(self, name: str) -> tuple[str, ...]:
@@ -93,21 +95,23 @@ class BtrfsVolumes:
 
     def full_clone(self, source: str, name: str, size: int) -> tuple[Command, ...]:
         """Copy all files from a temporary snapshot."""
-        temporary = self.path(moment_of(source, name))
+        temporary = self.path(temporary_snapshot_name(source, name))
         return (
-            replace(destroy(*_delete(temporary), proofs=()), may_fail=True),
+            replace(destructive_command(*_delete(temporary), proofs=()), may_fail=True),
             _snapshot(self.path(source), temporary, "-r"),
             *self.create(name, size),
             command("cp", "--archive", "--reflink=never", f"{temporary}/.", self.path(name)),
-            destroy(*_delete(temporary), proofs=[proof(*self.question(name), says="")]),
+            destructive_command(
+                *_delete(temporary), proofs=[require_output(*self.question(name), says="")]
+            ),
         )
 
     def remove(
-        self, name: str, snapshots: tuple[str, ...], proofs: Sequence[Proof]
+        self, name: str, snapshots: tuple[str, ...], proofs: Sequence[Precondition]
     ) -> tuple[Command, ...]:
         """Delete the disk and its snapshots. `proofs` verify that it is the right disk."""
         paths = [self.path(name)] + [self.path(f"{name}.{label}") for label in snapshots]
-        return (destroy("btrfs", "subvolume", "delete", *paths, proofs=proofs),)
+        return (destructive_command("btrfs", "subvolume", "delete", *paths, proofs=proofs),)
 
     def _limit(self, name: str, size: int) -> tuple[Command, ...]:
         # Simple quotas are cheap. They charge shared data to the subvolume that wrote it first.
@@ -119,8 +123,8 @@ class BtrfsVolumes:
 def _snapshot(source: Path, target: Path, *options: str) -> Command:
     argv = ("btrfs", "subvolume", "snapshot", *options)
     # If the target is an existing directory, btrfs would create the snapshot inside it.
-    free = absent("stat", target, otherwise="a disk of this name already exists")
-    return replace(make(*argv, source, target, undo=_delete(target)), proofs=(free,))
+    free = require_absent("stat", target, otherwise="a disk of this name already exists")
+    return replace(creating_command(*argv, source, target, undo=_delete(target)), proofs=(free,))
 
 
 def _rename(old: Path, new: Path) -> tuple[str, ...]:

@@ -6,13 +6,19 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from agent.core.commands import THIS_RUN, Command, command, destroy, make
-from agent.core.proofs import Proof, proof
-from agent.guests.containers.model import ContainerError, moment_of, rootfs_of
+from agent.core.command_plan import (
+    THIS_RUN,
+    Command,
+    command,
+    creating_command,
+    destructive_command,
+)
+from agent.core.preconditions import Precondition, require_output
+from agent.guests.containers.model import ContainerError, rootfs_dir, temporary_snapshot_name
 from agent.node.storage import LvmThin
 
 # By default, LVM does not activate a thin snapshot automatically.
-ACTIVE = ("--setactivationskip", "n")
+NO_ACTIVATION_SKIP = ("--setactivationskip", "n")
 
 
 @dataclass(frozen=True)
@@ -27,7 +33,7 @@ class LvmVolumes:
 
     def path(self, name: str) -> Path:
         """Return the directory of the files while the disk is open."""
-        return rootfs_of(name)
+        return rootfs_dir(name)
 
     def disk(self, name: str) -> str:
         """Return the volume's device."""
@@ -48,7 +54,7 @@ class LvmVolumes:
 
     def open(self, name: str) -> tuple[Command, ...]:
         """Mount the volume."""
-        path = rootfs_of(name)
+        path = rootfs_dir(name)
         return (
             command("install", "--directory", path),
             command("mount", self._device(name), path, undo=("umount", path)),
@@ -56,7 +62,7 @@ class LvmVolumes:
 
     def close(self, name: str) -> tuple[Command, ...]:
         """Unmount the volume."""
-        return (command("umount", rootfs_of(name)),)
+        return (command("umount", rootfs_dir(name)),)
 
     def snapshot(self, name: str, label: str) -> tuple[Command, ...]:
         """Take a thin snapshot. LVM freezes the file system briefly."""
@@ -75,7 +81,9 @@ class LvmVolumes:
         group, volume = self.storage.volume_group, _lv(name)
         aside = f"{volume}+old"
         return (
-            make("lvrename", group, volume, aside, undo=("lvrename", group, aside, volume)),
+            creating_command(
+                "lvrename", group, volume, aside, undo=("lvrename", group, aside, volume)
+            ),
             self._clone(volume, f"{volume}.{label}"),
             *self.forget_aside(name),
         )
@@ -86,8 +94,10 @@ class LvmVolumes:
 
     def forget_aside(self, name: str) -> tuple[Command, ...]:
         """Delete the disk that a rollback has replaced, if the new disk exists."""
-        there = proof(*self.question(name), says="", otherwise="the new disk does not exist")
-        gone = destroy("lvremove", "--yes", f"{self._volume(name)}+old", proofs=[there])
+        there = require_output(
+            *self.question(name), says="", otherwise="the new disk does not exist"
+        )
+        gone = destructive_command("lvremove", "--yes", f"{self._volume(name)}+old", proofs=[there])
         return (replace(gone, final=True),)
 
     def question(self, name: str) -> tuple[str, ...]:
@@ -105,13 +115,17 @@ class LvmVolumes:
         before: tuple[Command, ...] = ()
         after: tuple[Command, ...] = ()
         if self.storage.thin_pool:
-            origin = moment_of(source, name)
+            origin = temporary_snapshot_name(source, name)
             moment = self._volume(origin)
             before = (
-                replace(destroy("lvremove", "--yes", moment, proofs=()), may_fail=True),
+                replace(destructive_command("lvremove", "--yes", moment, proofs=()), may_fail=True),
                 self._clone(_lv(origin), _lv(source)),
             )
-            after = (destroy("lvremove", "--yes", moment, proofs=[_created_this_run(moment)]),)
+            after = (
+                destructive_command(
+                    "lvremove", "--yes", moment, proofs=[_created_this_run(moment)]
+                ),
+            )
         # A thick volume would show an earlier volume's data in the blocks that dd skips.
         sparse = "sparse," if self.storage.thin_pool else ""
         return (
@@ -127,11 +141,11 @@ class LvmVolumes:
         )
 
     def remove(
-        self, name: str, snapshots: tuple[str, ...], proofs: Sequence[Proof]
+        self, name: str, snapshots: tuple[str, ...], proofs: Sequence[Precondition]
     ) -> tuple[Command, ...]:
         """Delete the disk and its snapshots. `proofs` verify that it is the right disk."""
         volumes = [self._volume(name), *(f"{self._volume(name)}.{label}" for label in snapshots)]
-        return (destroy("lvremove", "--yes", *volumes, proofs=proofs),)
+        return (destructive_command("lvremove", "--yes", *volumes, proofs=proofs),)
 
     @property
     def copies_live(self) -> bool:
@@ -147,11 +161,11 @@ class LvmVolumes:
 
     def _clone(self, volume: str, origin: str) -> Command:
         group = self.storage.volume_group
-        return self._make(volume, "--snapshot", *ACTIVE, f"{group}/{origin}")
+        return self._make(volume, "--snapshot", *NO_ACTIVATION_SKIP, f"{group}/{origin}")
 
     def _make(self, volume: str, *options: str) -> Command:
         made = f"{self.storage.volume_group}/{volume}"
-        return make(
+        return creating_command(
             *("lvcreate", "--name", volume, "--addtag", THIS_RUN, *options),
             undo=("lvremove", "--yes", made),
             mine=_created_this_run(made),
@@ -170,8 +184,8 @@ class LvmVolumes:
         return Path("/dev", self._volume(name))
 
 
-def _created_this_run(volume: str) -> Proof:
-    return proof("lvs", "--noheadings", "--options", "lv_tags", volume, says=THIS_RUN)
+def _created_this_run(volume: str) -> Precondition:
+    return require_output("lvs", "--noheadings", "--options", "lv_tags", volume, says=THIS_RUN)
 
 
 def _lv(name: str) -> str:

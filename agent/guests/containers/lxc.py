@@ -7,40 +7,50 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from agent.core.commands import Command, command
+from agent.core.command_plan import Command, command
 from agent.core.template import render
 from agent.guest_model.container import ContainerConfig
-from agent.guest_model.policy import Operation, judge
-from agent.guests.containers.guest import FIRST_ID, IDS
-from agent.guests.containers.model import CONFIGURATION, UNITS, Container, Network, folder_of
+from agent.guest_model.policy import GuestOperation, apply_policy
+from agent.guests.containers.model import (
+    CONFIG_FILE,
+    SIZE_UNITS,
+    ContainerNetwork,
+    ContainerSpec,
+    container_dir,
+)
+from agent.guests.containers.rootfs import FIRST_ID, ID_COUNT
 
-LOGS = Path("/var/log/lxc")
+LOG_DIR = Path("/var/log/lxc")
 # The keys that are accepted from a backup: limits, autostart and NICs.
-TAKEN = re.compile(
+RESTORABLE_KEYS = re.compile(
     r"lxc\.(cgroup2\.(memory|cpu|cpuset|io|pids)\.[a-z.]+|start\.[a-z]+"
     r"|net\.\d+\.(type|name|flags|link|hwaddr|mtu|veth\.vlan\.[a-z.]+|ipv[46]\.(address|gateway)))"
 )
-PLAIN = re.compile(r"[A-Za-z0-9_.:/ -]*")
+SAFE_VALUE_PATTERN = re.compile(r"[A-Za-z0-9_.:/ -]*")
 # Seconds that a container has to shut down before it is killed.
-STOP_SECONDS = 60
+STOP_TIMEOUT_SECONDS = 60
 # The kernel's default period for a CPU limit, in microseconds.
 CPU_PERIOD = 100_000
 
 
-def configuration(container: Container, rootfs: str) -> str:
+def render_config(container: ContainerSpec, rootfs: str) -> str:
     """Render the container's configuration. `rootfs` is the value for lxc.rootfs.path."""
     return render(
-        "agent/container/config", container=container, rootfs=rootfs, first_id=FIRST_ID, ids=IDS
+        "agent/container/config",
+        container=container,
+        rootfs=rootfs,
+        first_id=FIRST_ID,
+        ids=ID_COUNT,
     )
 
 
-def values(text: str) -> dict[str, tuple[str, ...]]:
+def parse_config_values(text: str) -> dict[str, tuple[str, ...]]:
     """Return the values of each key of a configuration."""
     return dict(ContainerConfig(text).values)
 
 
 @dataclass(frozen=True)
-class Settings:
+class LxcSettings:
     """A container's limits and autostart setting. A limit of 0 means unlimited."""
 
     cores: float
@@ -48,7 +58,7 @@ class Settings:
     start_at_boot: bool
 
 
-def settings(found: Mapping[str, tuple[str, ...]]) -> Settings:
+def parse_settings(found: Mapping[str, tuple[str, ...]]) -> LxcSettings:
     """Parse the values of a configuration.
 
     LXC passes limits to the kernel unchanged; see cpu.max and memory.max in cgroup-v2.rst.
@@ -60,29 +70,31 @@ def settings(found: Mapping[str, tuple[str, ...]]) -> Settings:
 
     time, *period = last("lxc.cgroup2.cpu.max", "max").split()
     memory = last("lxc.cgroup2.memory.max", "max").upper()
-    unit = UNITS.get(memory[-1], 1)
-    return Settings(
+    unit = SIZE_UNITS.get(memory[-1], 1)
+    return LxcSettings(
         cores=0 if time == "max" else int(time) / int(period[0] if period else CPU_PERIOD),
-        memory_bytes=0 if memory == "MAX" else int(memory.rstrip("".join(UNITS))) * unit,
+        memory_bytes=0 if memory == "MAX" else int(memory.rstrip("".join(SIZE_UNITS))) * unit,
         start_at_boot=last("lxc.start.auto", "0") == "1",
     )
 
 
-def restored(text: str, name: str, rootfs: str) -> tuple[str, tuple[str, ...]]:
+def make_restored_config(text: str, name: str, rootfs: str) -> tuple[str, tuple[str, ...]]:
     """Return a new configuration with a backup's limits and NICs, and the lines left out.
 
     Other lines could make the node run programs or expose its files.
     """
-    made = configuration(Container(name, Network("", ""), memory_bytes=0, cores=0), rootfs)
-    own = values(made)
+    made = render_config(
+        ContainerSpec(name, ContainerNetwork("", ""), memory_bytes=0, cores=0), rootfs
+    )
+    own = parse_config_values(made)
     taken = {
         key: found
-        for key, found in values(text).items()
-        if TAKEN.fullmatch(key) and all(map(PLAIN.fullmatch, found))
+        for key, found in parse_config_values(text).items()
+        if RESTORABLE_KEYS.fullmatch(key) and all(map(SAFE_VALUE_PATTERN.fullmatch, found))
         # Other types would take a NIC away from the node.
         and (not key.endswith(".type") or set(found) == {"veth"})
     }
-    mine: dict[str, tuple[str, ...]] = {key: () for key in own if TAKEN.fullmatch(key)}
+    mine: dict[str, tuple[str, ...]] = {key: () for key in own if RESTORABLE_KEYS.fullmatch(key)}
     after = ContainerConfig(made).with_values(mine | taken)
     left = (
         str(line)
@@ -93,7 +105,7 @@ def restored(text: str, name: str, rootfs: str) -> tuple[str, tuple[str, ...]]:
     return after.text, tuple(left)
 
 
-def cloned(text: str, name: str, rootfs: str, network: Network) -> str:
+def make_clone_config(text: str, name: str, rootfs: str, network: ContainerNetwork) -> str:
     """Return a clone's configuration: the source's, with a new name, disk and addresses."""
     source = ContainerConfig(text)
     new: dict[str, Sequence[str]] = {
@@ -110,21 +122,25 @@ def cloned(text: str, name: str, rootfs: str, network: Network) -> str:
         gateways = [each for each in network.gateways if (":" in each) == (version == 6)]
         new[f"lxc.net.0.ipv{version}.address"] = own
         new[f"lxc.net.0.ipv{version}.gateway"] = gateways
-    return source.without(judge(source.parts, Operation.CLONE).omitted).with_values(new).text
+    return (
+        source.without(apply_policy(source.parts, GuestOperation.CLONE).omitted)
+        .with_values(new)
+        .text
+    )
 
 
-def start(name: str) -> tuple[Command, ...]:
+def plan_lxc_start(name: str) -> tuple[Command, ...]:
     """Plan to start the container. The plan ends when its init is running.
 
     The check of the start hook runs first, because LXC would not show the hook's error message.
     """
-    configuration = folder_of(name) / CONFIGURATION
+    configuration = container_dir(name) / CONFIG_FILE
     ask = command("slipway", "guest", "may-start", "container", name, "--from", configuration)
-    log = ("--logfile", LOGS / f"{name}.log", "--logpriority", "WARN")
+    log = ("--logfile", LOG_DIR / f"{name}.log", "--logpriority", "WARN")
     return ask, command("lxc-start", "--name", name, *log)
 
 
-def stop(name: str, *, force: bool) -> Command:
+def plan_lxc_stop(name: str, *, force: bool) -> Command:
     """Plan to shut down the container. It is killed after a timeout, or at once with `force`."""
-    how = ("--kill",) if force else ("--timeout", str(STOP_SECONDS))
+    how = ("--kill",) if force else ("--timeout", str(STOP_TIMEOUT_SECONDS))
     return command("lxc-stop", "--name", name, *how)

@@ -9,21 +9,21 @@ from ipaddress import IPv4Interface, IPv6Interface, ip_address, ip_interface
 from pathlib import Path
 
 from agent.core.errors import SlipwayError
+from agent.core.field_types import NODE_NAME
 from agent.core.model import Model
-from agent.core.values import NODE_NAME
 from agent.node.storage import GuestStorage
 
-FOLDER = Path("/var/lib/lxc")
-CONFIGURATION = "config"
-SNAPSHOT = re.compile(r"[A-Za-z0-9][A-Za-z0-9_-]{0,62}")
-SIZE = re.compile(r"(\d+(?:\.\d+)?)\s*([KMGT])i?B?", re.IGNORECASE)
-UNITS = {"K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40}
-SMALLEST_MEMORY = 16 << 20
-SMALLEST_DISK = 64 << 20
+LXC_DIR = Path("/var/lib/lxc")
+CONFIG_FILE = "config"
+SNAPSHOT_NAME_PATTERN = re.compile(r"[A-Za-z0-9][A-Za-z0-9_-]{0,62}")
+SIZE_PATTERN = re.compile(r"(\d+(?:\.\d+)?)\s*([KMGT])i?B?", re.IGNORECASE)
+SIZE_UNITS = {"K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40}
+MIN_MEMORY_BYTES = 16 << 20
+MIN_DISK_BYTES = 64 << 20
 # The prefix of the snapshots that Slipway takes for clones.
-OWN_SNAPSHOT = "slipway-clone-"
+CLONE_SNAPSHOT_PREFIX = "slipway-clone-"
 # The prefix of replication snapshots.
-SYNC_SNAPSHOT = "syncoid_"
+SYNC_SNAPSHOT_PREFIX = "syncoid_"
 
 
 class ContainerError(SlipwayError):
@@ -31,7 +31,7 @@ class ContainerError(SlipwayError):
 
 
 @dataclass(frozen=True)
-class Network:
+class ContainerNetwork:
     """A container's only NIC. Without `addresses`, it uses DHCP."""
 
     bridge: str
@@ -42,17 +42,17 @@ class Network:
 
 
 @dataclass(frozen=True)
-class Container:
+class ContainerSpec:
     """The settings of a new container. `cores` is a CPU time quota, such as 1.5."""
 
     name: str
-    network: Network
+    network: ContainerNetwork
     memory_bytes: int
     cores: float
     start_at_boot: bool = False
 
 
-class Record(Model):
+class ContainerMetadata(Model):
     """What LXC's configuration does not hold. It is stored beside it, in slipway.json."""
 
     storage: GuestStorage
@@ -60,17 +60,17 @@ class Record(Model):
     template: str
 
 
-def folder_of(name: str) -> Path:
+def container_dir(name: str) -> Path:
     """Return the container's LXC directory."""
-    return FOLDER / name
+    return LXC_DIR / name
 
 
-def rootfs_of(name: str) -> Path:
+def rootfs_dir(name: str) -> Path:
     """Return where the container's disk is mounted: while it is filled, or always on ZFS."""
-    return FOLDER / name / "rootfs"
+    return LXC_DIR / name / "rootfs"
 
 
-def moment_of(source: str, name: str) -> str:
+def temporary_snapshot_name(source: str, name: str) -> str:
     """Return the name of the temporary snapshot that a full clone is copied from.
 
     No container's disk has such a name, nor one that a rollback has renamed (+old). An existing one
@@ -89,33 +89,33 @@ def check_name(name: str) -> str:
     return name
 
 
-def check_snapshot(label: str) -> str:
+def check_snapshot_name(label: str) -> str:
     """Return the name for a new snapshot. Raises ContainerError if it is invalid or reserved."""
-    if not SNAPSHOT.fullmatch(label) or label.startswith(OWN_SNAPSHOT):
+    if not SNAPSHOT_NAME_PATTERN.fullmatch(label) or label.startswith(CLONE_SNAPSHOT_PREFIX):
         raise ContainerError(
             f"invalid snapshot name: {label!r}", hint="use up to 63 letters, digits, - and _"
         )
-    if label.startswith(SYNC_SNAPSHOT):
+    if label.startswith(SYNC_SNAPSHOT_PREFIX):
         raise ContainerError(
-            f"snapshot names that begin with {SYNC_SNAPSHOT} are reserved for replication",
+            f"snapshot names that begin with {SYNC_SNAPSHOT_PREFIX} are reserved for replication",
             hint="choose another name",
         )
     return label
 
 
-def bytes_of(text: str, smallest: int) -> int:
+def parse_size(text: str, smallest: int) -> int:
     """Parse a size such as 512M or 1.5G (powers of 1024) into bytes. Raises ContainerError."""
-    match = SIZE.fullmatch(text.strip())
+    match = SIZE_PATTERN.fullmatch(text.strip())
     if not match:
         raise ContainerError(f"invalid size: {text!r}", hint="write it like 512M or 1.5G")
-    size = int(float(match[1]) * UNITS[match[2].upper()])
+    size = int(float(match[1]) * SIZE_UNITS[match[2].upper()])
     if not smallest <= size < 1 << 60:
         raise ContainerError(f"{text} is too {'small' if size < smallest else 'large'}")
     # LVM counts in sectors.
     return size // 512 * 512
 
 
-def cores_of(text: str) -> float:
+def parse_cores(text: str) -> float:
     """Parse a CPU time quota. Raises ContainerError."""
     try:
         cores = float(text)
@@ -128,7 +128,7 @@ def cores_of(text: str) -> float:
     return cores
 
 
-def addresses_of(texts: Sequence[str]) -> tuple[IPv4Interface | IPv6Interface, ...]:
+def parse_addresses(texts: Sequence[str]) -> tuple[IPv4Interface | IPv6Interface, ...]:
     """Parse IP addresses with prefix lengths; "dhcp" gives none. Raises ContainerError."""
     found = []
     for text in (text for text in texts if text != "dhcp"):
@@ -149,7 +149,7 @@ def addresses_of(texts: Sequence[str]) -> tuple[IPv4Interface | IPv6Interface, .
     return tuple(found)
 
 
-def gateways_of(
+def parse_gateways(
     texts: Sequence[str], addresses: Sequence[IPv4Interface | IPv6Interface]
 ) -> tuple[str, ...]:
     """Return the gateways. Raises ContainerError unless each is on-link for an address."""

@@ -5,27 +5,33 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from agent.core.commands import Command, destroy, make_folder, remove_tree, write_file
-from agent.core.proofs import Proof, absent, proof
-from agent.guest_model.container import ContainerConfig
-from agent.guest_model.policy import Operation, judge
-from agent.guests.containers import guest, lxc
-from agent.guests.containers.model import (
-    CONFIGURATION,
-    Container,
-    ContainerError,
-    Record,
-    folder_of,
+from agent.core.command_plan import (
+    Command,
+    delete_tree_argv,
+    destructive_command,
+    plan_create_directory,
+    plan_write_file,
 )
-from agent.guests.containers.volumes import Volumes
+from agent.core.preconditions import Precondition, require_absent, require_output
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.policy import GuestOperation, apply_policy
+from agent.guests.containers import lxc, rootfs
+from agent.guests.containers.model import (
+    CONFIG_FILE,
+    ContainerError,
+    ContainerMetadata,
+    ContainerSpec,
+    container_dir,
+)
+from agent.guests.containers.volumes import VolumeBackend
 
-RECORD = "slipway.json"
+METADATA_FILE = "slipway.json"
 RUNNING, STOPPED = "RUNNING", "STOPPED"
 INCOMPLETE = "INCOMPLETE"
 
 
 @dataclass(frozen=True)
-class Seen:
+class ContainerState:
     """The current state of a container on this node.
 
     Attributes:
@@ -38,7 +44,7 @@ class Seen:
     """
 
     name: str
-    record: Record
+    record: ContainerMetadata
     configuration: str
     state: str
     snapshots: tuple[str, ...] = ()
@@ -47,24 +53,24 @@ class Seen:
     aside: bool = False
 
 
-def create(
-    container: Container, record: Record, volumes: Volumes, template: Path
+def plan_create(
+    container: ContainerSpec, record: ContainerMetadata, volumes: VolumeBackend, template: Path
 ) -> tuple[Command, ...]:
     """Plan to create a container from a template. LXC lists it only when it is complete."""
     root = volumes.path(container.name)
     return (
-        *begin(container.name, record, volumes),
+        *plan_container_dir(container.name, record, volumes),
         *volumes.create(container.name, record.disk_bytes),
-        *guest.unpack(template, root),
-        guest.personalize(container, root),
+        *rootfs.plan_extract_template(template, root),
+        rootfs.plan_write_identity(container, root),
         *volumes.limit(container.name, record.disk_bytes),
         *volumes.close(container.name),
-        *_configure(container.name, lxc.configuration(container, volumes.rootfs(container.name))),
+        *_configure(container.name, lxc.render_config(container, volumes.rootfs(container.name))),
     )
 
 
-def clone(
-    source: Seen, container: Container, volumes: Volumes, *, linked: bool
+def plan_clone(
+    source: ContainerState, container: ContainerSpec, volumes: VolumeBackend, *, linked: bool
 ) -> tuple[Command, ...]:
     """Plan to clone a container. Only the name and network of `container` are used.
 
@@ -76,34 +82,40 @@ def clone(
             f"{source.name} is running, and its storage cannot copy a disk that is in use",
             hint=f"run: slipway container stop {source.name}",
         )
-    if refused := judge(ContainerConfig(source.configuration).parts, Operation.CLONE).refused:
+    if refused := apply_policy(
+        ContainerConfig(source.configuration).parts, GuestOperation.CLONE
+    ).refused:
         raise ContainerError(
             f"{source.name} cannot be cloned with these parts: {', '.join(map(str, refused))}",
-            hint=f"remove them from {folder_of(source.name) / CONFIGURATION} first",
+            hint=f"remove them from {container_dir(source.name) / CONFIG_FILE} first",
         )
     copy = volumes.linked_clone if linked else volumes.full_clone
-    text = lxc.cloned(source.configuration, name, volumes.rootfs(name), container.network)
+    text = lxc.make_clone_config(
+        source.configuration, name, volumes.rootfs(name), container.network
+    )
     return (
-        *begin(name, source.record, volumes),
+        *plan_container_dir(name, source.record, volumes),
         *copy(source.name, name, size),
         *volumes.open(name),
-        guest.personalize(container, volumes.path(name)),
+        rootfs.plan_write_identity(container, volumes.path(name)),
         *volumes.close(name),
         *_configure(name, text),
     )
 
 
-def start(seen: Seen, volumes: Volumes) -> tuple[Command, ...]:
+def plan_start(seen: ContainerState, volumes: VolumeBackend) -> tuple[Command, ...]:
     """Plan to start a container. The plan ends when its init is running."""
-    return (*bring_back(seen, volumes), *lxc.start(seen.name))
+    return (*plan_undo_interrupted_rollback(seen, volumes), *lxc.plan_lxc_start(seen.name))
 
 
-def bring_back(seen: Seen, volumes: Volumes) -> tuple[Command, ...]:
+def plan_undo_interrupted_rollback(
+    seen: ContainerState, volumes: VolumeBackend
+) -> tuple[Command, ...]:
     """Plan to restore the old disk if a rollback was interrupted before the new one existed."""
     return volumes.bring_back(seen.name) if seen.aside and not seen.has_disk else ()
 
 
-def remove(seen: Seen, volumes: Volumes) -> tuple[Command, ...]:
+def plan_delete(seen: ContainerState, volumes: VolumeBackend) -> tuple[Command, ...]:
     """Plan to delete a container and its disk. Raises ContainerError unless it is stopped."""
     _check_stopped(seen)
     stopped = _require_stopped(seen)
@@ -112,24 +124,26 @@ def remove(seen: Seen, volumes: Volumes) -> tuple[Command, ...]:
     return (
         *_clean_up_rollback(seen, volumes),
         *(volumes.remove(seen.name, seen.snapshots, (*stopped, same)) if has_disk else ()),
-        destroy(*remove_tree(folder_of(seen.name)), proofs=stopped),
+        destructive_command(*delete_tree_argv(container_dir(seen.name)), proofs=stopped),
     )
 
 
-def snapshot(seen: Seen, label: str, volumes: Volumes) -> tuple[Command, ...]:
+def plan_snapshot(seen: ContainerState, label: str, volumes: VolumeBackend) -> tuple[Command, ...]:
     """Plan a snapshot. Raises ContainerError if the name is in use."""
     if label in seen.snapshots:
         raise ContainerError(f"{seen.name} already has a snapshot {label}")
-    return (*bring_back(seen, volumes), *volumes.snapshot(seen.name, label))
+    return (*plan_undo_interrupted_rollback(seen, volumes), *volumes.snapshot(seen.name, label))
 
 
-def remove_snapshot(seen: Seen, label: str, volumes: Volumes) -> tuple[Command, ...]:
+def plan_delete_snapshot(
+    seen: ContainerState, label: str, volumes: VolumeBackend
+) -> tuple[Command, ...]:
     """Plan to delete a snapshot. Raises ContainerError if it does not exist."""
     _check_snapshot(seen, label)
     return volumes.remove_snapshot(seen.name, label)
 
 
-def rollback(seen: Seen, label: str, volumes: Volumes) -> tuple[Command, ...]:
+def plan_rollback(seen: ContainerState, label: str, volumes: VolumeBackend) -> tuple[Command, ...]:
     """Plan a rollback to a snapshot. Raises ContainerError unless the container is stopped."""
     _check_snapshot(seen, label)
     _check_stopped(seen)
@@ -142,27 +156,31 @@ def rollback(seen: Seen, label: str, volumes: Volumes) -> tuple[Command, ...]:
     return (replace(first, proofs=(*_require_stopped(seen), *same, *first.proofs)), *others)
 
 
-def _clean_up_rollback(seen: Seen, volumes: Volumes) -> tuple[Command, ...]:
+def _clean_up_rollback(seen: ContainerState, volumes: VolumeBackend) -> tuple[Command, ...]:
     """Clean up an interrupted rollback: delete the old disk if the new one exists."""
     return (
         volumes.forget_aside(seen.name)
         if seen.aside and seen.has_disk
-        else bring_back(seen, volumes)
+        else plan_undo_interrupted_rollback(seen, volumes)
     )
 
 
-def begin(name: str, record: Record, volumes: Volumes) -> tuple[Command, ...]:
+def plan_container_dir(
+    name: str, record: ContainerMetadata, volumes: VolumeBackend
+) -> tuple[Command, ...]:
     """Plan to create the container's directory and metadata.
 
-    Afterwards, `remove` treats a disk of this name as the container's. So none may exist yet.
+    Afterwards, `plan_delete` treats a disk of this name as the container's. So none may exist yet.
     """
-    folder = folder_of(name)
-    free = absent(*volumes.question(name), otherwise=f"a disk for container {name} already exists")
+    folder = container_dir(name)
+    free = require_absent(
+        *volumes.question(name), otherwise=f"a disk for container {name} already exists"
+    )
     return (
         # A power cut may have left an empty directory.
         Command(("rmdir", str(folder)), may_fail=True, proofs=(free,)),
-        make_folder(folder, "0711"),
-        write_file(folder / RECORD, record.model_dump_json(indent=2) + "\n"),
+        plan_create_directory(folder, "0711"),
+        plan_write_file(folder / METADATA_FILE, record.model_dump_json(indent=2) + "\n"),
     )
 
 
@@ -172,10 +190,10 @@ def _configure(name: str, text: str) -> tuple[Command, ...]:
     The service is started explicitly, because systemd notices new directories but not their files.
     """
     sync = Command(("systemctl", "--no-block", "start", "slipway-guests.service"), may_fail=True)
-    return write_file(folder_of(name) / CONFIGURATION, text), sync
+    return plan_write_file(container_dir(name) / CONFIG_FILE, text), sync
 
 
-def _check_stopped(seen: Seen) -> None:
+def _check_stopped(seen: ContainerState) -> None:
     if seen.state not in (STOPPED, INCOMPLETE):
         does = "is running" if seen.state == RUNNING else f"is not stopped but {seen.state}"
         raise ContainerError(
@@ -183,19 +201,21 @@ def _check_stopped(seen: Seen) -> None:
         )
 
 
-def _require_stopped(seen: Seen) -> tuple[Proof, ...]:
+def _require_stopped(seen: ContainerState) -> tuple[Precondition, ...]:
     """Require that the container is still stopped. LXC does not know an incomplete one."""
     query = ("lxc-info", "--name", seen.name, "--state", "--no-humanize")
-    stopped = proof(*query, says=STOPPED, otherwise=f"the container {seen.name} is in use")
+    stopped = require_output(*query, says=STOPPED, otherwise=f"the container {seen.name} is in use")
     return () if seen.state == INCOMPLETE else (stopped,)
 
 
-def _require_same_disk(seen: Seen, volumes: Volumes) -> Proof:
+def _require_same_disk(seen: ContainerState, volumes: VolumeBackend) -> Precondition:
     """Require that the disk has not been replaced since the plan was made."""
-    return proof(*volumes.question(seen.name), says=seen.disk, otherwise="the disk was replaced")
+    return require_output(
+        *volumes.question(seen.name), says=seen.disk, otherwise="the disk was replaced"
+    )
 
 
-def _check_snapshot(seen: Seen, label: str) -> None:
+def _check_snapshot(seen: ContainerState, label: str) -> None:
     if label not in seen.snapshots:
         raise ContainerError(
             f"{seen.name} has no snapshot {label}",

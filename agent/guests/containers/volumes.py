@@ -6,15 +6,15 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Protocol, assert_never
 
-from agent.core.commands import Command
-from agent.core.proofs import Proof
+from agent.core.command_plan import Command
+from agent.core.preconditions import Precondition
 from agent.guests.containers.btrfs import BtrfsVolumes
 from agent.guests.containers.lvm import LvmVolumes
 from agent.guests.containers.zfs import ZfsVolumes
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 
 
-class Volumes(Protocol):
+class VolumeBackend(Protocol):
     """Plans commands for a container's disk, given the container's name. Sizes are in bytes."""
 
     @property
@@ -69,12 +69,12 @@ class Volumes(Protocol):
         """Return the command line that prints the disk's unique id."""
 
     def remove(
-        self, name: str, snapshots: tuple[str, ...], proofs: Sequence[Proof]
+        self, name: str, snapshots: tuple[str, ...], proofs: Sequence[Precondition]
     ) -> tuple[Command, ...]:
         """Delete the disk and its snapshots. `proofs` verify that it is the right disk."""
 
 
-def volumes_of(storage: GuestStorage, *, quota: bool = False) -> Volumes:
+def make_volume_backend(storage: GuestStorage, *, quota: bool = False) -> VolumeBackend:
     """Return the backend for a storage. For `quota`, see `BtrfsVolumes`."""
     match storage:
         case LvmThin():

@@ -6,14 +6,20 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from agent.core.commands import THIS_RUN, Command, command, destroy, make
-from agent.core.proofs import Proof, proof
-from agent.guests.containers.model import OWN_SNAPSHOT, ContainerError, rootfs_of
+from agent.core.command_plan import (
+    THIS_RUN,
+    Command,
+    command,
+    creating_command,
+    destructive_command,
+)
+from agent.core.preconditions import Precondition, require_output
+from agent.guests.containers.model import CLONE_SNAPSHOT_PREFIX, ContainerError, rootfs_dir
 from agent.node.storage import Zfs
 
 # systemd's journal and file capabilities need these.
-PROPERTIES = ("-o", "acltype=posixacl", "-o", "xattr=sa")
-MARK = "slipway:run"
+DATASET_PROPERTIES = ("-o", "acltype=posixacl", "-o", "xattr=sa")
+RUN_ID_PROPERTY = "slipway:run"
 
 
 @dataclass(frozen=True)
@@ -25,11 +31,11 @@ class ZfsVolumes:
 
     def rootfs(self, name: str) -> str:
         """Return the value for lxc.rootfs.path. ZFS mounts the dataset."""
-        return f"dir:{rootfs_of(name)}"
+        return f"dir:{rootfs_dir(name)}"
 
     def path(self, name: str) -> Path:
         """Return the dataset's mount point."""
-        return rootfs_of(name)
+        return rootfs_dir(name)
 
     def disk(self, name: str) -> str:
         """Return the dataset's name."""
@@ -37,7 +43,7 @@ class ZfsVolumes:
 
     def create(self, name: str, _size: int) -> tuple[Command, ...]:
         """Create a dataset without a quota; `limit` sets it later."""
-        return (_make("create", self._dataset(name), *PROPERTIES, *_mountpoint(name)),)
+        return (_make("create", self._dataset(name), *DATASET_PROPERTIES, *_mountpoint(name)),)
 
     def limit(self, name: str, size: int) -> tuple[Command, ...]:
         """Set the quota after the dataset was filled.
@@ -80,21 +86,29 @@ class ZfsVolumes:
         snapshot, taken = self._own_snapshot(source, name)
         return (
             *taken,
-            _make("clone", self._dataset(name), *PROPERTIES, *_mountpoint(name), origin=snapshot),
+            _make(
+                "clone",
+                self._dataset(name),
+                *DATASET_PROPERTIES,
+                *_mountpoint(name),
+                origin=snapshot,
+            ),
             *self.limit(name, size),
-            destroy("zfs", "destroy", "-d", snapshot, proofs=[_created_this_run(snapshot)]),
+            destructive_command(
+                "zfs", "destroy", "-d", snapshot, proofs=[_created_this_run(snapshot)]
+            ),
         )
 
     def full_clone(self, source: str, name: str, size: int) -> tuple[Command, ...]:
         """Copy all files from a temporary snapshot."""
         snapshot, taken = self._own_snapshot(source, name)
-        files = rootfs_of(source) / ".zfs/snapshot" / f"{OWN_SNAPSHOT}{name}"
+        files = rootfs_dir(source) / ".zfs/snapshot" / f"{CLONE_SNAPSHOT_PREFIX}{name}"
         return (
             *taken,
             *self.create(name, size),
-            command("cp", "--archive", f"{files}/.", rootfs_of(name)),
+            command("cp", "--archive", f"{files}/.", rootfs_dir(name)),
             *self.limit(name, size),
-            destroy("zfs", "destroy", snapshot, proofs=[_created_this_run(snapshot)]),
+            destructive_command("zfs", "destroy", snapshot, proofs=[_created_this_run(snapshot)]),
         )
 
     def bring_back(self, _name: str) -> tuple[Command, ...]:
@@ -106,19 +120,19 @@ class ZfsVolumes:
         return ()
 
     def remove(
-        self, name: str, _snapshots: tuple[str, ...], proofs: Sequence[Proof]
+        self, name: str, _snapshots: tuple[str, ...], proofs: Sequence[Precondition]
     ) -> tuple[Command, ...]:
         """Delete the disk and its snapshots. `proofs` verify that it is the right disk."""
-        return (destroy("zfs", "destroy", "-r", self._dataset(name), proofs=proofs),)
+        return (destructive_command("zfs", "destroy", "-r", self._dataset(name), proofs=proofs),)
 
     def question(self, name: str) -> tuple[str, ...]:
         """Return the command line that prints the dataset's GUID."""
         return ("zfs", "get", "-H", "-o", "value", "guid", self._dataset(name))
 
     def _own_snapshot(self, source: str, name: str) -> tuple[str, tuple[Command, ...]]:
-        snapshot = f"{self._dataset(source)}@{OWN_SNAPSHOT}{name}"
+        snapshot = f"{self._dataset(source)}@{CLONE_SNAPSHOT_PREFIX}{name}"
         # Only Slipway uses this name. A power cut may have left such a snapshot behind.
-        left = replace(destroy("zfs", "destroy", snapshot, proofs=()), may_fail=True)
+        left = replace(destructive_command("zfs", "destroy", snapshot, proofs=()), may_fail=True)
         return snapshot, (left, _make("snapshot", snapshot))
 
     def _dataset(self, name: str) -> str:
@@ -126,13 +140,23 @@ class ZfsVolumes:
 
 
 def _make(verb: str, made: str, *options: str, origin: str = "") -> Command:
-    words = ("zfs", verb, "-o", f"{MARK}={THIS_RUN}", *options, *([origin] if origin else []), made)
-    return make(*words, undo=("zfs", "destroy", "-r", made), mine=_created_this_run(made))
+    words = (
+        "zfs",
+        verb,
+        "-o",
+        f"{RUN_ID_PROPERTY}={THIS_RUN}",
+        *options,
+        *([origin] if origin else []),
+        made,
+    )
+    return creating_command(
+        *words, undo=("zfs", "destroy", "-r", made), mine=_created_this_run(made)
+    )
 
 
-def _created_this_run(made: str) -> Proof:
-    return proof("zfs", "get", "-H", "-o", "value", MARK, made, says=THIS_RUN)
+def _created_this_run(made: str) -> Precondition:
+    return require_output("zfs", "get", "-H", "-o", "value", RUN_ID_PROPERTY, made, says=THIS_RUN)
 
 
 def _mountpoint(name: str) -> tuple[str, ...]:
-    return ("-o", f"mountpoint={rootfs_of(name)}")
+    return ("-o", f"mountpoint={rootfs_dir(name)}")

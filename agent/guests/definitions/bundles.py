@@ -26,7 +26,7 @@ HEADER = re.compile(rb"slipway-firmware 1 (\S+) (\d+\.\d+)\n")
 log = logging.getLogger(__name__)
 
 
-class Version(NamedTuple):
+class BundleVersion(NamedTuple):
     """The version of a bundle.
 
     Changes that a failed node could not send never outrank those of its successor.
@@ -40,7 +40,7 @@ class Version(NamedTuple):
     number: int = 0
 
     @classmethod
-    def parse(cls, text: str) -> Version:
+    def parse(cls, text: str) -> BundleVersion:
         """Read EPOCH.NUMBER; any other text is the lowest version."""
         match = re.fullmatch(r"([0-9]+)\.([0-9]+)", text)
         return cls(int(match[1]), int(match[2])) if match else cls()
@@ -48,20 +48,20 @@ class Version(NamedTuple):
     def __str__(self) -> str:
         return f"{self.epoch}.{self.number}"
 
-    def next_change(self) -> Version:
+    def next_change(self) -> BundleVersion:
         """Return the version of the same node's next change."""
-        return Version(self.epoch, self.number + 1)
+        return BundleVersion(self.epoch, self.number + 1)
 
-    def next_epoch(self) -> Version:
+    def next_epoch(self) -> BundleVersion:
         """Return the version of a takeover. The clock orders two that start from one version."""
-        return Version(max(self.epoch + 1, time.time_ns() // 1_000_000))
+        return BundleVersion(max(self.epoch + 1, time.time_ns() // 1_000_000))
 
 
 @dataclass(frozen=True, order=True)
-class Bundle:
+class FirmwareBundle:
     """A bundle file on this node. `node` is its author, and `uuid` identifies the VM."""
 
-    version: Version
+    version: BundleVersion
     node: str
     uuid: str
     path: Path
@@ -83,18 +83,18 @@ class Bundle:
 
 
 def write_bundle(
-    key: str, node: str, uuid: str, version: Version, state: Mapping[str, bytes]
-) -> Bundle:
+    key: str, node: str, uuid: str, version: BundleVersion, state: Mapping[str, bytes]
+) -> FirmwareBundle:
     """Replace this node's bundle of a VM. Raises OSError."""
     path = COPIES / f"{key}@{node}{SUFFIX}"
     header = f"slipway-firmware 1 {uuid} {version}\n".encode()
     write_atomically(path, header + zlib.compress(firmware.pack(state)), mode=0o600)
-    return Bundle(version, node, uuid, path)
+    return FirmwareBundle(version, node, uuid, path)
 
 
-def list_bundles(key: str = "*") -> dict[str, list[Bundle]]:
+def list_bundles(key: str = "*") -> dict[str, list[FirmwareBundle]]:
     """Return the bundles of one VM, or of all, by key and with the newest last. Raises OSError."""
-    found: dict[str, list[Bundle]] = {}
+    found: dict[str, list[FirmwareBundle]] = {}
     for path in COPIES.glob(f"{key}@*{SUFFIX}"):
         try:
             with path.open("rb") as stream:
@@ -105,6 +105,6 @@ def list_bundles(key: str = "*") -> dict[str, list[Bundle]]:
             log.warning("%s is ignored: it is damaged, or of a newer format", path)
             continue
         name, _, node = path.stem.partition("@")
-        version = Version.parse(header[2].decode())
-        found.setdefault(name, []).append(Bundle(version, node, header[1].decode(), path))
+        version = BundleVersion.parse(header[2].decode())
+        found.setdefault(name, []).append(FirmwareBundle(version, node, header[1].decode(), path))
     return {name: sorted(bundles) for name, bundles in found.items()}

@@ -10,37 +10,38 @@ import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from agent.cluster.network import csync2
-from agent.cluster.trust.records import Texts
+from agent.cluster.trust.records import RecordStore
 from agent.core.errors import SlipwayError
-from agent.guests.definitions.bundles import Bundle, Version, list_bundles
+from agent.guests.definitions.bundles import BundleVersion, FirmwareBundle, list_bundles
 from agent.guests.definitions.firmware_state import FirmwareState
-from agent.guests.definitions.model import title
+from agent.guests.definitions.model import format_guest_key
 
 # Prefixes of records: a VM's newest version, and the VMs whose bundles a member requests.
-ANNOUNCED, BEHIND = "firmware-", "behind-"
+ANNOUNCED_PREFIX, REQUEST_PREFIX = "firmware-", "behind-"
 # A member that needs more requests the next ones when these have arrived.
-REQUESTS = 100
+MAX_REQUESTS = 100
 # `slipway ha add` sends a bundle before HA manages the VM, so bundles are not deleted at once.
 UNMANAGED_SECONDS = 24 * 3600
 
 
-def announced(texts: Mapping[str, str], key: str) -> Version:
+def parse_announced_version(texts: Mapping[str, str], key: str) -> BundleVersion:
     """Return the newest version that the cluster knows of."""
-    return Version.parse(texts.get(ANNOUNCED + key, ""))
+    return BundleVersion.parse(texts.get(ANNOUNCED_PREFIX + key, ""))
 
 
 def check_current(state: FirmwareState, texts: Mapping[str, str]) -> None:
     """Raise SlipwayError if the cluster knows of newer state than this node has."""
     newest = state.newest()
-    if announced(texts, state.key) > (newest.version if newest else Version()):
+    if parse_announced_version(texts, state.key) > (newest.version if newest else BundleVersion()):
         raise SlipwayError(
-            f"UEFI variables and TPM state of {title(state.key)} on {state.own} are out of date",
+            f"UEFI variables and TPM state of {format_guest_key(state.key)} on {state.own} "
+            "are out of date",
             hint="they arrive when a node that has the newest is online. If all such nodes are "
             f"lost, accept the older state: slipway ha remove {state.vm.name}",
         )
 
 
-def publish(key: str, own: str, others: Sequence[str], shared: Texts) -> None:
+def publish_bundle(key: str, own: str, others: Sequence[str], shared: RecordStore) -> None:
     """Send and announce this node's bundle of a VM if it is new. Raises SlipwayError.
 
     It is announced even if a member has not received it: that one then requests it.
@@ -48,7 +49,9 @@ def publish(key: str, own: str, others: Sequence[str], shared: Texts) -> None:
     _publish(_unpublished(list_bundles(key), own, shared.texts()), own, others, shared)
 
 
-def exchange(own: str, others: Sequence[str], managed: Collection[str], shared: Texts) -> None:
+def exchange_bundles(
+    own: str, others: Sequence[str], managed: Collection[str], shared: RecordStore
+) -> None:
     """Publish this node's new bundles, make and answer requests, and delete old bundles.
 
     others: the other members that are online. Raises SlipwayError, OSError.
@@ -61,70 +64,81 @@ def exchange(own: str, others: Sequence[str], managed: Collection[str], shared: 
     bundles = {key: found for key, found in bundles.items() if key in managed}
     _publish(_unpublished(bundles, own, texts), own, others, shared)
     for node in others:
-        requested = texts.get(BEHIND + node, "").split()
+        requested = texts.get(REQUEST_PREFIX + node, "").split()
         if paths := [bundle.path for bundle in _answers(requested, bundles, own, others, texts)]:
-            csync2.send(own, paths, [node])
+            csync2.send_files(own, paths, [node])
 
 
 def _unpublished(
-    bundles: Mapping[str, Sequence[Bundle]], own: str, texts: Mapping[str, str]
-) -> dict[str, Bundle]:
+    bundles: Mapping[str, Sequence[FirmwareBundle]], own: str, texts: Mapping[str, str]
+) -> dict[str, FirmwareBundle]:
     newest = {key: found[-1] for key, found in bundles.items()}
     return {
         key: bundle
         for key, bundle in newest.items()
-        if bundle.node == own and bundle.version > announced(texts, key)
+        if bundle.node == own and bundle.version > parse_announced_version(texts, key)
     }
 
 
-def _publish(new: Mapping[str, Bundle], own: str, others: Sequence[str], shared: Texts) -> None:
+def _publish(
+    new: Mapping[str, FirmwareBundle], own: str, others: Sequence[str], shared: RecordStore
+) -> None:
     try:
         if new and others:
-            csync2.send(own, [bundle.path for bundle in new.values()], others)
+            csync2.send_files(own, [bundle.path for bundle in new.values()], others)
     finally:
         for key, bundle in new.items():
-            shared.replace(ANNOUNCED + key, str(bundle.version))
+            shared.replace(ANNOUNCED_PREFIX + key, str(bundle.version))
 
 
 def _request(
-    bundles: Mapping[str, Sequence[Bundle]],
+    bundles: Mapping[str, Sequence[FirmwareBundle]],
     own: str,
     managed: Collection[str],
     texts: Mapping[str, str],
-    shared: Texts,
+    shared: RecordStore,
 ) -> None:
     here = {key: found[-1].version for key, found in bundles.items()}
-    behind = [key for key in sorted(managed) if announced(texts, key) > here.get(key, Version())]
-    text = " ".join(behind[:REQUESTS])
-    if text and text != texts.get(BEHIND + own):
-        shared.replace(BEHIND + own, text)
-    elif not text and BEHIND + own in texts:
-        shared.delete(BEHIND + own)
+    behind = [
+        key
+        for key in sorted(managed)
+        if parse_announced_version(texts, key) > here.get(key, BundleVersion())
+    ]
+    text = " ".join(behind[:MAX_REQUESTS])
+    if text and text != texts.get(REQUEST_PREFIX + own):
+        shared.replace(REQUEST_PREFIX + own, text)
+    elif not text and REQUEST_PREFIX + own in texts:
+        shared.delete(REQUEST_PREFIX + own)
 
 
 def _answers(
     requested: Sequence[str],
-    bundles: Mapping[str, Sequence[Bundle]],
+    bundles: Mapping[str, Sequence[FirmwareBundle]],
     own: str,
     others: Sequence[str],
     texts: Mapping[str, str],
-) -> Iterator[Bundle]:
+) -> Iterator[FirmwareBundle]:
     """The author answers. If it is offline or lacks its bundle, every member that has it does."""
     for key in requested:
-        if key in bundles and (bundle := bundles[key][-1]).version >= announced(texts, key):
-            lacks = key in texts.get(BEHIND + bundle.node, "").split()
+        if key in bundles and (bundle := bundles[key][-1]).version >= parse_announced_version(
+            texts, key
+        ):
+            lacks = key in texts.get(REQUEST_PREFIX + bundle.node, "").split()
             if bundle.node == own or bundle.node not in others or lacks:
                 yield bundle
 
 
 def _prune(
-    bundles: Mapping[str, Sequence[Bundle]], own: str, managed: Collection[str], shared: Texts
+    bundles: Mapping[str, Sequence[FirmwareBundle]],
+    own: str,
+    managed: Collection[str],
+    shared: RecordStore,
 ) -> None:
     """This node's own bundle of a managed VM stays: it shows that the node has written one."""
     for key, found in bundles.items():
         old = [bundle for bundle in found[:-1] if bundle.node != own]
         if key not in managed and time.time() - found[-1].path.stat().st_mtime > UNMANAGED_SECONDS:
-            shared.delete(ANNOUNCED + key, str(found[-1].version))
+            shared.delete(ANNOUNCED_PREFIX + key, str(found[-1].version))
             old = list(found)
         for bundle in old:
             bundle.path.unlink(missing_ok=True)

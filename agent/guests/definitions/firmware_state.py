@@ -13,17 +13,23 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from agent.core.files import write_atomically
-from agent.core.lock import locked
+from agent.core.lock import file_lock
 from agent.guest_model import firmware
-from agent.guest_model.parts import Source
+from agent.guest_model.parts import PartSource
 from agent.guest_model.vm import Vm
-from agent.guests.definitions import history, look
-from agent.guests.definitions.bundles import SUFFIX, Bundle, Version, list_bundles, write_bundle
-from agent.guests.definitions.model import key
+from agent.guests.definitions import archive, query
+from agent.guests.definitions.bundles import (
+    SUFFIX,
+    BundleVersion,
+    FirmwareBundle,
+    list_bundles,
+    write_bundle,
+)
+from agent.guests.definitions.model import make_guest_key
 from agent.storages import registry
 from agent.storages.disks import is_shared
 
-LOCKS = Path("/run/slipway/firmware")
+LOCK_DIR = Path("/run/slipway/firmware")
 
 
 @dataclass(frozen=True)
@@ -36,19 +42,19 @@ class FirmwareState:
     @property
     def key(self) -> str:
         """The VM's key."""
-        return key("vm", self.vm.name)
+        return make_guest_key("vm", self.vm.name)
 
-    def newest(self) -> Bundle | None:
+    def newest(self) -> FirmwareBundle | None:
         """Return the newest bundle that this node has."""
         return max(self._bundles(), default=None)
 
-    def begin(self, announced: Version) -> None:
+    def begin(self, announced: BundleVersion) -> None:
         """Make the files here outrank every bundle: HA is about to manage the VM."""
         with self._locked() as newest:
             highest = max(announced, newest.version) if newest else announced
             self._write(highest.next_epoch(), self._read_files())
 
-    def save_running(self, announced: Version, still_runs: Callable[[], bool]) -> None:
+    def save_running(self, announced: BundleVersion, still_runs: Callable[[], bool]) -> None:
         """Bundle the files of a VM that runs here, and take it over if it ran elsewhere before."""
         with self._locked() as newest:
             if newest and newest.node == self.own and newest.version >= announced:
@@ -65,7 +71,7 @@ class FirmwareState:
             if newest and newest.node == self.own:
                 self._save_changes(newest)
             elif self._ran_here_before_bundles() and (files := self._read_files()):
-                self._write((newest.version if newest else Version()).next_epoch(), files)
+                self._write((newest.version if newest else BundleVersion()).next_epoch(), files)
 
     def install(self) -> None:
         """Give a stopped VM the newest state. Files that it replaces are kept for 30 days."""
@@ -82,17 +88,17 @@ class FirmwareState:
                 changed = {name: content for name, content in changed.items() if name not in files}
             elif changed.keys() & files.keys():
                 stamp = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
-                kept = history.FOLDER / f"{self.key}.{stamp}{SUFFIX}.tar"
+                kept = archive.ARCHIVE_DIR / f"{self.key}.{stamp}{SUFFIX}.tar"
                 write_atomically(kept, firmware.pack(files), mode=0o600)
             firmware.write_state(self.vm, changed)
 
     def _ran_here_before_bundles(self) -> bool:
         """0.2.0 wrote no bundles, so the files of a VM's owner are the newest after an upgrade."""
-        return (look.NOTED / self.key).exists() and all(
+        return (query.HA_MARKER_DIR / self.key).exists() and all(
             bundle.node != self.own for bundle in self._bundles()
         )
 
-    def _save_changes(self, newest: Bundle) -> None:
+    def _save_changes(self, newest: FirmwareBundle) -> None:
         before = newest.read()
         now = before | self._read_files()
         if now != before:
@@ -101,17 +107,17 @@ class FirmwareState:
     def _read_files(self) -> dict[str, bytes]:
         return read_local_state(self.vm)
 
-    def _write(self, version: Version, state: Mapping[str, bytes]) -> None:
+    def _write(self, version: BundleVersion, state: Mapping[str, bytes]) -> None:
         write_bundle(self.key, self.own, self.vm.uuid, version, state)
 
-    def _bundles(self) -> list[Bundle]:
+    def _bundles(self) -> list[FirmwareBundle]:
         found = list_bundles(self.key).get(self.key, [])
         return [bundle for bundle in found if bundle.uuid == self.vm.uuid]
 
     @contextmanager
-    def _locked(self) -> Iterator[Bundle | None]:
-        LOCKS.mkdir(mode=0o700, parents=True, exist_ok=True)
-        with locked(LOCKS / self.key):
+    def _locked(self) -> Iterator[FirmwareBundle | None]:
+        LOCK_DIR.mkdir(mode=0o700, parents=True, exist_ok=True)
+        with file_lock(LOCK_DIR / self.key):
             yield self.newest()
 
 
@@ -124,5 +130,5 @@ def read_local_state(vm: Vm) -> dict[str, bytes]:
     return {
         name: content
         for name, content in firmware.read_state(vm).items()
-        if content and not is_shared(Source(str(files[name])), storages)
+        if content and not is_shared(PartSource(str(files[name])), storages)
     }

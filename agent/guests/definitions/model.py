@@ -11,23 +11,23 @@ from typing import Literal
 
 from agent.cluster.network.csync2 import COPIES
 from agent.core.errors import SlipwayError
-from agent.core.values import NODE_NAME
+from agent.core.field_types import NODE_NAME
 
-Kind = Literal["vm", "container"]
+GuestKind = Literal["vm", "container"]
 # The kinds as they appear in JSON output.
-ShownKind = Literal["machine", "container"]
-SHOWN_KINDS: dict[Kind, ShownKind] = {"vm": "machine", "container": "container"}
-SUFFIXES: dict[Kind, str] = {"vm": ".xml", "container": ".conf"}
-CLAIM, WANTED = "guest-", "copies-"
+JsonGuestKind = Literal["machine", "container"]
+JSON_GUEST_KINDS: dict[GuestKind, JsonGuestKind] = {"vm": "machine", "container": "container"}
+SUFFIXES: dict[GuestKind, str] = {"vm": ".xml", "container": ".conf"}
+CLAIM_PREFIX, COPY_REQUEST_PREFIX = "guest-", "copies-"
 # Names that need no quoting in a unit's ExecStart= or in a path.
 _SIMPLE = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.+-]*")
 _PLAIN = re.compile(r"[^A-Za-z0-9.-]")
 _ESCAPED = re.compile(r"(?:_[0-9A-F]{2})+")
-_NAME = re.compile(rf"{CLAIM}(.+)__([0-9]+)")
+_NAME = re.compile(rf"{CLAIM_PREFIX}(.+)__([0-9]+)")
 _CLAIM = re.compile(rf"({NODE_NAME}):([0-9a-f]{{64}}(?:,[0-9a-f]{{64}})*)")
 
 
-def key(kind: Kind, name: str) -> str:
+def make_guest_key(kind: GuestKind, name: str) -> str:
     """Return a guest's key, which identifies it in the CIB and in file names: `vm-web`.
 
     Characters other than letters, digits, hyphens and dots are escaped as bytes: a space is `_20`.
@@ -39,7 +39,7 @@ def key(kind: Kind, name: str) -> str:
     return f"{kind}-{_PLAIN.sub(escape, name)}"
 
 
-def guest(key: str) -> tuple[Kind, str]:
+def parse_guest_key(key: str) -> tuple[GuestKind, str]:
     """Return the kind and name of the guest with this key."""
 
     def unescape(match: re.Match[str]) -> str:
@@ -59,17 +59,17 @@ def check_name(name: str) -> str:
     return name
 
 
-def title(key: str) -> str:
+def format_guest_key(key: str) -> str:
     """Format a guest key for messages: `vm web`."""
-    return " ".join(guest(key))
+    return " ".join(parse_guest_key(key))
 
 
-def copy_of(key: str, folder: Path = COPIES) -> Path:
+def definition_copy_path(key: str, folder: Path = COPIES) -> Path:
     """Return the path of this member's copy of a definition."""
-    return folder / f"{key}{SUFFIXES[guest(key)[0]]}"
+    return folder / f"{key}{SUFFIXES[parse_guest_key(key)[0]]}"
 
 
-def digest(text: str) -> str:
+def hash_definition(text: str) -> str:
     """Return the SHA-256 digest of a definition, in hexadecimal."""
     return hashlib.sha256(text.encode()).hexdigest()
 
@@ -93,12 +93,12 @@ class Claim:
         return f"{self.node}:{','.join(self.digests)}"
 
 
-def claim_name(key: str, generation: int) -> str:
+def format_claim_name(key: str, generation: int) -> str:
     """Return the name of a claim's CIB record. No key contains two consecutive underscores."""
-    return f"{CLAIM}{key}__{generation}"
+    return f"{CLAIM_PREFIX}{key}__{generation}"
 
 
-def claims(texts: Mapping[str, str]) -> dict[str, Claim]:
+def parse_claims(texts: Mapping[str, str]) -> dict[str, Claim]:
     """Return the valid claim of each guest, by key, given the CIB records."""
     found: dict[str, Claim] = {}
     for name, text in texts.items():
@@ -110,12 +110,16 @@ def claims(texts: Mapping[str, str]) -> dict[str, Claim]:
     return found
 
 
-def claim_names(texts: Iterable[str], key: str, below: int | None = None) -> tuple[str, ...]:
+def select_claim_names(texts: Iterable[str], key: str, below: int | None = None) -> tuple[str, ...]:
     """Return the names of a guest's claim records; with `below`, only of earlier generations."""
     places = [place for name in texts if (place := _NAME.fullmatch(name)) and place[1] == key]
     return tuple(place[0] for place in places if below is None or int(place[2]) < below)
 
 
-def wanting(texts: Mapping[str, str]) -> frozenset[str]:
+def parse_copy_requests(texts: Mapping[str, str]) -> frozenset[str]:
     """Return the members that have requested copies."""
-    return frozenset(name.removeprefix(WANTED) for name in texts if name.startswith(WANTED))
+    return frozenset(
+        name.removeprefix(COPY_REQUEST_PREFIX)
+        for name in texts
+        if name.startswith(COPY_REQUEST_PREFIX)
+    )

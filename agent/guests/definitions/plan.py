@@ -51,7 +51,7 @@ class DefinitionsState:
 
 
 @dataclass(frozen=True)
-class Say:
+class WriteClaim:
     """Write a claim, unless another member has changed it since."""
 
     guest: str
@@ -59,7 +59,7 @@ class Say:
 
 
 @dataclass(frozen=True)
-class Copy:
+class CopyDefinition:
     """Copy the definition on this node, which has this digest, to the folder of copies."""
 
     guest: str
@@ -67,7 +67,7 @@ class Copy:
 
 
 @dataclass(frozen=True)
-class Send:
+class SendCopies:
     """Send this node's copies to others."""
 
     guests: tuple[str, ...]
@@ -75,42 +75,42 @@ class Send:
 
 
 @dataclass(frozen=True)
-class Withdraw:
+class DeleteClaim:
     """Delete the claim of a guest that no longer exists."""
 
     guest: str
 
 
 @dataclass(frozen=True)
-class Forget:
+class DeleteCopy:
     """Delete this node's copy."""
 
     guest: str
 
 
 @dataclass(frozen=True)
-class Want:
+class RequestCopies:
     """Request current copies from the members, or withdraw the request."""
 
     wanted: bool
 
 
 @dataclass(frozen=True)
-class Start:
+class StartGuest:
     """Start a guest whose start at boot was refused."""
 
     guest: str
 
 
 @dataclass(frozen=True)
-class Clear:
+class DeleteLeftover:
     """Delete a leftover file, which libvirt would load as a definition at its next start."""
 
     guest: str
 
 
 @dataclass(frozen=True)
-class Note:
+class SetHaMarker:
     """Create or delete the marker that a guest of this node is HA-managed."""
 
     guest: str
@@ -118,21 +118,32 @@ class Note:
 
 
 @dataclass(frozen=True)
-class HandBack:
+class DefineFromCopy:
     """Define a guest from its copy, which is its only definition after it was removed from HA."""
 
     guest: str
 
 
-Action = Note | HandBack | Say | Copy | Send | Withdraw | Forget | Want | Start | Clear
+SyncAction = (
+    SetHaMarker
+    | DefineFromCopy
+    | WriteClaim
+    | CopyDefinition
+    | SendCopies
+    | DeleteClaim
+    | DeleteCopy
+    | RequestCopies
+    | StartGuest
+    | DeleteLeftover
+)
 
 
-def plan(state: DefinitionsState) -> tuple[Action, ...]:
+def plan_sync(state: DefinitionsState) -> tuple[SyncAction, ...]:
     """Return the actions in order. If one fails or is interrupted, the next plan continues.
 
     A new definition is first announced, then sent, and then declared the only current one.
     """
-    changed = {key: source(state, key) for key in sorted(_changed(state))}
+    changed = {key: select_local_digest(state, key) for key in sorted(_changed(state))}
     mine = {*changed, *(key for key, claim in state.claims.items() if claim.node == state.own)}
     gone = tuple(key for key in sorted(mine) if _gone(state, key))
     kept = tuple(key for key in sorted(mine - set(gone)) if key in {*changed, *state.copies})
@@ -142,40 +153,40 @@ def plan(state: DefinitionsState) -> tuple[Action, ...]:
     asking = tuple(node for node in state.others if node in state.wanting)
     # These start first, because starting them depends on no other member.
     waiting = sorted(state.refused - state.active)
-    actions: list[Action] = [Clear(key) for key in sorted(state.left)]
+    actions: list[SyncAction] = [DeleteLeftover(key) for key in sorted(state.left)]
     actions += _notes(state)
-    actions += [Start(key) for key in waiting if key in kept]
+    actions += [StartGuest(key) for key in waiting if key in kept]
     for key, digest in changed.items():
         actions += _announce(state, key, digest)
     if changed and state.others:
-        actions.append(Send(tuple(changed), state.others))
+        actions.append(SendCopies(tuple(changed), state.others))
     actions += [declared for key in changed if (declared := _declare(state, key, changed[key]))]
     if kept and asking:
-        actions.append(Send(kept, asking))
-    actions += [Withdraw(key) for key in gone]
-    actions += [Forget(key) for key in sorted({*gone, *unclaimed} & set(state.copies))]
-    wanted = any(state.claims[key].node in state.online for key in stale(state))
+        actions.append(SendCopies(kept, asking))
+    actions += [DeleteClaim(key) for key in gone]
+    actions += [DeleteCopy(key) for key in sorted({*gone, *unclaimed} & set(state.copies))]
+    wanted = any(state.claims[key].node in state.online for key in find_stale_copies(state))
     if wanted != (state.own in state.wanting):
-        actions.append(Want(wanted))
+        actions.append(RequestCopies(wanted))
     return tuple(actions)
 
 
-def _notes(state: DefinitionsState) -> Iterator[Action]:
+def _notes(state: DefinitionsState) -> Iterator[SyncAction]:
     """Update the HA markers. Deleting a resource with pcs ends HA, but must keep the guest."""
     for key in sorted(state.managed - state.noted):
         if (claim := state.claims.get(key)) and claim.node == state.own:
-            yield Note(key, managed=True)
+            yield SetHaMarker(key, managed=True)
     for key in sorted(state.noted):
         claim = state.claims.get(key)
         if claim is not None and claim.node != state.own:
-            yield Note(key, managed=False)
+            yield SetHaMarker(key, managed=False)
         elif key not in state.managed:
             if key not in state.definitions and key in state.copies:
-                yield HandBack(key)
-            yield Note(key, managed=False)
+                yield DefineFromCopy(key)
+            yield SetHaMarker(key, managed=False)
 
 
-def stale(state: DefinitionsState) -> tuple[str, ...]:
+def find_stale_copies(state: DefinitionsState) -> tuple[str, ...]:
     """Return the guests of other members for which this node has no current copy."""
     return tuple(
         key
@@ -184,7 +195,7 @@ def stale(state: DefinitionsState) -> tuple[str, ...]:
     )
 
 
-def conflicts(state: DefinitionsState) -> tuple[str, ...]:
+def find_ownership_conflicts(state: DefinitionsState) -> tuple[str, ...]:
     """Return the guests that are defined here but owned by another member."""
     return tuple(
         key
@@ -193,7 +204,7 @@ def conflicts(state: DefinitionsState) -> tuple[str, ...]:
     )
 
 
-def missing(state: DefinitionsState) -> tuple[str, ...]:
+def find_missing_definitions(state: DefinitionsState) -> tuple[str, ...]:
     """Return the guests that this node owns but has no definition of."""
     return tuple(
         key
@@ -202,7 +213,7 @@ def missing(state: DefinitionsState) -> tuple[str, ...]:
     )
 
 
-def source(state: DefinitionsState, key: str) -> str:
+def select_local_digest(state: DefinitionsState, key: str) -> str:
     """Return the digest of the local definition, or of the copy if there is none.
 
     The copy is the only definition of a guest that Pacemaker starts.
@@ -222,7 +233,7 @@ def _changed(state: DefinitionsState) -> Iterator[str]:
             if _takes(state, key):
                 yield key
         elif not _gone(state, key):
-            digest = source(state, key)
+            digest = select_local_digest(state, key)
             if claim.digests != (digest,) or state.copies.get(key) != digest:
                 yield key
 
@@ -256,15 +267,15 @@ def _announced(state: DefinitionsState, key: str, digest: str) -> Claim:
     return after if after == claim else replace(after, generation=claim.generation + 1)
 
 
-def _announce(state: DefinitionsState, key: str, digest: str) -> Iterator[Action]:
+def _announce(state: DefinitionsState, key: str, digest: str) -> Iterator[SyncAction]:
     after = _announced(state, key, digest)
     if after != state.claims.get(key):
-        yield Say(key, after)
+        yield WriteClaim(key, after)
     if state.copies.get(key) != digest:
-        yield Copy(key, digest)
+        yield CopyDefinition(key, digest)
 
 
-def _declare(state: DefinitionsState, key: str, digest: str) -> Say | None:
+def _declare(state: DefinitionsState, key: str, digest: str) -> WriteClaim | None:
     before = _announced(state, key, digest)
     after = Claim(state.own, (digest,), before.generation + 1)
-    return Say(key, after) if after != before else None
+    return WriteClaim(key, after) if after != before else None

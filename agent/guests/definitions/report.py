@@ -6,12 +6,12 @@ from pydantic import BaseModel, ConfigDict
 
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.errors import CommandFailed, CommandTimeout
-from agent.guests.definitions import look, plan
-from agent.guests.definitions.model import claims, title
+from agent.guests.definitions import plan, query
+from agent.guests.definitions.model import format_guest_key, parse_claims
 from agent.guests.definitions.plan import DefinitionsState
 
 
-class Guests(BaseModel):
+class DefinitionsReport(BaseModel):
     """The cluster's guests, and those with a problem on this node, named like "vm web".
 
     Attributes:
@@ -29,34 +29,36 @@ class Guests(BaseModel):
     missing: tuple[str, ...] = ()
 
 
-def read(own: str) -> Guests:
+def read_definitions_report(own: str) -> DefinitionsReport:
     """Read the current report, which is empty while the cluster is not running."""
-    found, copies = look.definitions(), look.copies()
+    found, copies = query.read_local_definitions(), query.read_copy_digests()
     try:
-        claimed = claims(Cib().texts())
-        managed = look.managed() if claimed else frozenset()
+        claimed = parse_claims(Cib().texts())
+        managed = query.list_ha_guests() if claimed else frozenset()
     except (CommandFailed, CommandTimeout):
-        return Guests()
-    defined = dict.fromkeys(look.counting(found, managed), "")
+        return DefinitionsReport()
+    defined = dict.fromkeys(query.select_effective_definitions(found, managed), "")
     everyone = frozenset(claim.node for claim in claimed.values())
-    return compose(DefinitionsState(own, everyone, everyone, defined, copies, claimed))
-
-
-def compose(state: DefinitionsState) -> Guests:
-    """Build the report from a member's state."""
-
-    def titles(keys: tuple[str, ...]) -> tuple[str, ...]:
-        return tuple(map(title, keys))
-
-    return Guests(
-        known=len(state.claims),
-        stale=titles(plan.stale(state)),
-        elsewhere=titles(plan.conflicts(state)),
-        missing=titles(plan.missing(state)),
+    return build_definitions_report(
+        DefinitionsState(own, everyone, everyone, defined, copies, claimed)
     )
 
 
-def lines(found: Guests) -> list[str]:
+def build_definitions_report(state: DefinitionsState) -> DefinitionsReport:
+    """Build the report from a member's state."""
+
+    def titles(keys: tuple[str, ...]) -> tuple[str, ...]:
+        return tuple(map(format_guest_key, keys))
+
+    return DefinitionsReport(
+        known=len(state.claims),
+        stale=titles(plan.find_stale_copies(state)),
+        elsewhere=titles(plan.find_ownership_conflicts(state)),
+        missing=titles(plan.find_missing_definitions(state)),
+    )
+
+
+def format_definitions_report(found: DefinitionsReport) -> list[str]:
     """Format the report, one line per problem."""
     said = [f"{each}: the copy here is stale, so it does not start here" for each in found.stale]
     said += [f"{each}: defined here, and belongs to another member" for each in found.elsewhere]

@@ -10,56 +10,61 @@ import logging
 from collections.abc import Mapping
 from pathlib import Path
 
-from agent.cluster.trust.records import Texts
+from agent.cluster.trust.records import RecordStore
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
-from agent.core.lock import locked
+from agent.core.lock import file_lock
 from agent.guest_model import firmware
 from agent.guest_model.live import follow_disks
 from agent.guest_model.vm import Vm
-from agent.guests.definitions import firmware_sharing, history
+from agent.guests.definitions import archive, firmware_sharing
 from agent.guests.definitions.bundles import list_bundles
 from agent.guests.definitions.firmware_state import FirmwareState
-from agent.guests.definitions.model import copy_of, guest, key, title
+from agent.guests.definitions.model import (
+    definition_copy_path,
+    format_guest_key,
+    make_guest_key,
+    parse_guest_key,
+)
 from agent.guests.definitions.plan import DefinitionsState
 from agent.node import hypervisor
 
 # For each running VM, a list of files. usr/lib/slipway/guest-agent starts slipway-guests.service
 # when one of them is newer than the list.
-RECORDED = Path("/run/slipway/recorded")
+WATCH_LIST_DIR = Path("/run/slipway/recorded")
 # libvirt rewrites a VM's file here whenever its devices change.
 LIBVIRT_STATUS = Path("/run/libvirt/qemu")
 log = logging.getLogger(__name__)
 
 
-def record_all(state: DefinitionsState, shared: Texts) -> bool:
+def record_managed_vms(state: DefinitionsState, shared: RecordStore) -> bool:
     """Record this node's managed VMs, and exchange bundles. Return whether a copy has changed.
 
     A failure is logged, and holds up neither other VMs nor the definitions: the next run retries.
     """
-    machines = {name for name in state.managed | state.noted if guest(name)[0] == "vm"}
+    machines = {name for name in state.managed | state.noted if parse_guest_key(name)[0] == "vm"}
     if not machines and not list_bundles():
         return False
     texts, changed = shared.texts(), False
     for name in sorted(machines & state.copies.keys()):
         try:
-            changed |= record(name, state, texts)
+            changed |= record_vm(name, state, texts)
         except (SlipwayError, OSError) as error:
-            log.error("the state of %s was not recorded: %s", title(name), error)
+            log.error("the state of %s was not recorded: %s", format_guest_key(name), error)
     try:
-        firmware_sharing.exchange(state.own, state.others, machines, shared)
+        firmware_sharing.exchange_bundles(state.own, state.others, machines, shared)
     except (SlipwayError, OSError) as error:
         log.error("UEFI variables and TPM state were not sent to every member: %s", error)
     return changed
 
 
-def record(name: str, state: DefinitionsState, texts: Mapping[str, str]) -> bool:
+def record_vm(name: str, state: DefinitionsState, texts: Mapping[str, str]) -> bool:
     """Record one VM if it is this node's. Return whether its copy has changed."""
     claim = state.claims.get(name)
     owned = claim is not None and claim.node == state.own
     if name not in state.active and not owned:
         return False
-    stored = Vm(copy_of(name).read_text())
+    stored = Vm(definition_copy_path(name).read_text())
     files = FirmwareState(stored, state.own)
     if name not in state.active:
         if firmware.has_state(stored):
@@ -67,26 +72,29 @@ def record(name: str, state: DefinitionsState, texts: Mapping[str, str]) -> bool
             files.save_stopped()
         return name not in state.definitions and _update_copy(name, None)
     watched = (LIBVIRT_STATUS / f"{stored.name}.xml", *firmware.state_files(stored).values())
-    write_atomically(RECORDED / name, "".join(f"{path}\n" for path in watched))
+    write_atomically(WATCH_LIST_DIR / name, "".join(f"{path}\n" for path in watched))
     # A paused VM may be arriving, and its migration may still fail.
     if name not in state.running and not owned:
         return False
     if firmware.has_state(stored):
         files.save_running(
-            firmware_sharing.announced(texts, name),
-            lambda: hypervisor.active().get(stored.name, False),
+            firmware_sharing.parse_announced_version(texts, name),
+            lambda: hypervisor.list_active_vms().get(stored.name, False),
         )
     # Read under the lock, so that an older state is never written after a newer one.
-    with locked(RECORDED / f"{name}.lock"):
+    with file_lock(WATCH_LIST_DIR / f"{name}.lock"):
         xml = None if name in state.definitions else hypervisor.read_definition(stored.name)
         return xml is not None and _replace_copy(name, Vm(xml))
 
 
 def record_stop(stopped: Vm, own: str) -> None:
     """Record a transient VM that has just stopped, before libvirt deletes anything of it."""
-    name = key("vm", stopped.name)
-    (RECORDED / name).unlink(missing_ok=True)
-    if copy_of(name).exists() and (stored := Vm(copy_of(name).read_text())).uuid == stopped.uuid:
+    name = make_guest_key("vm", stopped.name)
+    (WATCH_LIST_DIR / name).unlink(missing_ok=True)
+    if (
+        definition_copy_path(name).exists()
+        and (stored := Vm(definition_copy_path(name).read_text())).uuid == stopped.uuid
+    ):
         try:
             if firmware.has_state(stopped):
                 FirmwareState(stopped, own).save_stopped()
@@ -98,19 +106,21 @@ def record_stop(stopped: Vm, own: str) -> None:
 
 
 def _update_copy(name: str, running: Vm | None) -> bool:
-    with locked(RECORDED / f"{name}.lock"):
+    with file_lock(WATCH_LIST_DIR / f"{name}.lock"):
         return _replace_copy(name, running)
 
 
 def _replace_copy(name: str, running: Vm | None) -> bool:
-    path = copy_of(name)
+    path = definition_copy_path(name)
     before = Vm(path.read_text())
     after = before.with_persistent_tpm()
     if running is not None and (not before.uuid or running.uuid == before.uuid):
         after = follow_disks(after, running)
     if after == before:
         return False
-    log.info("the definition of %s now has its current disks and keeps its TPM", title(name))
-    history.set_aside(path)
+    log.info(
+        "the definition of %s now has its current disks and keeps its TPM", format_guest_key(name)
+    )
+    archive.archive_definition(path)
     write_atomically(path, after.xml, mode=0o600)
     return True

@@ -6,53 +6,53 @@ import logging
 from dataclasses import dataclass
 from pathlib import Path
 
-from agent.cluster.names import own_name
+from agent.cluster.names import local_node_name
 from agent.cluster.network import csync2
 from agent.cluster.network.csync2 import COPIES
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.trust.records import Texts
-from agent.core.command import run
-from agent.core.errors import Retry
+from agent.cluster.trust.records import RecordStore
+from agent.core.errors import TransientError
 from agent.core.files import write_atomically
+from agent.core.process import run
 from agent.guest_model.firmware import has_state
 from agent.guest_model.vm import Vm
-from agent.guests.containers.model import CONFIGURATION, folder_of
-from agent.guests.definitions import history, look, running
+from agent.guests.containers.model import CONFIG_FILE, container_dir
+from agent.guests.definitions import archive, query, running
+from agent.guests.definitions.archive import archive_definition
 from agent.guests.definitions.firmware_state import FirmwareState
-from agent.guests.definitions.history import set_aside
 from agent.guests.definitions.model import (
-    WANTED,
-    claim_names,
-    copy_of,
-    digest,
-    guest,
-    title,
+    COPY_REQUEST_PREFIX,
+    definition_copy_path,
+    format_guest_key,
+    hash_definition,
+    parse_guest_key,
+    select_claim_names,
 )
 from agent.guests.definitions.plan import (
-    Action,
-    Clear,
-    Copy,
-    Forget,
-    HandBack,
-    Note,
-    Say,
-    Send,
-    Start,
-    Want,
-    Withdraw,
-    plan,
+    CopyDefinition,
+    DefineFromCopy,
+    DeleteClaim,
+    DeleteCopy,
+    DeleteLeftover,
+    RequestCopies,
+    SendCopies,
+    SetHaMarker,
+    StartGuest,
+    SyncAction,
+    WriteClaim,
+    plan_sync,
 )
-from agent.guests.definitions.start import REFUSED, say
+from agent.guests.definitions.start_guard import REFUSED_START_DIR, write_claim
 from agent.node import hypervisor
 
 START_SECONDS = 300
 # A changed definition takes two rounds, and other members may request copies meanwhile.
-LOOKS = 20
+MAX_ROUNDS = 20
 log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
-class Executor:
+class SyncExecutor:
     """Executes planned actions.
 
     Attributes:
@@ -63,87 +63,93 @@ class Executor:
     """
 
     own: str
-    shared: Texts
+    shared: RecordStore
     folder: Path = COPIES
-    refused: Path = REFUSED
-    noted: Path = look.NOTED
-    earlier: Path = history.FOLDER
+    refused: Path = REFUSED_START_DIR
+    noted: Path = query.HA_MARKER_DIR
+    earlier: Path = archive.ARCHIVE_DIR
 
-    def do(self, action: Action) -> None:
+    def do(self, action: SyncAction) -> None:
         """Execute one action. Raises SlipwayError, OSError, and Retry after a concurrent change."""
         match action:
-            case Say(guest=name, claim=claim):
-                say(self.shared, name, claim)
-            case Copy(guest=name, digest=announced):
-                text = look.definitions().get(name, "")
-                if digest(text) != announced:
-                    raise Retry(f"{title(name)} has changed meanwhile")
-                set_aside(copy_of(name, self.folder), self.earlier)
-                write_atomically(copy_of(name, self.folder), text, mode=0o600)
-            case Send(guests=names, nodes=nodes):
-                csync2.send(self.own, [copy_of(name, self.folder) for name in names], nodes)
-            case Withdraw(guest=name):
-                log.info("%s no longer exists", title(name))
-                for text in claim_names(self.shared.texts(), name):
+            case WriteClaim(guest=name, claim=claim):
+                write_claim(self.shared, name, claim)
+            case CopyDefinition(guest=name, digest=announced):
+                text = query.read_local_definitions().get(name, "")
+                if hash_definition(text) != announced:
+                    raise TransientError(f"{format_guest_key(name)} has changed meanwhile")
+                archive_definition(definition_copy_path(name, self.folder), self.earlier)
+                write_atomically(definition_copy_path(name, self.folder), text, mode=0o600)
+            case SendCopies(guests=names, nodes=nodes):
+                csync2.send_files(
+                    self.own, [definition_copy_path(name, self.folder) for name in names], nodes
+                )
+            case DeleteClaim(guest=name):
+                log.info("%s no longer exists", format_guest_key(name))
+                for text in select_claim_names(self.shared.texts(), name):
                     self.shared.delete(text)
-            case Forget(guest=name):
-                set_aside(copy_of(name, self.folder), self.earlier)
-                copy_of(name, self.folder).unlink(missing_ok=True)
-            case Want(wanted=True):
-                self.shared.replace(WANTED + self.own, "yes")
-            case Want():
-                self.shared.delete(WANTED + self.own)
-            case Note(guest=name, managed=True):
+            case DeleteCopy(guest=name):
+                archive_definition(definition_copy_path(name, self.folder), self.earlier)
+                definition_copy_path(name, self.folder).unlink(missing_ok=True)
+            case RequestCopies(wanted=True):
+                self.shared.replace(COPY_REQUEST_PREFIX + self.own, "yes")
+            case RequestCopies():
+                self.shared.delete(COPY_REQUEST_PREFIX + self.own)
+            case SetHaMarker(guest=name, managed=True):
                 write_atomically(self.noted / name, "")
-            case Note(guest=name):
+            case SetHaMarker(guest=name):
                 (self.noted / name).unlink(missing_ok=True)
-            case HandBack(guest=name):
+            case DefineFromCopy(guest=name):
                 self._hand_back(name)
-            case Start(guest=name):
+            case StartGuest(guest=name):
                 self._start(name)
-            case Clear(guest=name):
-                (look.LIBVIRT / f"{guest(name)[1]}.xml").unlink(missing_ok=True)
+            case DeleteLeftover(guest=name):
+                (query.LIBVIRT_DEFINITIONS_DIR / f"{parse_guest_key(name)[1]}.xml").unlink(
+                    missing_ok=True
+                )
 
     def _hand_back(self, name: str) -> None:
-        kind, plain = guest(name)
-        log.info("%s is no longer HA-managed, and is defined on this node again", title(name))
+        kind, plain = parse_guest_key(name)
+        log.info(
+            "%s is no longer HA-managed, and is defined on this node again", format_guest_key(name)
+        )
         if kind == "vm":
-            run(["virsh", "define", copy_of(name, self.folder)])
-            vm = Vm(copy_of(name, self.folder).read_text())
-            if has_state(vm) and plain not in hypervisor.active():
+            run(["virsh", "define", definition_copy_path(name, self.folder)])
+            vm = Vm(definition_copy_path(name, self.folder).read_text())
+            if has_state(vm) and plain not in hypervisor.list_active_vms():
                 FirmwareState(vm, self.own).install()
         else:
-            text = copy_of(name, self.folder).read_text()
-            write_atomically(folder_of(plain) / CONFIGURATION, text, mode=0o640)
+            text = definition_copy_path(name, self.folder).read_text()
+            write_atomically(container_dir(plain) / CONFIG_FILE, text, mode=0o640)
 
     def _start(self, name: str) -> None:
-        kind, plain = guest(name)
+        kind, plain = parse_guest_key(name)
         argv = ["virsh", "start", plain] if kind == "vm" else ["lxc-start", "--name", plain]
-        log.info("starting %s", title(name))
+        log.info("starting %s", format_guest_key(name))
         (self.refused / name).unlink(missing_ok=True)
         done = run(argv, check=False, timeout=START_SECONDS)
         if done.status != 0:
-            log.error("%s did not start: %s", title(name), done.stderr.strip())
+            log.error("%s did not start: %s", format_guest_key(name), done.stderr.strip())
 
 
-def sync() -> None:
+def sync_definitions() -> None:
     """Read, plan and execute until nothing is left to do and nothing changed during the last read.
 
     This loops because systemd does not restart the service for changes made while it runs. Raises
     SlipwayError, OSError, and Retry without quorum.
     """
-    executor = Executor(own_name(), Cib())
-    for _ in range(LOOKS):
-        before = look.stamps(look.WATCHED)
-        state = look.read_definitions(REFUSED)
+    executor = SyncExecutor(local_node_name(), Cib())
+    for _ in range(MAX_ROUNDS):
+        before = query.read_change_stamps(query.WATCHED_PATHS)
+        state = query.read_definitions_state(REFUSED_START_DIR)
         if state is None:
-            raise Retry("this node is in no cluster with quorum")
-        if running.record_all(state, executor.shared):
+            raise TransientError("this node is in no cluster with quorum")
+        if running.record_managed_vms(state, executor.shared):
             continue
-        actions = plan(state)
-        if not actions and look.stamps(look.WATCHED) == before:
-            history.forget_old()
+        actions = plan_sync(state)
+        if not actions and query.read_change_stamps(query.WATCHED_PATHS) == before:
+            archive.delete_expired_definitions()
             return
         for action in actions:
             executor.do(action)
-    raise Retry("guest definitions keep changing during synchronization")
+    raise TransientError("guest definitions keep changing during synchronization")

@@ -8,8 +8,8 @@ from pathlib import Path
 
 from agent.core.errors import SlipwayError
 from agent.guest_model import firmware
-from agent.guest_model.images import backing_chain
-from agent.guest_model.parts import Kind
+from agent.guest_model.images import read_backing_chain
+from agent.guest_model.parts import PartKind
 from agent.guest_model.vm import Vm
 from agent.guests.definitions.firmware_sharing import check_current
 from agent.guests.definitions.firmware_state import FirmwareState
@@ -21,13 +21,13 @@ def prepare_start(vm: Vm, own: str, owner: str, texts: Mapping[str, str]) -> Non
     owner: the node that the VM belongs to so far.
     """
     # Releases up to 0.2.0 accepted such VMs for HA.
-    if owner != own and (devices := vm.parts_of(Kind.HOST_DEVICE)):
+    if owner != own and (devices := vm.parts_of(PartKind.HOST_DEVICE)):
         raise SlipwayError(
             f"the VM {vm.name} cannot start on {own}, because it uses devices of {owner}: "
             + "; ".join(map(str, devices)),
             hint=f"run `slipway ha remove {vm.name}`, and remove the devices before adding it",
         )
-    for disk in vm.parts_of(Kind.DISK):
+    for disk in vm.parts_of(PartKind.DISK):
         for overlay in _newer_overlays(Path(disk.source.path if disk.source else "")):
             raise SlipwayError(
                 f"the VM {vm.name} would lose data: {overlay} is based on its {disk} and is newer",
@@ -49,5 +49,5 @@ def _newer_overlays(disk: Path) -> Iterator[Path]:
         return
     for path in sorted(disk.parent.glob(f"{glob.escape(disk.stem)}[._-]*")):
         if path.is_file() and path.stat().st_mtime_ns > disk.stat().st_mtime_ns:
-            if str(disk) in (source.path for source in backing_chain(str(path), "qcow2")):
+            if str(disk) in (source.path for source in read_backing_chain(str(path), "qcow2")):
                 yield path

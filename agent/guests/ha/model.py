@@ -13,20 +13,20 @@ from typing import Literal
 from xml.etree.ElementTree import Element
 
 from agent.cluster.network.csync2 import COPIES
-from agent.cluster.pacemaker import monitor as crm_mon
-from agent.cluster.pacemaker.cib import values
+from agent.cluster.pacemaker import crm_mon
+from agent.cluster.pacemaker.cib import parse_nvpairs
 from agent.core.model import Model
-from agent.guests.definitions.model import SHOWN_KINDS, ShownKind, guest
+from agent.guests.definitions.model import JSON_GUEST_KINDS, JsonGuestKind, parse_guest_key
 
-OPEN, RESTRICTED = "slipway-group-", "slipway-only-"
+OPEN_GROUP_PREFIX, RESTRICTED_GROUP_PREFIX = "slipway-group-", "slipway-only-"
 AGENTS = ("VirtualDomain", "lxc")
 # A stickiness above every priority keeps a guest on its node; 0 lets it fail back.
-STAYS, RETURNS = 1000, 0
+DEFAULT_STICKINESS, FAILBACK_STICKINESS = 1000, 0
 # The option of `virsh migrate` that copies the disks.
 COPY_STORAGE = "--copy-storage-all"
 
 
-class Group(Model):
+class HaGroup(Model):
     """An HA group: nodes and their priorities, of which the highest is preferred.
 
     Guests of a restricted group never run on other nodes.
@@ -39,14 +39,14 @@ class Group(Model):
     @property
     def attribute(self) -> str:
         """The name of the node attribute that stores the group."""
-        return (RESTRICTED if self.restricted else OPEN) + self.name
+        return (RESTRICTED_GROUP_PREFIX if self.restricted else OPEN_GROUP_PREFIX) + self.name
 
 
-class Guest(Model):
+class HaGuest(Model):
     """An HA-managed guest and its node. state is Pacemaker's name for the state, or "failed"."""
 
     name: str
-    kind: ShownKind
+    kind: JsonGuestKind
     group: str | None
     state: str
     node: str | None
@@ -54,17 +54,17 @@ class Guest(Model):
     failback: bool
 
 
-class Listed(Model):
+class HaOverview(Model):
     """The output of `slipway ha list`."""
 
     enabled: bool
     why_off: str
-    guests: tuple[Guest, ...]
-    groups: tuple[Group, ...]
+    guests: tuple[HaGuest, ...]
+    groups: tuple[HaGroup, ...]
 
 
 @dataclass(frozen=True)
-class Resource:
+class HaResource:
     """A guest's Pacemaker resource. `local` means that its disks are not on shared storage."""
 
     id: str
@@ -75,53 +75,55 @@ class Resource:
 
 
 @dataclass(frozen=True)
-class Place:
+class HaPlacement:
     """A guest's node, which is None if it is stopped, and Pacemaker's name for its state."""
 
     node: str | None
     state: str
 
 
-def groups(cib: Element) -> dict[str, Group]:
+def parse_ha_groups(cib: Element) -> dict[str, HaGroup]:
     """Return the HA groups in the CIB, by name."""
-    found: dict[str, Group] = {}
+    found: dict[str, HaGroup] = {}
     for node in cib.iterfind("configuration/nodes/node"):
         for pair in node.iter("nvpair"):
             attribute, value = pair.get("name", ""), pair.get("value", "")
-            for prefix in (OPEN, RESTRICTED):
+            for prefix in (OPEN_GROUP_PREFIX, RESTRICTED_GROUP_PREFIX):
                 if attribute.startswith(prefix) and value.isdigit():
                     name = attribute.removeprefix(prefix)
                     nodes = found[name].nodes if name in found else {}
                     nodes = nodes | {node.get("uname", ""): int(value)}
-                    found[name] = Group(name=name, nodes=nodes, restricted=prefix == RESTRICTED)
+                    found[name] = HaGroup(
+                        name=name, nodes=nodes, restricted=prefix == RESTRICTED_GROUP_PREFIX
+                    )
     return dict(sorted(found.items()))
 
 
-def properties(cib: Element) -> dict[str, str]:
+def parse_cluster_properties(cib: Element) -> dict[str, str]:
     """Return the cluster properties that are explicitly set, by name."""
-    return values(cib, "configuration/crm_config/cluster_property_set")
+    return parse_nvpairs(cib, "configuration/crm_config/cluster_property_set")
 
 
-def resources(cib: Element, folder: Path = COPIES) -> dict[str, Resource]:
+def parse_ha_resources(cib: Element, folder: Path = COPIES) -> dict[str, HaResource]:
     """Return the resources that start guests from the copies in `folder`, by guest key."""
     found = {}
     for element in cib.iterfind("configuration/resources//primitive"):
-        options = values(element, "instance_attributes")
+        options = parse_nvpairs(element, "instance_attributes")
         path = Path(options.get("config", ""))
         if element.get("type") in AGENTS and path.parent == folder:
             found[path.stem] = _resource(cib, element, options)
     return dict(sorted(found.items()))
 
 
-def _resource(cib: Element, element: Element, options: Mapping[str, str]) -> Resource:
-    meta = values(element, "meta_attributes")
+def _resource(cib: Element, element: Element, options: Mapping[str, str]) -> HaResource:
+    meta = parse_nvpairs(element, "meta_attributes")
     name = element.get("id", "")
     stopped = meta.get("target-role", "Started").lower() == "stopped"
-    return Resource(
+    return HaResource(
         id=name,
         group=_group_of(cib, name),
         wanted="stopped" if stopped else "started",
-        failback=meta.get("resource-stickiness") == str(RETURNS),
+        failback=meta.get("resource-stickiness") == str(FAILBACK_STICKINESS),
         local=element.get("type") == "lxc" or COPY_STORAGE in options.get("migrate_options", ""),
     )
 
@@ -129,23 +131,23 @@ def _resource(cib: Element, element: Element, options: Mapping[str, str]) -> Res
 def _group_of(cib: Element, resource: str) -> str | None:
     for rule in cib.iterfind(f"configuration/constraints/rsc_location[@rsc='{resource}']/rule"):
         attribute = rule.get("score-attribute", "")
-        for prefix in (OPEN, RESTRICTED):
+        for prefix in (OPEN_GROUP_PREFIX, RESTRICTED_GROUP_PREFIX):
             if attribute.startswith(prefix):
                 return attribute.removeprefix(prefix)
     return None
 
 
-def shown(found: Mapping[str, Resource], monitor: Element) -> tuple[Guest, ...]:
+def build_ha_status(found: Mapping[str, HaResource], monitor: Element) -> tuple[HaGuest, ...]:
     """Combine the resources with their status in crm_mon's XML, which must include stopped ones."""
-    seen = {each.id: each for each in crm_mon.resources(monitor)}
+    seen = {each.id: each for each in crm_mon.parse_resources(monitor)}
     return tuple(_shown(key, one, seen.get(one.id)) for key, one in found.items())
 
 
-def _shown(key: str, resource: Resource, seen: crm_mon.Resource | None) -> Guest:
-    kind, name = guest(key)
-    return Guest(
+def _shown(key: str, resource: HaResource, seen: crm_mon.ResourceState | None) -> HaGuest:
+    kind, name = parse_guest_key(key)
+    return HaGuest(
         name=name,
-        kind=SHOWN_KINDS[kind],
+        kind=JSON_GUEST_KINDS[kind],
         group=resource.group,
         state=seen.state if seen else "unknown",
         node=seen.node or None if seen else None,

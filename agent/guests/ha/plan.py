@@ -10,27 +10,38 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from agent.cluster.pacemaker.guard import pcs_change
-from agent.core.commands import Command, command
+from agent.core.command_plan import Command, command
 from agent.core.errors import SlipwayError
-from agent.core.proofs import absent
-from agent.guests.definitions.look import LIBVIRT
-from agent.guests.definitions.model import Claim, copy_of, guest, title
-from agent.guests.ha.model import COPY_STORAGE, RETURNS, STAYS, Group, Resource
-from agent.guests.ha.ties import HINT as TIES_HINT
-from agent.guests.ha.transaction import resource_exists, transaction
+from agent.core.preconditions import require_absent
+from agent.guests.definitions.model import (
+    Claim,
+    definition_copy_path,
+    format_guest_key,
+    parse_guest_key,
+)
+from agent.guests.definitions.query import LIBVIRT_DEFINITIONS_DIR
+from agent.guests.ha.model import (
+    COPY_STORAGE,
+    DEFAULT_STICKINESS,
+    FAILBACK_STICKINESS,
+    HaGroup,
+    HaResource,
+)
+from agent.guests.ha.node_dependencies import HINT as TIES_HINT
+from agent.guests.ha.transaction import plan_cib_transaction, resource_exists
 
-NAME = re.compile(r"[a-z][a-z0-9-]{0,40}")
-LARGEST = 999
+GROUP_NAME_PATTERN = re.compile(r"[a-z][a-z0-9-]{0,40}")
+MAX_PRIORITY = 999
 # The URI for migration data that is not tunnelled through libvirt. By default libvirt would use the
 # node's FQDN, which other nodes may be unable to resolve.
-MIGRATION = "tcp://{}"
-ORPHANS = "stop-orphan-resources"
+MIGRATION_URI = "tcp://{}"
+STOP_ORPHANS_PROPERTY = "stop-orphan-resources"
 # Pacemaker retries a failed start after this time. Otherwise a guest would stay stopped if its
 # storage server boots later than the nodes.
-RETRY = "failure-timeout=10min"
+FAILURE_TIMEOUT = "failure-timeout=10min"
 # Without quorum, guests keep running until quorum returns or sbd resets the node, so a switch
 # reboot stops none. Only two migrate at a time; otherwise all of them slow each other down.
-POLICY = {"no-quorum-policy": "freeze", "migration-limit": "2"}
+DEFAULT_CLUSTER_PROPERTIES = {"no-quorum-policy": "freeze", "migration-limit": "2"}
 # A guest may need minutes to shut down or be copied. Pacemaker fences a node that fails to stop a
 # guest in time, and the stop includes the final replication (usr/lib/slipway/guest-agent). The LXC
 # resource agent's default start timeout of 10 s is too short.
@@ -39,7 +50,7 @@ CONTAINER_OPERATIONS = (
     "stop timeout=900s",
     "monitor interval=20s timeout=60s",
 )
-MACHINE_OPERATIONS = (
+VM_OPERATIONS = (
     "start timeout=300s",
     "stop timeout=900s",
     "monitor interval=10s timeout=60s",
@@ -65,8 +76,8 @@ class HaSituation:
     own: str
     members: frozenset[str]
     why_off: str = ""
-    groups: Mapping[str, Group] = field(default_factory=dict)
-    resources: Mapping[str, Resource] = field(default_factory=dict)
+    groups: Mapping[str, HaGroup] = field(default_factory=dict)
+    resources: Mapping[str, HaResource] = field(default_factory=dict)
     disks: Mapping[str, frozenset[str]] = field(default_factory=dict)
     properties: Mapping[str, str] = field(default_factory=dict)
     sent: Mapping[str, Sequence[str]] = field(default_factory=dict)
@@ -74,7 +85,7 @@ class HaSituation:
 
 
 @dataclass(frozen=True)
-class Candidate:
+class HaCandidate:
     """A guest that is to be added to HA.
 
     Attributes:
@@ -95,8 +106,8 @@ class Candidate:
     datasets: Mapping[str, str] = field(default_factory=dict)
 
 
-def add(
-    candidate: Candidate, group: str | None, situation: HaSituation, *, failback: bool
+def plan_ha_add(
+    candidate: HaCandidate, group: str | None, situation: HaSituation, *, failback: bool
 ) -> tuple[Command, ...]:
     """Plan adding a guest to HA. A running guest keeps running, and a stopped one is started."""
     if situation.why_off:
@@ -110,23 +121,31 @@ def add(
     chosen = None if group is None else _group(group, situation)
     if candidate.local:
         _check_disks(candidate.key, f": {', '.join(candidate.local)}", chosen, situation)
-        for node in sorted(places(chosen, situation) - {situation.own}):
+        for node in sorted(select_allowed_nodes(chosen, situation) - {situation.own}):
             _check_replica(candidate, node, situation)
-    stickiness = RETURNS if failback else STAYS
+    stickiness = FAILBACK_STICKINESS if failback else DEFAULT_STICKINESS
     changes = [
         *_policy(situation.properties),
         _create(candidate, stickiness),
         *_rules(candidate.key, chosen),
     ]
-    kind, name = guest(candidate.key)
+    kind, name = parse_guest_key(candidate.key)
     undefine = command("virsh", "undefine", name, "--keep-nvram", "--keep-tpm")
     # Pacemaker also undefines the VM when it starts the VM here.
-    gone = absent("test", "-e", LIBVIRT / f"{name}.xml", otherwise="libvirt has its definition")
+    gone = require_absent(
+        "test",
+        "-e",
+        LIBVIRT_DEFINITIONS_DIR / f"{name}.xml",
+        otherwise="libvirt has its definition",
+    )
     undefine = replace(undefine, proofs=(resource_exists(candidate.key),), reached=gone)
-    return (*transaction(changes), *((undefine,) if kind == "vm" and candidate.defined else ()))
+    return (
+        *plan_cib_transaction(changes),
+        *((undefine,) if kind == "vm" and candidate.defined else ()),
+    )
 
 
-def migrate_options(copied: Sequence[str]) -> tuple[str, ...]:
+def build_migrate_options(copied: Sequence[str]) -> tuple[str, ...]:
     """Return the options of `virsh migrate --live`, given the disks that must be copied.
 
     Memory is tunnelled through libvirt's encrypted connection. libvirt cannot tunnel disks, so if
@@ -138,12 +157,13 @@ def migrate_options(copied: Sequence[str]) -> tuple[str, ...]:
     return "--p2p", "--unsafe", *way
 
 
-def _check_new(candidate: Candidate, situation: HaSituation) -> None:
-    what, claim = title(candidate.key), candidate.claim
+def _check_new(candidate: HaCandidate, situation: HaSituation) -> None:
+    what, claim = format_guest_key(candidate.key), candidate.claim
     if candidate.key in situation.resources:
         raise SlipwayError(
             f"{what} is already HA-managed",
-            hint=f"to change its group: slipway ha remove {guest(candidate.key)[1]}, then add it",
+            hint=f"to change its group: slipway ha remove {parse_guest_key(candidate.key)[1]}, "
+            "then add it",
         )
     if claim is None:
         raise SlipwayError(f"the cluster knows no {what}", hint="see: slipway cluster status")
@@ -161,7 +181,7 @@ def _check_new(candidate: Candidate, situation: HaSituation) -> None:
         )
 
 
-def _group(name: str, situation: HaSituation) -> Group:
+def _group(name: str, situation: HaSituation) -> HaGroup:
     try:
         return situation.groups[name]
     except KeyError:
@@ -171,23 +191,23 @@ def _group(name: str, situation: HaSituation) -> Group:
         ) from None
 
 
-def _check_disks(key: str, which: str, group: Group | None, situation: HaSituation) -> None:
+def _check_disks(key: str, which: str, group: HaGroup | None, situation: HaSituation) -> None:
     """Require the guest's disks on every node where it may start. `which` is added to the error."""
-    bare = sorted(places(group, situation) - situation.disks.get(key, frozenset()))
+    bare = sorted(select_allowed_nodes(group, situation) - situation.disks.get(key, frozenset()))
     if bare:
-        name = guest(key)[1]
+        name = parse_guest_key(key)[1]
         raise SlipwayError(
-            f"{title(key)} has disks that are not shared, and no replica on "
+            f"{format_guest_key(key)} has disks that are not shared, and no replica on "
             f"{', '.join(bare)}{which}",
             hint=f"slipway replicate add {name} {' '.join(bare)}, then slipway replicate run "
             f"{name}; or a restricted group of nodes with replicas; or shared storage",
         )
 
 
-def _check_replica(candidate: Candidate, node: str, situation: HaSituation) -> None:
+def _check_replica(candidate: HaCandidate, node: str, situation: HaSituation) -> None:
     """An earlier success is not enough: the node's replica must have the guest's current disks."""
-    what, sent = title(candidate.key), situation.sent.get(candidate.key)
-    hint = f"run: slipway replicate run {guest(candidate.key)[1]}"
+    what, sent = format_guest_key(candidate.key), situation.sent.get(candidate.key)
+    hint = f"run: slipway replicate run {parse_guest_key(candidate.key)[1]}"
     unsent = [d for d, name in candidate.datasets.items() if sent is not None and name not in sent]
     if unsent:
         raise SlipwayError(f"the replica of {what} on {node} lacks {', '.join(unsent)}", hint=hint)
@@ -195,7 +215,7 @@ def _check_replica(candidate: Candidate, node: str, situation: HaSituation) -> N
         raise SlipwayError(f"the last replication of {what} to {node} failed: {error}", hint=hint)
 
 
-def places(group: Group | None, situation: HaSituation) -> frozenset[str]:
+def select_allowed_nodes(group: HaGroup | None, situation: HaSituation) -> frozenset[str]:
     """Return the nodes where Pacemaker may start guests of a group, or guests without a group."""
     restricted = group is not None and group.restricted
     return frozenset(group.nodes) if group and restricted else situation.members
@@ -203,31 +223,35 @@ def places(group: Group | None, situation: HaSituation) -> frozenset[str]:
 
 def _policy(properties: Mapping[str, str]) -> Iterator[tuple[str, ...]]:
     """Yield the pcs arguments that set those default properties which are not set yet."""
-    missing = [f"{name}={value}" for name, value in POLICY.items() if name not in properties]
+    missing = [
+        f"{name}={value}"
+        for name, value in DEFAULT_CLUSTER_PROPERTIES.items()
+        if name not in properties
+    ]
     if missing:
         yield "property", "set", *missing
 
 
-def _create(candidate: Candidate, stickiness: int) -> tuple[str, ...]:
+def _create(candidate: HaCandidate, stickiness: int) -> tuple[str, ...]:
     """Return the pcs arguments that create the guest's resource."""
-    kind, name = guest(candidate.key)
+    kind, name = parse_guest_key(candidate.key)
     create = ("resource", "create", candidate.key)
-    config = f"config={copy_of(candidate.key)}"
-    meta = ("meta", f"resource-stickiness={stickiness}", RETRY)
+    config = f"config={definition_copy_path(candidate.key)}"
+    meta = ("meta", f"resource-stickiness={stickiness}", FAILURE_TIMEOUT)
     if kind == "container":
         agent = ("ocf:slipway:lxc", config, f"container={name}")
         return (*create, *agent, *_operations(CONTAINER_OPERATIONS), *meta)
     options = (
         "hypervisor=qemu:///system",
         "migration_transport=tls",
-        f"migrate_options={' '.join(migrate_options(candidate.copied))}",
-        *((f"migrateuri={MIGRATION.format('%n')}",) if candidate.copied else ()),
+        f"migrate_options={' '.join(build_migrate_options(candidate.copied))}",
+        *((f"migrateuri={MIGRATION_URI.format('%n')}",) if candidate.copied else ()),
         "start_resources=1",
         # These options would write to the CIB at every monitor operation.
         *(f"autoset_utilization_{each}=0" for each in ("cpu", "host_memory", "hv_memory")),
     )
     machine = ("ocf:slipway:VirtualDomain", config, *options)
-    return (*create, *machine, *_operations(MACHINE_OPERATIONS), *meta, "allow-migrate=true")
+    return (*create, *machine, *_operations(VM_OPERATIONS), *meta, "allow-migrate=true")
 
 
 def _operations(operations: Sequence[str]) -> Iterator[str]:
@@ -236,7 +260,7 @@ def _operations(operations: Sequence[str]) -> Iterator[str]:
         yield from each.split()
 
 
-def _rules(key: str, group: Group | None) -> Iterator[tuple[str, ...]]:
+def _rules(key: str, group: HaGroup | None) -> Iterator[tuple[str, ...]]:
     if group is None:
         return
     location = ("constraint", "location", key, "rule")
@@ -248,7 +272,7 @@ def _rules(key: str, group: Group | None) -> Iterator[tuple[str, ...]]:
 
 
 @dataclass(frozen=True)
-class Removal:
+class HaRemovalPlan:
     """The commands that remove a guest from HA.
 
     Attributes:
@@ -260,7 +284,9 @@ class Removal:
     finish: tuple[Command, ...]
 
 
-def remove(key: str, situation: HaSituation, *, node: str | None, copied: bool) -> Removal:
+def plan_ha_remove(
+    key: str, situation: HaSituation, *, node: str | None, copied: bool
+) -> HaRemovalPlan:
     """Plan removing a guest from HA. It keeps running, as an ordinary guest of this node.
 
     Args:
@@ -268,21 +294,25 @@ def remove(key: str, situation: HaSituation, *, node: str | None, copied: bool) 
         copied: Whether this node has a copy of the definition.
     """
     if key not in situation.resources:
-        raise SlipwayError(f"{title(key)} is not HA-managed", hint="see: slipway ha list")
+        raise SlipwayError(
+            f"{format_guest_key(key)} is not HA-managed", hint="see: slipway ha list"
+        )
     if node is not None and node != situation.own:
-        raise SlipwayError(f"{title(key)} runs on {node}", hint="run the command there")
+        raise SlipwayError(f"{format_guest_key(key)} runs on {node}", hint="run the command there")
     if not copied:
-        raise SlipwayError(f"this node has no copy of {title(key)}", hint="try another member")
-    kind, _ = guest(key)
+        raise SlipwayError(
+            f"this node has no copy of {format_guest_key(key)}", hint="try another member"
+        )
+    kind, _ = parse_guest_key(key)
     resource = situation.resources[key].id
     # By default Pacemaker stops a running resource that is missing from its configuration.
-    usual = ("pcs", "property", "set", f"{ORPHANS}=")
-    keep = pcs_change("property", "set", f"{ORPHANS}=false", undo=usual)
+    usual = ("pcs", "property", "set", f"{STOP_ORPHANS_PROPERTY}=")
+    keep = pcs_change("property", "set", f"{STOP_ORPHANS_PROPERTY}=false", undo=usual)
     # From here on the resource may be deleted, so a rollback would make Pacemaker stop the guest.
     delete = replace(pcs_change("resource", "delete", "--force", resource), final=True)
-    return Removal(
+    return HaRemovalPlan(
         begin=(
-            *(define_here(key) if kind == "vm" else _restore_container(key)),
+            *(plan_define_from_copy(key) if kind == "vm" else _restore_container(key)),
             keep,
             delete,
         ),
@@ -294,22 +324,22 @@ def remove(key: str, situation: HaSituation, *, node: str | None, copied: bool) 
     )
 
 
-def define_here(key: str) -> tuple[Command, ...]:
+def plan_define_from_copy(key: str) -> tuple[Command, ...]:
     """Return the commands that define a VM in libvirt from its copy."""
-    name = guest(key)[1]
+    name = parse_guest_key(key)[1]
     undo = ("virsh", "undefine", name, "--keep-nvram", "--keep-tpm")
-    return (command("virsh", "define", copy_of(key), undo=undo),)
+    return (command("virsh", "define", definition_copy_path(key), undo=undo),)
 
 
 def _restore_container(key: str) -> tuple[Command, ...]:
-    folder = f"/var/lib/lxc/{guest(key)[1]}"
+    folder = f"/var/lib/lxc/{parse_guest_key(key)[1]}"
     return (
         command("install", "--directory", folder),
-        command("install", "--mode=0640", copy_of(key), f"{folder}/config"),
+        command("install", "--mode=0640", definition_copy_path(key), f"{folder}/config"),
     )
 
 
-def set_group(group: Group, situation: HaSituation) -> tuple[Command, ...]:
+def plan_set_group(group: HaGroup, situation: HaSituation) -> tuple[Command, ...]:
     """Plan creating or changing a group. Its guests move if the new priorities require it."""
     _check_group(group, situation)
     before = situation.groups.get(group.name)
@@ -323,11 +353,11 @@ def set_group(group: Group, situation: HaSituation) -> tuple[Command, ...]:
     for key, resource in situation.resources.items():
         if resource.group == group.name and resource.local:
             _check_disks(key, "", group, situation)
-    return transaction(_attributes(before, group))
+    return plan_cib_transaction(_attributes(before, group))
 
 
-def _check_group(group: Group, situation: HaSituation) -> None:
-    if not NAME.fullmatch(group.name):
+def _check_group(group: HaGroup, situation: HaSituation) -> None:
+    if not GROUP_NAME_PATTERN.fullmatch(group.name):
         raise SlipwayError(
             f"a group cannot be called {group.name!r}", hint="use a-z, 0-9 and -, a letter first"
         )
@@ -342,13 +372,14 @@ def _check_group(group: Group, situation: HaSituation) -> None:
             hint=f"members are: {', '.join(sorted(situation.members))}",
         )
     for node, priority in group.nodes.items():
-        if not 1 <= priority <= LARGEST:
+        if not 1 <= priority <= MAX_PRIORITY:
             raise SlipwayError(
-                f"the priority of {node} is {priority}", hint=f"use 1 to {LARGEST}; highest first"
+                f"the priority of {node} is {priority}",
+                hint=f"use 1 to {MAX_PRIORITY}; highest first",
             )
 
 
-def _attributes(before: Group | None, after: Group) -> Iterator[tuple[str, ...]]:
+def _attributes(before: HaGroup | None, after: HaGroup) -> Iterator[tuple[str, ...]]:
     if before:
         same = before.attribute == after.attribute
         for node in sorted(before.nodes.keys() - after.nodes if same else before.nodes):
@@ -357,7 +388,7 @@ def _attributes(before: Group | None, after: Group) -> Iterator[tuple[str, ...]]
         yield "node", "attribute", node, f"{after.attribute}={priority}"
 
 
-def remove_group(name: str, situation: HaSituation) -> tuple[Command, ...]:
+def plan_remove_group(name: str, situation: HaSituation) -> tuple[Command, ...]:
     """Plan deleting a group that has no guests."""
     group = _group(name, situation)
     users = _users(name, situation)
@@ -366,10 +397,12 @@ def remove_group(name: str, situation: HaSituation) -> tuple[Command, ...]:
             f"the group {name} has guests: {', '.join(users)}",
             hint="remove them from HA first: slipway ha remove GUEST",
         )
-    return transaction(
+    return plan_cib_transaction(
         ("node", "attribute", node, f"{group.attribute}=") for node in sorted(group.nodes)
     )
 
 
 def _users(name: str, situation: HaSituation) -> list[str]:
-    return [guest(key)[1] for key, one in situation.resources.items() if one.group == name]
+    return [
+        parse_guest_key(key)[1] for key, one in situation.resources.items() if one.group == name
+    ]

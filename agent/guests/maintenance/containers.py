@@ -14,27 +14,34 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from agent.cluster.trust.records import Texts
-from agent.core.errors import Retry, SlipwayError
+from agent.cluster.trust.records import RecordStore
+from agent.core.errors import SlipwayError, TransientError
+from agent.core.field_types import NODE_NAME
 from agent.core.files import write_atomically
-from agent.core.values import NODE_NAME
 from agent.core.wait import wait_until
 from agent.guests import shutdown
-from agent.guests.containers.model import CONFIGURATION, folder_of
-from agent.guests.containers.plan import RECORD
-from agent.guests.definitions.model import Claim, claims, copy_of, digest, guest, title
-from agent.guests.definitions.replicas import outcomes
-from agent.guests.definitions.start import say
-from agent.guests.replication.work import finish, run_job
+from agent.guests.containers.model import CONFIG_FILE, container_dir
+from agent.guests.containers.plan import METADATA_FILE
+from agent.guests.definitions.model import (
+    Claim,
+    definition_copy_path,
+    format_guest_key,
+    hash_definition,
+    parse_claims,
+    parse_guest_key,
+)
+from agent.guests.definitions.replication_records import parse_outcomes
+from agent.guests.definitions.start_guard import write_claim
+from agent.guests.replication.operations import run_final_replication, run_job
 
-ARRIVING = "arriving-"
-TAKEN_SECONDS = 300.0
+ARRIVING_PREFIX = "arriving-"
+HANDOVER_TIMEOUT_SECONDS = 300.0
 _TEXT = re.compile(rf"({NODE_NAME}):(start|off):(.*)", re.DOTALL)
 log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
-class Arrival:
+class ContainerArrival:
     """A container that is moving to this node.
 
     Attributes:
@@ -46,27 +53,27 @@ class Arrival:
     record: str
 
 
-def arrivals(texts: Mapping[str, str], own: str) -> dict[str, Arrival]:
+def parse_arrivals(texts: Mapping[str, str], own: str) -> dict[str, ContainerArrival]:
     """Return the containers that are moving to this node, by key."""
     found = ((name, _TEXT.fullmatch(text)) for name, text in texts.items())
     return {
-        name.removeprefix(ARRIVING): Arrival(match[2] == "start", match[3])
+        name.removeprefix(ARRIVING_PREFIX): ContainerArrival(match[2] == "start", match[3])
         for name, match in found
-        if name.startswith(ARRIVING) and match and match[1] == own
+        if name.startswith(ARRIVING_PREFIX) and match and match[1] == own
     }
 
 
-def catch_up(key: str, node: str, shared: Texts) -> None:
+def replicate_before_move(key: str, node: str, shared: RecordStore) -> None:
     """Replicate a container to a member while it is still running. Raises Retry.
 
     This verifies that replication works before the container is stopped, and keeps the downtime
     short if the member's replica is old.
     """
-    if not _reaches(key, node, shared, lambda: run_job(guest(key)[1], show=False)):
-        raise Retry(f"{title(key)} was not moved: replication to {node} failed")
+    if not _reaches(key, node, shared, lambda: run_job(parse_guest_key(key)[1], show=False)):
+        raise TransientError(f"{format_guest_key(key)} was not moved: replication to {node} failed")
 
 
-def send(key: str, node: str, shared: Texts, stopped: Path) -> None:
+def send_container(key: str, node: str, shared: RecordStore, stopped: Path) -> None:
     """Move a container of this node to another node.
 
     Args:
@@ -75,56 +82,63 @@ def send(key: str, node: str, shared: Texts, stopped: Path) -> None:
     Raises:
         SlipwayError: The move failed. The container is then stopped, and has a marker.
     """
-    folder = folder_of(guest(key)[1])
+    folder = container_dir(parse_guest_key(key)[1])
     # A container that HA moved here has no metadata file.
-    record = (folder / RECORD).read_text() if (folder / RECORD).exists() else ""
-    starts = key in shutdown.running()
-    shutdown.shut_down(shutdown.limit(), stopped, only={key})
-    if not _reaches(key, node, shared, lambda: finish(key, shared)):
-        raise SlipwayError(f"{title(key)} was not moved: the final replication to {node} failed")
-    shared.replace(ARRIVING + key, f"{node}:{'start' if starts else 'off'}:{record}")
+    record = (folder / METADATA_FILE).read_text() if (folder / METADATA_FILE).exists() else ""
+    starts = key in shutdown.list_running_guests()
+    shutdown.shut_down_local_guests(shutdown.read_shutdown_timeout(), stopped, only={key})
+    if not _reaches(key, node, shared, lambda: run_final_replication(key, shared)):
+        raise SlipwayError(
+            f"{format_guest_key(key)} was not moved: the final replication to {node} failed"
+        )
+    shared.replace(ARRIVING_PREFIX + key, f"{node}:{'start' if starts else 'off'}:{record}")
     try:
-        what = f"{node} to take {title(key)}"
-        wait_until(lambda: claims(shared.texts())[key].node == node, TAKEN_SECONDS, what, pause=1)
-    except Retry as error:
-        shared.delete(ARRIVING + key)
+        what = f"{node} to take {format_guest_key(key)}"
+        wait_until(
+            lambda: parse_claims(shared.texts())[key].node == node,
+            HANDOVER_TIMEOUT_SECONDS,
+            what,
+            pause=1,
+        )
+    except TransientError as error:
+        shared.delete(ARRIVING_PREFIX + key)
         raise SlipwayError(error.message) from error
-    for name in (CONFIGURATION, RECORD):
+    for name in (CONFIG_FILE, METADATA_FILE):
         (folder / name).unlink(missing_ok=True)
     (stopped / key).unlink(missing_ok=True)
 
 
-def _reaches(key: str, node: str, shared: Texts, replicate: Callable[[], None]) -> bool:
+def _reaches(key: str, node: str, shared: RecordStore, replicate: Callable[[], None]) -> bool:
     """Replicate, and return whether `node` is now up to date. Other targets may fail."""
     begin = int(time.time())
     try:
         replicate()
     except SlipwayError as error:
         log.warning("%s", error)
-    last = outcomes(shared.texts()).get((key, node))
+    last = parse_outcomes(shared.texts()).get((key, node))
     return last is not None and not last.error and last.time >= begin
 
 
-def take(own: str, shared: Texts, stopped: Path) -> None:
+def accept_containers(own: str, shared: RecordStore, stopped: Path) -> None:
     """Claim the containers that are moving to this node, and mark those that must start.
 
     Raises Retry after a concurrent change by another member.
     """
     texts = shared.texts()
-    for key, arrival in arrivals(texts, own).items():
-        claim, copy = claims(texts).get(key), copy_of(key)
+    for key, arrival in parse_arrivals(texts, own).items():
+        claim, copy = parse_claims(texts).get(key), definition_copy_path(key)
         if claim is None:
-            shared.delete(ARRIVING + key)
+            shared.delete(ARRIVING_PREFIX + key)
             continue
         text = copy.read_text() if copy.exists() else ""
-        if digest(text) not in claim.digests:
-            raise Retry(f"the definition of {title(key)} has not arrived yet")
-        folder = folder_of(guest(key)[1])
+        if hash_definition(text) not in claim.digests:
+            raise TransientError(f"the definition of {format_guest_key(key)} has not arrived yet")
+        folder = container_dir(parse_guest_key(key)[1])
         if arrival.record:
-            write_atomically(folder / RECORD, arrival.record)
-        write_atomically(folder / CONFIGURATION, text, mode=0o640)
+            write_atomically(folder / METADATA_FILE, arrival.record)
+        write_atomically(folder / CONFIG_FILE, text, mode=0o640)
         if arrival.starts:
             write_atomically(stopped / key, "")
         if claim.node != own:
-            say(shared, key, Claim(own, claim.digests, claim.generation + 1))
-        shared.delete(ARRIVING + key)
+            write_claim(shared, key, Claim(own, claim.digests, claim.generation + 1))
+        shared.delete(ARRIVING_PREFIX + key)

@@ -1,7 +1,7 @@
 """The CIB records about maintenance.
 
 Records:
-    `maintenance-NODE`: `STATE:TIME:stay|return:WHY`, the fields of `Maintenance`.
+    `maintenance-NODE`: `STATE:TIME:stay|return:WHY`, the fields of `MaintenanceRecord`.
     `moved-KEY`: The node that a guest returns to.
     `rule-KEY`: `stop` for a guest that is shut down instead of moved.
 """
@@ -14,19 +14,19 @@ from dataclasses import dataclass
 from typing import Literal
 
 from agent.core.model import Model
-from agent.guests.definitions.away import MAINTENANCE
-from agent.guests.definitions.model import ShownKind
+from agent.guests.definitions.model import JsonGuestKind
+from agent.guests.definitions.unavailable_nodes import MAINTENANCE_PREFIX
 
-MOVED, RULE = "moved-", "rule-"
-STOP = "stop"
+MOVED_PREFIX, RULE_PREFIX = "moved-", "rule-"
+STOP_RULE = "stop"
 _STATE = re.compile(r"(emptying|empty):([0-9]+):(stay|return):(.*)", re.DOTALL)
 
-State = Literal["emptying", "empty"]
-Fate = Literal["moves under HA", "moves", "is shut down", "cannot move"]
+DrainState = Literal["emptying", "empty"]
+DrainAction = Literal["moves under HA", "moves", "is shut down", "cannot move"]
 
 
 @dataclass(frozen=True)
-class Maintenance:
+class MaintenanceRecord:
     """The maintenance state of a node.
 
     Attributes:
@@ -35,7 +35,7 @@ class Maintenance:
         why: The reason why draining failed. It remains until maintenance is requested again.
     """
 
-    state: State
+    state: DrainState
     time: int
     stay: bool = False
     why: str = ""
@@ -44,7 +44,7 @@ class Maintenance:
         return f"{self.state}:{self.time}:{'stay' if self.stay else 'return'}:{self.why}"
 
 
-class Row(Model):
+class DrainPlanRow(Model):
     """What happens to one guest when its node is drained.
 
     Attributes:
@@ -53,42 +53,46 @@ class Row(Model):
         todo: How to resolve that.
     """
 
-    kind: ShownKind
+    kind: JsonGuestKind
     name: str
-    fate: Fate
+    fate: DrainAction
     node: str = ""
     why: str = ""
     todo: str = ""
 
 
-class Table(Model):
+class DrainPlan(Model):
     """The drain plan: all guests that run on a node, and the members that can accept them."""
 
     node: str
     takers: tuple[str, ...]
-    rows: tuple[Row, ...]
+    rows: tuple[DrainPlanRow, ...]
 
 
-def maintained(texts: Mapping[str, str]) -> dict[str, Maintenance]:
+def parse_maintenance_records(texts: Mapping[str, str]) -> dict[str, MaintenanceRecord]:
     """Return the nodes in maintenance, by name, given the CIB records."""
     found = {}
     for name, text in texts.items():
-        if name.startswith(MAINTENANCE) and (match := _STATE.fullmatch(text)):
-            state: State = "empty" if match[1] == "empty" else "emptying"
-            made = Maintenance(state, int(match[2]), match[3] == "stay", match[4])
-            found[name.removeprefix(MAINTENANCE)] = made
+        if name.startswith(MAINTENANCE_PREFIX) and (match := _STATE.fullmatch(text)):
+            state: DrainState = "empty" if match[1] == "empty" else "emptying"
+            made = MaintenanceRecord(state, int(match[2]), match[3] == "stay", match[4])
+            found[name.removeprefix(MAINTENANCE_PREFIX)] = made
     return found
 
 
-def moved(texts: Mapping[str, str]) -> dict[str, str]:
+def parse_home_nodes(texts: Mapping[str, str]) -> dict[str, str]:
     """Return the node that each moved guest returns to, by guest key."""
-    return {n.removeprefix(MOVED): node for n, node in texts.items() if n.startswith(MOVED)}
+    return {
+        n.removeprefix(MOVED_PREFIX): node
+        for n, node in texts.items()
+        if n.startswith(MOVED_PREFIX)
+    }
 
 
-def stopping(texts: Mapping[str, str]) -> frozenset[str]:
+def parse_stop_rules(texts: Mapping[str, str]) -> frozenset[str]:
     """Return the keys of the guests that are shut down instead of moved."""
     return frozenset(
-        name.removeprefix(RULE)
+        name.removeprefix(RULE_PREFIX)
         for name, text in texts.items()
-        if name.startswith(RULE) and text == STOP
+        if name.startswith(RULE_PREFIX) and text == STOP_RULE
     )

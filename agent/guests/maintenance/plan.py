@@ -8,12 +8,12 @@ from dataclasses import dataclass, field
 
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import Obstacle
-from agent.guests.definitions.model import SHOWN_KINDS, guest
-from agent.guests.maintenance.model import Row, Table
+from agent.guests.definitions.model import JSON_GUEST_KINDS, parse_guest_key
+from agent.guests.maintenance.model import DrainPlan, DrainPlanRow
 
 
 @dataclass(frozen=True)
-class Resident:
+class GuestToDrain:
     """A guest that runs on the node being drained.
 
     Attributes:
@@ -30,7 +30,7 @@ class Resident:
     copied: Collection[str] = ()
 
 
-def table(node: str, residents: Sequence[Resident], takers: Sequence[str]) -> Table:
+def plan_drain(node: str, residents: Sequence[GuestToDrain], takers: Sequence[str]) -> DrainPlan:
     """Plan the drain, spreading the guests over those `takers` that can accept them."""
     given: Counter[str] = Counter()
     rows = []
@@ -38,28 +38,30 @@ def table(node: str, residents: Sequence[Resident], takers: Sequence[str]) -> Ta
         row = _row(each, sorted(takers, key=lambda taker: (given[taker], taker)))
         given[row.node] += 1
         rows.append(row)
-    return Table(node=node, takers=tuple(sorted(takers)), rows=tuple(rows))
+    return DrainPlan(node=node, takers=tuple(sorted(takers)), rows=tuple(rows))
 
 
-def _row(each: Resident, takers: Sequence[str]) -> Row:
-    kind, name = guest(each.key)
-    shown = SHOWN_KINDS[kind]
+def _row(each: GuestToDrain, takers: Sequence[str]) -> DrainPlanRow:
+    kind, name = parse_guest_key(each.key)
+    shown = JSON_GUEST_KINDS[kind]
     if each.managed and not each.barred:
-        return Row(kind=shown, name=name, fate="moves under HA")
+        return DrainPlanRow(kind=shown, name=name, fate="moves under HA")
     reached = [taker for taker in takers if kind == "vm" or each.managed or taker in each.copied]
     if each.stops or (kind == "container" and not reached):
-        return Row(kind=shown, name=name, fate="is shut down")
+        return DrainPlanRow(kind=shown, name=name, fate="is shut down")
     free = [taker for taker in reached if taker not in each.barred]
     if free:
-        return Row(kind=shown, name=name, fate="moves", node=free[0])
+        return DrainPlanRow(kind=shown, name=name, fate="moves", node=free[0])
     why = "; ".join(f"{taker}: {each.barred[taker].what}" for taker in sorted(takers))
     todo = f"slipway maintenance rule {name} stop, or: " + " ".join(
         sorted({each.barred[taker].todo for taker in takers if each.barred[taker].todo})
     )
-    return Row(kind=shown, name=name, fate="cannot move", why=why, todo=todo.removesuffix(", or: "))
+    return DrainPlanRow(
+        kind=shown, name=name, fate="cannot move", why=why, todo=todo.removesuffix(", or: ")
+    )
 
 
-def check(made: Table) -> None:
+def check_drain_plan(made: DrainPlan) -> None:
     """Raise SlipwayError if the plan cannot drain the node."""
     if not made.takers:
         raise SlipwayError(
@@ -72,13 +74,13 @@ def check(made: Table) -> None:
         raise SlipwayError("\n".join(lines), hint="\n  ".join(row.todo for row in stuck))
 
 
-def text(made: Table) -> str:
+def format_drain_plan(made: DrainPlan) -> str:
     """Format the drain plan for display."""
     lines = [f"  {row.kind:9} {row.name:24} {_fate(row)}" for row in made.rows]
     return "\n".join([f"{made.node}:", *(lines or ["  no guest runs there"])])
 
 
-def _fate(row: Row) -> str:
+def _fate(row: DrainPlanRow) -> str:
     if row.fate == "moves":
         how = "by live migration" if row.kind == "machine" else "with a restart"
         return f"moves to {row.node} {how}"

@@ -16,11 +16,11 @@ def send_firmware(name: str, node: str) -> None:
 
     Raises SlipwayError if that member has such a VM, whose own state would be overwritten.
     """
-    xml, there = hypervisor.read_definition(name), libvirt.uri(node)
-    if not xml or name in hypervisor.active():
+    xml, there = hypervisor.read_definition(name), libvirt.member_uri(node)
+    if not xml or name in hypervisor.list_active_vms():
         raise SlipwayError(f"this node has no stopped VM {name}", hint="slipway guest list")
     vm = Vm(xml)
-    for other in hypervisor.guests(there):
+    for other in hypervisor.list_domain_definitions(there):
         if other.name == name or Vm(other.xml).uuid == vm.uuid:
             raise SlipwayError(
                 f"{node} already has the VM {other.name}, with the name or UUID of {name}",

@@ -5,25 +5,25 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from agent.cluster.network.libvirt import uri
-from agent.cluster.pacemaker.monitor import NodeState
-from agent.core.commands import Command, command, make
+from agent.cluster.network.libvirt import member_uri
+from agent.cluster.pacemaker.crm_mon import NodeState
+from agent.core.command_plan import Command, command, creating_command
 from agent.core.errors import SlipwayError
-from agent.guests.definitions.model import Claim, guest, title
-from agent.guests.ha.model import Group, Resource
-from agent.guests.ha.plan import MIGRATION, migrate_options
-from agent.guests.ha.ties import HINT as TIES_HINT
+from agent.guests.definitions.model import Claim, format_guest_key, parse_guest_key
+from agent.guests.ha.model import HaGroup, HaResource
+from agent.guests.ha.node_dependencies import HINT as TIES_HINT
+from agent.guests.ha.plan import MIGRATION_URI, build_migrate_options
 from agent.node.hypervisor import Volume
-from agent.storages.disks import Disk
+from agent.storages.disks import VmDisk
 
 # This equals Pacemaker's timeout for migrate_to.
-MOVE_SECONDS = 3600
+MIGRATION_TIMEOUT_SECONDS = 3600
 # The time limit of a migration grows with the disks that it copies, at this rate.
 SLOWEST_BYTES_PER_SECOND = 10 * 10**6
 
 
 @dataclass(frozen=True)
-class Moving:
+class MigratingGuest:
     """A guest that is to be migrated.
 
     Attributes:
@@ -43,11 +43,11 @@ class Moving:
     claim: Claim
     runs: bool = True
     autostart: bool = False
-    disks: tuple[Disk, ...] = ()
+    disks: tuple[VmDisk, ...] = ()
     volumes: dict[str, Volume] = field(default_factory=dict)
     ties: tuple[str, ...] = ()
-    resource: Resource | None = None
-    group: Group | None = None
+    resource: HaResource | None = None
+    group: HaGroup | None = None
     state: str = ""
     keeps: frozenset[str] = frozenset()
     firmware: bool = False
@@ -63,7 +63,7 @@ class MigrationMembers:
 
 
 @dataclass(frozen=True)
-class Target:
+class MigrationTarget:
     """The state of libvirt on the target node.
 
     Attributes:
@@ -78,7 +78,7 @@ class Target:
 
 
 @dataclass(frozen=True)
-class Move:
+class MigrationPlan:
     """The commands of a migration.
 
     Attributes:
@@ -92,27 +92,29 @@ class Move:
     forget: tuple[Command, ...] = ()
 
 
-def check(moving: Moving, node: str, cluster: MigrationMembers) -> None:
+def check_migration(moving: MigratingGuest, node: str, cluster: MigrationMembers) -> None:
     """Raise SlipwayError if the guest cannot migrate to `node`, without querying that node."""
-    kind, name = guest(moving.key)
+    kind, name = parse_guest_key(moving.key)
     _check_node(node, cluster)
     if kind == "container":
         raise SlipwayError(
-            f"{title(moving.key)} cannot be migrated while it runs: LXC has no live migration",
+            f"{format_guest_key(moving.key)} cannot be migrated while it runs: "
+            "LXC has no live migration",
             hint="use slipway backup run on its node and slipway backup restore on the other, "
             "with shared storage; or use HA with replicas for failover",
         )
     if moving.resource is not None:
         _check_ha(moving, moving.resource, node, cluster)
-        check_ties(moving)
+        check_no_node_dependencies(moving)
         return
     if moving.claim.node != cluster.own:
         raise SlipwayError(
-            f"{title(moving.key)} is on {moving.claim.node}", hint="run the command there"
+            f"{format_guest_key(moving.key)} is on {moving.claim.node}",
+            hint="run the command there",
         )
     if node == cluster.own:
-        raise SlipwayError(f"{title(moving.key)} is on {node} already")
-    check_ties(moving)
+        raise SlipwayError(f"{format_guest_key(moving.key)} is on {node} already")
+    check_no_node_dependencies(moving)
     local = _local(moving)
     if local and not moving.runs:
         raise SlipwayError(
@@ -121,19 +123,19 @@ def check(moving: Moving, node: str, cluster: MigrationMembers) -> None:
         )
 
 
-def check_ties(moving: Moving) -> None:
+def check_no_node_dependencies(moving: MigratingGuest) -> None:
     """Raise SlipwayError that names what keeps the guest on its node."""
     if moving.ties:
         raise SlipwayError(
-            f"{title(moving.key)} cannot move to another node: {'; '.join(moving.ties)}",
+            f"{format_guest_key(moving.key)} cannot move to another node: {'; '.join(moving.ties)}",
             hint=TIES_HINT,
         )
 
 
-def time_limit(moving: Moving) -> int:
+def compute_migration_timeout(moving: MigratingGuest) -> int:
     """Return the seconds after which a migration outside HA is cancelled."""
     copied = sum(volume.size for volume in moving.volumes.values())
-    return MOVE_SECONDS + copied // SLOWEST_BYTES_PER_SECOND
+    return MIGRATION_TIMEOUT_SECONDS + copied // SLOWEST_BYTES_PER_SECOND
 
 
 def _check_node(node: str, cluster: MigrationMembers) -> None:
@@ -151,8 +153,10 @@ def _check_node(node: str, cluster: MigrationMembers) -> None:
         )
 
 
-def _check_ha(moving: Moving, resource: Resource, node: str, cluster: MigrationMembers) -> None:
-    what, name, group = title(moving.key), guest(moving.key)[1], moving.group
+def _check_ha(
+    moving: MigratingGuest, resource: HaResource, node: str, cluster: MigrationMembers
+) -> None:
+    what, name, group = format_guest_key(moving.key), parse_guest_key(moving.key)[1], moving.group
     if moving.state != "started":
         raise SlipwayError(
             f"{what} is {moving.state or 'not started'}", hint=f"pcs resource enable {resource.id}"
@@ -188,27 +192,29 @@ def _accepts_guests(node: str, cluster: MigrationMembers) -> bool:
     return seen is not None and seen.online and not seen.standby
 
 
-def plan(moving: Moving, node: str, cluster: MigrationMembers, target: Target) -> Move:
+def plan_migration(
+    moving: MigratingGuest, node: str, cluster: MigrationMembers, target: MigrationTarget
+) -> MigrationPlan:
     """Plan a migration. Raises SlipwayError if the target node cannot accept the guest."""
-    check(moving, node, cluster)
+    check_migration(moving, node, cluster)
     if moving.resource is not None:
-        return Move((by_pacemaker(moving, moving.resource, node, cluster),))
-    name = guest(moving.key)[1]
+        return MigrationPlan((plan_ha_move(moving, moving.resource, node, cluster),))
+    name = parse_guest_key(moving.key)[1]
     _check_target(moving, node, target)
     local = _local(moving)
     new = [moving.volumes[d.target] for d in local if _label(moving, d) not in target.volumes]
     how = _migrate_arguments(moving, node)
     firmware = command("slipway", "guest", "send-firmware", name, node)
-    return Move(
+    return MigrationPlan(
         begin=(
             *(_create(volume, node) for volume in new),
             *((firmware,) if moving.firmware and not moving.runs else ()),
-            command("virsh", "migrate", *how, "--persistent", name, uri(node)),
+            command("virsh", "migrate", *how, "--persistent", name, member_uri(node)),
         ),
         finish=(
             command("slipway", "guest", "give", "vm", name, node),
             *(
-                (command("virsh", "--connect", uri(node), "autostart", name),)
+                (command("virsh", "--connect", member_uri(node), "autostart", name),)
                 if moving.autostart
                 else ()
             ),
@@ -218,8 +224,8 @@ def plan(moving: Moving, node: str, cluster: MigrationMembers, target: Target) -
     )
 
 
-def by_pacemaker(
-    moving: Moving, resource: Resource, node: str, cluster: MigrationMembers
+def plan_ha_move(
+    moving: MigratingGuest, resource: HaResource, node: str, cluster: MigrationMembers
 ) -> Command:
     """Return the command that moves an HA-managed guest. Raises SlipwayError.
 
@@ -227,19 +233,21 @@ def by_pacemaker(
     """
     _check_node(node, cluster)
     _check_ha(moving, resource, node, cluster)
-    return command("pcs", "resource", "move", resource.id, node, f"--wait={MOVE_SECONDS}")
+    return command(
+        "pcs", "resource", "move", resource.id, node, f"--wait={MIGRATION_TIMEOUT_SECONDS}"
+    )
 
 
-def _migrate_arguments(moving: Moving, node: str) -> tuple[str, ...]:
+def _migrate_arguments(moving: MigratingGuest, node: str) -> tuple[str, ...]:
     copied = [disk.target for disk in _local(moving)]
     if not moving.runs:
         return ("--offline",)
-    beside = ("--migrateuri", MIGRATION.format(node)) if copied else ()
-    return ("--live", "--auto-converge", *migrate_options(copied), *beside)
+    beside = ("--migrateuri", MIGRATION_URI.format(node)) if copied else ()
+    return ("--live", "--auto-converge", *build_migrate_options(copied), *beside)
 
 
-def _check_target(moving: Moving, node: str, target: Target) -> None:
-    name = guest(moving.key)[1]
+def _check_target(moving: MigratingGuest, node: str, target: MigrationTarget) -> None:
+    name = parse_guest_key(moving.key)[1]
     if name in target.guests:
         raise SlipwayError(
             f"{node} already has a VM named {name}", hint=f"on {node}: virsh undefine {name}"
@@ -264,26 +272,28 @@ def _check_target(moving: Moving, node: str, target: Target) -> None:
             )
 
 
-def _local(moving: Moving) -> Sequence[Disk]:
+def _local(moving: MigratingGuest) -> Sequence[VmDisk]:
     return [disk for disk in moving.disks if not disk.shared]
 
 
-def _label(moving: Moving, disk: Disk) -> str:
+def _label(moving: MigratingGuest, disk: VmDisk) -> str:
     volume = moving.volumes[disk.target]
     return f"{volume.pool}/{volume.name}"
 
 
 def _create(volume: Volume, node: str) -> Command:
-    there = ("virsh", "--connect", uri(node))
+    there = ("virsh", "--connect", member_uri(node))
     form = ("--format", volume.format) if volume.format == "qcow2" else ()
-    return make(
+    return creating_command(
         *(*there, "vol-create-as", "--pool", volume.pool, "--name", volume.name),
         *("--capacity", str(volume.size), "--allocation", "0", *form),
         undo=(*there, "vol-delete", "--pool", volume.pool, volume.name),
     )
 
 
-def _delete_local_disks(moving: Moving, local: Sequence[Disk], own: str) -> tuple[Command, ...]:
+def _delete_local_disks(
+    moving: MigratingGuest, local: Sequence[VmDisk], own: str
+) -> tuple[Command, ...]:
     """Return the commands that delete the local disks, unless this node keeps a replica."""
     if own in moving.keeps:
         return ()

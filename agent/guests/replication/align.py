@@ -9,16 +9,16 @@ import logging
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from agent.core.commands import Command, command, destroy, perform
-from agent.core.proofs import proof
-from agent.guests.containers.model import SYNC_SNAPSHOT
-from agent.guests.replication.aside import SeenDataset, look
-from agent.guests.replication.plan import INSTANT
+from agent.core.command_plan import Command, command, destructive_command, run_plan
+from agent.core.preconditions import require_output
+from agent.guests.containers.model import SYNC_SNAPSHOT_PREFIX
+from agent.guests.replication.diverged_disks import DatasetState, read_dataset
+from agent.guests.replication.plan import ATOMIC_SNAPSHOT_SUFFIX
 
 log = logging.getLogger(__name__)
 
 
-def find_instant(disks: Mapping[str, SeenDataset]) -> str | None:
+def find_common_snapshot(disks: Mapping[str, DatasetState]) -> str | None:
     """Return the newest replication snapshot that all disks have. Pure.
 
     Return None if a rollback would lose data: the guest has written to a disk, or version 0.2.0
@@ -35,14 +35,14 @@ def find_instant(disks: Mapping[str, SeenDataset]) -> str | None:
 def _since_last_old_snapshot(newest_first: Sequence[str]) -> list[str]:
     found = []
     for name in newest_first:
-        if name.startswith(SYNC_SNAPSHOT):
-            if not name.endswith(INSTANT):
+        if name.startswith(SYNC_SNAPSHOT_PREFIX):
+            if not name.endswith(ATOMIC_SNAPSHOT_SUFFIX):
                 break
             found.append(name)
     return found
 
 
-def plan_rollback(disks: Mapping[str, SeenDataset], instant: str) -> tuple[Command, ...]:
+def plan_rollback(disks: Mapping[str, DatasetState], instant: str) -> tuple[Command, ...]:
     """Roll back the disks that have newer snapshots than the instant. Pure."""
     ahead = [dataset for dataset, disk in disks.items() if disk.snapshots[0][0] != instant]
     return tuple(each for dataset in ahead for each in _roll_back(dataset, instant))
@@ -50,11 +50,11 @@ def plan_rollback(disks: Mapping[str, SeenDataset], instant: str) -> tuple[Comma
 
 def _roll_back(dataset: str, instant: str) -> tuple[Command, ...]:
     question = ("zfs", "get", "-H", "-p", "-o", "value", "type,written", dataset)
-    unused = proof(*question, says="volume 0", otherwise="the replica has been written to")
+    unused = require_output(*question, says="volume 0", otherwise="the replica has been written to")
     return (
         # An interrupted transfer is a hidden clone of the newest snapshot, and blocks its removal.
         replace(command("zfs", "receive", "-A", dataset), may_fail=True),
-        destroy("zfs", "rollback", "-r", f"{dataset}@{instant}", proofs=[unused]),
+        destructive_command("zfs", "rollback", "-r", f"{dataset}@{instant}", proofs=[unused]),
     )
 
 
@@ -62,9 +62,9 @@ def align_disks(datasets: Sequence[str]) -> None:
     """Bring the replicas of one VM to the same instant. Safe to repeat. Raises SlipwayError."""
     if len(datasets) < 2:
         return
-    disks = {dataset: disk for dataset in datasets if (disk := look(dataset))}
-    instant = find_instant(disks) if len(disks) == len(datasets) else None
+    disks = {dataset: disk for dataset in datasets if (disk := read_dataset(dataset))}
+    instant = find_common_snapshot(disks) if len(disks) == len(datasets) else None
     if instant is None:
         log.warning("the disks %s may be from different instants", ", ".join(datasets))
     else:
-        perform(plan_rollback(disks, instant), undo=False)
+        run_plan(plan_rollback(disks, instant), undo=False)

@@ -7,31 +7,31 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from agent.core.commands import THIS_RUN, Command, command, write_file
+from agent.core.command_plan import THIS_RUN, Command, command, plan_write_file
 from agent.core.errors import SlipwayError
 from agent.core.template import render
-from agent.guest_model.parts import Kind, Part
-from agent.guest_model.policy import Operation, judge
-from agent.guests.containers.model import SYNC_SNAPSHOT
-from agent.guests.definitions.model import Claim, check_name, guest, title
-from agent.guests.definitions.replicas import Job
-from agent.guests.ha.model import Place
+from agent.guest_model.parts import Part, PartKind
+from agent.guest_model.policy import GuestOperation, apply_policy
+from agent.guests.containers.model import SYNC_SNAPSHOT_PREFIX
+from agent.guests.definitions.model import Claim, check_name, format_guest_key, parse_guest_key
+from agent.guests.definitions.replication_records import ReplicationJob
+from agent.guests.ha.model import HaPlacement
 from agent.node.storage import StorageKind
-from agent.storages.disks import Disk, is_shared
+from agent.storages.disks import VmDisk, is_shared
 
-FOLDER = Path("/etc/slipway/replication")
-KEY, KNOWN_HOSTS = FOLDER / "id_ed25519", FOLDER / "known_hosts"
-UNITS = Path("/etc/systemd/system")
-UNIT = "slipway-replicate-"
-SHORTEST = 60
+SSH_DIR = Path("/etc/slipway/replication")
+SSH_KEY_PATH, KNOWN_HOSTS = SSH_DIR / "id_ed25519", SSH_DIR / "known_hosts"
+UNIT_DIR = Path("/etc/systemd/system")
+UNIT_PREFIX = "slipway-replicate-"
+MIN_INTERVAL_SECONDS = 60
 # The suffix of a snapshot that was taken of all disks of a guest at once.
-INSTANT = ".instant"
+ATOMIC_SNAPSHOT_SUFFIX = ".instant"
 # The names that the target's forced command (usr/lib/slipway/replication-target) accepts.
-DATASET = re.compile(r"[A-Za-z0-9_.:/-]+")
+DATASET_NAME_PATTERN = re.compile(r"[A-Za-z0-9_.:/-]+")
 _SENT = re.compile(r"\(~ ([0-9.]+) (KB|MB|GB)\b")
 # The prefixes of syncoid's own lines. Its errors repeat the whole pipeline.
 _SYNCOID = ("CRITICAL ERROR", "WARN", "INFO", "NEWEST SNAPSHOT", "Sending", "Resuming", "mbuffer:")
-SSH = {
+SSH_OPTIONS = {
     "BatchMode": "yes",
     "StrictHostKeyChecking": "yes",
     "UserKnownHostsFile": str(KNOWN_HOSTS),
@@ -41,7 +41,7 @@ _UNIT_BYTES = {"KB": 1 << 10, "MB": 1 << 20, "GB": 1 << 30}
 
 
 @dataclass(frozen=True)
-class Disks:
+class GuestDisks:
     """A guest's disks, as replication sees them.
 
     Attributes:
@@ -72,14 +72,14 @@ class ReplicationMembers:
 
     own: str
     members: frozenset[str]
-    jobs: Mapping[str, Job] = field(default_factory=dict)
+    jobs: Mapping[str, ReplicationJob] = field(default_factory=dict)
     needed: Mapping[str, frozenset[str]] = field(default_factory=dict)
 
 
-def disks(key: str, claim: Claim, found: Sequence[Disk]) -> Disks:
+def classify_vm_disks(key: str, claim: Claim, found: Sequence[VmDisk]) -> GuestDisks:
     """Sort a VM's local disks into ZFS datasets and others. Media are not replicated."""
     local = [disk for disk in found if disk.disk and not disk.shared]
-    return Disks(
+    return GuestDisks(
         key=key,
         claim=claim,
         datasets=tuple(dict.fromkeys(disk.dataset for disk in local if disk.dataset)),
@@ -87,14 +87,18 @@ def disks(key: str, claim: Claim, found: Sequence[Disk]) -> Disks:
     )
 
 
-def judge_parts(what: Disks, parts: Iterable[Part], storages: Mapping[str, StorageKind]) -> Disks:
+def add_unreplicated_parts(
+    what: GuestDisks, parts: Iterable[Part], storages: Mapping[str, StorageKind]
+) -> GuestDisks:
     """Add the parts of the guest that replication refuses or omits."""
-    verdict = judge(parts, Operation.REPLICATION, lambda source: is_shared(source, storages))
+    verdict = apply_policy(
+        parts, GuestOperation.REPLICATION, lambda source: is_shared(source, storages)
+    )
     # A shared disk is never rolled back, so it is newer than the replica after a failover.
     shared = (
         part
         for part in verdict.carried
-        if part.kind in (Kind.DISK, Kind.NETWORK_DISK, Kind.LUN)
+        if part.kind in (PartKind.DISK, PartKind.NETWORK_DISK, PartKind.LUN)
         and part.source
         and is_shared(part.source, storages)
     )
@@ -102,49 +106,52 @@ def judge_parts(what: Disks, parts: Iterable[Part], storages: Mapping[str, Stora
     return replace(what, refused=tuple(map(str, verdict.refused)), omitted=omitted)
 
 
-def job(what: Disks, nodes: Sequence[str], every: int, cluster: ReplicationMembers) -> Job:
+def plan_job(
+    what: GuestDisks, nodes: Sequence[str], every: int, cluster: ReplicationMembers
+) -> ReplicationJob:
     """Return a job that replicates to `nodes` every `every` seconds. Raises SlipwayError."""
     _check_here(what, cluster.own)
-    check_name(guest(what.key)[1])
+    check_name(parse_guest_key(what.key)[1])
     check_disks(what)
     if what.refused and what.key not in cluster.jobs:
         raise SlipwayError(
-            f"{title(what.key)} cannot be replicated, because only this node has these parts: "
-            f"{'; '.join(what.refused)}",
+            f"{format_guest_key(what.key)} cannot be replicated, "
+            f"because only this node has these parts: {'; '.join(what.refused)}",
             hint="remove them from the guest, or move them to shared storage: slipway storage list",
         )
-    if every < SHORTEST:
+    if every < MIN_INTERVAL_SECONDS:
         raise SlipwayError("the minimum replication interval is one minute", hint="use --every 15m")
     _check_nodes(nodes, cluster)
-    made = Job(every, tuple(sorted({*nodes, cluster.own})))
+    made = ReplicationJob(every, tuple(sorted({*nodes, cluster.own})))
     _check_needed(what.key, made.nodes, cluster)
     return made
 
 
-def check_disks(what: Disks) -> None:
+def check_disks(what: GuestDisks) -> None:
     """Raise SlipwayError unless all disks of the guest can be replicated."""
     if what.others:
         raise SlipwayError(
-            f"{title(what.key)} has disks that are not on ZFS: {', '.join(what.others)}",
+            f"{format_guest_key(what.key)} has disks that are not on ZFS: {', '.join(what.others)}",
             hint="only ZFS volumes can be replicated; create the disks in local-zfs",
         )
     if not what.datasets:
         raise SlipwayError(
-            f"{title(what.key)} has no local disks",
+            f"{format_guest_key(what.key)} has no local disks",
             hint="there is nothing to replicate",
         )
     for dataset in what.datasets:
-        if not DATASET.fullmatch(dataset):
+        if not DATASET_NAME_PATTERN.fullmatch(dataset):
             raise SlipwayError(
                 f"the dataset {dataset!r} has an unsupported name",
                 hint="rename it with: zfs rename",
             )
 
 
-def _check_here(what: Disks, own: str) -> None:
+def _check_here(what: GuestDisks, own: str) -> None:
     if what.claim.node != own:
         raise SlipwayError(
-            f"{title(what.key)} belongs to {what.claim.node}", hint="run the command there"
+            f"{format_guest_key(what.key)} belongs to {what.claim.node}",
+            hint="run the command there",
         )
 
 
@@ -163,21 +170,26 @@ def _check_needed(key: str, nodes: Sequence[str], cluster: ReplicationMembers) -
     without_replica = sorted(cluster.needed.get(key, frozenset()) - set(nodes))
     if without_replica:
         raise SlipwayError(
-            f"{title(key)} is HA-managed and may start on {', '.join(without_replica)} from a replica",
-            hint=f"change its HA group, or first run: slipway ha remove {guest(key)[1]}",
+            f"{format_guest_key(key)} is HA-managed and may start on "
+            f"{', '.join(without_replica)} from a replica",
+            hint=f"change its HA group, or first run: slipway ha remove {parse_guest_key(key)[1]}",
         )
 
 
-def check_removal(key: str, cluster: ReplicationMembers) -> Job:
+def check_removal(key: str, cluster: ReplicationMembers) -> ReplicationJob:
     """Return the job to remove. Raises SlipwayError if there is none, or HA needs it."""
     found = cluster.jobs.get(key)
     if found is None:
-        raise SlipwayError(f"{title(key)} is not replicated", hint="see: slipway replicate list")
+        raise SlipwayError(
+            f"{format_guest_key(key)} is not replicated", hint="see: slipway replicate list"
+        )
     _check_needed(key, (cluster.own,), cluster)
     return found
 
 
-def check_run(what: Disks, cluster: ReplicationMembers, place: Place | None = None) -> Job:
+def check_run(
+    what: GuestDisks, cluster: ReplicationMembers, place: HaPlacement | None = None
+) -> ReplicationJob:
     """Return the job to run. Raises SlipwayError if it cannot run on this node.
 
     `place` is Pacemaker's state of an HA-managed guest, which shows a migration before the claim
@@ -186,24 +198,24 @@ def check_run(what: Disks, cluster: ReplicationMembers, place: Place | None = No
     found = cluster.jobs.get(what.key)
     if found is None:
         raise SlipwayError(
-            f"{title(what.key)} is not replicated",
-            hint=f"slipway replicate add {guest(what.key)[1]} NODE…",
+            f"{format_guest_key(what.key)} is not replicated",
+            hint=f"slipway replicate add {parse_guest_key(what.key)[1]} NODE…",
         )
     _check_here(what, cluster.own)
     if place and place.node is not None and (place.node, place.state) != (cluster.own, "started"):
         raise SlipwayError(
-            f"{title(what.key)} is {place.state} on {place.node}",
+            f"{format_guest_key(what.key)} is {place.state} on {place.node}",
             hint="the next scheduled run will retry",
         )
     return found
 
 
-def name_snapshot(what: Disks, node: str, unique: str = THIS_RUN) -> str:
+def make_snapshot_name(what: GuestDisks, node: str, unique: str = THIS_RUN) -> str:
     """Name a snapshot for a target as syncoid does: 0.2.0 prunes only such names."""
-    return f"{SYNC_SNAPSHOT}{node}_{what.claim.node}_{unique}{INSTANT}"
+    return f"{SYNC_SNAPSHOT_PREFIX}{node}_{what.claim.node}_{unique}{ATOMIC_SNAPSHOT_SUFFIX}"
 
 
-def group_by_pool(what: Disks) -> dict[str, list[str]]:
+def group_by_pool(what: GuestDisks) -> dict[str, list[str]]:
     """Return the datasets by the names of their ZFS pools."""
     pools: dict[str, list[str]] = {}
     for dataset in what.datasets:
@@ -211,7 +223,7 @@ def group_by_pool(what: Disks) -> dict[str, list[str]]:
     return pools
 
 
-def take_snapshots(what: Disks, name: str, *, pause: bool = False) -> tuple[Command, ...]:
+def plan_snapshots(what: GuestDisks, name: str, *, pause: bool = False) -> tuple[Command, ...]:
     """Snapshot all disks. One command is atomic, but covers only one pool.
 
     `pause` suspends the VM meanwhile, which a running VM with disks in several pools needs.
@@ -222,67 +234,69 @@ def take_snapshots(what: Disks, name: str, *, pause: bool = False) -> tuple[Comm
     )
     if not pause:
         return commands
-    vm = ("--domain", guest(what.key)[1])
+    vm = ("--domain", parse_guest_key(what.key)[1])
     resume = ("virsh", "resume", *vm)
     return (command("virsh", "suspend", *vm, undo=resume), *commands, command(*resume))
 
 
-def copy(what: Disks, node: str) -> tuple[Command, ...]:
+def plan_replication(what: GuestDisks, node: str) -> tuple[Command, ...]:
     """Bring the replica on one member up to date: snapshot all disks, then send them."""
-    return (*take_snapshots(what, name_snapshot(what, node)), *send(what, node))
+    return (*plan_snapshots(what, make_snapshot_name(what, node)), *plan_send(what, node))
 
 
-def send(what: Disks, node: str) -> tuple[Command, ...]:
+def plan_send(what: GuestDisks, node: str) -> tuple[Command, ...]:
     """Send the new snapshots to one member, one disk after the other."""
     options = (
         "--no-sync-snap",
         "--compress=none",
         "--preserve-properties",
         "--pv-options=-q",
-        f"--sshkey={KEY}",
-        *(f"--sshoption={name}={value}" for name, value in SSH.items()),
+        f"--sshkey={SSH_KEY_PATH}",
+        *(f"--sshoption={name}={value}" for name, value in SSH_OPTIONS.items()),
     )
     return tuple(
         command("syncoid", *options, dataset, f"root@{node}:{dataset}") for dataset in what.datasets
     )
 
 
-def keep_newer(node: str, dataset: str, suffix: str, guids: Sequence[str]) -> Command:
+def plan_remote_set_aside(node: str, dataset: str, suffix: str, guids: Sequence[str]) -> Command:
     """Plan to have a member rename its disk if it has diverged from the snapshots `guids`."""
-    return on_target(node, f"set-aside '{dataset}' {suffix} {','.join(guids)}")
+    return make_ssh_command(node, f"set-aside '{dataset}' {suffix} {','.join(guids)}")
 
 
-def on_target(node: str, asked: str) -> Command:
+def make_ssh_command(node: str, asked: str) -> Command:
     """Return the SSH command that runs `asked` on a member, subject to its forced command."""
-    options = [word for name, value in SSH.items() for word in ("-o", f"{name}={value}")]
-    return command("ssh", "-i", KEY, *options, f"root@{node}", asked)
+    options = [word for name, value in SSH_OPTIONS.items() for word in ("-o", f"{name}={value}")]
+    return command("ssh", "-i", SSH_KEY_PATH, *options, f"root@{node}", asked)
 
 
-def sent(said: str) -> int:
+def parse_sent_bytes(said: str) -> int:
     """Return the rounded number of bytes that syncoid's output announces."""
     return sum(int(float(size) * _UNIT_BYTES[unit]) for size, unit in _SENT.findall(said))
 
 
-def reason(said: str) -> str:
+def parse_failure_reason(said: str) -> str:
     """Return why syncoid failed: the first line of output from a program that it ran."""
     lines = [line.strip() for line in said.splitlines() if line.strip()]
     return next((line for line in lines if not line.startswith(_SYNCOID)), " ".join(lines))
 
 
-def units(jobs: Mapping[str, Job], claims: Mapping[str, Claim], own: str) -> dict[str, str]:
+def render_units(
+    jobs: Mapping[str, ReplicationJob], claims: Mapping[str, Claim], own: str
+) -> dict[str, str]:
     """Return the contents of the units for the guests that this member owns, by file name."""
     found = {}
     for key, each in jobs.items():
         claim = claims.get(key)
         if claim is not None and claim.node == own and each.targets(own):
-            values: dict[str, object] = {"name": guest(key)[1], "every": each.every}
+            values: dict[str, object] = {"name": parse_guest_key(key)[1], "every": each.every}
             for kind in ("service", "timer"):
                 text = render(f"agent/etc/systemd/system/replicate.{kind}", **values)
-                found[f"{UNIT}{key}.{kind}"] = text
+                found[f"{UNIT_PREFIX}{key}.{kind}"] = text
     return found
 
 
-def bring_units(before: Mapping[str, str], after: Mapping[str, str]) -> tuple[Command, ...]:
+def plan_unit_changes(before: Mapping[str, str], after: Mapping[str, str]) -> tuple[Command, ...]:
     """Plan to create, change and remove timers. The plan is empty if they are current."""
     gone = sorted(before.keys() - after.keys())
     new = sorted(name for name, text in after.items() if before.get(name) != text)
@@ -290,8 +304,8 @@ def bring_units(before: Mapping[str, str], after: Mapping[str, str]) -> tuple[Co
         return ()
     return (
         *(command("systemctl", "disable", "--now", name) for name in _timers(gone)),
-        *((command("rm", *(UNITS / name for name in gone)),) if gone else ()),
-        *(write_file(UNITS / name, after[name], "0644") for name in new),
+        *((command("rm", *(UNIT_DIR / name for name in gone)),) if gone else ()),
+        *(plan_write_file(UNIT_DIR / name, after[name], "0644") for name in new),
         command("systemctl", "daemon-reload"),
         *(command("systemctl", "enable", name) for name in _timers(new)),
         # An active timer keeps its old time until it is restarted.

@@ -5,27 +5,27 @@ from __future__ import annotations
 import secrets
 import time
 
-from agent.core.command import run
-from agent.core.commands import perform
+from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
-from agent.guests.definitions.model import guest
+from agent.core.process import run
+from agent.guests.definitions.model import parse_guest_key
 from agent.guests.replication import plan, snapshots
-from agent.guests.replication.aside import snapshots_of
+from agent.guests.replication.diverged_disks import list_snapshots
 
 
-def transfer(what: plan.Disks, node: str) -> int:
+def update_replica(what: plan.GuestDisks, node: str) -> int:
     """Update the member's replica, and return the number of bytes sent. Raises SlipwayError."""
     # This comes first, so that an unreachable member costs no snapshot.
     for dataset in what.datasets:
-        snapshots.remove_conflicts(node, dataset)
+        snapshots.delete_conflicting_snapshots(node, dataset)
     unique = f"{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}-{secrets.token_hex(3)}"
-    name = plan.name_snapshot(what, node, unique)
-    pause = len(plan.group_by_pool(what)) > 1 and _is_running(guest(what.key)[1])
-    perform(plan.take_snapshots(what, name, pause=pause))
+    name = plan.make_snapshot_name(what, node, unique)
+    pause = len(plan.group_by_pool(what)) > 1 and _is_running(parse_guest_key(what.key)[1])
+    run_plan(plan.plan_snapshots(what, name, pause=pause))
     sent = 0
-    for dataset, each in zip(what.datasets, plan.send(what, node), strict=True):
+    for dataset, each in zip(what.datasets, plan.plan_send(what, node), strict=True):
         done = run(each.argv)
-        sent += plan.sent(done.stdout + done.stderr)
+        sent += plan.parse_sent_bytes(done.stdout + done.stderr)
         _verify(node, dataset, name, done.stdout)
     return sent
 
@@ -38,6 +38,8 @@ def _verify(node: str, dataset: str, name: str, output: str) -> None:
     """syncoid also succeeds when it has sent nothing: for syncoid:sync=false, and when an older
     snapshot has a creation time in the future.
     """
-    if (name, snapshots.list_replica(node, dataset).get(name)) not in snapshots_of(dataset):
+    if (name, snapshots.list_replica_snapshots(node, dataset).get(name)) not in list_snapshots(
+        dataset
+    ):
         reason = output.strip().rpartition("\n")[2]
         raise SlipwayError(f"syncoid did not send the new snapshot of {dataset}: {reason}")

@@ -16,21 +16,26 @@ from email.parser import HeaderParser
 from gzip import BadGzipFile, GzipFile
 from urllib.parse import urljoin, urlsplit
 
-from agent.guests.templates.catalogue import Template, TemplateError, keep_valid, suffix_of
+from agent.guests.templates.catalogue import (
+    Template,
+    TemplateError,
+    filter_valid_templates,
+    find_archive_suffix,
+)
 
-TYPE = "lxc"
+CONTAINER_TYPE = "lxc"
 # The plain distributions; other sections hold appliances.
-SYSTEM = "system"
+SYSTEM_SECTION = "system"
 # The start of a system's package name: alpine-3.22-default, centos-9-stream-default.
-RELEASE = re.compile(r"(?P<distribution>.+?)-(?P<release>[0-9][0-9.]*|current)(?:-|$)")
+RELEASE_PATTERN = re.compile(r"(?P<distribution>.+?)-(?P<release>[0-9][0-9.]*|current)(?:-|$)")
 
 
-def signature_address(index: str) -> str:
+def signature_url(index: str) -> str:
     """Return the URL of the signature for the index at this URL."""
     return f"{index.removesuffix('.gz')}.asc"
 
 
-def plain_text(data: bytes, limit_bytes: int, where: str) -> bytes:
+def decompress_index(data: bytes, limit_bytes: int, where: str) -> bytes:
     """Decompress the index if it is compressed. Raises TemplateError."""
     if not data.startswith(b"\x1f\x8b"):
         return data
@@ -44,14 +49,16 @@ def plain_text(data: bytes, limit_bytes: int, where: str) -> bytes:
     return text
 
 
-def templates(document: bytes, index: str) -> tuple[Template, ...]:
+def parse_templates(document: bytes, index: str) -> tuple[Template, ...]:
     """Parse the container templates of the index from the URL `index`. Raises TemplateError."""
     try:
         text = document.decode()
     except UnicodeDecodeError as error:
         raise TemplateError("the index is not text", where=index) from error
     stanzas = (HeaderParser().parsestr(part) for part in re.split(r"\n\s*\n", text.strip()))
-    found = list(keep_valid(each for stanza in stanzas for each in _templates(stanza, index)))
+    found = list(
+        filter_valid_templates(each for stanza in stanzas for each in _templates(stanza, index))
+    )
     if not found:
         raise TemplateError("the index lists no container templates", where=index)
     return _give_names_to_newest(found)
@@ -62,14 +69,14 @@ def _templates(stanza: Message, index: str) -> Iterator[Template]:
         return str(stanza.get(name, "")).strip()
 
     location = _resolve(index, field("Location"))
-    if field("Type") != TYPE or not suffix_of(location) or not field("Package"):
+    if field("Type") != CONTAINER_TYPE or not find_archive_suffix(location) or not field("Package"):
         return
     package, version, architecture = (field(n) for n in ("Package", "Version", "Architecture"))
     names = [package, f"{package}/{version}"]
-    if field("Section") == SYSTEM:
+    if field("Section") == SYSTEM_SECTION:
         # Only some have their release in the field OS: "debian-13" is debian/13 elsewhere.
         names.append(field("OS").replace("-", "/"))
-        if match := RELEASE.match(package):
+        if match := RELEASE_PATTERN.match(package):
             names.append(f"{match['distribution']}/{match['release']}")
     yield Template(
         names=tuple(f"{name}/{architecture}" for name in names),
@@ -101,7 +108,7 @@ def _give_names_to_newest(found: Sequence[Template]) -> tuple[Template, ...]:
 
 def _version_key(template: Template) -> tuple[list[int], list[int]]:
     """Sort by release, then by version. The numbers count as numbers: 10 is newer than 9."""
-    match = RELEASE.match(template.names[0].partition("/")[0])
+    match = RELEASE_PATTERN.match(template.names[0].partition("/")[0])
     return _numbers(match["release"] if match else ""), _numbers(template.version)
 
 

@@ -7,14 +7,14 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
 from agent.core.errors import SlipwayError
-from agent.core.values import TEMPLATE_NAME
+from agent.core.field_types import TEMPLATE_NAME
 
 # The archive formats that tar can extract on a node.
-SUFFIXES = (".tar.xz", ".tar.zst", ".tar.gz", ".tar")
+ARCHIVE_SUFFIXES = (".tar.xz", ".tar.zst", ".tar.gz", ".tar")
 ARCHITECTURE = "amd64"
-NAME_CHARACTERS = 200
-VERSION_CHARACTERS = 100
-LOCATION_CHARACTERS = 4096
+MAX_NAME_CHARACTERS = 200
+MAX_VERSION_CHARACTERS = 100
+MAX_LOCATION_CHARACTERS = 4096
 DIGEST_DIGITS = {"sha256": 64, "sha512": 128}
 
 
@@ -42,18 +42,18 @@ class Template:
 
     @property
     def suffix(self) -> str:
-        """The archive's suffix, one of `SUFFIXES`."""
-        return suffix_of(self.location)
+        """The archive's suffix, one of `ARCHIVE_SUFFIXES`."""
+        return find_archive_suffix(self.location)
 
 
-def suffix_of(path: str) -> str:
-    """Return the one of `SUFFIXES` that the path ends with, or ""."""
-    return next((suffix for suffix in SUFFIXES if path.endswith(suffix)), "")
+def find_archive_suffix(path: str) -> str:
+    """Return the one of `ARCHIVE_SUFFIXES` that the path ends with, or ""."""
+    return next((suffix for suffix in ARCHIVE_SUFFIXES if path.endswith(suffix)), "")
 
 
-def is_name(text: str) -> bool:
+def is_template_name(text: str) -> bool:
     """Return whether the text is a valid template name, and thus a path inside the store."""
-    return len(text) <= NAME_CHARACTERS and bool(re.fullmatch(TEMPLATE_NAME, text))
+    return len(text) <= MAX_NAME_CHARACTERS and bool(re.fullmatch(TEMPLATE_NAME, text))
 
 
 def is_digest(algorithm: str, text: str) -> bool:
@@ -61,42 +61,42 @@ def is_digest(algorithm: str, text: str) -> bool:
     return len(text) == DIGEST_DIGITS.get(algorithm) and bool(re.fullmatch("[0-9a-fA-F]+", text))
 
 
-def printable(text: str) -> str:
+def escape_control_characters(text: str) -> str:
     """Escape the control characters in a server's text, which a terminal would obey."""
     return "".join(each if each.isprintable() else ascii(each)[1:-1] for each in text)
 
 
-def keep_valid(templates: Iterable[Template]) -> Iterator[Template]:
+def filter_valid_templates(templates: Iterable[Template]) -> Iterator[Template]:
     """Drop the entries and names of a catalogue that are unsafe to use in a path or to print."""
     for template in templates:
-        names = tuple(dict.fromkeys(filter(is_name, template.names)))
+        names = tuple(dict.fromkeys(filter(is_template_name, template.names)))
         location = template.location
         if (
             names
             and all(is_digest(*digest) for digest in template.digests)
             and location.isprintable()
-            and len(location) <= LOCATION_CHARACTERS
+            and len(location) <= MAX_LOCATION_CHARACTERS
         ):
-            version = printable(template.version[:VERSION_CHARACTERS])
+            version = escape_control_characters(template.version[:MAX_VERSION_CHARACTERS])
             yield replace(template, names=names, version=version)
 
 
 def check_name(name: str) -> None:
     """Raise TemplateError unless the name is a valid template name."""
-    if not is_name(name):
+    if not is_template_name(name):
         raise TemplateError(
             f"invalid template name: {name!r}",
             hint="names look like debian/13/amd64; see: slipway template list --available",
         )
 
 
-def spellings(name: str) -> tuple[str, ...]:
+def expand_name(name: str) -> tuple[str, ...]:
     """Return the name as given and with the default architecture. Raises TemplateError."""
     check_name(name)
     return (name, f"{name}/{ARCHITECTURE}")
 
 
-def find(templates: Iterable[Template], name: str) -> Template | None:
+def find_template(templates: Iterable[Template], name: str) -> Template | None:
     """Return the template of this name, whose architecture is optional. Raises TemplateError."""
     by_name = {known: template for template in templates for known in reversed(template.names)}
-    return next((by_name[wanted] for wanted in spellings(name) if wanted in by_name), None)
+    return next((by_name[wanted] for wanted in expand_name(name) if wanted in by_name), None)

@@ -10,30 +10,30 @@ from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from agent.guests.templates.catalogue import Template, TemplateError, find, spellings
-from agent.guests.templates.room import NoRoom, make_room
-from agent.guests.templates.sources import catalogue
-from agent.guests.templates.store import Entry, Store
-from agent.guests.templates.web import Patience, Web
+from agent.guests.templates.catalogue import Template, TemplateError, expand_name, find_template
+from agent.guests.templates.download import DownloadRetryPolicy, HttpClient
+from agent.guests.templates.free_space import NoSpaceError, reserve_space
+from agent.guests.templates.sources import read_catalogue
+from agent.guests.templates.store import StoredTemplate, TemplateStore
 from agent.node.config import TemplateSource
 
-AT_ONCE = 3
+PARALLEL_DOWNLOADS = 3
 
 # The arguments are the name, the bytes received, and the total size if it is known.
-Progress = Callable[[str, int, int | None], None]
+FetchProgress = Callable[[str, int, int | None], None]
 
 
-class Fetcher:
+class TemplateFetcher:
     """Fetches templates. Several threads may use it at once."""
 
     def __init__(
         self,
-        store: Store,
+        store: TemplateStore,
         sources: Sequence[TemplateSource],
         *,
         proxy: str = "",
-        patience: Patience = Patience(),
-        progress: Progress = lambda name, done, size: None,
+        patience: DownloadRetryPolicy = DownloadRetryPolicy(),
+        progress: FetchProgress = lambda name, done, size: None,
     ) -> None:
         self.store = store
         self.sources = sources
@@ -43,12 +43,12 @@ class Fetcher:
         self._catalogues: dict[str, tuple[Template, ...]] = {}
         self._reading = threading.Lock()
 
-    def fetch_all(self, names: Iterable[str]) -> dict[str, Entry | TemplateError]:
+    def fetch_all(self, names: Iterable[str]) -> dict[str, StoredTemplate | TemplateError]:
         """Fetch templates in parallel. Return the entry or the error for each name."""
-        with ThreadPoolExecutor(AT_ONCE) as pool:
+        with ThreadPoolExecutor(PARALLEL_DOWNLOADS) as pool:
             return dict(pool.map(self._outcome, dict.fromkeys(names)))
 
-    def fetch(self, name: str) -> Entry:
+    def fetch(self, name: str) -> StoredTemplate:
         """Fetch a template unless it is stored. Raises TemplateError with each source's reason."""
         if entry := self.store.find(name):
             return entry
@@ -56,7 +56,7 @@ class Fetcher:
         for source in self.sources:
             try:
                 return self._fetch_from(source, name)
-            except NoRoom:
+            except NoSpaceError:
                 raise
             except TemplateError as error:
                 reasons.append(f"{source.name}: {' '.join(str(error).split())}")
@@ -69,20 +69,20 @@ class Fetcher:
         """Return the source's catalogue, which is cached. Raises TemplateError."""
         with self._reading:
             if source.name not in self._catalogues:
-                self._catalogues[source.name] = catalogue(source, self._web(source))
+                self._catalogues[source.name] = read_catalogue(source, self._web(source))
             return self._catalogues[source.name]
 
-    def _outcome(self, name: str) -> tuple[str, Entry | TemplateError]:
+    def _outcome(self, name: str) -> tuple[str, StoredTemplate | TemplateError]:
         try:
             return name, self.fetch(name)
         except TemplateError as error:
             return name, error
 
-    def _fetch_from(self, source: TemplateSource, name: str) -> Entry:
+    def _fetch_from(self, source: TemplateSource, name: str) -> StoredTemplate:
         template = self._find(source, name)
         try:
             return self._obtain(source, template, name)
-        except NoRoom:
+        except NoSpaceError:
             raise
         except TemplateError:
             # The source may have replaced the file with a newer version since it was listed.
@@ -94,22 +94,22 @@ class Fetcher:
             return self._obtain(source, newer, name)
 
     def _find(self, source: TemplateSource, name: str) -> Template:
-        template = find(self.available(source), name)
+        template = find_template(self.available(source), name)
         if template is None:
             raise TemplateError("has no such template")
         return template
 
-    def _obtain(self, source: TemplateSource, template: Template, wanted: str) -> Entry:
+    def _obtain(self, source: TemplateSource, template: Template, wanted: str) -> StoredTemplate:
         name = _kept_name(template, wanted)
         with self.store.partial(template.digests[0][1]) as partial:
             # Another process may have fetched it while this one waited for the lock.
             if entry := self.store.find(name) or self._same_content(template, name):
                 return entry
             self._transfer(source, template, partial, name)
-            verify(partial, template)
+            verify_digests(partial, template)
             return self.store.keep(name, template.suffix, partial)
 
-    def _same_content(self, template: Template, name: str) -> Entry | None:
+    def _same_content(self, template: Template, name: str) -> StoredTemplate | None:
         entry = self.store.with_digest(dict(template.digests).get("sha256", ""))
         return self.store.also_call(entry, name) if entry else None
 
@@ -124,23 +124,23 @@ class Fetcher:
                 web = self._web(source)
                 web.download(template.location, partial, template.size_bytes, progress)
             else:
-                copy(Path(template.location), partial)
+                copy_local_template(Path(template.location), partial)
         except OSError as error:
             if error.errno != errno.ENOSPC:
                 raise TemplateError(
                     f"cannot be written: {error.strerror}", where=str(partial)
                 ) from error
             partial.unlink(missing_ok=True)
-            raise NoRoom("the disk is full", where=str(partial.parent)) from error
+            raise NoSpaceError("the disk is full", where=str(partial.parent)) from error
 
-    def _web(self, source: TemplateSource) -> Web:
+    def _web(self, source: TemplateSource) -> HttpClient:
         if source.kind == "member":
             # Do not wait for a member that is offline.
-            return Web(patience=Patience(tries=1))
-        return Web(source.ca, self.proxy, self.patience)
+            return HttpClient(patience=DownloadRetryPolicy(tries=1))
+        return HttpClient(source.ca, self.proxy, self.patience)
 
 
-def verify(partial: Path, template: Template) -> None:
+def verify_digests(partial: Path, template: Template) -> None:
     """Verify every digest. On a mismatch, delete the file and raise TemplateError."""
     for algorithm, wanted in template.digests:
         with partial.open("rb") as stream:
@@ -153,17 +153,17 @@ def verify(partial: Path, template: Template) -> None:
             )
 
 
-def copy(source: Path, target: Path) -> None:
+def copy_local_template(source: Path, target: Path) -> None:
     """Copy a template from a local directory. Raises TemplateError, NoRoom, OSError."""
     try:
         size = source.stat().st_size
     except OSError as error:
         raise TemplateError(f"cannot be read: {error.strerror}", where=str(source)) from error
     target.write_bytes(b"")
-    make_room(target, 0, size)
+    reserve_space(target, 0, size)
     shutil.copyfile(source, target)
 
 
 def _kept_name(template: Template, wanted: str) -> str:
     """Return the requested name as the catalogue has it, with its architecture."""
-    return next(name for name in spellings(wanted) if name in template.names)
+    return next(name for name in expand_name(wanted) if name in template.names)

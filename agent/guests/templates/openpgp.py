@@ -5,12 +5,12 @@ from __future__ import annotations
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from agent.core.command import run
 from agent.core.errors import CommandFailed
+from agent.core.process import run
 from agent.guests.templates.catalogue import TemplateError
 
 
-def check(data: bytes, signature: bytes, keyring: str, where: str) -> None:
+def verify_signature(data: bytes, signature: bytes, keyring: str, where: str) -> None:
     """Raise TemplateError unless a key in the ASCII-armored keyring signed the data.
 
     `where` names the data in the error message.

@@ -15,37 +15,37 @@ from pydantic import BaseModel, ConfigDict, Field, ValidationError
 from agent.guests.templates.catalogue import (
     Template,
     TemplateError,
+    filter_valid_templates,
+    find_archive_suffix,
     is_digest,
-    keep_valid,
-    suffix_of,
 )
 
-INDEX = "streams/v1/index.json"
+INDEX_PATH = "streams/v1/index.json"
 DATA_TYPE = "image-downloads"
 # A root file system as an archive; others are squashfs images, VM disks, and deltas.
-ROOT = "root.tar"
+ROOTFS_FILE_TYPE = "root.tar"
 
 
-class Model(BaseModel):
+class StreamModel(BaseModel):
     """A part of a simplestreams document. Unknown fields are ignored."""
 
     model_config = ConfigDict(frozen=True, extra="ignore")
 
 
-class IndexEntry(Model):
+class IndexEntry(StreamModel):
     """One product list. `path` is relative to the server's URL."""
 
     path: str
     datatype: str = ""
 
 
-class Index(Model):
+class StreamIndex(StreamModel):
     """streams/v1/index.json."""
 
     index: dict[str, IndexEntry]
 
 
-class Item(Model):
+class ProductFile(StreamModel):
     """One file of a version. `path` is relative to the server's URL."""
 
     ftype: str = ""
@@ -54,13 +54,13 @@ class Item(Model):
     sha256: str = ""
 
 
-class Version(Model):
+class ProductVersion(StreamModel):
     """The files of one version. Their keys have no meaning."""
 
-    items: dict[str, Item]
+    items: dict[str, ProductFile]
 
 
-class Product(Model):
+class Product(StreamModel):
     """One distribution, release, architecture and variant; versions by their time."""
 
     os: str
@@ -68,42 +68,42 @@ class Product(Model):
     arch: str
     variant: str = "default"
     aliases: str = ""
-    versions: dict[str, Version]
+    versions: dict[str, ProductVersion]
 
 
-class Products(Model):
+class ProductList(StreamModel):
     """streams/v1/images.json."""
 
     products: dict[str, Product]
 
 
-def product_lists(document: bytes, where: str) -> tuple[str, ...]:
+def parse_product_list_paths(document: bytes, where: str) -> tuple[str, ...]:
     """Return the paths of the image lists in the index. Raises TemplateError."""
     try:
-        index = Index.model_validate_json(document).index
+        index = StreamIndex.model_validate_json(document).index
     except ValidationError as error:
         raise _not_valid(error, where) from error
     return tuple(entry.path for entry in index.values() if entry.datatype == DATA_TYPE)
 
 
-def templates(document: bytes, base: str, where: str) -> tuple[Template, ...]:
+def parse_templates(document: bytes, base: str, where: str) -> tuple[Template, ...]:
     """Return the newest version of each product with a root archive. Raises TemplateError.
 
     `base` is the server's URL, which paths are relative to.
     """
     try:
-        products = Products.model_validate_json(document).products
+        products = ProductList.model_validate_json(document).products
     except ValidationError as error:
         raise _not_valid(error, where) from error
     found = (each for product in products.values() for each in _newest(product, base.rstrip("/")))
-    return tuple(keep_valid(found))
+    return tuple(filter_valid_templates(found))
 
 
 def _newest(product: Product, base: str) -> Iterator[Template]:
     for version in sorted(product.versions, reverse=True):
         items = product.versions[version].items.values()
         for item in sorted(items, key=lambda item: item.ftype):
-            archive = item.ftype.startswith(ROOT) and suffix_of(item.path)
+            archive = item.ftype.startswith(ROOTFS_FILE_TYPE) and find_archive_suffix(item.path)
             if archive and is_digest("sha256", item.sha256):
                 yield Template(
                     names=_names(product),

@@ -5,19 +5,19 @@ from __future__ import annotations
 from pathlib import Path
 from urllib.parse import quote
 
-from agent.guests.templates import aplinfo, openpgp, simplestreams, sums
+from agent.guests.templates import aplinfo, openpgp, sha256sums, simplestreams
 from agent.guests.templates.catalogue import Template, TemplateError
-from agent.guests.templates.web import Web
+from agent.guests.templates.download import HttpClient
 from agent.node.config import TemplateSource
 
 INDEX_LIMIT_BYTES = 64 << 20
 SIGNATURE_LIMIT_BYTES = 1 << 20
-PRODUCT_LISTS = 16
+MAX_PRODUCT_LISTS = 16
 
 
-def catalogue(source: TemplateSource, web: Web) -> tuple[Template, ...]:
+def read_catalogue(source: TemplateSource, web: HttpClient) -> tuple[Template, ...]:
     """Return the source's templates. Raises TemplateError if it is unreachable or unverified."""
-    check(source)
+    require_verifiable_source(source)
     match source.kind:
         case "simplestreams":
             return _simplestreams(source, web)
@@ -27,7 +27,7 @@ def catalogue(source: TemplateSource, web: Web) -> tuple[Template, ...]:
             return _directory(source, web)
 
 
-def check(source: TemplateSource) -> None:
+def require_verifiable_source(source: TemplateSource) -> None:
     """Raise TemplateError unless TLS or a signature authenticates the source's catalogue."""
     if source.kind == "member":
         # The cluster's tunnel authenticates both sides.
@@ -46,38 +46,40 @@ def check(source: TemplateSource) -> None:
         )
 
 
-def _simplestreams(source: TemplateSource, web: Web) -> tuple[Template, ...]:
+def _simplestreams(source: TemplateSource, web: HttpClient) -> tuple[Template, ...]:
     base = source.url.rstrip("/")
-    index = f"{base}/{simplestreams.INDEX}"
+    index = f"{base}/{simplestreams.INDEX_PATH}"
     found: list[Template] = []
-    paths = simplestreams.product_lists(web.read(index, INDEX_LIMIT_BYTES), index)
-    if len(paths) > PRODUCT_LISTS:
-        raise TemplateError(f"the index names more than {PRODUCT_LISTS} image lists", where=index)
+    paths = simplestreams.parse_product_list_paths(web.read(index, INDEX_LIMIT_BYTES), index)
+    if len(paths) > MAX_PRODUCT_LISTS:
+        raise TemplateError(
+            f"the index names more than {MAX_PRODUCT_LISTS} image lists", where=index
+        )
     for path in paths:
         address = f"{base}/{quote(path.lstrip('/'), safe='/:')}"
         document = web.read(address, INDEX_LIMIT_BYTES)
-        found += simplestreams.templates(document, base, address)
+        found += simplestreams.parse_templates(document, base, address)
     return tuple(found)
 
 
-def _aplinfo(source: TemplateSource, web: Web) -> tuple[Template, ...]:
+def _aplinfo(source: TemplateSource, web: HttpClient) -> tuple[Template, ...]:
     data = web.read(source.url, INDEX_LIMIT_BYTES)
-    text = aplinfo.plain_text(data, INDEX_LIMIT_BYTES, source.url)
-    signature = web.read(aplinfo.signature_address(source.url), SIGNATURE_LIMIT_BYTES)
-    openpgp.check(text, signature, source.keyring, source.url)
-    return aplinfo.templates(text, source.url)
+    text = aplinfo.decompress_index(data, INDEX_LIMIT_BYTES, source.url)
+    signature = web.read(aplinfo.signature_url(source.url), SIGNATURE_LIMIT_BYTES)
+    openpgp.verify_signature(text, signature, source.keyring, source.url)
+    return aplinfo.parse_templates(text, source.url)
 
 
-def _directory(source: TemplateSource, web: Web) -> tuple[Template, ...]:
-    file = f"{source.url.rstrip('/')}/{sums.FILE}"
+def _directory(source: TemplateSource, web: HttpClient) -> tuple[Template, ...]:
+    file = f"{source.url.rstrip('/')}/{sha256sums.FILE_NAME}"
     data = _read(file, web, INDEX_LIMIT_BYTES)
     if source.keyring:
         signature = _read(f"{file}.asc", web, SIGNATURE_LIMIT_BYTES)
-        openpgp.check(data, signature, source.keyring, file)
-    return sums.templates(data.decode(errors="relocation"), source.url)
+        openpgp.verify_signature(data, signature, source.keyring, file)
+    return sha256sums.parse_templates(data.decode(errors="relocation"), source.url)
 
 
-def _read(location: str, web: Web, limit_bytes: int) -> bytes:
+def _read(location: str, web: HttpClient, limit_bytes: int) -> bytes:
     if "://" in location:
         return web.read(location, limit_bytes)
     try:

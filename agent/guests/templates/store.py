@@ -16,16 +16,21 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from agent.core.files import temporary_path, write_atomically
-from agent.core.lock import locked
-from agent.guests.templates import sums
-from agent.guests.templates.catalogue import TemplateError, check_name, spellings, suffix_of
+from agent.core.lock import file_lock
+from agent.guests.templates import sha256sums
+from agent.guests.templates.catalogue import (
+    TemplateError,
+    check_name,
+    expand_name,
+    find_archive_suffix,
+)
 
-FOLDER = Path("/var/lib/slipway/templates")
-PARTIAL = ".partial"
+STORE_DIR = Path("/var/lib/slipway/templates")
+PARTIAL_DIR_NAME = ".partial"
 
 
 @dataclass(frozen=True)
-class Entry:
+class StoredTemplate:
     """A stored template. `sha256` is hexadecimal, and `fetched` is the time of its download."""
 
     name: str
@@ -35,17 +40,17 @@ class Entry:
     fetched: datetime
 
 
-class Store:
+class TemplateStore:
     """The templates in a directory. Several processes may use it at once."""
 
-    def __init__(self, folder: Path = FOLDER) -> None:
+    def __init__(self, folder: Path = STORE_DIR) -> None:
         self.folder = folder
 
-    def entries(self) -> tuple[Entry, ...]:
+    def entries(self) -> tuple[StoredTemplate, ...]:
         """Return all templates, sorted by name. Raises TemplateError if SHA256SUMS is damaged."""
         return tuple(
-            Entry(
-                sums.name_of(path),
+            StoredTemplate(
+                sha256sums.template_name_from_path(path),
                 self.folder / path,
                 digest,
                 status.st_size,
@@ -55,12 +60,12 @@ class Store:
             if (status := _status(self.folder / path))
         )
 
-    def find(self, name: str) -> Entry | None:
+    def find(self, name: str) -> StoredTemplate | None:
         """Return the named template or None; the architecture is optional. Raises TemplateError."""
         known = {entry.name: entry for entry in self.entries()}
-        return next((known[spelling] for spelling in spellings(name) if spelling in known), None)
+        return next((known[spelling] for spelling in expand_name(name) if spelling in known), None)
 
-    def get(self, name: str) -> Entry:
+    def get(self, name: str) -> StoredTemplate:
         """Return the named template. Raises TemplateError if it is not stored."""
         entry = self.find(name)
         if entry is None:
@@ -77,12 +82,12 @@ class Store:
         """
         if not re.fullmatch("[0-9A-Za-z]{1,128}", key):
             raise TemplateError(f"invalid template digest: {key[:200]!r}")
-        folder = self.folder / PARTIAL
+        folder = self.folder / PARTIAL_DIR_NAME
         folder.mkdir(parents=True, exist_ok=True)
-        with locked(folder / f"{key}.lock"):
+        with file_lock(folder / f"{key}.lock"):
             yield folder / key
 
-    def keep(self, name: str, suffix: str, file: Path) -> Entry:
+    def keep(self, name: str, suffix: str, file: Path) -> StoredTemplate:
         """Move a verified file from the same file system into the store under this name.
 
         Raises TemplateError for a name that would lead out of the store.
@@ -108,30 +113,30 @@ class Store:
             entry.path.unlink()
             del digests[str(entry.path.relative_to(self.folder))]
 
-    def with_digest(self, sha256: str) -> Entry | None:
+    def with_digest(self, sha256: str) -> StoredTemplate | None:
         """Return a template with this content, whatever its name."""
         return next((entry for entry in self.entries() if entry.sha256 == sha256), None)
 
-    def also_call(self, entry: Entry, name: str) -> Entry:
+    def also_call(self, entry: StoredTemplate, name: str) -> StoredTemplate:
         """Give a template another name, as a hard link."""
-        link = temporary_path(self.folder / PARTIAL / entry.sha256)
+        link = temporary_path(self.folder / PARTIAL_DIR_NAME / entry.sha256)
         os.link(entry.path, link)
         try:
-            return self.keep(name, suffix_of(entry.path.name), link)
+            return self.keep(name, find_archive_suffix(entry.path.name), link)
         finally:
             link.unlink(missing_ok=True)
 
     def _digests(self) -> dict[str, str]:
-        file = self.folder / sums.FILE
-        return sums.parse(file.read_text(), str(file)) if file.exists() else {}
+        file = self.folder / sha256sums.FILE_NAME
+        return sha256sums.parse(file.read_text(), str(file)) if file.exists() else {}
 
     @contextmanager
     def _change(self) -> Iterator[dict[str, str]]:
         self.folder.mkdir(parents=True, exist_ok=True)
-        with locked(self.folder / ".lock"):
+        with file_lock(self.folder / ".lock"):
             digests = self._digests()
             yield digests
-            write_atomically(self.folder / sums.FILE, sums.text_of(digests))
+            write_atomically(self.folder / sha256sums.FILE_NAME, sha256sums.format_digests(digests))
 
 
 def _status(path: Path) -> os.stat_result | None:

@@ -13,17 +13,22 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from agent.core.command import run
 from agent.core.errors import CommandFailed, SlipwayError
-from agent.node.boot.firmware import BootEntries, boot_entries, current_first, outdated
+from agent.core.process import run
+from agent.node.boot.firmware import (
+    BootEntries,
+    order_current_first,
+    parse_boot_entries,
+    select_outdated_entries,
+)
 from agent.node.boot.layout import (
     FIRMWARE_LOADER,
     GRUB,
     KEY_MANAGER,
     SHIM,
-    Copy,
+    CopyFile,
+    DeleteFile,
     EspFile,
-    Remove,
     esp_files,
     sync_actions,
 )
@@ -73,7 +78,7 @@ def _lsblk(device: str, columns: str) -> list[dict[str, str]]:
 
 
 @contextmanager
-def mounted(esp: Esp) -> Iterator[Path]:
+def mount_esp(esp: Esp) -> Iterator[Path]:
     """Mount the ESP for the duration of the context. No other program needs it mounted."""
     with tempfile.TemporaryDirectory(prefix="slipway-esp-", dir="/run") as folder:
         run(["mount", "-t", "vfat", "-o", "umask=0077", esp.partition, folder])
@@ -83,7 +88,9 @@ def mounted(esp: Esp) -> Iterator[Path]:
             run(["umount", folder])
 
 
-def differences(wanted: Sequence[EspFile], folder: Path, root: Path) -> list[Copy | Remove]:
+def plan_esp_changes(
+    wanted: Sequence[EspFile], folder: Path, root: Path
+) -> list[CopyFile | DeleteFile]:
     """Return the actions that bring the mounted ESP up to date."""
     by_path = {file.path: file for file in wanted}
     same = {}
@@ -104,13 +111,13 @@ def _is_same(file: EspFile, path: Path, root: Path) -> bool:
     return path.read_bytes() == file.text.encode()
 
 
-def apply(actions: Sequence[Copy | Remove], folder: Path, root: Path) -> None:
+def apply_esp_changes(actions: Sequence[CopyFile | DeleteFile], folder: Path, root: Path) -> None:
     """Apply the actions. Each file is replaced atomically."""
     for action in actions:
         match action:
-            case Copy(file):
+            case CopyFile(file):
                 _write(file, folder / file.path, root)
-            case Remove(path):
+            case DeleteFile(path):
                 (folder / path).unlink()
                 _remove_empty(folder / path, folder)
 
@@ -155,9 +162,9 @@ def update_esp(
     With `boot_sector`, the sector is written even if GRUB's modules on the ESP are current, because
     another installation may have overwritten it.
     """
-    with mounted(esp) as folder:
-        actions = differences(esp_files(kernels, parameters, esp.uuid), folder, root)
-        apply(actions, folder, root)
+    with mount_esp(esp) as folder:
+        actions = plan_esp_changes(esp_files(kernels, parameters, esp.uuid), folder, root)
+        apply_esp_changes(actions, folder, root)
         changes = len(actions)
         if (boot_sector and esp.bios) or not boot_sector_is_current(esp, folder, root):
             install_boot_sector(esp, folder, root)
@@ -191,11 +198,11 @@ def add_firmware_entry(esp: Esp, *, stay_first: bool = False) -> str:
     entry = ["--label", ENTRY_LABEL, "--loader", FIRMWARE_LOADER]
     partitions = {link.name.lower(): str(link.resolve()) for link in PARTITIONS.glob("*")}
     try:
-        for number in outdated(_boot_entries(), partitions, esp.partition):
+        for number in select_outdated_entries(_boot_entries(), partitions, esp.partition):
             run(["efibootmgr", "--quiet", "--delete-bootnum", "--bootnum", number])
         run(["efibootmgr", "--quiet", "--create", *where, *entry])
         if stay_first:
-            order = current_first(_boot_entries())
+            order = order_current_first(_boot_entries())
             run(["efibootmgr", "--quiet", "--bootorder", ",".join(order)])
     except CommandFailed as error:
         return f"the firmware took no boot entry for {esp.disk}: {error.output}"
@@ -203,4 +210,4 @@ def add_firmware_entry(esp: Esp, *, stay_first: bool = False) -> str:
 
 
 def _boot_entries() -> BootEntries:
-    return boot_entries(run(["efibootmgr"]).stdout)
+    return parse_boot_entries(run(["efibootmgr"]).stdout)

@@ -6,8 +6,8 @@ import re
 from collections.abc import Sequence
 from pathlib import Path
 
-from agent.core.command import run
 from agent.core.errors import SlipwayError
+from agent.core.process import run
 
 ZFS_MODULE = re.compile(r"/zfs\.ko(\.\w+)?$", re.MULTILINE)
 
@@ -28,7 +28,7 @@ def newest_first(versions: Sequence[str]) -> list[str]:
     return run(["linux-version", "sort", "--reverse"], input=lines).stdout.split()
 
 
-def startable_kernels(root: Path, parameters: Sequence[str]) -> list[str]:
+def list_bootable_kernels(root: Path, parameters: Sequence[str]) -> list[str]:
     """Return the kernels that can mount the node's root and pools, given its kernel parameters.
 
     Debian can publish a kernel before the site has built ZFS for it; the node then keeps using its

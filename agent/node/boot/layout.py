@@ -19,10 +19,10 @@ GRUB = "usr/lib/grub/x86_64-efi-signed/grubx64.efi.signed"
 # Shim runs MokManager when a key enrolment is pending, and powers off if it is missing.
 KEY_MANAGER = "usr/lib/shim/mmx64.efi.signed"
 # Slipway owns these directories, and deletes unknown files in them.
-OWNED = ("linux", "EFI/slipway")
+OWNED_DIRECTORIES = ("linux", "EFI/slipway")
 FIRMWARE_LOADER = r"\EFI\slipway\shimx64.efi"
 # Words that need no quoting in grub.cfg.
-PLAIN = re.compile(r"[A-Za-z0-9_.,:=/@%+~-]+")
+UNQUOTED_WORD = re.compile(r"[A-Za-z0-9_.,:=/@%+~-]+")
 # GRUB supports the first four serial ports. The kernel's default speed is 9600 baud.
 SERIAL_CONSOLE = re.compile(r"console=ttyS([0-3])(?:,(\d+)\w*)?")
 SERIAL_SPEED = 9600
@@ -38,14 +38,14 @@ class EspFile:
 
 
 @dataclass(frozen=True)
-class Copy:
+class CopyFile:
     """An action that writes a file on the ESP, replacing an existing one."""
 
     file: EspFile
 
 
 @dataclass(frozen=True)
-class Remove:
+class DeleteFile:
     """An action that deletes an obsolete file from the ESP."""
 
     path: str
@@ -56,13 +56,13 @@ def strip_quotes(parameter: str) -> str:
     return re.sub(r"""['"\\]""", "", parameter)
 
 
-def grub_word(parameter: str) -> str:
+def quote_for_grub(parameter: str) -> str:
     """Quote a kernel parameter for grub.cfg."""
     bare = strip_quotes(parameter)
-    return bare if PLAIN.fullmatch(bare) else f"'{bare}'"
+    return bare if UNQUOTED_WORD.fullmatch(bare) else f"'{bare}'"
 
 
-def serial_lines(parameters: Sequence[str]) -> dict[int, int]:
+def parse_serial_consoles(parameters: Sequence[str]) -> dict[int, int]:
     """Return the baud rate of each serial console in the kernel parameters, by port number."""
     found = (SERIAL_CONSOLE.fullmatch(parameter) for parameter in parameters)
     return {int(line[1]): int(line[2] or SERIAL_SPEED) for line in found if line}
@@ -77,8 +77,8 @@ def esp_files(kernels: Sequence[str], parameters: Sequence[str], uuid: str) -> l
     menu = render(
         "boot/grub.cfg",
         kernels=kernels,
-        parameters=" ".join(grub_word(parameter) for parameter in parameters),
-        serial=serial_lines(parameters),
+        parameters=" ".join(quote_for_grub(parameter) for parameter in parameters),
+        serial=parse_serial_consoles(parameters),
         esp_uuid=uuid,
     )
     images = [
@@ -98,16 +98,22 @@ def esp_files(kernels: Sequence[str], parameters: Sequence[str], uuid: str) -> l
     ]
 
 
-def sync_actions(wanted: Sequence[EspFile], same: Mapping[str, bool]) -> list[Copy | Remove]:
+def sync_actions(
+    wanted: Sequence[EspFile], same: Mapping[str, bool]
+) -> list[CopyFile | DeleteFile]:
     """Return the actions that make an ESP hold the wanted files.
 
     `same` tells for each existing file whether its content is the wanted one. Copies come before
     deletions, so that the ESP stays bootable at every step.
     """
-    copies: list[Copy | Remove] = [Copy(file) for file in wanted if not same.get(file.path, False)]
+    copies: list[CopyFile | DeleteFile] = [
+        CopyFile(file) for file in wanted if not same.get(file.path, False)
+    ]
     names = {file.path for file in wanted}
-    return copies + [Remove(path) for path in sorted(same) if path not in names and _owned(path)]
+    return copies + [
+        DeleteFile(path) for path in sorted(same) if path not in names and _owned(path)
+    ]
 
 
 def _owned(path: str) -> bool:
-    return any(PurePosixPath(path).is_relative_to(folder) for folder in OWNED)
+    return any(PurePosixPath(path).is_relative_to(folder) for folder in OWNED_DIRECTORIES)

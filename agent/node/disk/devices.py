@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from agent.core.command import run
+from agent.core.process import run
 
 # They appear within a second or two; a controller that resets itself may need longer, and so does
 # udev on a busy machine.

@@ -7,27 +7,27 @@ import re
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from agent.core.command import run
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
+from agent.core.process import run
 from agent.node import config
 from agent.node.boot.esp import add_firmware_entry, find_esp, update_esp
-from agent.node.boot.kernels import startable_kernels
+from agent.node.boot.kernels import list_bootable_kernels
 from agent.node.boot.partition import esp_options, partition_device
 from agent.node.disk import progress
-from agent.node.disk.clear import zero_ends
 from agent.node.disk.devices import wait_for_devices
 from agent.node.disk.model import (
     Action,
-    DiskSet,
+    ArrayMember,
+    DiskArray,
     MakeBootable,
     MakeEsp,
-    Member,
+    PartitionEntry,
     RecordEsps,
     ReplaceMember,
-    Slot,
     WriteTable,
 )
+from agent.node.disk.wipe import zero_ends
 
 ROOT = Path("/")
 UEFI = Path("/sys/firmware/efi")
@@ -56,7 +56,7 @@ def write_table(action: WriteTable) -> None:
     partitions are wiped too, so that no stale signature becomes active in them.
     """
     for device in (*action.old, action.disk):
-        zero_ends(device, 0, size_of(device))
+        zero_ends(device, 0, read_device_size(device))
     for slot in action.slots:
         zero_ends(action.disk, slot.start * action.sector_bytes, slot.size * action.sector_bytes)
     options = ["--quiet", "--wipe", "always", "--wipe-partitions", "always"]
@@ -65,12 +65,12 @@ def write_table(action: WriteTable) -> None:
     wait_for_devices([partition_device(action.disk, number) for number in numbers])
 
 
-def size_of(device: str) -> int:
+def read_device_size(device: str) -> int:
     """Return the size of a block device in bytes."""
     return int(run(["lsblk", "--bytes", "--nodeps", "--noheadings", "-o", "SIZE", device]).stdout)
 
 
-def table_script(slots: tuple[Slot, ...]) -> str:
+def table_script(slots: tuple[PartitionEntry, ...]) -> str:
     """sfdisk's input for a GPT with these partitions. The BIOS boot partition begins before the
     first mebibyte, which sfdisk would leave free.
     """
@@ -106,17 +106,17 @@ def make_bootable(uuid: str) -> None:
         raise SlipwayError("the new EFI system partition was not found", where=uuid)
     node = config.load()
     parameters = node.boot.kernel_parameters
-    update_esp(esp, startable_kernels(ROOT, parameters), parameters, ROOT)
+    update_esp(esp, list_bootable_kernels(ROOT, parameters), parameters, ROOT)
     if UEFI.exists() and (warning := add_firmware_entry(esp, stay_first=True)):
         print(f"slipway disk: {warning}")
 
 
-def replace_member(group: DiskSet, member: Member, partition: str) -> None:
+def replace_member(group: DiskArray, member: ArrayMember, partition: str) -> None:
     """Replace the member with the partition, and wait until the rebuild is complete."""
     match group.kind:
         case "zfs":
             run(["zpool", "replace", group.name, member.key, stable_link(partition)])
-            progress.follow(lambda: progress.zfs(group.name))
+            progress.print_progress(lambda: progress.read_zfs_progress(group.name))
             # The resilver may not have started when its progress was first read.
             run(["zpool", "wait", "-t", "replace", group.name])
         case "md":
@@ -126,12 +126,12 @@ def replace_member(group: DiskSet, member: Member, partition: str) -> None:
             _spread_again(group)
 
 
-def _replace_in_array(array: str, member: Member, partition: str) -> None:
+def _replace_in_array(array: str, member: ArrayMember, partition: str) -> None:
     run(["mdadm", "--manage", array, "--add", partition])
     if member.good:
         # The old disk stays in service until the new one is in sync.
         run(["mdadm", "--manage", array, "--replace", member.path, "--with", partition])
-    progress.follow(lambda: progress.md(array, partition))
+    progress.print_progress(lambda: progress.read_md_progress(array, partition))
     if member.disk:
         # Removal fails while the recovery thread runs. Status 1 means that it has ended.
         run(["mdadm", "--wait", array], check=False)
@@ -143,11 +143,13 @@ def _replace_in_btrfs(place: str, source: str, partition: str) -> None:
     # Without -B, btrfs would report neither the start of the copy nor its failure.
     with ThreadPoolExecutor(1) as pool:
         copy = pool.submit(run, replace)
-        progress.follow(lambda: progress.DONE if copy.done() else progress.btrfs(place))
+        progress.print_progress(
+            lambda: progress.DONE_PERCENT if copy.done() else progress.read_btrfs_progress(place)
+        )
         copy.result()
 
 
-def _spread_again(group: DiskSet) -> None:
+def _spread_again(group: DiskArray) -> None:
     """Restore redundancy: data that btrfs wrote while a disk was missing has only one copy."""
     if group.profile.startswith("raid1"):
         targets = [f"-{kind}convert={group.profile},soft" for kind in "dms"]

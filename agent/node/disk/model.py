@@ -8,13 +8,13 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Literal
 
-Kind = Literal["zfs", "md", "btrfs"]
+ArrayKind = Literal["zfs", "md", "btrfs"]
 # The roles of ZFS disks on which no data depends, with their names in `zpool add`.
-EXPENDABLE = {"l2cache": "cache", "spares": "spare"}
+EXPENDABLE_ROLES = {"l2cache": "cache", "spares": "spare"}
 
 
 @dataclass(frozen=True)
-class Member:
+class ArrayMember:
     """One member of a pool or array.
 
     Attributes:
@@ -34,7 +34,7 @@ class Member:
 
 
 @dataclass(frozen=True)
-class DiskSet:
+class DiskArray:
     """A ZFS pool, an md array, or a btrfs file system on several disks.
 
     Attributes:
@@ -42,9 +42,9 @@ class DiskSet:
         profile: The btrfs RAID profile.
     """
 
-    kind: Kind
+    kind: ArrayKind
     name: str
-    members: tuple[Member, ...]
+    members: tuple[ArrayMember, ...]
     profile: str = ""
 
     @property
@@ -54,7 +54,7 @@ class DiskSet:
 
 
 @dataclass(frozen=True)
-class Slot:
+class PartitionEntry:
     """One entry of a partition table. `start` and `size` are in sectors."""
 
     number: int
@@ -88,7 +88,7 @@ class WriteTable:
     """An action that wipes a disk and its `old` partitions, and writes a new GPT."""
 
     disk: str
-    slots: tuple[Slot, ...]
+    slots: tuple[PartitionEntry, ...]
     old: tuple[str, ...]
     sector_bytes: int
 
@@ -132,8 +132,8 @@ class MakeBootable:
 class ReplaceMember:
     """An action that replaces a member with the partition, and rebuilds the data on it."""
 
-    set: DiskSet
-    member: Member
+    set: DiskArray
+    member: ArrayMember
     partition: str
 
     def __str__(self) -> str:

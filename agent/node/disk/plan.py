@@ -7,16 +7,16 @@ from collections.abc import Iterator, Sequence
 from agent.core.errors import SlipwayError
 from agent.node.boot.partition import ESP_TYPE, partition_device
 from agent.node.disk.model import (
-    EXPENDABLE,
+    EXPENDABLE_ROLES,
     Action,
+    ArrayMember,
     Disk,
-    DiskSet,
+    DiskArray,
     MakeBootable,
     MakeEsp,
-    Member,
+    PartitionEntry,
     RecordEsps,
     ReplaceMember,
-    Slot,
     WriteTable,
 )
 
@@ -25,14 +25,14 @@ BACKUP_SECTORS = 33
 MISSING = "missing"
 
 
-def find_place(old: str, new: str, sets: Sequence[DiskSet]) -> tuple[DiskSet, Member]:
+def find_member(old: str, new: str, sets: Sequence[DiskArray]) -> tuple[DiskArray, ArrayMember]:
     """Return the array and the member that `old` identifies.
 
     `old` is a whole disk, the word "missing", or a part of a missing disk's last path. Raises
     SlipwayError if it matches no member or several, or a healthy one while another is missing.
     """
     group, member = _match_place(old, new, sets)
-    if kind := EXPENDABLE.get(member.role):
+    if kind := EXPENDABLE_ROLES.get(member.role):
         raise SlipwayError(
             f"the disk is a {kind} disk of {group.name}, which ZFS does not replace in place",
             where=member.path,
@@ -41,9 +41,9 @@ def find_place(old: str, new: str, sets: Sequence[DiskSet]) -> tuple[DiskSet, Me
     return group, member
 
 
-def _match_place(old: str, new: str, sets: Sequence[DiskSet]) -> tuple[DiskSet, Member]:
+def _match_place(old: str, new: str, sets: Sequence[DiskArray]) -> tuple[DiskArray, ArrayMember]:
     gone = [(group, member) for group in sets for member in group.members if not member.disk]
-    needed = [(group, member) for group, member in gone if member.role not in EXPENDABLE]
+    needed = [(group, member) for group, member in gone if member.role not in EXPENDABLE_ROLES]
     there = [(group, m) for group in sets for m in group.members if m.disk and m.disk == old]
     if there:
         _refuse_if_another_is_missing(there[0], needed)
@@ -71,13 +71,13 @@ def _match_place(old: str, new: str, sets: Sequence[DiskSet]) -> tuple[DiskSet, 
     return matches[0]
 
 
-def _are_named(places: Sequence[tuple[DiskSet, Member]]) -> bool:
+def _are_named(places: Sequence[tuple[DiskArray, ArrayMember]]) -> bool:
     """Return whether there are several members, each with a path that identifies it."""
     return len(places) > 1 and all(member.path for _, member in places)
 
 
 def _refuse_if_another_is_missing(
-    place: tuple[DiskSet, Member], gone: Sequence[tuple[DiskSet, Member]]
+    place: tuple[DiskArray, ArrayMember], gone: Sequence[tuple[DiskArray, ArrayMember]]
 ) -> None:
     group, member = place
     if member.good and any(other is group for other, _ in gone):
@@ -88,14 +88,14 @@ def _refuse_if_another_is_missing(
         )
 
 
-def _describe(sets: Sequence[DiskSet]) -> str:
+def _describe(sets: Sequence[DiskArray]) -> str:
     return "; ".join(
         f"{group.name}: {', '.join(m.disk or m.path or MISSING for m in group.members)}"
         for group in sets
     )
 
 
-def peer_of(group: DiskSet, member: Member) -> str:
+def select_peer_disk(group: DiskArray, member: ArrayMember) -> str:
     """Return the disk whose partition table is copied. Raises SlipwayError if none is left."""
     alike = (other for other in group.members if other.role == member.role)
     others = [other.disk for other in alike if other.disk and other is not member]
@@ -107,7 +107,7 @@ def peer_of(group: DiskSet, member: Member) -> str:
     return peers[0]
 
 
-def check_new(new: Disk, peer: Disk, slots: Sequence[Slot], *, wipe: bool) -> None:
+def check_new_disk(new: Disk, peer: Disk, slots: Sequence[PartitionEntry], *, wipe: bool) -> None:
     """Raise SlipwayError unless the new disk is free to use and large enough."""
     if new.used_by:
         raise SlipwayError(f"the disk is in use: {', '.join(new.used_by)}", where=new.path)
@@ -132,9 +132,9 @@ def check_new(new: Disk, peer: Disk, slots: Sequence[Slot], *, wipe: bool) -> No
 
 
 def plan_replace(
-    place: tuple[DiskSet, Member],
+    place: tuple[DiskArray, ArrayMember],
     new: Disk,
-    slots: Sequence[Slot],
+    slots: Sequence[PartitionEntry],
     esps: tuple[str, ...],
     old_esp: str,
     new_esp: str,
@@ -155,7 +155,7 @@ def plan_replace(
 
 
 def _make_bootable(
-    new: Disk, slots: Sequence[Slot], esps: tuple[str, ...], old_esp: str, new_esp: str
+    new: Disk, slots: Sequence[PartitionEntry], esps: tuple[str, ...], old_esp: str, new_esp: str
 ) -> Iterator[Action]:
     esp = next((slot for slot in slots if slot.type == ESP_TYPE), None)
     if esp is None:

@@ -9,14 +9,14 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from agent.core.command import run
 from agent.core.errors import SlipwayError
+from agent.core.process import run
 
 POLL_SECONDS = 2.0
-DONE = 100.0
+DONE_PERCENT = 100.0
 
 
-def follow(percent: Callable[[], float]) -> None:
+def print_progress(percent: Callable[[], float]) -> None:
     """Print the percentage each time it reaches a new whole number, until it is DONE."""
     shown = -1
     while True:
@@ -24,12 +24,12 @@ def follow(percent: Callable[[], float]) -> None:
         if int(now) > shown:
             shown = int(now)
             print(f"slipway disk: {shown} % of the data copied", flush=True)
-        if now >= DONE:
+        if now >= DONE_PERCENT:
             return
         time.sleep(POLL_SECONDS)
 
 
-def zfs(pool: str) -> float:
+def read_zfs_progress(pool: str) -> float:
     """Read the progress of a pool's resilver, in percent."""
     answer = json.loads(run(["zpool", "status", "-j", "--json-int", pool]).stdout)
     return zfs_percent(answer["pools"][pool])
@@ -39,16 +39,16 @@ def zfs_percent(pool: dict[str, Any]) -> float:
     """Compute the resilver progress from the pool's part of `zpool status -j --json-int`."""
     scan = pool.get("scan_stats", {})
     if scan.get("function") != "RESILVER" or scan.get("state") != "SCANNING":
-        return DONE
+        return DONE_PERCENT
     return _part(scan.get("issued", 0), scan.get("to_examine", 0))
 
 
-def md(array: str, partition: str, block: Path = Path("/sys/block")) -> float:
+def read_md_progress(array: str, partition: str, block: Path = Path("/sys/block")) -> float:
     """Read the rebuild progress of a new md member, in percent."""
     folder = block / Path(array).name / "md"
     state = (folder / f"dev-{Path(partition).name}" / "state").read_text().strip().split(",")
     if "in_sync" in state:
-        return DONE
+        return DONE_PERCENT
     if "faulty" in state:
         raise SlipwayError("the new disk failed", where=partition, hint="see: dmesg")
     words = (folder / "sync_completed").read_text().split()
@@ -56,7 +56,7 @@ def md(array: str, partition: str, block: Path = Path("/sys/block")) -> float:
     return _part(int(words[0]), int(words[2])) if len(words) == 3 else 0.0
 
 
-def btrfs(place: str) -> float:
+def read_btrfs_progress(place: str) -> float:
     """Read the progress of a running btrfs replacement, in percent."""
     return btrfs_percent(run(["btrfs", "replace", "status", "-1", place]).stdout)
 
@@ -66,9 +66,9 @@ def btrfs_percent(said: str) -> float:
     an earlier replacement or none.
     """
     found = re.search(r"([\d.]+)% done", said)
-    return min(float(found[1]), DONE - 1) if found else 0.0
+    return min(float(found[1]), DONE_PERCENT - 1) if found else 0.0
 
 
 def _part(done: int, all: int) -> float:
     """Return a percentage below DONE, because only the array's state shows completion."""
-    return min(done * 100 / all, DONE - 1) if all else 0.0
+    return min(done * 100 / all, DONE_PERCENT - 1) if all else 0.0

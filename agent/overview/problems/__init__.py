@@ -5,27 +5,35 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from agent.cluster.pacemaker.configuration import NO_CLUSTER
-from agent.core.obstacle import obstacle_of
-from agent.overview.model import Answer, Overview, Problem
-from agent.overview.problems.cluster import of_cluster
-from agent.overview.problems.node import of_node
-from agent.overview.problems.said import UNEVALUATED, obstacle, obstructed, value
-from agent.overview.problems.upgrade import of_upgrade
+from agent.cluster.pacemaker.corosync_conf import NO_CLUSTER
+from agent.core.obstacle import obstacle_from_error
+from agent.overview.model import NodeReport, Overview, Problem
+from agent.overview.problems.cluster import evaluate_cluster
+from agent.overview.problems.common import (
+    EVALUATION_FAILED_SUFFIX,
+    get_section_value,
+    parse_obstacle,
+    problem_from_obstacle,
+)
+from agent.overview.problems.node import evaluate_node
+from agent.overview.problems.upgrade import evaluate_upgrade
 
-__all__ = ["UNEVALUATED", "alone", "problems", "value"]
+__all__ = ["EVALUATION_FAILED_SUFFIX", "is_standalone", "find_problems", "get_section_value"]
 
-ORDER = {"danger": 0, "warning": 1, "info": 2}
+LEVEL_ORDER = {"danger": 0, "warning": 1, "info": 2}
 
 
-def problems(found: Overview) -> tuple[Problem, ...]:
+def find_problems(found: Overview) -> tuple[Problem, ...]:
     """Return all problems, the most severe first."""
-    detected = [*_isolate(of_cluster(found), "cluster"), *_isolate(of_upgrade(found), "upgrade")]
+    detected = [
+        *_isolate(evaluate_cluster(found), "cluster"),
+        *_isolate(evaluate_upgrade(found), "upgrade"),
+    ]
     for name, answer in found.nodes.items():
-        detected += _isolate(of_node(name, answer, _state(found, name)), name, node=name)
-    known = (value(found.cluster, "alerts") or {}).get("known", {})
+        detected += _isolate(evaluate_node(name, answer, _state(found, name)), name, node=name)
+    known = (get_section_value(found.cluster, "alerts") or {}).get("known", {})
     dated = (each.model_copy(update={"since": _since(known, each)}) for each in detected)
-    return tuple(sorted(dated, key=lambda problem: ORDER[problem.level]))
+    return tuple(sorted(dated, key=lambda problem: LEVEL_ORDER[problem.level]))
 
 
 def _isolate(source: Iterable[Problem], name: str, node: str = "") -> Iterator[Problem]:
@@ -34,7 +42,9 @@ def _isolate(source: Iterable[Problem], name: str, node: str = "") -> Iterator[P
         yield from source
     except Exception as error:
         prefix = f"the report of {name} cannot be evaluated: "
-        yield obstructed(f"{name}{UNEVALUATED}", "warning", prefix, obstacle_of(error), node)
+        yield problem_from_obstacle(
+            f"{name}{EVALUATION_FAILED_SUFFIX}", "warning", prefix, obstacle_from_error(error), node
+        )
 
 
 def _since(known: dict[str, Any], problem: Problem) -> float | None:
@@ -43,12 +53,14 @@ def _since(known: dict[str, Any], problem: Problem) -> float | None:
     return since
 
 
-def alone(cluster: Answer) -> bool:
+def is_standalone(cluster: NodeReport) -> bool:
     """Return whether this cluster report comes from a standalone node."""
     part = cluster.parts.get("cluster")
-    return part is not None and obstacle(part.obstacle, part.error).what.startswith(NO_CLUSTER)
+    return part is not None and parse_obstacle(part.obstacle, part.error).what.startswith(
+        NO_CLUSTER
+    )
 
 
 def _state(found: Overview, name: str) -> str:
-    members = (value(found.cluster, "cluster") or {}).get("members", ())
+    members = (get_section_value(found.cluster, "cluster") or {}).get("members", ())
     return next((str(one["state"]) for one in members if one["name"] == name), "")

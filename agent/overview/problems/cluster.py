@@ -6,16 +6,21 @@ from collections.abc import Collection, Iterator, Mapping
 from datetime import timedelta
 from typing import Any
 
-from agent.overview.model import Level, Overview, Problem
-from agent.overview.problems.said import format_guest, obstacle, obstructed, value
+from agent.overview.model import AlertLevel, Overview, Problem
+from agent.overview.problems.common import (
+    format_guest,
+    get_section_value,
+    parse_obstacle,
+    problem_from_obstacle,
+)
 
 # The age of a replica, in replication intervals, that causes a warning and a critical alert.
-LATE, VERY_LATE = 2, 10
+OVERDUE_INTERVALS, CRITICAL_INTERVALS = 2, 10
 # Seconds that a node may stay offline after a clean shutdown, which is usually a reboot.
-RESTART_SECONDS = 1800
+REBOOT_GRACE_SECONDS = 1800
 
 
-def of_cluster(found: Overview) -> Iterator[Problem]:
+def evaluate_cluster(found: Overview) -> Iterator[Problem]:
     """Yield the problems in the cluster report."""
     if found.cluster.error:
         yield Problem(
@@ -28,20 +33,22 @@ def of_cluster(found: Overview) -> Iterator[Problem]:
         return
     for name, part in found.cluster.parts.items():
         if part.error and name in ("cluster", "ha"):
-            yield obstructed(f"cluster/{name}", "warning", "", obstacle(part.obstacle, part.error))
-    planned = value(found.cluster, "maintenance") or {}
+            yield problem_from_obstacle(
+                f"cluster/{name}", "warning", "", parse_obstacle(part.obstacle, part.error)
+            )
+    planned = get_section_value(found.cluster, "maintenance") or {}
     maintained, leaving = planned.get("nodes", {}), planned.get("leaving", {})
-    if state := value(found.cluster, "cluster"):
+    if state := get_section_value(found.cluster, "cluster"):
         yield from _evaluate_members(found, state, maintained, leaving)
         yield from (link for member in state["members"] for link in _evaluate_links(member))
         yield from map(_evaluate_fenced, state.get("fenced", ()))
         yield from _evaluate_notes(found.node, state)
-    for guest in (value(found.cluster, "ha") or {}).get("guests", ()):
+    for guest in (get_section_value(found.cluster, "ha") or {}).get("guests", ()):
         yield from _evaluate_guest(guest)
-    for job in (value(found.cluster, "replicas") or {}).get("jobs", ()):
+    for job in (get_section_value(found.cluster, "replicas") or {}).get("jobs", ()):
         if job["target"] not in maintained | leaving:
             yield from _evaluate_replica(job)
-    for diverged in (value(found.cluster, "replicas") or {}).get("newer", ()):
+    for diverged in (get_section_value(found.cluster, "replicas") or {}).get("newer", ()):
         yield _evaluate_newer(diverged)
 
 
@@ -50,7 +57,7 @@ def _evaluate_members(
 ) -> Iterator[Problem]:
     """`leaving` has the seconds since the shutdown of each node that was shut down."""
     # Nodes that are offline on purpose, with the text to display for each.
-    expected = {node: "is rebooting" for node, age in leaving.items() if age < RESTART_SECONDS}
+    expected = {node: "is rebooting" for node, age in leaving.items() if age < REBOOT_GRACE_SECONDS}
     yield from _evaluate_quorum(state, "info" if expected else "warning")
     expected |= dict.fromkeys(maintained, "is offline for maintenance")
     for member in filter(_is_missing, state["members"]):
@@ -59,7 +66,7 @@ def _evaluate_members(
     yield from (_evaluate_maintenance(name, record) for name, record in maintained.items())
 
 
-def _evaluate_quorum(state: dict[str, Any], level: Level) -> Iterator[Problem]:
+def _evaluate_quorum(state: dict[str, Any], level: AlertLevel) -> Iterator[Problem]:
     """`level` applies to the problem that one more failure would lose quorum."""
     quorum = state["quorum"]
     if not quorum["quorate"]:
@@ -76,8 +83,8 @@ def _evaluate_quorum(state: dict[str, Any], level: Level) -> Iterator[Problem]:
         what = "no redundancy: one more node failure will lose quorum"
         yield Problem(name="cluster/quorum", level=level, what=what)
     if not state["ha"]:
-        off = obstacle(state.get("obstacle"), state["why_off"])
-        yield obstructed("cluster/fencing", "warning", "HA is disabled: ", off)
+        off = parse_obstacle(state.get("obstacle"), state["why_off"])
+        yield problem_from_obstacle("cluster/fencing", "warning", "HA is disabled: ", off)
 
 
 def _evaluate_notes(own: str, state: dict[str, Any]) -> Iterator[Problem]:
@@ -157,8 +164,10 @@ def _evaluate_replica(job: dict[str, Any]) -> Iterator[Problem]:
     if job["error"]:
         what = f"{what}: {job['error']}"
         yield Problem(name=name, level="danger", what=what, todo=todo, node=node)
-    elif job["age"] is not None and job["age"] > LATE * job["every"]:
-        level: Level = "danger" if job["age"] > VERY_LATE * job["every"] else "warning"
+    elif job["age"] is not None and job["age"] > OVERDUE_INTERVALS * job["every"]:
+        level: AlertLevel = (
+            "danger" if job["age"] > CRITICAL_INTERVALS * job["every"] else "warning"
+        )
         yield Problem(name=name, level=level, what=f"{what} is overdue", todo=todo, node=node)
 
 

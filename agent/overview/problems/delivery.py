@@ -2,21 +2,21 @@
 
 from __future__ import annotations
 
-from agent.health.model import DAY, Backlog, Health
-from agent.overview.model import Level
-from agent.overview.problems.said import Found
+from agent.health.model import DAY, ChannelBacklog, HealthReport
+from agent.overview.model import AlertLevel
+from agent.overview.problems.common import Findings
 
 # Seconds after which a message is overdue. dma pauses longer, and greylisting delays it further.
 OUTBOX_OVERDUE, SPOOL_OVERDUE = 300.0, 3600.0
 
 
-def of_delivery(seen: Health) -> Found:
+def evaluate_delivery(seen: HealthReport) -> Findings:
     """Yield problems for stuck queues, rejected messages and ignored settings."""
     delivery = seen.delivery
     for backlog in delivery.backlogs:
         yield from _evaluate_backlog(backlog, seen.time)
     if delivery.spooled is not None and seen.time - delivery.spooled >= SPOOL_OVERDUE:
-        level: Level = "danger" if delivery.alerts_in_spool else "warning"
+        level: AlertLevel = "danger" if delivery.alerts_in_spool else "warning"
         what = "mail has been waiting in dma's queue for more than an hour"
         yield "alerts/spool", level, what, "mailq; journalctl --facility=mail"
     if delivery.invalid_settings:
@@ -24,7 +24,7 @@ def of_delivery(seen: Health) -> Found:
         yield "alerts/settings", "warning", what, "slipway alerts set KEY VALUE"
 
 
-def _evaluate_backlog(backlog: Backlog, now: float) -> Found:
+def _evaluate_backlog(backlog: ChannelBacklog, now: float) -> Findings:
     name, channel = f"alerts/{backlog.channel}", backlog.channel
     # After the clock was set back, an old message lies in the future.
     if backlog.since is not None and abs(now - backlog.since) >= OUTBOX_OVERDUE:

@@ -5,68 +5,68 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from datetime import UTC, datetime
 
-from agent.core.obstacle import obstacle_of
-from agent.health.model import DAY, Disk, Health, Pool, Uplink
-from agent.overview.model import Level, Problem
-from agent.overview.problems.delivery import of_delivery
-from agent.overview.problems.said import UNEVALUATED, Found, fullness
+from agent.core.obstacle import obstacle_from_error
+from agent.health.model import DAY, DiskHealth, HealthReport, PoolHealth, Uplink
+from agent.overview.model import AlertLevel, Problem
+from agent.overview.problems.common import EVALUATION_FAILED_SUFFIX, Findings, classify_usage
+from agent.overview.problems.delivery import evaluate_delivery
 
 HOUR = 3600.0
 # Percentages of a disk's rated endurance.
-WORN, WORN_OUT = 80, 100
+WEAR_WARNING_PERCENT, WORN_OUT_PERCENT = 80, 100
 # The timers scrub each pool once a month.
-READ_THROUGH = 35 * DAY
+MAX_SCRUB_AGE = 35 * DAY
 # The minimum share of RAM that should be available.
-LEFT = 0.1
+MIN_AVAILABLE_RAM = 0.1
 # The number of corrected ECC errors per day that causes a warning.
-CORRECTED = 10
-OFF_SECONDS = 0.05
+CORRECTED_ECC_LIMIT = 10
+MAX_CLOCK_OFFSET = 0.05
 # More than a leap second.
-MOVED_SECONDS = 2
+MAX_CLOCK_STEP = 2
 # chrony needs some time to synchronize after a boot.
-PATIENCE = HOUR / 6
+CLOCK_GRACE_SECONDS = HOUR / 6
 # Warning thresholds for disk latency in milliseconds, and for the packet error rate.
-SLOW, DAMAGED = 100, 0.01
+MAX_LATENCY_MS, MAX_PACKET_ERROR_RATE = 100, 0.01
 # The number of failures per hour of an HA-managed guest that causes a warning.
-RESTARTS = 2
-ENDS, ENDS_SOON = 30 * DAY, 7 * DAY
-SECURITY = 14 * DAY
-NAMED_UPDATES = 12
+RESTART_LIMIT = 2
+EXPIRY_WARNING, EXPIRY_CRITICAL = 30 * DAY, 7 * DAY
+MAX_UPDATE_AGE = 14 * DAY
+MAX_LISTED_UPDATES = 12
 
 
-def of_health(node: str, seen: Health) -> Iterator[Problem]:
+def evaluate_health(node: str, seen: HealthReport) -> Iterator[Problem]:
     """Yield the problems in a node's health report."""
-    for part in PARTS:
+    for part in EVALUATORS:
         for name, level, what, todo in _evaluate(part, seen):
             what, name = f"{node}: {what}", f"{node}/{name}"
             yield Problem(name=name, level=level, what=what, todo=todo, node=node)
 
 
-def _evaluate(part: Callable[[Health], Found], health: Health) -> Found:
+def _evaluate(part: Callable[[HealthReport], Findings], health: HealthReport) -> Findings:
     """An exception in one part must not hide the problems of the others."""
     try:
         yield from part(health)
     except Exception as error:
         name = part.__name__.rpartition("_")[2]
-        yield f"health/{name}{UNEVALUATED}", "warning", obstacle_of(
+        yield f"health/{name}{EVALUATION_FAILED_SUFFIX}", "warning", obstacle_from_error(
             error
         ).what, "slipway watch show"
 
 
-def _evaluate_disks(health: Health) -> Found:
+def _evaluate_disks(health: HealthReport) -> Findings:
     for disk in health.disks:
         name = f"disk/{disk.serial or disk.path.rpartition('/')[2]}"
         what = f"the disk {disk.path} ({' '.join(filter(None, (disk.model, disk.serial)))})"
         if defects := list(_defects(disk)):
             lost = disk.damaged.lately or disk.uncorrected and disk.uncorrected.lately
-            level: Level = "danger" if disk.failing or lost else "warning"
+            level: AlertLevel = "danger" if disk.failing or lost else "warning"
             yield name, level, f"{what} {', '.join(defects)}", "slipway disk replace"
         if disk.overheated or disk.celsius is not None and disk.celsius >= disk.hot_at:
             heat = "is too hot" if disk.celsius is None else f"is at {disk.celsius} °C"
             yield f"{name}/heat", "warning", f"{what} {heat}", "check the fans"
 
 
-def _defects(disk: Disk) -> Iterator[str]:
+def _defects(disk: DiskHealth) -> Iterator[str]:
     if disk.failing:
         yield "reports that it is failing"
     if disk.damaged.lately:
@@ -75,11 +75,15 @@ def _defects(disk: Disk) -> Iterator[str]:
         yield "has had uncorrected errors in the last 24 hours"
     if disk.pending:
         yield "has unreadable sectors"
-    if disk.wear is not None and disk.wear >= WORN:
-        yield "is worn out" if disk.wear >= WORN_OUT else f"has used {WORN} % of its endurance"
+    if disk.wear is not None and disk.wear >= WEAR_WARNING_PERCENT:
+        yield (
+            "is worn out"
+            if disk.wear >= WORN_OUT_PERCENT
+            else f"has used {WEAR_WARNING_PERCENT} % of its endurance"
+        )
 
 
-def _evaluate_pools(health: Health) -> Found:
+def _evaluate_pools(health: HealthReport) -> Findings:
     for pool in health.pools:
         # The label of a btrfs may be that of another pool.
         name, what = f"pool/{pool.path.rpartition('/')[2]}", f"the {pool.kind} pool {pool.name}"
@@ -90,13 +94,13 @@ def _evaluate_pools(health: Health) -> Found:
             yield f"{name}/faulted", "warning", failed, _format_pool_hint(pool).partition(";")[0]
         if pool.errors:
             yield f"{name}/errors", "warning", f"{what} has disk errors", _format_pool_hint(pool)
-        if pool.read_through is not None and health.time - pool.read_through > READ_THROUGH:
+        if pool.read_through is not None and health.time - pool.read_through > MAX_SCRUB_AGE:
             days = (health.time - pool.read_through) // DAY
             todo = "systemctl list-timers '*scrub*'"
             yield f"{name}/scrub", "warning", f"{what} was last scrubbed {days:.0f} days ago", todo
 
 
-def _format_pool_hint(pool: Pool) -> str:
+def _format_pool_hint(pool: PoolHealth) -> str:
     match pool.kind:
         case "zfs":
             return f"zpool status -v {pool.name}; to replace a disk: slipway disk replace"
@@ -105,7 +109,7 @@ def _format_pool_hint(pool: Pool) -> str:
     return f"btrfs filesystem show {pool.path}; to replace a disk: slipway disk replace"
 
 
-def _evaluate_memory(health: Health) -> Found:
+def _evaluate_memory(health: HealthReport) -> Findings:
     memory, ecc = health.memory, health.ecc
     if memory.killed.lately:
         todo = "journalctl -k --grep 'Killed process'; reduce guest RAM or migrate guests"
@@ -116,29 +120,29 @@ def _evaluate_memory(health: Health) -> Found:
             owner = cgroup if guest == cgroup else f"the container {guest}"
             what = f"processes of {owner} were killed because it reached its memory limit"
             yield f"memory/limit/{guest}", "warning", what, "raise its limit, or reduce its load"
-    if memory.available < LEFT * memory.size:
-        what = f"less than {LEFT:.0%} of the RAM is available"
+    if memory.available < MIN_AVAILABLE_RAM * memory.size:
+        what = f"less than {MIN_AVAILABLE_RAM:.0%} of the RAM is available"
         yield "memory", "warning", what, "reduce guest RAM or migrate guests"
     if ecc.lost.lately:
         what = "a memory module has uncorrectable ECC errors"
         yield "ecc", "danger", what, "replace the module: journalctl -k --grep EDAC"
-    elif ecc.corrected.lately >= CORRECTED:
+    elif ecc.corrected.lately >= CORRECTED_ECC_LIMIT:
         what = "a memory module has corrected ECC errors"
         yield "ecc", "warning", what, "replace the module: journalctl -k --grep EDAC"
 
 
-def _evaluate_space(health: Health) -> Found:
+def _evaluate_space(health: HealthReport) -> Findings:
     for space in health.spaces:
-        if full := fullness(space.used, space.size):
+        if full := classify_usage(space.used, space.size):
             level, usage = full
             what = f"the file system {space.path} is {usage}"
             yield f"space{space.path}", level, what, f"du -xh {space.path} | sort -h | tail"
 
 
-def _evaluate_uplinks(health: Health) -> Found:
+def _evaluate_uplinks(health: HealthReport) -> Findings:
     for uplink in health.uplinks:
         if uplink.down:
-            level: Level = "warning" if uplink.up else "danger"
+            level: AlertLevel = "warning" if uplink.up else "danger"
             yield f"uplink/{uplink.name}", level, _format_link_down(
                 uplink
             ), "check the cables and the switch"
@@ -153,68 +157,72 @@ def _format_link_down(uplink: Uplink) -> str:
     return f"{nics} of {uplink.name} {'has' if len(uplink.down) == 1 else 'have'} no link"
 
 
-def _evaluate_traffic(health: Health) -> Found:
+def _evaluate_traffic(health: HealthReport) -> Findings:
     for disk, wait in health.waits.items():
-        if wait.value >= SLOW:
-            what = f"the disk {disk} has a latency of more than {SLOW} ms"
+        if wait.value >= MAX_LATENCY_MS:
+            what = f"the disk {disk} has a latency of more than {MAX_LATENCY_MS} ms"
             todo = f"smartctl -a /dev/{disk}; to reduce its load, move guests to other storages"
             yield f"disk/{disk}/slow", "warning", what, todo
     for nic, errors in health.errors.items():
-        if errors.value >= DAMAGED:
+        if errors.value >= MAX_PACKET_ERROR_RATE:
             what = f"{nic} has packet errors"
             yield f"card/{nic}", "warning", what, f"replace its cable; ethtool -S {nic}"
 
 
-def _evaluate_sensors(health: Health) -> Found:
+def _evaluate_sensors(health: HealthReport) -> Findings:
     for name, reading in {**health.hot, **health.beyond}.items():
         what = f"the sensor {name} reports a fault: {reading}"
         yield f"sensor/{name}", "danger", what, "check the fans and power supplies"
 
 
-def _evaluate_restarts(health: Health) -> Found:
+def _evaluate_restarts(health: HealthReport) -> Findings:
     for name, failures in health.restarts.items():
-        if failures.since(health.time - HOUR) >= RESTARTS:
-            what = f"{name} has failed {RESTARTS} times in an hour and was restarted"
+        if failures.since(health.time - HOUR) >= RESTART_LIMIT:
+            what = f"{name} has failed {RESTART_LIMIT} times in an hour and was restarted"
             yield f"restarts/{name}", "warning", what, "journalctl -b -u pacemaker"
 
 
-def _evaluate_clock(health: Health) -> Found:
+def _evaluate_clock(health: HealthReport) -> Findings:
     clock = health.clock
     if clock is None:
         return
-    if abs(clock.moved) >= MOVED_SECONDS:
+    if abs(clock.moved) >= MAX_CLOCK_STEP:
         what = f"the clock was stepped by {clock.moved:+.0f} seconds"
         yield "clock/set", "warning", what, "systemctl restart chrony"
     unsynced_for = 0.0 if clock.lost is None else health.time - clock.moved - clock.lost
-    if unsynced_for >= PATIENCE:
-        level: Level = "danger" if unsynced_for >= HOUR else "warning"
+    if unsynced_for >= CLOCK_GRACE_SECONDS:
+        level: AlertLevel = "danger" if unsynced_for >= HOUR else "warning"
         yield "clock", level, "the clock is not synchronized", "chronyc sources"
-    elif abs(clock.offset) >= OFF_SECONDS:
+    elif abs(clock.offset) >= MAX_CLOCK_OFFSET:
         yield "clock", "warning", "the clock is off by more than 50 ms", "chronyc tracking"
     elif clock.internal:
         what = "the clock follows another member because no time server is reachable"
         yield "clock/server", "warning" if clock.had_server else "info", what, "chronyc sources"
 
 
-def _evaluate_ends(health: Health) -> Found:
+def _evaluate_ends(health: HealthReport) -> Findings:
     for certificate in health.certificates:
         remaining = certificate.ends - health.time
-        if remaining < ENDS:
-            level: Level = "danger" if remaining < ENDS_SOON else "warning"
+        if remaining < EXPIRY_WARNING:
+            level: AlertLevel = "danger" if remaining < EXPIRY_CRITICAL else "warning"
             day = datetime.fromtimestamp(certificate.ends, UTC).date()
             what = f"the certificate {certificate.path} expires on {day}"
             yield f"certificate{certificate.path}", level, what, "renew the certificate"
 
 
-def _evaluate_updates(health: Health) -> Found:
+def _evaluate_updates(health: HealthReport) -> Findings:
     updates = health.updates
     if updates.security:
-        old = updates.since is not None and health.time - updates.since >= SECURITY
+        old = updates.since is not None and health.time - updates.since >= MAX_UPDATE_AGE
         kernel = any(name.startswith("linux-image-") for name in updates.security)
         # The kernel comes first, so that a long list never hides it.
         names = sorted(updates.security, key=lambda name: not name.startswith("linux-image-"))
-        more = f" and {len(names) - NAMED_UPDATES} more" if len(names) > NAMED_UPDATES else ""
-        what = f"security updates are pending: {', '.join(names[:NAMED_UPDATES])}{more}"
+        more = (
+            f" and {len(names) - MAX_LISTED_UPDATES} more"
+            if len(names) > MAX_LISTED_UPDATES
+            else ""
+        )
+        what = f"security updates are pending: {', '.join(names[:MAX_LISTED_UPDATES])}{more}"
         todo = "build a release with ./build.sh --refresh, then run: slipway upgrade start"
         yield "updates", "warning" if old or kernel else "info", what, todo
     if updates.kernel:
@@ -222,12 +230,12 @@ def _evaluate_updates(health: Health) -> Found:
         yield "restart", "info", what, "systemctl reboot"
 
 
-def _evaluate_failures(health: Health) -> Found:
+def _evaluate_failures(health: HealthReport) -> Findings:
     for name, why in health.failed.items():
         yield f"health/{name}", "warning", why, "journalctl -b -u slipway-watch"
 
 
-PARTS = (
+EVALUATORS = (
     _evaluate_disks,
     _evaluate_pools,
     _evaluate_memory,
@@ -239,6 +247,6 @@ PARTS = (
     _evaluate_clock,
     _evaluate_ends,
     _evaluate_updates,
-    of_delivery,
+    evaluate_delivery,
     _evaluate_failures,
 )

@@ -8,21 +8,21 @@ from typing import Any
 
 from pydantic import ValidationError
 
-from agent.core.obstacle import obstacle_of
-from agent.health.model import Health
-from agent.overview.model import Answer, Level, Problem
-from agent.overview.problems.health import of_health
-from agent.overview.problems.said import (
-    UNEVALUATED,
+from agent.core.obstacle import obstacle_from_error
+from agent.health.model import HealthReport
+from agent.overview.model import AlertLevel, NodeReport, Problem
+from agent.overview.problems.common import (
+    EVALUATION_FAILED_SUFFIX,
+    classify_usage,
     format_guest,
-    fullness,
-    obstacle,
-    obstructed,
-    value,
+    get_section_value,
+    parse_obstacle,
+    problem_from_obstacle,
 )
+from agent.overview.problems.health import evaluate_health
 
 
-def of_node(node: str, answer: Answer, state: str) -> Iterator[Problem]:
+def evaluate_node(node: str, answer: NodeReport, state: str) -> Iterator[Problem]:
     """Yield a node's problems. `state` is its membership state, or "" if that is unknown."""
     if answer.error:
         # An offline node is already reported from Pacemaker's status.
@@ -32,16 +32,18 @@ def of_node(node: str, answer: Answer, state: str) -> Iterator[Problem]:
         return
     for name, part in answer.parts.items():
         if part.error:
-            why = obstacle(part.obstacle, part.error)
-            yield obstructed(f"{node}/{name}", "warning", f"{node}: ", why, node)
-    status = value(answer, "status") or {}
+            why = parse_obstacle(part.obstacle, part.error)
+            yield problem_from_obstacle(f"{node}/{name}", "warning", f"{node}: ", why, node)
+    status = get_section_value(answer, "status") or {}
     yield from _evaluate_agent(node, status)
     try:
-        health = Health.model_validate(value(answer, "health") or {})
+        health = HealthReport.model_validate(get_section_value(answer, "health") or {})
     except ValidationError as error:
-        health, why = Health(), obstacle_of(error)
-        yield obstructed(f"{node}/health{UNEVALUATED}", "warning", f"{node}: ", why, node)
-    yield from of_health(node, health)
+        health, why = HealthReport(), obstacle_from_error(error)
+        yield problem_from_obstacle(
+            f"{node}/health{EVALUATION_FAILED_SUFFIX}", "warning", f"{node}: ", why, node
+        )
+    yield from evaluate_health(node, health)
     # Without a clock check, fall back to the agent's single check at boot.
     if health.clock is None and status.get("clock") == "not synchronized":
         yield Problem(
@@ -51,8 +53,10 @@ def of_node(node: str, answer: Answer, state: str) -> Iterator[Problem]:
             todo="chronyc sources",
             node=node,
         )
-    yield from _evaluate_backups(node, (value(answer, "backups") or {}).get("guests", ()))
-    for storage in (value(answer, "storages") or {}).get("storages", ()):
+    yield from _evaluate_backups(
+        node, (get_section_value(answer, "backups") or {}).get("guests", ())
+    )
+    for storage in (get_section_value(answer, "storages") or {}).get("storages", ()):
         yield from _evaluate_storage(node, storage)
 
 
@@ -79,20 +83,22 @@ def _evaluate_backups(node: str, rows: Sequence[dict[str, Any]]) -> Iterator[Pro
 
 def _evaluate_agent(node: str, status: dict[str, Any]) -> Iterator[Problem]:
     """`status` is the output of `slipway status --json`."""
-    level: Level = "danger" if status.get("stage") == "failed" else "warning"
+    level: AlertLevel = "danger" if status.get("stage") == "failed" else "warning"
     steps = status.get("steps", {})
     for line in () if steps else status.get("unmet", ()):
-        why = obstacle(status.get("obstacle"), line)
-        yield obstructed(f"{node}/agent", level, f"{node}: ", why, node)
+        why = parse_obstacle(status.get("obstacle"), line)
+        yield problem_from_obstacle(f"{node}/agent", level, f"{node}: ", why, node)
     for step, progress in steps.items():
         # A pending step only waits for another step, which is reported instead.
         if progress["state"] not in ("done", "pending"):
-            why = obstacle(progress.get("obstacle"), progress["reason"] or progress["state"])
-            worst: Level = "danger" if progress["state"] == "waiting" else level
+            why = parse_obstacle(progress.get("obstacle"), progress["reason"] or progress["state"])
+            worst: AlertLevel = "danger" if progress["state"] == "waiting" else level
             # First attempts are normal during every boot.
             if progress["state"] == "in progress" and not progress.get("obstacle"):
                 worst = "info"
-            yield obstructed(f"{node}/agent/{step}", worst, f"{node}: {step}: ", why, node)
+            yield problem_from_obstacle(
+                f"{node}/agent/{step}", worst, f"{node}: {step}: ", why, node
+            )
 
 
 def _evaluate_storage(node: str, storage: dict[str, Any]) -> Iterator[Problem]:
@@ -121,6 +127,6 @@ def _evaluate_space(
     name: str, node: str, what: str, usage: tuple[int, int], todo: str
 ) -> Iterator[Problem]:
     """`usage` is the used and the total size."""
-    if full := fullness(*usage):
+    if full := classify_usage(*usage):
         level, share = full
         yield Problem(name=name, level=level, what=f"{what} is {share}", todo=todo, node=node)

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from agent.overview.model import Overview, Problem
-from agent.overview.problems.said import value
+from agent.overview.problems.common import get_section_value
 
-RESUME = "slipway upgrade resume"
+RESUME_COMMAND = "slipway upgrade resume"
 
 
-def of_upgrade(found: Overview) -> Iterator[Problem]:
+def evaluate_upgrade(found: Overview) -> Iterator[Problem]:
     """Yield problems for nodes whose upgrade failed, and for a paused upgrade."""
-    state = value(found.cluster, "upgrade") or {}
+    state = get_section_value(found.cluster, "upgrade") or {}
     nodes, release = state.get("nodes", {}), state.get("release")
     for node, progress in nodes.items():
         if progress["step"] == "failed":
@@ -20,10 +20,11 @@ def of_upgrade(found: Overview) -> Iterator[Problem]:
                 name=f"{node}/upgrade",
                 level="warning",
                 what=f"{node} failed to upgrade to release {release}: {progress['why']}",
-                todo=f"fix the cause, then run: {RESUME}; to skip it: {RESUME} --skip {node}",
+                todo=f"fix the cause, then run: {RESUME_COMMAND}; "
+                f"to skip it: {RESUME_COMMAND} --skip {node}",
                 node=node,
             )
     steps = {progress["step"] for progress in nodes.values()}
     if state.get("pause") and steps == {"done", "waiting"}:
         what = f"the upgrade to release {release} is paused"
-        yield Problem(name="cluster/upgrade", level="info", what=what, todo=RESUME)
+        yield Problem(name="cluster/upgrade", level="info", what=what, todo=RESUME_COMMAND)

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from typing import Literal
 
 from image.serve import machines
-from image.serve.machines import Machine, NoMachine
-from image.serve.states import Command, commands
+from image.serve.machines import Machine, MachineNotFoundError
+from image.serve.states import Command, list_allowed_commands
 
 Button = Command | Literal["forget"]
 
@@ -21,19 +21,21 @@ LABELS: dict[Button, str] = {
     "forget": "Forget",
 }
 INSTALL_AGAIN = "Install again"
-ERASES = "The disks that its answer file selects are erased: the node, its guests and their data."
-GOES_ON = (
+ERASE_WARNING = (
+    "The disks that its answer file selects are erased: the node, its guests and their data."
+)
+INSTALLING_WARNING = (
     "It is being installed, and begins again when it restarts. If this installation goes on or "
     "ends after all, that counts."
 )
-FORGETS = (
+FORGET_WARNING = (
     "Its name is free then. If it starts from the network again, it is a new machine, and may be "
     "installed as one; a node on its disks stays."
 )
 
 
 @dataclass(frozen=True)
-class Question:
+class Confirmation:
     """A confirmation of an action on a machine. `disks` are as its installer reported them."""
 
     machine: Machine
@@ -47,60 +49,64 @@ def label(button: Button, machine: Machine) -> str:
     return INSTALL_AGAIN if button == "retry" and machine.has_node else LABELS[button]
 
 
-def makes_sense(button: Button, machine: Machine) -> bool:
+def is_applicable(button: Button, machine: Machine) -> bool:
     """Return whether the button applies to a machine in this state."""
     if button == "forget":
         return machine.state != "installing"
-    return button in commands(machine.state)
+    return button in list_allowed_commands(machine.state)
 
 
-def questions(
+def list_confirmations(
     db: sqlite3.Connection, button: Button, chosen: Sequence[Machine]
-) -> tuple[Question, ...]:
+) -> tuple[Confirmation, ...]:
     """Return a confirmation for each machine, if any of them needs one."""
     texts = [_text(button, machine) for machine in chosen]
     if not any(texts):
         return ()
     return tuple(
-        Question(machine, label(button, machine), text, _disks(db, machine))
+        Confirmation(machine, label(button, machine), text, _disks(db, machine))
         for machine, text in zip(chosen, texts, strict=True)
     )
 
 
-def act(db: sqlite3.Connection, button: Button, machine: Machine, who: str) -> Machine:
+def apply_button(db: sqlite3.Connection, button: Button, machine: Machine, who: str) -> Machine:
     """Apply the button to one machine, and return the updated record. Raises states.Refused."""
     if button == "forget":
-        machines.forget(db, machine)
+        machines.delete_machine(db, machine)
         return machine
-    return machines.advance(db, machine, button, f"{button} was pressed, at {who}")
+    return machines.apply_transition(db, machine, button, f"{button} was pressed, at {who}")
 
 
-def press(db: sqlite3.Connection, button: Button, chosen: Sequence[Machine], who: str) -> None:
+def apply_to_selected(
+    db: sqlite3.Connection, button: Button, chosen: Sequence[Machine], who: str
+) -> None:
     """Apply the button to each machine whose state has not changed since it was selected."""
     for shown in chosen:
         try:
-            machine = machines.get(db, shown.id)
-        except NoMachine:
+            machine = machines.read_machine(db, shown.id)
+        except MachineNotFoundError:
             continue
         if machine.state != shown.state:
             continue
-        moved = act(db, button, machine, who)
+        moved = apply_button(db, button, machine, who)
         if button == "retry" and machine.has_node:
-            machines.give_up_disks(db, moved, f"what is on its disks was given up, at {who}")
+            machines.record_erase_confirmation(
+                db, moved, f"what is on its disks was given up, at {who}"
+            )
 
 
 def _text(button: Button, machine: Machine) -> str:
     if button == "forget":
-        return FORGETS
+        return FORGET_WARNING
     if button != "retry":
         return ""
     if machine.has_node:
-        return ERASES
-    return GOES_ON if machine.state == "installing" else ""
+        return ERASE_WARNING
+    return INSTALLING_WARNING if machine.state == "installing" else ""
 
 
 def _disks(db: sqlite3.Connection, machine: Machine) -> tuple[str, ...]:
-    disks = (machines.identity(db, machine) or {}).get("disks")
+    disks = (machines.read_identity(db, machine) or {}).get("disks")
     return tuple(_disk(x) for x in disks if isinstance(x, dict)) if isinstance(disks, list) else ()
 
 

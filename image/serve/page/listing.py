@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from image.serve.page.overview import STUCK, Row, rows
+from image.serve.page.overview import STUCK, MachineRow, read_machine_rows
 from image.serve.states import STATES
 
 # The order in which the counts are shown.
@@ -33,7 +33,7 @@ class Listing:
 
     counts: Mapping[str, int]
     shown: int
-    rows: Sequence[Row]
+    rows: Sequence[MachineRow]
     gone: Sequence[int]
     now: float
 
@@ -44,13 +44,13 @@ class Listing:
         return replace(self, rows=self.rows[:FIRST_ROWS], now=0.0)
 
 
-def listing(db: sqlite3.Connection, state: str, words: str, since: float) -> Listing:
+def list_machines(db: sqlite3.Connection, state: str, words: str, since: float) -> Listing:
     """List the machines in this state that match the words, omitting those unchanged `since`."""
     now = time.time() - OVERLAP_SECONDS
-    found = rows(db)
+    found = read_machine_rows(db)
     counts = Counter(row.shown for row in found)
-    fitting: list[Row] = []
-    others: list[Row] = []
+    fitting: list[MachineRow] = []
+    others: list[MachineRow] = []
     for row in found:
         (fitting if row.fits(state, words) else others).append(row)
     return Listing(

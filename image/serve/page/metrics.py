@@ -6,10 +6,10 @@ import sqlite3
 
 from image.serve.states import STATES
 
-KIND = "text/plain; version=0.0.4"
+CONTENT_TYPE = "text/plain; version=0.0.4"
 
 
-def text(db: sqlite3.Connection) -> str:
+def render_metrics(db: sqlite3.Connection) -> str:
     """Render all metrics."""
     states = dict.fromkeys(STATES, 0)
     for row in db.execute("SELECT state, count(*) AS number FROM machines GROUP BY state"):

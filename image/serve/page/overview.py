@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from image.serve import machines
 from image.serve.machines import Machine
 from image.serve.page.buttons import label
-from image.serve.states import STATES, Command, State, commands
+from image.serve.states import STATES, Command, State, list_allowed_commands
 
 STUCK = "stuck"
 # An installing machine is flagged if it does not report for this many seconds.
@@ -29,11 +29,11 @@ class Stage:
     @property
     def text(self) -> str:
         """The time in words."""
-        return duration(self.seconds)
+        return format_duration(self.seconds)
 
 
 @dataclass(frozen=True)
-class Entry:
+class HistoryEntry:
     """One event in a machine's history."""
 
     at: float
@@ -47,12 +47,12 @@ class Entry:
 
 
 @dataclass(frozen=True)
-class Row:
+class MachineRow:
     """What is shown of one machine. logs: the numbers of its logs, newest first."""
 
     machine: Machine
     stages: Sequence[Stage]
-    last: Entry | None
+    last: HistoryEntry | None
     logs: Sequence[int]
 
     @property
@@ -87,12 +87,15 @@ class Row:
     @property
     def buttons(self) -> list[tuple[Command, str]]:
         """The commands that make sense now, with their labels."""
-        return [(command, label(command, self.machine)) for command in commands(self.machine.state)]
+        return [
+            (command, label(command, self.machine))
+            for command in list_allowed_commands(self.machine.state)
+        ]
 
 
-def rows(db: sqlite3.Connection) -> list[Row]:
+def read_machine_rows(db: sqlite3.Connection) -> list[MachineRow]:
     """All machines, as the page shows them."""
-    stages: dict[int, list[Entry]] = {}
+    stages: dict[int, list[HistoryEntry]] = {}
     for item in db.execute(
         "SELECT events.machine, at, kind, '' AS text FROM events JOIN machines "
         "ON machines.id = events.machine AND machines.attempt = events.attempt "
@@ -112,7 +115,7 @@ def rows(db: sqlite3.Connection) -> list[Row]:
         logs.setdefault(item["machine"], []).append(item["id"])
     now = time.time()
     return [
-        Row(
+        MachineRow(
             machine,
             _stages(machine, stages.get(machine.id, []), now),
             last.get(machine.id),
@@ -122,7 +125,7 @@ def rows(db: sqlite3.Connection) -> list[Row]:
     ]
 
 
-def history(db: sqlite3.Connection, machine: Machine, limit: int = 500) -> list[Entry]:
+def history(db: sqlite3.Connection, machine: Machine, limit: int = 500) -> list[HistoryEntry]:
     """What happened to a machine, newest first."""
     found = db.execute(
         "SELECT at, kind, text FROM events WHERE machine = ? ORDER BY id DESC LIMIT ?",
@@ -131,7 +134,7 @@ def history(db: sqlite3.Connection, machine: Machine, limit: int = 500) -> list[
     return [_entry(item) for item in found]
 
 
-def document(row: Row) -> dict[str, object]:
+def machine_to_json(row: MachineRow) -> dict[str, object]:
     """Return a machine as JSON for the API. Times are seconds since 1970."""
     machine = row.machine
     return {
@@ -159,7 +162,7 @@ def document(row: Row) -> dict[str, object]:
     }
 
 
-def duration(seconds: float) -> str:
+def format_duration(seconds: float) -> str:
     """Seconds in words: 42 s, 3 min 20 s, 2 h 5 min, 3 d 4 h."""
     whole = round(seconds)
     if whole < 60:
@@ -171,11 +174,11 @@ def duration(seconds: float) -> str:
     return f"{whole // 86400} d {whole % 86400 // 3600} h"
 
 
-def _entry(item: sqlite3.Row) -> Entry:
-    return Entry(item["at"], item["kind"], item["text"])
+def _entry(item: sqlite3.Row) -> HistoryEntry:
+    return HistoryEntry(item["at"], item["kind"], item["text"])
 
 
-def _stages(machine: Machine, entries: Sequence[Entry], now: float) -> list[Stage]:
+def _stages(machine: Machine, entries: Sequence[HistoryEntry], now: float) -> list[Stage]:
     """Return the time spent in each state. The last one is still running, unless it is final."""
     ended = machine.state in ("ready", "failed")
     ends = [entry.at for entry in entries[1:]] + [now]

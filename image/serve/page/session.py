@@ -19,18 +19,18 @@ from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 
 COOKIE = "__Host-slipway"
-SECONDS = 12 * 3600
+SESSION_SECONDS = 12 * 3600
 # scrypt's cost as OWASP's password storage cheat sheet advises: N = 2^15, r = 8, p = 3; 32 MiB.
 SCRYPT = {"n": 1 << 15, "r": 8, "p": 3, "maxmem": 64 << 20}
 
 
 # After this many failed attempts, a client's delay doubles each time, up to the maximum in seconds.
-FREE_GUESSES, LONGEST_WAIT = 5, 300
+FREE_LOGIN_ATTEMPTS, LONGEST_WAIT = 5, 300
 # The maximum number of tracked clients. The oldest are dropped.
 CLIENTS = 10_000
 
 
-class Guesses:
+class LoginRateLimiter:
     """A rate limiter that counts each client's login attempts since its last successful one."""
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
@@ -43,7 +43,11 @@ class Guesses:
         left = free_at - self._clock()
         if left <= 0:
             tried += 1
-            pause = min(2.0 ** (tried - FREE_GUESSES), LONGEST_WAIT) if tried >= FREE_GUESSES else 0
+            pause = (
+                min(2.0 ** (tried - FREE_LOGIN_ATTEMPTS), LONGEST_WAIT)
+                if tried >= FREE_LOGIN_ATTEMPTS
+                else 0
+            )
             free_at = self._clock() + pause
         self._tried[client] = (tried, free_at)
         if len(self._tried) > CLIENTS:
@@ -89,7 +93,7 @@ class Sessions:
 
     def new(self) -> str:
         """The value of a new cookie."""
-        text = f"{int(time.time()) + SECONDS}.{secrets.token_urlsafe(16)}"
+        text = f"{int(time.time()) + SESSION_SECONDS}.{secrets.token_urlsafe(16)}"
         return f"{text}.{self._sign(text)}"
 
     def valid(self, cookie: str) -> bool:

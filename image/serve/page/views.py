@@ -25,12 +25,18 @@ from starlette.routing import BaseRoute, Mount, Route
 from starlette.staticfiles import StaticFiles
 
 from image.serve import machines
-from image.serve.machines import Machine, NoMachine
+from image.serve.machines import Machine, MachineNotFoundError
 from image.serve.page import buttons, metrics, overview
-from image.serve.page.listing import listing
-from image.serve.page.session import COOKIE, SECONDS, Guesses, Sessions
+from image.serve.page.listing import list_machines
+from image.serve.page.session import COOKIE, SESSION_SECONDS, LoginRateLimiter, Sessions
 from image.serve.store import Store
-from image.serve.web import BadRequest, NotAllowed, TooMany, body, client
+from image.serve.web import (
+    BadRequest,
+    NotAuthorizedError,
+    TooManyAttemptsError,
+    client_address,
+    read_body,
+)
 
 HERE = Path(__file__).parent
 # Room for a button that is pressed for all machines.
@@ -54,11 +60,11 @@ def _row_number(request: Request) -> int:
     """The number in the path. Raises NoMachine for one that no row of SQLite can have."""
     text = request.path_params["number"]
     if not re.fullmatch("[0-9]{1,18}", text):
-        raise NoMachine("there is no such number")
+        raise MachineNotFoundError("there is no such number")
     return int(text)
 
 
-def for_people(handler: Handler) -> Handler:
+def require_session(handler: Handler) -> Handler:
     """Require a session, and redirect other clients to the login."""
 
     @functools.wraps(handler)
@@ -76,7 +82,7 @@ class Page:
     def __init__(self, store: Store, sessions: Sessions) -> None:
         self._store = store
         self._sessions = sessions
-        self._guesses = Guesses()
+        self._guesses = LoginRateLimiter()
         self._templates = jinja2.Environment(
             loader=jinja2.FileSystemLoader(HERE / "templates"),
             autoescape=True,
@@ -107,12 +113,12 @@ class Page:
         cookie = request.cookies.get(COOKIE, "")
         return cookie if cookie and self._sessions.valid(cookie) else ""
 
-    @for_people
+    @require_session
     async def index(self, request: Request) -> Response:
         """List the machines that match the filter; with `since`, only those that changed."""
         query = request.query_params
         state, words = query.get("state", ""), query.get("words", "")
-        found = listing(self._store.reader, state, words, _seconds(query.get("since")))
+        found = list_machines(self._store.reader, state, words, _seconds(query.get("since")))
         found = found if "since" in query else found.beginning()
         return self._html(
             request,
@@ -123,14 +129,14 @@ class Page:
             labels={x: text for x, text in buttons.LABELS.items() if x != "forget"},
         )
 
-    @for_people
+    @require_session
     async def machine(self, request: Request) -> Response:
         """One machine: its history, logs, and what was served to it."""
         db = self._store.reader
         number = _row_number(request)
-        rows = [row for row in overview.rows(db) if row.machine.id == number]
+        rows = [row for row in overview.read_machine_rows(db) if row.machine.id == number]
         if not rows:
-            raise NoMachine("there is no such machine")
+            raise MachineNotFoundError("there is no such machine")
         served = db.execute(
             "SELECT at, client, site_group, site_machine, digest, answer FROM served "
             "WHERE machine = ? ORDER BY id DESC LIMIT 1",
@@ -139,14 +145,14 @@ class Page:
         entries = overview.history(db, rows[0].machine)
         return self._html(request, "machine.html", row=rows[0], served=served, entries=entries)
 
-    @for_people
+    @require_session
     async def log(self, request: Request) -> Response:
         """A machine's log, as text."""
         row = self._store.reader.execute(
             "SELECT text FROM logs WHERE id = ?", (_row_number(request),)
         ).fetchone()
         if row is None:
-            raise NoMachine("there is no such log")
+            raise MachineNotFoundError("there is no such log")
         return PlainTextResponse(row["text"], headers=HEADERS)
 
     async def login_form(self, request: Request) -> Response:
@@ -162,14 +168,14 @@ class Page:
         response.set_cookie(
             COOKIE,
             self._sessions.new(),
-            max_age=SECONDS,
+            max_age=SESSION_SECONDS,
             secure=True,
             httponly=True,
             samesite="strict",
         )
         return response
 
-    @for_people
+    @require_session
     async def logout(self, request: Request) -> Response:
         """The end of a session in this browser."""
         self._check_form(request, await _form(request))
@@ -177,7 +183,7 @@ class Page:
         response.delete_cookie(COOKIE, secure=True, httponly=True, samesite="strict")
         return response
 
-    @for_people
+    @require_session
     async def press(self, request: Request) -> Response:
         """Handle a button for one or more machines, asking for confirmation where needed."""
         form = await _form(request)
@@ -185,11 +191,11 @@ class Page:
         button = _button(request)
         chosen = self._chosen(button, frozenset(form.getlist("machine")))
         if not form.get("sure") and (
-            asked := buttons.questions(self._store.reader, button, chosen)
+            asked := buttons.list_confirmations(self._store.reader, button, chosen)
         ):
             return self._html(request, "question.html", button=button, asked=asked)
-        who = client(request)
-        change = self._store.change(lambda db: buttons.press(db, button, chosen, who))
+        who = client_address(request)
+        change = self._store.change(lambda db: buttons.apply_to_selected(db, button, chosen, who))
         await asyncio.wrap_future(change)
         return RedirectResponse("/", 303)
 
@@ -198,16 +204,16 @@ class Page:
         return [
             machine
             for machine in machines.all_machines(self._store.reader)
-            if f"{machine.id} {machine.state}" in given and buttons.makes_sense(button, machine)
+            if f"{machine.id} {machine.state}" in given and buttons.is_applicable(button, machine)
         ]
 
-    @for_people
+    @require_session
     async def command(self, request: Request) -> Response:
         """Handle a program's command for one machine, without confirmation."""
         self._check_form(request, await _form(request))
-        number, button, who = _row_number(request), _button(request), client(request)
+        number, button, who = _row_number(request), _button(request), client_address(request)
         change = self._store.change(
-            lambda db: buttons.act(db, button, machines.get(db, number), who)
+            lambda db: buttons.apply_button(db, button, machines.read_machine(db, number), who)
         )
         await asyncio.wrap_future(change)
         return RedirectResponse("/", 303)
@@ -215,7 +221,7 @@ class Page:
     async def live(self, request: Request) -> Response:
         """Server-sent events: a line whenever something changed."""
         if not self.cookie(request):
-            raise NotAllowed("log in first")
+            raise NotAuthorizedError("log in first")
         return StreamingResponse(
             self._changes(request),
             media_type="text/event-stream",
@@ -245,14 +251,18 @@ class Page:
             return JSONResponse(
                 {"error": "log in first"}, 401, {"WWW-Authenticate": 'Basic realm="Slipway"'}
             )
-        found = [overview.document(row) for row in overview.rows(self._store.reader)]
+        found = [
+            overview.machine_to_json(row) for row in overview.read_machine_rows(self._store.reader)
+        ]
         return JSONResponse({"machines": found}, headers={"Cache-Control": "no-store"})
 
     async def _guess(self, request: Request, check: Callable[[str], bool], given: str) -> bool:
         """Check a password with rate limiting. Every password check uses it. Raises TooMany."""
-        who = client(request)
+        who = client_address(request)
         if seconds := self._guesses.wait(who):
-            raise TooMany("too many wrong passwords", hint=f"Wait {seconds:.0f} seconds.")
+            raise TooManyAttemptsError(
+                "too many wrong passwords", hint=f"Wait {seconds:.0f} seconds."
+            )
         right = await asyncio.to_thread(check, given)
         if right:
             self._guesses.right(who)
@@ -260,24 +270,28 @@ class Page:
 
     async def metrics(self, _request: Request) -> Response:
         """Prometheus metrics: counts only, so without a login."""
-        return PlainTextResponse(metrics.text(self._store.reader), media_type=metrics.KIND)
+        return PlainTextResponse(
+            metrics.render_metrics(self._store.reader), media_type=metrics.CONTENT_TYPE
+        )
 
     def _check_form(self, request: Request, form: ImmutableMultiDict[str, str]) -> None:
         expected = self._sessions.form_token(self.cookie(request))
         if form.get("token") != expected:
-            raise NotAllowed("this form is not of this session", hint="Load the page again.")
+            raise NotAuthorizedError(
+                "this form is not of this session", hint="Load the page again."
+            )
 
     def _html(self, request: Request, name: str, status: int = 200, **values: object) -> Response:
         cookie = self.cookie(request)
         token = self._sessions.form_token(cookie) if cookie else ""
         text = self._templates.get_template(name).render(
-            token=token, duration=overview.duration, json=json, **values
+            token=token, duration=overview.format_duration, json=json, **values
         )
         return HTMLResponse(text, status, HEADERS)
 
 
 async def _form(request: Request) -> ImmutableMultiDict[str, str]:
-    content = await body(request, FORM_BYTES)
+    content = await read_body(request, FORM_BYTES)
     return ImmutableMultiDict(parse_qsl(content.decode(errors="replace")))
 
 

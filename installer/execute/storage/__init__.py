@@ -7,17 +7,17 @@ from pathlib import Path
 from typing import Any
 
 from agent.core.model import Model
-from installer.execute.storage import filesystems, lvm, partition, raid, trial, wipe, zfs
+from installer.execute.storage import filesystems, lvm, partition, preflight, raid, wipe, zfs
 from installer.plan import storage_actions as actions
 
 # The executor of each action type. It is called with the action and the target's root directory.
 EXECUTORS: Mapping[type[Model], Callable[[Any, Path], None]] = {
-    actions.TryStorage: trial.try_storage,
+    actions.StoragePreflight: preflight.run_storage_preflight,
     actions.WipeDisk: wipe.wipe_disk,
     actions.PartitionDisk: partition.partition_disk,
-    actions.NamePartition: partition.name_partition,
-    actions.RetireVolumeGroup: lvm.retire_volume_group,
-    actions.RetireZpool: zfs.retire_zpool,
+    actions.SetPartitionName: partition.set_partition_name,
+    actions.RenameOldVolumeGroup: lvm.rename_old_volume_group,
+    actions.RenameOldZpool: zfs.rename_old_zpool,
     actions.CreateRaid: raid.create_raid,
     actions.CreateVolumeGroup: lvm.create_volume_group,
     actions.CreateLogicalVolume: lvm.create_logical_volume,
@@ -29,5 +29,5 @@ EXECUTORS: Mapping[type[Model], Callable[[Any, Path], None]] = {
     actions.MakeFilesystem: filesystems.make_filesystem,
     actions.MakeSwap: filesystems.make_swap,
     actions.CreateSubvolume: filesystems.create_subvolume,
-    actions.Mount: filesystems.mount,
+    actions.Mount: filesystems.mount_filesystem,
 }

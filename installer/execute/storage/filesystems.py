@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from agent.core.command import Argument, run
+from agent.core.process import Argument, run
 from installer.plan.storage_actions import (
     CreateSubvolume,
     MakeFilesystem,
@@ -13,7 +13,7 @@ from installer.plan.storage_actions import (
 )
 
 # The non-interactive command of each mkfs, and its option for the file system's UUID.
-MKFS = {
+MKFS_COMMANDS = {
     "ext4": ("mkfs.ext4", "-F", "-q"),
     "xfs": ("mkfs.xfs", "-f", "-q"),
     "vfat": ("mkfs.vfat",),
@@ -27,14 +27,14 @@ def make_filesystem(action: MakeFilesystem, target: Path) -> None:
     if action.uuid:
         value = action.uuid.replace("-", "") if action.filesystem == "vfat" else action.uuid
         uuid = [UUID_OPTION[action.filesystem], value]
-    run([*MKFS[action.filesystem], *action.options, *uuid, *action.devices])
+    run([*MKFS_COMMANDS[action.filesystem], *action.options, *uuid, *action.devices])
 
 
 def make_swap(action: MakeSwap, target: Path) -> None:
     run(["mkswap", action.device])
 
 
-def mount(action: Mount, target: Path) -> None:
+def mount_filesystem(action: Mount, target: Path) -> None:
     """Mount the device below the target."""
     mount_point = target / action.path.lstrip("/")
     mount_point.mkdir(parents=True, exist_ok=True)

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 from installer.plan.storage_actions import (
     CreateLogicalVolume,
     CreateThinPool,
     CreateVolumeGroup,
-    RetireVolumeGroup,
+    RenameOldVolumeGroup,
 )
 
 # The space for LVM's metadata on each device. With this size, data starts at 1 MiB.
@@ -19,7 +19,7 @@ METADATA_SIZE = "250k"
 DATA_ALIGNMENT = "1m"
 
 
-def retire_volume_group(action: RetireVolumeGroup, target: Path) -> None:
+def rename_old_volume_group(action: RenameOldVolumeGroup, target: Path) -> None:
     """Rename an old volume group, so that it is not mistaken for the node's."""
     run(["vgrename", action.uuid, action.new_name])
 

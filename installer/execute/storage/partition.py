@@ -11,13 +11,13 @@ import parted
 
 from agent.core.errors import SlipwayError
 from agent.node.boot.partition import BIOS_BOOT_TYPE, ESP_TYPE
-from agent.node.disk.clear import zero_ends
 from agent.node.disk.devices import wait_for_devices
-from installer.plan.storage_actions import NamePartition, Partition, PartitionDisk
+from agent.node.disk.wipe import zero_ends
+from installer.plan.storage_actions import Partition, PartitionDisk, SetPartitionName
 
 # GPT partition types, from the UEFI and the Discoverable Partitions specifications; ZFS's is that
 # of Solaris' /usr, which OpenZFS uses.
-TYPES = {
+GPT_TYPE_UUIDS = {
     "bios-boot": UUID(BIOS_BOOT_TYPE),
     "esp": UUID(ESP_TYPE),
     "lvm": UUID("e6d6d379-f507-44c2-a23c-238f2a3df928"),
@@ -40,11 +40,11 @@ def partition_disk(action: PartitionDisk, target: Path) -> None:
         zero_ends(action.device, start, size)
     *others, last = action.partitions
     marked = last.model_copy(update={"name": action.mark or last.name})
-    write_table(action.device, [*others, marked])
+    write_partition_table(action.device, [*others, marked])
     wait_for_devices([partition.device for partition in action.partitions])
 
 
-def name_partition(action: NamePartition, target: Path) -> None:
+def set_partition_name(action: SetPartitionName, target: Path) -> None:
     """Rename a partition. It may be in use, so only the disk is updated and not the kernel."""
     try:
         disk = parted.newDisk(parted.getDevice(action.device))
@@ -56,7 +56,7 @@ def name_partition(action: NamePartition, target: Path) -> None:
         ) from error
 
 
-def write_table(device: str, partitions: Sequence[Partition]) -> None:
+def write_partition_table(device: str, partitions: Sequence[Partition]) -> None:
     """Write a new GPT with these partitions to a disk (or an image of one).
 
     Raises SlipwayError when libparted refuses.
@@ -78,7 +78,7 @@ def _add(disk: parted.Disk, planned: Partition) -> None:
     # The exact constraint keeps libparted's alignment from moving the BIOS boot partition.
     disk.addPartition(partition, parted.Constraint(exactGeom=geometry))
     partition.set_name(planned.name)
-    partition.type_uuid = TYPES[planned.type].bytes
+    partition.type_uuid = GPT_TYPE_UUIDS[planned.type].bytes
     if partition.number != planned.number:
         raise SlipwayError(
             f"libparted numbers partition {planned.number} as {partition.number}",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 from agent.node.disk.devices import wait_for_devices
 from installer.plan.storage_actions import CreateRaid
 

@@ -7,12 +7,12 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from agent.core.command import run
 from agent.core.errors import SlipwayError
-from agent.node.disk.clear import zero_ends
+from agent.core.process import run
+from agent.node.disk.wipe import zero_ends
 from installer.plan.storage_actions import WipeDisk
 
-Node = Mapping[str, Any]
+LsblkDevice = Mapping[str, Any]
 
 
 def wipe_disk(action: WipeDisk, target: Path) -> None:
@@ -22,7 +22,7 @@ def wipe_disk(action: WipeDisk, target: Path) -> None:
         SlipwayError: The disk's identity or partitions have changed, or it is in use.
     """
     disk = _read_lsblk(action.device)
-    check_identity(action, disk)
+    check_disk_identity(action, disk)
     above = list(_innermost_first(disk))
     _check_unused([*above, disk])
     for node in above:
@@ -32,7 +32,7 @@ def wipe_disk(action: WipeDisk, target: Path) -> None:
     run(["udevadm", "settle"])
 
 
-def check_identity(action: WipeDisk, disk: Node) -> None:
+def check_disk_identity(action: WipeDisk, disk: LsblkDevice) -> None:
     """Raise SlipwayError if lsblk's record of the disk differs from the plan."""
     now = (disk["serial"] or "", disk["size"], sorted(node["path"] for node in _partitions(disk)))
     planned = (action.serial, action.size_bytes, sorted(action.partitions))
@@ -45,18 +45,18 @@ def check_identity(action: WipeDisk, disk: Node) -> None:
         )
 
 
-def _read_lsblk(device: str) -> Node:
+def _read_lsblk(device: str) -> LsblkDevice:
     columns = "NAME,PATH,TYPE,SIZE,SERIAL,MOUNTPOINTS"
     listed = run(["lsblk", "--json", "--bytes", "--tree", "--output", columns, device]).stdout
-    node: Node = json.loads(listed)["blockdevices"][0]
+    node: LsblkDevice = json.loads(listed)["blockdevices"][0]
     return node
 
 
-def _partitions(disk: Node) -> tuple[Node, ...]:
+def _partitions(disk: LsblkDevice) -> tuple[LsblkDevice, ...]:
     return tuple(node for node in disk.get("children", ()) if node["type"] == "part")
 
 
-def _innermost_first(node: Node) -> Iterator[Node]:
+def _innermost_first(node: LsblkDevice) -> Iterator[LsblkDevice]:
     """Yield each device that is stacked on this one once, before the devices that it uses.
 
     Firmware RAID containers come last, because lsblk does not show that their arrays depend on
@@ -64,7 +64,7 @@ def _innermost_first(node: Node) -> Iterator[Node]:
     """
     seen = set()
 
-    def visit(current: Node) -> Iterator[Node]:
+    def visit(current: LsblkDevice) -> Iterator[LsblkDevice]:
         for child in current.get("children", ()):
             yield from visit(child)
             if child["path"] not in seen:
@@ -74,14 +74,14 @@ def _innermost_first(node: Node) -> Iterator[Node]:
     return iter(sorted(visit(node), key=lambda found: bool(found["type"] == "container")))
 
 
-def _check_unused(nodes: Iterable[Node]) -> None:
+def _check_unused(nodes: Iterable[LsblkDevice]) -> None:
     for node in nodes:
         mount_points = [mount_point for mount_point in node["mountpoints"] if mount_point]
         if mount_points:
             raise SlipwayError(f"is in use: {', '.join(mount_points)}", where=node["path"])
 
 
-def _deactivate(node: Node) -> None:
+def _deactivate(node: LsblkDevice) -> None:
     if node["type"] == "part":
         return
     # lsblk reports an array's level as its type, or "md" if it could not be started. The path is

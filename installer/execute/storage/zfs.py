@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 from installer.plan.storage_actions import (
     CreateDataset,
     CreateZpool,
     ExportZpool,
-    RetireZpool,
+    RenameOldZpool,
     SetZpoolProperty,
 )
 
 
-def retire_zpool(action: RetireZpool, target: Path) -> None:
+def rename_old_zpool(action: RenameOldZpool, target: Path) -> None:
     """Rename an old pool by importing it under the new name, without mounting its datasets."""
     run(["zpool", "import", "-f", "-N", "-o", "cachefile=none", action.guid, action.new_name])
     run(["zpool", "export", action.new_name])

@@ -8,20 +8,20 @@ from dataclasses import dataclass
 
 from pydantic_core import PydanticCustomError
 
-from agent.core.values import Address, parse_address
-from installer.answers.addresses import Interface, parse_interface
-from installer.answers.links import Link, Route
+from agent.core.field_types import Address, parse_address
+from installer.answers.addresses import IpInterface, parse_ip_interface
+from installer.answers.links import LinkTable, Route
 from installer.answers.network import NetworkDhcp, NetworkFromAnswer, NetworkTable
-from installer.inventory.model import Lease
+from installer.inventory.model import DhcpLease
 from installer.inventory.network import is_link_local
-from installer.plan.network.model import IpConfig, Method, NetworkError
-from installer.plan.network.profiles import Addressing
+from installer.plan.network.model import IpConfig, IpMethod, NetworkPlanError
+from installer.plan.network.profiles import IpConfigPair
 
-VERSIONS = (4, 6)
+IP_VERSIONS = (4, 6)
 
 
 @dataclass(frozen=True)
-class Addresses:
+class LinkAddressing:
     """The IP settings of one interface.
 
     Attributes:
@@ -31,7 +31,7 @@ class Addresses:
         link_local: Keep the IPv6 link-local address.
     """
 
-    interfaces: tuple[Interface, ...]
+    interfaces: tuple[IpInterface, ...]
     automatic: bool
     routes: tuple[Route, ...] = ()
     gateways: tuple[Address, ...] = ()
@@ -41,7 +41,7 @@ class Addresses:
     link_local: bool = True
 
 
-class NoLease(NetworkError):
+class NoLeaseError(NetworkPlanError):
     """The network is to be configured from DHCP, but no DHCP server responded."""
 
     def __init__(self, interfaces: str, lacp: str | None = None) -> None:
@@ -56,7 +56,7 @@ class NoLease(NetworkError):
         )
 
 
-class NoVlanLease(NetworkError):
+class NoVlanLeaseError(NetworkPlanError):
     """The network is to be set up from DHCP in a VLAN in which the installer has no lease."""
 
     def __init__(self, name: str, parameter: str = "vlan=", lacp: str | None = None) -> None:
@@ -69,16 +69,16 @@ class NoVlanLease(NetworkError):
         )
 
 
-def management_addresses(
-    network: NetworkTable, leases: Sequence[Lease], search: tuple[str, ...]
-) -> Addresses:
+def plan_management_addresses(
+    network: NetworkTable, leases: Sequence[DhcpLease], search: tuple[str, ...]
+) -> LinkAddressing:
     """Return the IP settings of the management interface. `leases` are those of its NICs.
 
     Raises:
         NetworkError: A lease is invalid, or an address cannot be used for a node.
     """
     if isinstance(network, (NetworkFromAnswer, NetworkDhcp)):
-        found = Addresses(
+        found = LinkAddressing(
             interfaces=network.cidr,
             automatic=isinstance(network, NetworkDhcp),
             routes=network.routes,
@@ -90,21 +90,21 @@ def management_addresses(
         found = _addresses_from_leases(network, leases, search)
     for interface in found.interfaces:
         if is_link_local(str(interface)):
-            raise NetworkError(
+            raise NetworkPlanError(
                 f"{interface} cannot be a node's address: it is link-local and not routable"
             )
         if interface.ip in found.gateways:
-            raise NetworkError(f"the gateway {interface.ip} is the node's own address")
+            raise NetworkPlanError(f"the gateway {interface.ip} is the node's own address")
     return found
 
 
 def _addresses_from_leases(
-    network: NetworkTable, leases: Sequence[Lease], search: tuple[str, ...]
-) -> Addresses:
+    network: NetworkTable, leases: Sequence[DhcpLease], search: tuple[str, ...]
+) -> LinkAddressing:
     with _readable_lease():
         # Several leases of one NIC may name the same server.
-        return Addresses(
-            interfaces=lease_interfaces(leases),
+        return LinkAddressing(
+            interfaces=parse_lease_addresses(leases),
             automatic=False,
             routes=network.routes,
             gateways=_first_of_each_version(parse_address(x.gateway) for x in leases if x.gateway),
@@ -113,14 +113,14 @@ def _addresses_from_leases(
         )
 
 
-def lease_ntp_servers(leases: Sequence[Lease]) -> tuple[str, ...]:
+def parse_lease_ntp_servers(leases: Sequence[DhcpLease]) -> tuple[str, ...]:
     """Return the leases' distinct NTP servers. Raises NetworkError for an invalid address."""
     with _readable_lease():
         found = (str(parse_address(text)) for lease in leases for text in lease.ntp_servers)
         return tuple(dict.fromkeys(found))
 
 
-def unusual(addresses: Addresses) -> Iterator[str]:
+def collect_address_warnings(addresses: LinkAddressing) -> Iterator[str]:
     """Yield warnings about gateways and DNS servers that are unusual but may be intended.
 
     Some hosting providers require a gateway outside the node's subnet. Linux reaches it through an
@@ -145,9 +145,9 @@ def _missing_version_reason(address: Address) -> str:
     return f"the node has no IPv{address.version} address"
 
 
-def link_addresses(link: Link) -> Addresses:
+def plan_link_addresses(link: LinkTable) -> LinkAddressing:
     """Return the IP settings of a non-management interface, which has no default route."""
-    return Addresses(
+    return LinkAddressing(
         interfaces=link.cidr,
         automatic=link.dhcp,
         routes=link.routes,
@@ -156,16 +156,16 @@ def link_addresses(link: Link) -> Addresses:
     )
 
 
-def addressing(addresses: Addresses) -> Addressing:
+def build_ip_configs(addresses: LinkAddressing) -> IpConfigPair:
     """Return the IPv4 and IPv6 configuration. Raises NetworkError for an unusable route."""
-    ipv4, ipv6 = (_ip_config(addresses, version) for version in VERSIONS)
+    ipv4, ipv6 = (_ip_config(addresses, version) for version in IP_VERSIONS)
     return ipv4, ipv6
 
 
-def lease_interfaces(leases: Sequence[Lease]) -> tuple[Interface, ...]:
+def parse_lease_addresses(leases: Sequence[DhcpLease]) -> tuple[IpInterface, ...]:
     """The addresses of leases, each once. Raises NetworkError."""
     with _readable_lease():
-        return tuple(dict.fromkeys(parse_interface(lease.address) for lease in leases))
+        return tuple(dict.fromkeys(parse_ip_interface(lease.address) for lease in leases))
 
 
 @contextmanager
@@ -173,16 +173,16 @@ def _readable_lease() -> Iterator[None]:
     try:
         yield
     except PydanticCustomError as error:
-        raise NetworkError(f"the DHCP lease cannot be used: it needs {error}") from error
+        raise NetworkPlanError(f"the DHCP lease cannot be used: it needs {error}") from error
 
 
-def _ip_config(addresses: Addresses, version: int) -> IpConfig:
+def _ip_config(addresses: LinkAddressing, version: int) -> IpConfig:
     interfaces = [x for x in addresses.interfaces if x.version == version]
     routes = [route for route in addresses.routes if route.to.version == version]
     method = _method(addresses, version)
     if method in ("disabled", "link-local"):
         if routes:
-            raise NetworkError(f"the route to {routes[0].to} needs an IPv{version} address")
+            raise NetworkPlanError(f"the route to {routes[0].to} needs an IPv{version} address")
         return IpConfig(method=method)
     return IpConfig(
         method=method,
@@ -193,12 +193,12 @@ def _ip_config(addresses: Addresses, version: int) -> IpConfig:
         ),
         dns=tuple(str(x) for x in addresses.dns if x.version == version),
         search=addresses.search,
-        routes=tuple(map(route_text, routes)),
+        routes=tuple(map(format_keyfile_route, routes)),
         never_default=method == "auto" and not addresses.default_route,
     )
 
 
-def _method(addresses: Addresses, version: int) -> Method:
+def _method(addresses: LinkAddressing, version: int) -> IpMethod:
     if any(interface.version == version for interface in addresses.interfaces):
         return "manual"
     if addresses.automatic:
@@ -206,7 +206,7 @@ def _method(addresses: Addresses, version: int) -> Method:
     return "link-local" if version == 6 and addresses.link_local else "disabled"
 
 
-def route_text(route: Route) -> str:
+def format_keyfile_route(route: Route) -> str:
     """Format a route for a keyfile as destination, gateway and metric, omitting empty ends."""
     parts = [str(route.to)]
     if route.via or route.metric is not None:

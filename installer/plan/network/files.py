@@ -8,10 +8,10 @@ from agent.core.template import render
 from installer.plan.model import PlannedFile
 from installer.plan.network.model import NetworkPlan
 
-NETWORK_MANAGER = "/etc/NetworkManager"
+NETWORK_MANAGER_DIR = "/etc/NetworkManager"
 
 
-def network_files(network: NetworkPlan) -> Iterator[PlannedFile]:
+def plan_network_files(network: NetworkPlan) -> Iterator[PlannedFile]:
     name = network.fqdn.partition(".")[0]
     addresses = _first_of_each_version(network.addresses)
     identity = {"fqdn": network.fqdn, "name": name}
@@ -22,7 +22,7 @@ def network_files(network: NetworkPlan) -> Iterator[PlannedFile]:
     # NetworkManager writes the target of this symlink and does not replace the symlink.
     yield PlannedFile(path="/etc/resolv.conf", link_target="/run/NetworkManager/resolv.conf")
     if network.dynamic:
-        dispatcher = f"{NETWORK_MANAGER}/dispatcher.d/50-slipway-hosts"
+        dispatcher = f"{NETWORK_MANAGER_DIR}/dispatcher.d/50-slipway-hosts"
         yield PlannedFile(
             path=dispatcher,
             content=render(f"node{dispatcher}", interface=network.management_interface, **identity),
@@ -30,9 +30,10 @@ def network_files(network: NetworkPlan) -> Iterator[PlannedFile]:
         )
     for profile in network.profiles:
         yield PlannedFile(
-            path=f"{NETWORK_MANAGER}/system-connections/{profile.id}.nmconnection",
+            path=f"{NETWORK_MANAGER_DIR}/system-connections/{profile.id}.nmconnection",
             content=render(
-                f"node{NETWORK_MANAGER}/system-connections/profile.nmconnection", profile=profile
+                f"node{NETWORK_MANAGER_DIR}/system-connections/profile.nmconnection",
+                profile=profile,
             ),
             mode="0600",
         )

@@ -5,13 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from installer.answers.links import Bond, Vlan
-from installer.inventory.model import Lease
-from installer.plan.network.addressing import NoLease, NoVlanLease
-from installer.plan.network.model import NetworkError
-from installer.plan.network.topology import Topology
+from installer.inventory.model import DhcpLease
+from installer.plan.network.addressing import NoLeaseError, NoVlanLeaseError
+from installer.plan.network.model import NetworkPlanError
+from installer.plan.network.topology import NetworkTopology
 
 
-def leases_below(topology: Topology, name: str, offered: Sequence[Lease]) -> list[Lease]:
+def find_link_leases(
+    topology: NetworkTopology, name: str, offered: Sequence[DhcpLease]
+) -> list[DhcpLease]:
     """Return the leases in the interface's VLAN, first those of the NIC whose MAC it takes."""
     return [
         lease
@@ -22,12 +24,12 @@ def leases_below(topology: Topology, name: str, offered: Sequence[Lease]) -> lis
     ]
 
 
-def leases_to_keep(leases: Sequence[Lease]) -> list[Lease]:
+def keep_first_nic_leases(leases: Sequence[DhcpLease]) -> list[DhcpLease]:
     """Return the first NIC's leases. The DHCP server later reassigns the other addresses."""
     return [lease for lease in leases if lease.interface == leases[0].interface]
 
 
-def lacp_hint(topology: Topology, name: str) -> str | None:
+def format_lacp_hint(topology: NetworkTopology, name: str) -> str | None:
     """Explain why connected NICs may get no lease, if the interface is on an LACP bond."""
     for bond in topology.links_below(name):
         if isinstance(bond, Bond) and bond.mode == "802.3ad":
@@ -39,15 +41,15 @@ def lacp_hint(topology: Topology, name: str) -> str | None:
     return None
 
 
-def missing_lease(topology: Topology, name: str) -> NetworkError:
+def missing_lease_error(topology: NetworkTopology, name: str) -> NetworkPlanError:
     """The error for `from-dhcp` on a link without a lease."""
-    lacp = lacp_hint(topology, name)
+    lacp = format_lacp_hint(topology, name)
     for vlan in topology.links_below(name):
         if isinstance(vlan, Vlan):
             (lower,) = topology.lower[vlan.name]
             nics = topology.nics_below(lower)
             single = len(nics) == 1 and not lacp
             parent = nics[0].hardware.name if single else lower
-            return NoVlanLease(name, f"vlan=vlan{vlan.id}:{parent}", lacp)
+            return NoVlanLeaseError(name, f"vlan=vlan{vlan.id}:{parent}", lacp)
     names = ", ".join(nic.hardware.name for nic in topology.nics_below(name))
-    return NoLease(names or "any NIC", lacp)
+    return NoLeaseError(names or "any NIC", lacp)

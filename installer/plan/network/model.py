@@ -8,11 +8,11 @@ from agent.core.errors import SlipwayError
 from agent.core.model import Model
 
 # "link-local" applies to IPv6: the interface has only its link-local address.
-Method = Literal["auto", "manual", "disabled", "link-local"]
+IpMethod = Literal["auto", "manual", "disabled", "link-local"]
 ProfileType = Literal["ethernet", "bond", "vlan", "bridge"]
 
 
-class NetworkError(SlipwayError):
+class NetworkPlanError(SlipwayError):
     """The [network] table is inconsistent or cannot be applied to this server."""
 
     def __init__(self, message: str, *, hint: str | None = None) -> None:
@@ -22,7 +22,7 @@ class NetworkError(SlipwayError):
 class IpConfig(Model):
     """The IPv4 or IPv6 settings of a profile. Addresses are CIDR; routes use keyfile syntax."""
 
-    method: Method
+    method: IpMethod
     addresses: tuple[str, ...] = ()
     gateway: str = ""
     dns: tuple[str, ...] = ()
@@ -31,7 +31,7 @@ class IpConfig(Model):
     never_default: bool = False
 
 
-class Profile(Model):
+class ConnectionProfile(Model):
     """A NetworkManager connection profile, stored as a file in system-connections.
 
     Attributes:
@@ -64,7 +64,7 @@ class Profile(Model):
     ipv6: IpConfig | None = None
 
 
-class NamePin(Model):
+class PinnedNicName(Model):
     """A fixed name for the NIC with this MAC address."""
 
     mac: str
@@ -88,9 +88,9 @@ class NetworkPlan(Model):
     management_nics: tuple[str, ...] = ()
     addresses: tuple[str, ...]
     dynamic: bool
-    profiles: tuple[Profile, ...]
+    profiles: tuple[ConnectionProfile, ...]
     dhcp4_links: tuple[str, ...] = ()
-    pins: tuple[NamePin, ...] = ()
+    pins: tuple[PinnedNicName, ...] = ()
     ntp_servers: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
     summary: str

@@ -6,22 +6,22 @@ from collections.abc import Mapping
 from itertools import groupby
 from uuid import NAMESPACE_DNS, uuid5
 
-from installer.answers.links import BOND_OPTION_MODES, Bond, Bridge, Link, Vlan
-from installer.plan.network.interfaces import Nic
-from installer.plan.network.model import IpConfig, Profile, ProfileType
-from installer.plan.network.topology import Topology
+from installer.answers.links import BOND_OPTION_MODES, Bond, Bridge, LinkTable, Vlan
+from installer.plan.network.model import ConnectionProfile, IpConfig, ProfileType
+from installer.plan.network.nic_selection import Nic
+from installer.plan.network.topology import NetworkTopology
 
-BOND_TIMES = ("miimon", "updelay", "downdelay")
-TYPES: dict[type[Link], ProfileType] = {Bond: "bond", Vlan: "vlan", Bridge: "bridge"}
+BOND_TIMING_OPTIONS = ("miimon", "updelay", "downdelay")
+PROFILE_TYPES: dict[type[LinkTable], ProfileType] = {Bond: "bond", Vlan: "vlan", Bridge: "bridge"}
 # This disables even the IPv6 link-local address.
 NO_ADDRESS = IpConfig(method="disabled")
 
-Addressing = tuple[IpConfig, IpConfig]
+IpConfigPair = tuple[IpConfig, IpConfig]
 
 
 def make_profiles(
-    topology: Topology, fqdn: str, addressing: Mapping[str, Addressing]
-) -> tuple[Profile, ...]:
+    topology: NetworkTopology, fqdn: str, addressing: Mapping[str, IpConfigPair]
+) -> tuple[ConnectionProfile, ...]:
     """Return a profile for each bond, VLAN, bridge and NIC in use.
 
     The UUIDs depend only on names, so the same answer file produces the same files.
@@ -35,19 +35,19 @@ def make_profiles(
 
 
 def _link(
-    topology: Topology, link: Link, fqdn: str, addressing: Mapping[str, Addressing]
-) -> Profile:
+    topology: NetworkTopology, link: LinkTable, fqdn: str, addressing: Mapping[str, IpConfigPair]
+) -> ConnectionProfile:
     controller = topology.controller(link.name)
     ipv4, ipv6 = addressing.get(link.name, (NO_ADDRESS, NO_ADDRESS))
-    return Profile(
+    return ConnectionProfile(
         id=link.name,
         uuid=_uuid(link.name, fqdn),
-        type=TYPES[type(link)],
+        type=PROFILE_TYPES[type(link)],
         interface=link.name,
         cloned_mac=_mac(topology, link),
         mtu=topology.mtu(link.name),
         controller=_uuid(controller.name, fqdn) if controller else "",
-        port_type=TYPES[type(controller)] if controller else "",
+        port_type=PROFILE_TYPES[type(controller)] if controller else "",
         bond=_bond_options(link) if isinstance(link, Bond) else {},
         vlan_id=link.id if isinstance(link, Vlan) else None,
         vlan_parent=_parent(topology, link, fqdn) if isinstance(link, Vlan) else "",
@@ -58,10 +58,10 @@ def _link(
     )
 
 
-def _nic(topology: Topology, nic: Nic, fqdn: str) -> Profile:
+def _nic(topology: NetworkTopology, nic: Nic, fqdn: str) -> ConnectionProfile:
     controller = topology.controller(nic.name)
     by_name = _is_matched_by_name(nic)
-    return Profile(
+    return ConnectionProfile(
         id=nic.name,
         uuid=_uuid(nic.name, fqdn),
         type="ethernet",
@@ -69,7 +69,7 @@ def _nic(topology: Topology, nic: Nic, fqdn: str) -> Profile:
         mac="" if by_name else nic.hardware.mac.lower(),
         mtu=topology.mtu(nic.name),
         controller=_uuid(controller.name, fqdn) if controller else "",
-        port_type=TYPES[type(controller)] if controller else "",
+        port_type=PROFILE_TYPES[type(controller)] if controller else "",
         vlans=_port_vlans(topology, controller),
         ipv4=None if controller else NO_ADDRESS,
         ipv6=None if controller else NO_ADDRESS,
@@ -81,7 +81,7 @@ def _is_matched_by_name(nic: Nic) -> bool:
     return nic.pinned or not nic.unique_mac
 
 
-def _parent(topology: Topology, vlan: Vlan, fqdn: str) -> str:
+def _parent(topology: NetworkTopology, vlan: Vlan, fqdn: str) -> str:
     (name,) = topology.lower[vlan.name]
     nic = topology.nics.get(name)
     return name if nic is None or _is_matched_by_name(nic) else _uuid(name, fqdn)
@@ -91,20 +91,20 @@ def _uuid(name: str, fqdn: str) -> str:
     return str(uuid5(NAMESPACE_DNS, f"{name}.{fqdn}"))
 
 
-def _mac(topology: Topology, link: Link) -> str:
+def _mac(topology: NetworkTopology, link: LinkTable) -> str:
     """Return the first NIC's MAC address. DHCP servers would not know one that udev generates."""
     nics = topology.nics_below(link.name)
     return nics[0].hardware.mac.lower() if nics and not isinstance(link, Vlan) else ""
 
 
-def _port_vlans(topology: Topology, controller: Link | None) -> str:
+def _port_vlans(topology: NetworkTopology, controller: LinkTable | None) -> str:
     """The VLANs of a port as a keyfile lists them: "10,20-29"."""
     ids = sorted(topology.port_vlans(controller)) if isinstance(controller, Bridge) else []
     runs = ([x for _, x in run] for _, run in groupby(enumerate(ids), lambda x: x[1] - x[0]))
     return ",".join(f"{run[0]}-{run[-1]}" if len(run) > 1 else str(run[0]) for run in runs)
 
 
-def _received_vlans(topology: Topology, link: Link) -> str:
+def _received_vlans(topology: NetworkTopology, link: LinkTable) -> str:
     """Return the VLANs to register on a VLAN-aware bridge, which passes only those to the host."""
     if not isinstance(link, Bridge) or not link.vlan_aware:
         return ""
@@ -113,6 +113,6 @@ def _received_vlans(topology: Topology, link: Link) -> str:
 
 
 def _bond_options(bond: Bond) -> dict[str, str]:
-    values = {name: getattr(bond, name) for name in (*BOND_TIMES, *BOND_OPTION_MODES)}
+    values = {name: getattr(bond, name) for name in (*BOND_TIMING_OPTIONS, *BOND_OPTION_MODES)}
     options = {name: str(value) for name, value in values.items() if value is not None}
     return {"mode": bond.mode, **options}

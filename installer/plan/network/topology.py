@@ -10,21 +10,26 @@ from installer.answers.links import (
     Bond,
     Bridge,
     InterfaceMatch,
-    Link,
-    LinkChoice,
+    InterfaceSelector,
+    LinkTable,
     Vlan,
-    vlan_ids,
+    parse_vlan_ids,
 )
-from installer.plan.network.interfaces import Nic, listed, matching_ports, named
-from installer.plan.network.model import NetworkError
+from installer.plan.network.model import NetworkPlanError
+from installer.plan.network.nic_selection import (
+    Nic,
+    find_nic_by_name,
+    format_nic_list,
+    select_port_nics,
+)
 
 # The kernel's limit for stacked interfaces (MAX_NEST_DEV in include/linux/netdevice.h).
-DEEPEST = 8
+MAX_STACK_DEPTH = 8
 ETHERNET_MTU = 1500
 
 
 @dataclass(frozen=True)
-class Topology:
+class NetworkTopology:
     """The stacking of the node's interfaces. All mappings are keyed by interface name.
 
     Attributes:
@@ -33,11 +38,11 @@ class Topology:
         nics: The NICs in use.
     """
 
-    links: Mapping[str, Link]
+    links: Mapping[str, LinkTable]
     lower: Mapping[str, tuple[str, ...]]
     nics: Mapping[str, Nic]
 
-    def upper(self, name: str) -> tuple[Link, ...]:
+    def upper(self, name: str) -> tuple[LinkTable, ...]:
         """Return the interfaces that have this one as a port or parent."""
         return tuple(link for link in self.links.values() if name in self.lower[link.name])
 
@@ -55,7 +60,7 @@ class Topology:
         """Return whether the interface is a VLAN or is stacked on one."""
         return any(isinstance(link, Vlan) for link in self.links_below(name))
 
-    def links_below(self, name: str) -> list[Link]:
+    def links_below(self, name: str) -> list[LinkTable]:
         """The link and the bonds, VLANs and bridges that carry it, from the top down."""
         if name not in self.links:
             return []
@@ -72,7 +77,7 @@ class Topology:
         if not bridge.vlan_aware:
             return frozenset()
         own = {link.id for link in self.upper(bridge.name) if isinstance(link, Vlan)}
-        listed_ids = vlan_ids(bridge.vlans) if bridge.vlans else frozenset(TAGGED_VLANS)
+        listed_ids = parse_vlan_ids(bridge.vlans) if bridge.vlans else frozenset(TAGGED_VLANS)
         return listed_ids | own.intersection(TAGGED_VLANS)
 
     def mtu(self, name: str) -> int | None:
@@ -102,7 +107,7 @@ class Topology:
         return (link.mtu if link else 0) or (needed if needed > ETHERNET_MTU else 0)
 
 
-def stack(links: Iterable[Link], nics: Sequence[Nic]) -> Topology:
+def build_topology(links: Iterable[LinkTable], nics: Sequence[Nic]) -> NetworkTopology:
     """Resolve the ports and parents of all interfaces.
 
     Raises:
@@ -111,7 +116,9 @@ def stack(links: Iterable[Link], nics: Sequence[Nic]) -> Topology:
     by_name = {link.name: link for link in links}
     for nic in nics:
         if nic.name in by_name:
-            raise NetworkError(f"{nic.name} is the name of both a NIC and a bond, VLAN or bridge")
+            raise NetworkPlanError(
+                f"{nic.name} is the name of both a NIC and a bond, VLAN or bridge"
+            )
     lower = {
         link.name: tuple(
             name
@@ -121,7 +128,9 @@ def stack(links: Iterable[Link], nics: Sequence[Nic]) -> Topology:
         for link in by_name.values()
     }
     in_use = {name for names in lower.values() for name in names}
-    topology = Topology(by_name, lower, {nic.name: nic for nic in nics if nic.name in in_use})
+    topology = NetworkTopology(
+        by_name, lower, {nic.name: nic for nic in nics if nic.name in in_use}
+    )
     for name in by_name:
         _check_cycle(topology, name, ())
     for name in (*by_name, *topology.nics):
@@ -131,7 +140,7 @@ def stack(links: Iterable[Link], nics: Sequence[Nic]) -> Topology:
     return topology
 
 
-def _choices(link: Link) -> tuple[LinkChoice, ...]:
+def _choices(link: LinkTable) -> tuple[InterfaceSelector, ...]:
     match link:
         case Bond():
             return link.interfaces
@@ -143,31 +152,33 @@ def _choices(link: Link) -> tuple[LinkChoice, ...]:
 
 
 def _resolve_choice(
-    choice: LinkChoice, link: Link, links: Mapping[str, Link], nics: Sequence[Nic]
+    choice: InterfaceSelector, link: LinkTable, links: Mapping[str, LinkTable], nics: Sequence[Nic]
 ) -> list[str]:
     if isinstance(choice, InterfaceMatch):
-        found = matching_ports(nics, choice)
+        found = select_port_nics(nics, choice)
         if not found:
-            raise NetworkError(f"no NIC matches a port of {link.name}", hint=listed(nics))
+            raise NetworkPlanError(
+                f"no NIC matches a port of {link.name}", hint=format_nic_list(nics)
+            )
         return [nic.name for nic in found]
     if choice in links:
         return [choice]
-    nic = named(nics, choice)
+    nic = find_nic_by_name(nics, choice)
     if nic is None:
-        raise NetworkError(f"there is no {choice} for {link.name}", hint=listed(nics))
+        raise NetworkPlanError(f"there is no {choice} for {link.name}", hint=format_nic_list(nics))
     return [nic.name]
 
 
-def _check_cycle(topology: Topology, name: str, path: tuple[str, ...]) -> None:
-    if len(path) > DEEPEST:
-        raise NetworkError(f"{path[0]} is stacked on more than {DEEPEST} interfaces")
+def _check_cycle(topology: NetworkTopology, name: str, path: tuple[str, ...]) -> None:
+    if len(path) > MAX_STACK_DEPTH:
+        raise NetworkPlanError(f"{path[0]} is stacked on more than {MAX_STACK_DEPTH} interfaces")
     if name in path:
-        raise NetworkError(f"interfaces are stacked in a cycle: {' on '.join((*path, name))}")
+        raise NetworkPlanError(f"interfaces are stacked in a cycle: {' on '.join((*path, name))}")
     for lower in topology.lower.get(name, ()):
         _check_cycle(topology, lower, (*path, name))
 
 
-def _check_port(topology: Topology, name: str) -> None:
+def _check_port(topology: NetworkTopology, name: str) -> None:
     users = [
         link.name
         for link in topology.links.values()
@@ -175,14 +186,14 @@ def _check_port(topology: Topology, name: str) -> None:
         if lower == name and not isinstance(link, Vlan)
     ]
     if len(users) > 1:
-        raise NetworkError(f"{name} cannot be a port twice: of {' and of '.join(users)}")
+        raise NetworkPlanError(f"{name} cannot be a port twice: of {' and of '.join(users)}")
     link = topology.links.get(name)
     if not users or link is None:
         return
     if isinstance(link, Bridge) or isinstance(topology.links[users[0]], Bond):
-        raise NetworkError(f"{name} cannot be a port of {users[0]}")
+        raise NetworkPlanError(f"{name} cannot be a port of {users[0]}")
     if link.cidr or link.dhcp or link.routes:
-        raise NetworkError(
+        raise NetworkPlanError(
             f"{name} is a port of {users[0]} and cannot have addresses or routes",
             hint=f"give them to {users[0]}",
         )
@@ -191,26 +202,26 @@ def _check_port(topology: Topology, name: str) -> None:
 def check_bridge(bridge: Bridge) -> None:
     """Raise NetworkError for a bridge type that NetworkManager cannot create."""
     if bridge.kind == "openvswitch":
-        raise NetworkError(
+        raise NetworkPlanError(
             f"{bridge.name} cannot be created: NetworkManager has no plugin for Open vSwitch",
             hint="create it on the installed node with ovs-vsctl",
         )
 
 
-def _check_link(topology: Topology, link: Link) -> None:
+def _check_link(topology: NetworkTopology, link: LinkTable) -> None:
     if isinstance(link, Bridge):
         check_bridge(link)
         for nic in topology.nics_below(link.name):
             if not nic.bridgeable:
-                raise NetworkError(
+                raise NetworkPlanError(
                     f"{nic} cannot be a port of the bridge {link.name}: "
                     "Linux bridges Ethernet only",
                     hint="choose a NIC that is neither InfiniBand nor Wi-Fi",
                 )
     needed = topology.mtu_above(link.name)
     if link.mtu and needed > link.mtu:
-        raise NetworkError(
+        raise NetworkPlanError(
             f"{link.name} has MTU {link.mtu}, but an interface on top of it has {needed}"
         )
     if isinstance(link, Bond) and link.primary and link.primary not in topology.lower[link.name]:
-        raise NetworkError(f"{link.primary} is not one of the NICs of {link.name}")
+        raise NetworkPlanError(f"{link.primary} is not one of the NICs of {link.name}")

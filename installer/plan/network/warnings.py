@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from installer.answers.links import Bond, Bridge
-from installer.inventory.model import Lease
-from installer.plan.network.topology import ETHERNET_MTU, Topology
+from installer.inventory.model import DhcpLease
+from installer.plan.network.topology import ETHERNET_MTU, NetworkTopology
 
 # The size of the NIC's VLAN table, by driver. The NIC drops the VLANs that do not fit.
-VLAN_TABLES = {"mlx4_en": 128, "mlx4_core": 128, "mlx5_core": 512}
+VLAN_TABLE_SIZES = {"mlx4_en": 128, "mlx4_core": 128, "mlx5_core": 512}
 
 
-def link_warnings(topology: Topology, management: str) -> Iterator[str]:
+def collect_link_warnings(topology: NetworkTopology, management: str) -> Iterator[str]:
     """Yield warnings about carrier, jumbo frames and VLAN tables. `management` is a name."""
     nics = topology.nics_below(management)
     if nics and all(nic.hardware.link_up is False for nic in nics):
@@ -29,7 +29,9 @@ def link_warnings(topology: Topology, management: str) -> Iterator[str]:
             yield from _vlan_table_warnings(topology, bridge)
 
 
-def lease_warnings(topology: Topology, management: str, kept: Sequence[Lease]) -> Iterator[str]:
+def collect_lease_warnings(
+    topology: NetworkTopology, management: str, kept: Sequence[DhcpLease]
+) -> Iterator[str]:
     """Warnings about leases that were obtained in another way than the node will connect."""
     if not kept:
         return
@@ -47,10 +49,10 @@ def lease_warnings(topology: Topology, management: str, kept: Sequence[Lease]) -
         )
 
 
-def _vlan_table_warnings(topology: Topology, bridge: Bridge) -> Iterator[str]:
+def _vlan_table_warnings(topology: NetworkTopology, bridge: Bridge) -> Iterator[str]:
     count = len(topology.port_vlans(bridge))
     for nic in topology.nics_below(bridge.name):
-        size = VLAN_TABLES.get(nic.hardware.driver)
+        size = VLAN_TABLE_SIZES.get(nic.hardware.driver)
         if size and count >= size:
             yield (
                 f"{bridge.name} registers {count} VLANs on {nic.name} ({nic.hardware.driver}), "

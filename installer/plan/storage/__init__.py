@@ -2,6 +2,6 @@
 
 from installer.plan.storage.planner import plan_storage
 from installer.plan.storage.pool_names import check_pool_name
-from installer.plan.storage.trial import plan_trial
+from installer.plan.storage.preflight import plan_storage_preflight
 
-__all__ = ["check_pool_name", "plan_storage", "plan_trial"]
+__all__ = ["check_pool_name", "plan_storage", "plan_storage_preflight"]

@@ -10,9 +10,13 @@ from agent.storages.data_pools import DATA_POOLS
 from installer.answers.disks import BtrfsOptions
 from installer.inventory.model import Disk
 from installer.plan.model import Unmount
-from installer.plan.storage.layout import Layout, derived_uuid
-from installer.plan.storage.partitions import data_partitions, limit_kib, system_partitions
-from installer.plan.storage.raid import check_count
+from installer.plan.storage.layout import StorageLayout, derive_uuid
+from installer.plan.storage.partitions import (
+    disk_limit_kib,
+    plan_data_partitions,
+    plan_system_partitions,
+)
+from installer.plan.storage.raid import check_disk_count
 from installer.plan.storage_actions import (
     CreateSubvolume,
     MakeFilesystem,
@@ -21,18 +25,18 @@ from installer.plan.storage_actions import (
 )
 
 ROOT_SUBVOLUME = "@"
-GUESTS = "/var/lib/slipway/guests"
+GUESTS_DIR = "/var/lib/slipway/guests"
 
 
-def plan_btrfs(disks: Sequence[Disk], options: BtrfsOptions) -> Layout:
+def plan_btrfs(disks: Sequence[Disk], options: BtrfsOptions) -> StorageLayout:
     """Plan the root file system in the subvolume "@". Raises SlipwayError for too few disks."""
-    check_count(options.raid, disks, "disk-setup.btrfs")
-    limit = limit_kib(options.hdsize, disks)
-    partitions = {disk.path: system_partitions(disk, "linux", limit) for disk in disks}
-    uuid = derived_uuid(disks, "root")
+    check_disk_count(options.raid, disks, "disk-setup.btrfs")
+    limit = disk_limit_kib(options.hdsize, disks)
+    partitions = {disk.path: plan_system_partitions(disk, "linux", limit) for disk in disks}
+    uuid = derive_uuid(disks, "root")
     device = partitions[disks[0].path][-1].device
     mount_options = (f"subvol={ROOT_SUBVOLUME}", *_mount_options(options))
-    return Layout(
+    return StorageLayout(
         partitions=partitions,
         create=(
             _mkfs_action(disks, partitions, options, uuid),
@@ -40,25 +44,27 @@ def plan_btrfs(disks: Sequence[Disk], options: BtrfsOptions) -> Layout:
             CreateSubvolume(path=f"/{ROOT_SUBVOLUME}"),
             Unmount(),
             Mount(device=device, path="/", filesystem="btrfs", options=mount_options),
-            CreateSubvolume(path=GUESTS),
+            CreateSubvolume(path=GUESTS_DIR),
         ),
-        guests=Directory(path=Path(GUESTS)),
+        guests=Directory(path=Path(GUESTS_DIR)),
         summary=f"btrfs {_describe(disks, options)}",
         kernel_root=(f"root=UUID={uuid}", f"rootflags={','.join(mount_options)}"),
         fstab=((f"UUID={uuid}", "/", "btrfs", ",".join(mount_options), 0, 0),),
     )
 
 
-def plan_btrfs_data(name: str, disks: Sequence[Disk], options: BtrfsOptions, where: str) -> Layout:
+def plan_btrfs_data(
+    name: str, disks: Sequence[Disk], options: BtrfsOptions, where: str
+) -> StorageLayout:
     """Plan a data pool with its own mount point. Raises SlipwayError for too few disks."""
-    check_count(options.raid, disks, where)
-    limit = limit_kib(options.hdsize, disks)
-    partitions = {disk.path: data_partitions(disk, "linux", limit) for disk in disks}
-    uuid = derived_uuid(disks, name)
+    check_disk_count(options.raid, disks, where)
+    limit = disk_limit_kib(options.hdsize, disks)
+    partitions = {disk.path: plan_data_partitions(disk, "linux", limit) for disk in disks}
+    uuid = derive_uuid(disks, name)
     path = f"{DATA_POOLS}/{name}"
     # With nofail, the node still boots if the pool's disks are missing.
     mount_options = ("nofail", *_mount_options(options))
-    return Layout(
+    return StorageLayout(
         partitions=partitions,
         create=(_mkfs_action(disks, partitions, options, uuid),),
         guests=Directory(path=Path(path)),

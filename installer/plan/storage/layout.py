@@ -8,11 +8,11 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from installer.inventory.model import Disk
-from installer.plan.model import Action, GuestStorage
+from installer.plan.model import GuestStorage, PlanAction
 from installer.plan.storage_actions import Partition
 
 # A fixed random namespace, which keeps derived UUIDs distinct from those of other software.
-NAMESPACE = uuid.UUID("5f2a3c1e-7a0d-4f5b-9a52-0c4f9a8f6b1d")
+UUID_NAMESPACE = uuid.UUID("5f2a3c1e-7a0d-4f5b-9a52-0c4f9a8f6b1d")
 
 
 # Device, path, type, options, dump and fsck's pass.
@@ -20,7 +20,7 @@ FstabLine = tuple[str, str, str, str, int, int]
 
 
 @dataclass(frozen=True)
-class Layout:
+class StorageLayout:
     """The plan of one layout. Fields that are not listed here are as in StoragePlan.
 
     Attributes:
@@ -30,15 +30,15 @@ class Layout:
     """
 
     partitions: Mapping[str, tuple[Partition, ...]]
-    create: tuple[Action, ...]
+    create: tuple[PlanAction, ...]
     guests: GuestStorage
     summary: str
-    finish: tuple[Action, ...] = ()
+    finish: tuple[PlanAction, ...] = ()
     kernel_root: tuple[str, ...] = ()
     fstab: tuple[FstabLine, ...] = ()
 
 
-def stable_link(disk: Disk) -> str:
+def stable_disk_path(disk: Disk) -> str:
     """Return the disk's most stable path: a by-id link, else a by-path link, else /dev/sdX."""
 
     def rank(link: str) -> tuple[bool, bool, bool, str]:
@@ -52,22 +52,22 @@ def stable_link(disk: Disk) -> str:
     return min(disk.links, key=rank, default=disk.path)
 
 
-def stable_partition(disk: Disk, partition: Partition) -> str:
-    """Return the partition's path that corresponds to the disk's `stable_link`."""
-    link = stable_link(disk)
+def stable_partition_path(disk: Disk, partition: Partition) -> str:
+    """Return the partition's path that corresponds to the disk's `stable_disk_path`."""
+    link = stable_disk_path(disk)
     return partition.device if link == disk.path else f"{link}-part{partition.number}"
 
 
-def derived_uuid(disks: Iterable[Disk], purpose: str) -> str:
+def derive_uuid(disks: Iterable[Disk], purpose: str) -> str:
     """A UUID that is the same whenever the same disks are planned for the same purpose."""
-    return str(uuid.uuid5(NAMESPACE, "\n".join([purpose, *map(_identity, disks)])))
+    return str(uuid.uuid5(UUID_NAMESPACE, "\n".join([purpose, *map(_identity, disks)])))
 
 
-def fat_id(disk: Disk) -> str:
+def derive_fat_volume_id(disk: Disk) -> str:
     """The FAT volume id of the disk's ESP, as blkid shows it: "1A2B-3C4D"."""
     digits = hashlib.sha256(f"esp\n{_identity(disk)}".encode()).hexdigest()[:8].upper()
     return f"{digits[:4]}-{digits[4:]}"
 
 
 def _identity(disk: Disk) -> str:
-    return "\n".join([disk.serial, disk.wwn, str(disk.size_bytes), stable_link(disk)])
+    return "\n".join([disk.serial, disk.wwn, str(disk.size_bytes), stable_disk_path(disk)])

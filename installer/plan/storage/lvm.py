@@ -9,17 +9,23 @@ from agent.core.errors import SlipwayError
 from agent.node.storage import LvmThin
 from installer.answers.disks import LvmOptions
 from installer.inventory.model import Disk
-from installer.plan.model import Action
-from installer.plan.storage.layout import FstabLine, Layout
-from installer.plan.storage.lvm_sizes import EXTENT_KIB, GIB, LvmSizes, lvm_sizes, thin_pool_size
+from installer.plan.model import PlanAction
+from installer.plan.storage.layout import FstabLine, StorageLayout
+from installer.plan.storage.lvm_sizes import (
+    EXTENT_KIB,
+    KIB_PER_GIB,
+    LvmSizes,
+    calculate_lvm_sizes,
+    calculate_thin_pool_size,
+)
 from installer.plan.storage.partitions import (
-    data_partitions,
-    limit_kib,
-    partition_kib,
-    system_partitions,
+    disk_limit_kib,
+    partition_size_kib,
+    plan_data_partitions,
+    plan_system_partitions,
     system_size_kib,
 )
-from installer.plan.storage.raid import check_count, check_sizes
+from installer.plan.storage.raid import check_disk_count, check_similar_sizes
 from installer.plan.storage_actions import (
     CreateLogicalVolume,
     CreateRaid,
@@ -33,11 +39,11 @@ from installer.plan.storage_actions import (
 )
 
 VOLUME_GROUP = "slipway"
-ROOT = "root"
-SWAP = "swap"
+ROOT_VOLUME = "root"
+SWAP_VOLUME = "swap"
 THIN_POOL = "data"
-ROOT_DEVICE = f"/dev/mapper/{VOLUME_GROUP}-{ROOT}"
-SWAP_DEVICE = f"/dev/mapper/{VOLUME_GROUP}-{SWAP}"
+ROOT_DEVICE = f"/dev/mapper/{VOLUME_GROUP}-{ROOT_VOLUME}"
+SWAP_DEVICE = f"/dev/mapper/{VOLUME_GROUP}-{SWAP_VOLUME}"
 # This holds the system, one upgrade and the logs.
 MINIMUM_ROOT_GIB = 4
 # The md metadata on each member (see execute/storage/raid.py), plus a margin for rounding.
@@ -45,26 +51,26 @@ RAID_OVERHEAD_KIB = 4 * 1024
 
 RootFilesystem = Literal["ext4", "xfs"]
 # Mount options and fsck's pass in fstab; xfs checks itself.
-FSTAB_ROOT = {"ext4": ("errors=remount-ro", 1), "xfs": ("defaults", 0)}
+ROOT_FSTAB_OPTIONS = {"ext4": ("errors=remount-ro", 1), "xfs": ("defaults", 0)}
 
 
 def plan_lvm(
     disks: Sequence[Disk], filesystem: RootFilesystem, options: LvmOptions, memory_mib: int
-) -> Layout:
+) -> StorageLayout:
     """Plan the system volumes on one disk, or on an md mirror.
 
     Raises:
         SlipwayError: The disks or the root volume are too small, or the disks cannot be mirrored.
     """
     partition_type = _partition_type(options, disks, "disk-setup.lvm")
-    limit = limit_kib(options.hdsize, disks)
-    partitions = {disk.path: system_partitions(disk, partition_type, limit) for disk in disks}
+    limit = disk_limit_kib(options.hdsize, disks)
+    partitions = {disk.path: plan_system_partitions(disk, partition_type, limit) for disk in disks}
     space_kib = min(system_size_kib(disk, limit) for disk in disks)
     if options.raid:
         space_kib -= RAID_OVERHEAD_KIB
-    sizes = lvm_sizes(space_kib, memory_mib, options)
+    sizes = calculate_lvm_sizes(space_kib, memory_mib, options)
     _check_root(sizes)
-    return Layout(
+    return StorageLayout(
         partitions=partitions,
         create=(
             *_volume_group(VOLUME_GROUP, partitions, options),
@@ -78,49 +84,51 @@ def plan_lvm(
     )
 
 
-def plan_lvm_data(name: str, disks: Sequence[Disk], options: LvmOptions, where: str) -> Layout:
+def plan_lvm_data(
+    name: str, disks: Sequence[Disk], options: LvmOptions, where: str
+) -> StorageLayout:
     """Plan a thin pool in a separate volume group called `name`.
 
     Raises:
         SlipwayError: The disks cannot be mirrored, or are too small for a thin pool.
     """
     partition_type = _partition_type(options, disks, where)
-    limit = limit_kib(options.hdsize, disks)
-    partitions = {disk.path: data_partitions(disk, partition_type, limit) for disk in disks}
-    space_kib = min(partition_kib(disk, partitions[disk.path][0]) for disk in disks)
+    limit = disk_limit_kib(options.hdsize, disks)
+    partitions = {disk.path: plan_data_partitions(disk, partition_type, limit) for disk in disks}
+    space_kib = min(partition_size_kib(disk, partitions[disk.path][0]) for disk in disks)
     if options.raid:
         space_kib -= RAID_OVERHEAD_KIB
     # One extent is reserved for the physical volume's header and for rounding.
-    pool = thin_pool_size((space_kib // EXTENT_KIB - 1) * EXTENT_KIB)
+    pool = calculate_thin_pool_size((space_kib // EXTENT_KIB - 1) * EXTENT_KIB)
     if pool is None:
         raise SlipwayError(
-            f"{space_kib / GIB:.1f} GiB are too small for a thin pool",
+            f"{space_kib / KIB_PER_GIB:.1f} GiB are too small for a thin pool",
             where=where,
             hint="It needs more than 4 GiB.",
         )
     thin_pool = CreateThinPool(
         group=name, name=THIN_POOL, size_kib=pool.data_kib, metadata_kib=pool.metadata_kib
     )
-    return Layout(
+    return StorageLayout(
         partitions=partitions,
         create=(*_volume_group(name, partitions, options), thin_pool),
         guests=LvmThin(volume_group=name, thin_pool=THIN_POOL),
         summary=f"pool {name}: {_kind(options)} on {_names(disks)}, "
-        f"guests {pool.data_kib / GIB:.1f} GiB",
+        f"guests {pool.data_kib / KIB_PER_GIB:.1f} GiB",
     )
 
 
 def _partition_type(options: LvmOptions, disks: Sequence[Disk], where: str) -> PartitionType:
     if options.raid is None:
         return "lvm"
-    check_count(options.raid, disks, where)
-    check_sizes(disks, where)
+    check_disk_count(options.raid, disks, where)
+    check_similar_sizes(disks, where)
     return "raid"
 
 
 def _volume_group(
     name: str, partitions: Mapping[str, tuple[Partition, ...]], options: LvmOptions
-) -> list[Action]:
+) -> list[PlanAction]:
     members = tuple(table[-1].device for table in partitions.values())
     if options.raid is None:
         return [CreateVolumeGroup(name=name, devices=members)]
@@ -129,20 +137,24 @@ def _volume_group(
 
 
 def _check_root(sizes: LvmSizes) -> None:
-    if sizes.root_kib < MINIMUM_ROOT_GIB * GIB:
+    if sizes.root_kib < MINIMUM_ROOT_GIB * KIB_PER_GIB:
         raise SlipwayError(
-            f"{max(sizes.root_kib, 0) / GIB:.1f} GiB are left for the root file system, "
+            f"{max(sizes.root_kib, 0) / KIB_PER_GIB:.1f} GiB are left for the root file system, "
             f"it needs {MINIMUM_ROOT_GIB}",
             where="disk-setup.lvm",
             hint="Lower swapsize, or raise hdsize or maxroot.",
         )
 
 
-def _volumes(sizes: LvmSizes) -> list[Action]:
-    volumes: list[Action] = []
+def _volumes(sizes: LvmSizes) -> list[PlanAction]:
+    volumes: list[PlanAction] = []
     if sizes.swap_kib:
-        volumes.append(CreateLogicalVolume(group=VOLUME_GROUP, name=SWAP, size_kib=sizes.swap_kib))
-    volumes.append(CreateLogicalVolume(group=VOLUME_GROUP, name=ROOT, size_kib=sizes.root_kib))
+        volumes.append(
+            CreateLogicalVolume(group=VOLUME_GROUP, name=SWAP_VOLUME, size_kib=sizes.swap_kib)
+        )
+    volumes.append(
+        CreateLogicalVolume(group=VOLUME_GROUP, name=ROOT_VOLUME, size_kib=sizes.root_kib)
+    )
     if sizes.pool:
         pool = CreateThinPool(
             group=VOLUME_GROUP,
@@ -154,8 +166,8 @@ def _volumes(sizes: LvmSizes) -> list[Action]:
     return volumes
 
 
-def _file_systems(sizes: LvmSizes, filesystem: RootFilesystem) -> list[Action]:
-    actions: list[Action] = [MakeFilesystem(filesystem=filesystem, devices=(ROOT_DEVICE,))]
+def _file_systems(sizes: LvmSizes, filesystem: RootFilesystem) -> list[PlanAction]:
+    actions: list[PlanAction] = [MakeFilesystem(filesystem=filesystem, devices=(ROOT_DEVICE,))]
     if sizes.swap_kib:
         actions.append(MakeSwap(device=SWAP_DEVICE))
     actions.append(Mount(device=ROOT_DEVICE, path="/", filesystem=filesystem))
@@ -163,16 +175,20 @@ def _file_systems(sizes: LvmSizes, filesystem: RootFilesystem) -> list[Action]:
 
 
 def _fstab(sizes: LvmSizes, filesystem: RootFilesystem) -> tuple[FstabLine, ...]:
-    options, fsck_pass = FSTAB_ROOT[filesystem]
+    options, fsck_pass = ROOT_FSTAB_OPTIONS[filesystem]
     root = (ROOT_DEVICE, "/", filesystem, options, 0, fsck_pass)
     swap = (SWAP_DEVICE, "none", "swap", "sw", 0, 0)
     return (root, swap) if sizes.swap_kib else (root,)
 
 
 def _describe(sizes: LvmSizes, filesystem: RootFilesystem) -> str:
-    swap = f"swap {sizes.swap_kib / GIB:.1f} GiB" if sizes.swap_kib else "no swap"
-    pool = f"guests {sizes.pool.data_kib / GIB:.1f} GiB" if sizes.pool else "no pool for guests"
-    return f"root {sizes.root_kib / GIB:.1f} GiB ({filesystem}), {swap}, {pool}"
+    swap = f"swap {sizes.swap_kib / KIB_PER_GIB:.1f} GiB" if sizes.swap_kib else "no swap"
+    pool = (
+        f"guests {sizes.pool.data_kib / KIB_PER_GIB:.1f} GiB"
+        if sizes.pool
+        else "no pool for guests"
+    )
+    return f"root {sizes.root_kib / KIB_PER_GIB:.1f} GiB ({filesystem}), {swap}, {pool}"
 
 
 def _kind(options: LvmOptions) -> str:

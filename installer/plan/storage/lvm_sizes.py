@@ -12,12 +12,12 @@ from installer.answers.disks import LvmOptions
 
 # LVM's default extent, and the step in which sizes are rounded.
 EXTENT_KIB = 4 * 1024
-GIB = 2**20
-DEFAULT_MAXIMUM_ROOT = 96 * GIB
+KIB_PER_GIB = 2**20
+DEFAULT_MAX_ROOT_KIB = 96 * KIB_PER_GIB
 # A thin pool at or below this size is not worth its metadata.
-MINIMUM_POOL = 4 * GIB
-MINIMUM_METADATA = 1 * GIB
-MAXIMUM_METADATA = 16 * GIB
+MIN_POOL_KIB = 4 * KIB_PER_GIB
+MIN_METADATA_KIB = 1 * KIB_PER_GIB
+MAX_METADATA_KIB = 16 * KIB_PER_GIB
 
 
 @dataclass(frozen=True)
@@ -39,7 +39,7 @@ class LvmSizes:
     pool: ThinPoolSize | None
 
 
-def lvm_sizes(space_kib: int, memory_mib: int, options: LvmOptions) -> LvmSizes:
+def calculate_lvm_sizes(space_kib: int, memory_mib: int, options: LvmOptions) -> LvmSizes:
     """Divide the system partition's space among swap, root and the thin pool.
 
     `root_kib` is zero or negative if the options leave no space for the root volume.
@@ -53,12 +53,12 @@ def lvm_sizes(space_kib: int, memory_mib: int, options: LvmOptions) -> LvmSizes:
     rest = _round_down(rest - _free_kib(space_kib, rest, options))
     if options.maxvz is not None:
         rest = min(rest, _kib(options.maxvz))
-    return LvmSizes(swap, root, thin_pool_size(rest))
+    return LvmSizes(swap, root, calculate_thin_pool_size(rest))
 
 
 def default_swap_kib(space_kib: int, memory_mib: int) -> int:
     """Return the default swap size: the RAM size, within limits that depend on the disk size."""
-    disk_gib = space_kib // GIB
+    disk_gib = space_kib // KIB_PER_GIB
     swap_mib = memory_mib
     if swap_mib < 4096 and disk_gib >= 64:
         swap_mib = 4096
@@ -70,11 +70,11 @@ def default_swap_kib(space_kib: int, memory_mib: int) -> int:
     return _round_down(swap_mib * 1024)
 
 
-def thin_pool_size(space_kib: int) -> ThinPoolSize | None:
+def calculate_thin_pool_size(space_kib: int) -> ThinPoolSize | None:
     """Divide the space into thin pool data and metadata. Return None if it is too small."""
-    if space_kib <= MINIMUM_POOL:
+    if space_kib <= MIN_POOL_KIB:
         return None
-    metadata = min(max(space_kib // 100, MINIMUM_METADATA), MAXIMUM_METADATA)
+    metadata = min(max(space_kib // 100, MIN_METADATA_KIB), MAX_METADATA_KIB)
     metadata = _round_down(metadata)
     return ThinPoolSize(space_kib - 2 * metadata - EXTENT_KIB, metadata)
 
@@ -86,25 +86,25 @@ def _root_share_kib(space_kib: int) -> int:
         return (space_mib - 4) // 4 * 4 * 1024
     if space_mib < 48 * 1024:
         return space_mib // 2 // 4 * 4 * 1024
-    return space_mib * 256 + 12 * GIB
+    return space_mib * 256 + 12 * KIB_PER_GIB
 
 
 def _maximum_root(options: LvmOptions) -> int:
-    return _kib(options.maxroot) if options.maxroot else DEFAULT_MAXIMUM_ROOT
+    return _kib(options.maxroot) if options.maxroot else DEFAULT_MAX_ROOT_KIB
 
 
 def _free_kib(space_kib: int, rest_kib: int, options: LvmOptions) -> int:
     """Return the space to leave unallocated. A minfree that does not fit is ignored."""
     if options.minfree is not None and _kib(options.minfree) < rest_kib:
         return _kib(options.minfree)
-    disk_gib = space_kib // GIB
+    disk_gib = space_kib // KIB_PER_GIB
     if disk_gib <= 32:
         return EXTENT_KIB
-    return 16 * GIB if disk_gib > 128 else disk_gib * GIB // 8
+    return 16 * KIB_PER_GIB if disk_gib > 128 else disk_gib * KIB_PER_GIB // 8
 
 
 def _kib(gib: float) -> int:
-    return int(gib * GIB)
+    return int(gib * KIB_PER_GIB)
 
 
 def _round_down(kib: int) -> int:

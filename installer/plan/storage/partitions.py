@@ -11,8 +11,8 @@ from collections.abc import Sequence
 
 from agent.core.errors import SlipwayError
 from agent.node.boot.partition import partition_device
-from agent.node.disk.unfinished import FINISHED
-from installer.inventory.disks import ESP
+from agent.node.disk.install_marker import FINISHED
+from installer.inventory.disks import ESP_PARTITION_NAME
 from installer.inventory.model import Disk
 from installer.plan.disk_checks import MINIMUM_SYSTEM_DISK_GIB
 from installer.plan.storage_actions import Partition, PartitionType
@@ -28,7 +28,7 @@ SMALL_ESP_MIB = 512
 BIOS_BOOT_SECTORS = (34, 2047)
 
 
-def limit_kib(hdsize_gib: float | None, disks: Sequence[Disk]) -> int:
+def disk_limit_kib(hdsize_gib: float | None, disks: Sequence[Disk]) -> int:
     """Return the space to use on each disk: hdsize, or the size of the first disk."""
     return disks[0].size_bytes // 1024 if hdsize_gib is None else int(hdsize_gib * KIB_PER_GIB)
 
@@ -38,7 +38,7 @@ def usable_kib(disk: Disk, limit: int) -> int:
     return min(disk.size_bytes // 1024, limit)
 
 
-def esp_mib(disk: Disk) -> int:
+def esp_size_mib(disk: Disk) -> int:
     """Return the ESP size, which depends on the whole disk's size and not on hdsize."""
     return LARGE_ESP_MIB if disk.size_bytes // 1024 > LARGE_DISK_KIB else SMALL_ESP_MIB
 
@@ -48,21 +48,23 @@ def system_size_kib(disk: Disk, limit: int) -> int:
 
     The real partition is up to 1 MiB smaller, because it ends before the backup GPT.
     """
-    return usable_kib(disk, limit) - (esp_mib(disk) + 1) * 1024
+    return usable_kib(disk, limit) - (esp_size_mib(disk) + 1) * 1024
 
 
-def system_partitions(disk: Disk, system_type: PartitionType, limit: int) -> tuple[Partition, ...]:
+def plan_system_partitions(
+    disk: Disk, system_type: PartitionType, limit: int
+) -> tuple[Partition, ...]:
     """Return the partitions of a system disk: BIOS boot (except on 4Kn disks), ESP and system.
 
     Raises:
         SlipwayError: Less than MINIMUM_SYSTEM_DISK_GIB would be used.
     """
     _check_size(disk, limit)
-    esp_end_mib = 1 + esp_mib(disk)
+    esp_end_mib = 1 + esp_size_mib(disk)
     per_mib = MIB // disk.logical_sector_bytes
     end = _end_mib(disk, limit) * per_mib
     ranges: list[tuple[PartitionType, str, int, int]] = [
-        ("esp", ESP, per_mib, esp_end_mib * per_mib - 1),
+        ("esp", ESP_PARTITION_NAME, per_mib, esp_end_mib * per_mib - 1),
         (system_type, FINISHED, esp_end_mib * per_mib, end - 1),
     ]
     if disk.logical_sector_bytes == 512:
@@ -70,14 +72,14 @@ def system_partitions(disk: Disk, system_type: PartitionType, limit: int) -> tup
     return tuple(_partition(disk, index, *range) for index, range in enumerate(ranges, start=1))
 
 
-def data_partitions(disk: Disk, data_type: PartitionType, limit: int) -> tuple[Partition, ...]:
+def plan_data_partitions(disk: Disk, data_type: PartitionType, limit: int) -> tuple[Partition, ...]:
     """Return the single partition of a data pool's disk."""
     per_mib = MIB // disk.logical_sector_bytes
     end = _end_mib(disk, limit) * per_mib
     return (_partition(disk, 1, data_type, "data", per_mib, end - 1),)
 
 
-def partition_kib(disk: Disk, partition: Partition) -> int:
+def partition_size_kib(disk: Disk, partition: Partition) -> int:
     """The partition's size in whole KiB."""
     sectors = partition.last_sector - partition.first_sector + 1
     return sectors * disk.logical_sector_bytes // 1024

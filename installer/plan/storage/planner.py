@@ -10,23 +10,23 @@ from agent.node.secure_boot import CERTIFICATE
 from agent.node.storage import Zfs
 from installer.answers.disks import DataPool, DiskSetup, LvmOptions
 from installer.inventory.model import Disk, Inventory
-from installer.plan.disks import Choice, choose_disks, name_order
-from installer.plan.model import Action, PlannedDisk, StoragePlan
+from installer.plan.disk_selection import DiskSelection, disk_sort_key, select_disks
+from installer.plan.install_marker import make_next_marker
+from installer.plan.model import PlanAction, PlannedDisk, StoragePlan
 from installer.plan.storage import lvm, zfs
-from installer.plan.storage.advice import layout_warnings
 from installer.plan.storage.btrfs import plan_btrfs, plan_btrfs_data
-from installer.plan.storage.layout import Layout, fat_id
-from installer.plan.storage.old_contents import (
-    check_caches,
-    check_names,
-    check_whole,
-    find_sets,
-    retire,
+from installer.plan.storage.existing_storage import (
+    check_all_members_selected,
+    check_no_active_bcache,
+    check_no_name_conflicts,
+    find_existing_storage,
+    plan_renames,
 )
+from installer.plan.storage.layout import StorageLayout, derive_fat_volume_id
+from installer.plan.storage.layout_warnings import collect_layout_warnings
 from installer.plan.storage.pool_names import check_pool_name
-from installer.plan.storage.zfs_memory import arc_max_bytes
+from installer.plan.storage.zfs_arc import calculate_arc_max_bytes
 from installer.plan.storage_actions import MakeFilesystem, PartitionDisk, WipeDisk
-from installer.plan.unfinished import next_mark
 
 
 def plan_storage(
@@ -47,7 +47,7 @@ def plan_storage(
     Raises:
         SlipwayError: The disks cannot be selected, or the layout does not fit on them.
     """
-    choice = choose_disks(setup, wipe, inventory, installation)
+    choice = select_disks(setup, wipe, inventory, installation)
     system = _plan_system(setup, choice.system, inventory.memory_mib)
     pools = {pool.name: _plan_pool(pool, choice.data[pool.name]) for pool in setup.data}
     layouts = (system, *pools.values())
@@ -62,22 +62,22 @@ def plan_storage(
         esps=esps,
         guests=system.guests,
         data_pools={name: layout.guests for name, layout in pools.items()},
-        zfs_arc_max_bytes=arc_max_bytes(inventory.memory_mib, _requested_arc_max(setup)),
+        zfs_arc_max_bytes=calculate_arc_max_bytes(inventory.memory_mib, _requested_arc_max(setup)),
         summary="\n".join(layout.summary for layout in layouts),
         warnings=tuple(_collect_warnings(setup, choice, system, pools)),
     )
 
 
 def _collect_warnings(
-    setup: DiskSetup, choice: Choice, system: Layout, pools: dict[str, Layout]
+    setup: DiskSetup, choice: DiskSelection, system: StorageLayout, pools: dict[str, StorageLayout]
 ) -> Iterator[str]:
-    yield from layout_warnings(setup, choice.system, system, "disk-setup")
+    yield from collect_layout_warnings(setup, choice.system, system, "disk-setup")
     for pool in setup.data:
         where = f"disk-setup.data.{pool.name}"
-        yield from layout_warnings(pool, choice.data[pool.name], pools[pool.name], where)
+        yield from collect_layout_warnings(pool, choice.data[pool.name], pools[pool.name], where)
 
 
-def _plan_system(setup: DiskSetup, disks: tuple[Disk, ...], memory_mib: int) -> Layout:
+def _plan_system(setup: DiskSetup, disks: tuple[Disk, ...], memory_mib: int) -> StorageLayout:
     if setup.zfs:
         return zfs.plan_zfs(disks, setup.zfs)
     if setup.btrfs:
@@ -86,7 +86,7 @@ def _plan_system(setup: DiskSetup, disks: tuple[Disk, ...], memory_mib: int) -> 
     return lvm.plan_lvm(disks, filesystem, setup.lvm or LvmOptions(), memory_mib)
 
 
-def _plan_pool(pool: DataPool, disks: tuple[Disk, ...]) -> Layout:
+def _plan_pool(pool: DataPool, disks: tuple[Disk, ...]) -> StorageLayout:
     where = f"disk-setup.data.{pool.name}"
     check_pool_name(pool.name, pool.layout, where)
     if pool.zfs:
@@ -96,7 +96,7 @@ def _plan_pool(pool: DataPool, disks: tuple[Disk, ...]) -> Layout:
     return lvm.plan_lvm_data(pool.name, disks, pool.lvm or LvmOptions(), where)
 
 
-def _check_modules(layouts: tuple[Layout, ...], inventory: Inventory) -> None:
+def _check_modules(layouts: tuple[StorageLayout, ...], inventory: Inventory) -> None:
     has_zfs = any(isinstance(layout.guests, Zfs) for layout in layouts)
     if has_zfs and inventory.firmware.secure_boot and not inventory.firmware.site_modules:
         raise SlipwayError(
@@ -109,9 +109,9 @@ def _check_modules(layouts: tuple[Layout, ...], inventory: Inventory) -> None:
         )
 
 
-def _host_id(choice: Choice, layouts: tuple[Layout, ...]) -> Iterator[str]:
+def _host_id(choice: DiskSelection, layouts: tuple[StorageLayout, ...]) -> Iterator[str]:
     if any(isinstance(layout.guests, Zfs) for layout in layouts):
-        yield zfs.host_id_parameter(choice.system)
+        yield zfs.format_host_id_parameter(choice.system)
 
 
 def _requested_arc_max(setup: DiskSetup) -> int | None:
@@ -120,25 +120,25 @@ def _requested_arc_max(setup: DiskSetup) -> int | None:
 
 
 def _prepare(
-    choice: Choice,
-    layouts: tuple[Layout, ...],
+    choice: DiskSelection,
+    layouts: tuple[StorageLayout, ...],
     inventory: Inventory,
     rename_old: bool,
     installation: str,
-) -> Iterator[Action]:
+) -> Iterator[PlanAction]:
     """Yield the actions up to mounting the target. Renames come first, because they may fail."""
     disks = [*choice.system, *(disk for pool in choice.data.values() for disk in pool)]
     paths = {disk.path for disk in disks}
     create = [action for layout in layouts for action in layout.create]
-    sets = find_sets(inventory)
-    check_whole(sets, paths)
-    check_caches(sets, paths)
-    renamed = tuple(retire(sets, paths, create))
+    sets = find_existing_storage(inventory)
+    check_all_members_selected(sets, paths)
+    check_no_active_bcache(sets, paths)
+    renamed = tuple(plan_renames(sets, paths, create))
     if not rename_old:
-        check_names(sets, renamed)
+        check_no_name_conflicts(sets, renamed)
     yield from renamed
     yield from (_wipe(disk) for disk in disks)
-    mark = next_mark(disks, installation)
+    mark = make_next_marker(disks, installation)
     for layout in layouts:
         for device, partitions in layout.partitions.items():
             yield PartitionDisk(device=device, partitions=partitions, mark=mark)
@@ -146,12 +146,12 @@ def _prepare(
     yield from create
 
 
-def _esp(disk: Disk, layout: Layout) -> tuple[str, str, str]:
+def _esp(disk: Disk, layout: StorageLayout) -> tuple[str, str, str]:
     device = next(part.device for part in layout.partitions[disk.path] if part.type == "esp")
-    return disk.path, device, fat_id(disk)
+    return disk.path, device, derive_fat_volume_id(disk)
 
 
-def _make_esp(disk: Disk, layout: Layout) -> Action:
+def _make_esp(disk: Disk, layout: StorageLayout) -> PlanAction:
     _, device, volume_id = _esp(disk, layout)
     return MakeFilesystem(
         filesystem="vfat",
@@ -171,7 +171,10 @@ def _wipe(disk: Disk) -> WipeDisk:
 
 
 def _planned_disks(
-    choice: Choice, system: Layout, layouts: tuple[Layout, ...], inventory: Inventory
+    choice: DiskSelection,
+    system: StorageLayout,
+    layouts: tuple[StorageLayout, ...],
+    inventory: Inventory,
 ) -> tuple[PlannedDisk, ...]:
     tables = {device: table for layout in layouts for device, table in layout.partitions.items()}
     return tuple(
@@ -191,5 +194,5 @@ def _planned_disks(
             reason=choice.reasons[disk.path],
             partitions=tables.get(disk.path, ()),
         )
-        for disk in sorted(inventory.disks, key=name_order)
+        for disk in sorted(inventory.disks, key=disk_sort_key)
     )

@@ -9,10 +9,10 @@ from installer.answers.disks import MINIMUM_DISKS
 from installer.inventory.model import Disk
 
 # The disks of a mirror may differ in size by the first disk's size divided by this number.
-SIZE_TOLERANCE = 10
+SIZE_TOLERANCE_DIVISOR = 10
 
 
-def check_count(level: str, disks: Sequence[Disk], where: str) -> None:
+def check_disk_count(level: str, disks: Sequence[Disk], where: str) -> None:
     """Raise SlipwayError unless there are enough disks for the level."""
     needed = MINIMUM_DISKS[level]
     if len(disks) < needed:
@@ -24,7 +24,7 @@ def check_count(level: str, disks: Sequence[Disk], where: str) -> None:
         )
 
 
-def check_even(disks: Sequence[Disk], where: str) -> None:
+def check_even_disk_count(disks: Sequence[Disk], where: str) -> None:
     """Raise SlipwayError unless the disks can be grouped in pairs."""
     if len(disks) % 2:
         raise SlipwayError(
@@ -34,25 +34,25 @@ def check_even(disks: Sequence[Disk], where: str) -> None:
         )
 
 
-def check_sizes(disks: Sequence[Disk], where: str) -> None:
+def check_similar_sizes(disks: Sequence[Disk], where: str) -> None:
     """Raise SlipwayError unless all disks are about as large as the first."""
     first = disks[0]
     for disk in disks[1:]:
-        if abs(first.size_bytes - disk.size_bytes) * SIZE_TOLERANCE > first.size_bytes:
+        if abs(first.size_bytes - disk.size_bytes) * SIZE_TOLERANCE_DIVISOR > first.size_bytes:
             raise SlipwayError(
-                f"{first.path} and {disk.path} differ by more than {100 // SIZE_TOLERANCE} % "
-                "in size",
+                f"{first.path} and {disk.path} differ by more than "
+                f"{100 // SIZE_TOLERANCE_DIVISOR} % in size",
                 where=where,
                 hint="Disks that mirror each other must be of about the same size.",
             )
 
 
-def pairs(disks: Sequence[Disk]) -> Iterator[tuple[Disk, Disk]]:
+def pair_disks(disks: Sequence[Disk]) -> Iterator[tuple[Disk, Disk]]:
     """The mirrors of a raid10, in the order of the disks."""
     return zip(disks[::2], disks[1::2], strict=True)
 
 
-def split_evenly(disks: Sequence[Disk], width: int, where: str) -> list[Sequence[Disk]]:
+def split_into_vdevs(disks: Sequence[Disk], width: int, where: str) -> list[Sequence[Disk]]:
     """Split the disks into groups of this width. Raises SlipwayError if any are left over."""
     if len(disks) % width:
         raise SlipwayError(

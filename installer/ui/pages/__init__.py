@@ -5,24 +5,29 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from installer.ui.page import Go, Page
+from installer.ui.page import GoToPage, Page
 from installer.ui.pages.cluster import cluster_page
 from installer.ui.pages.disks import disks_page
-from installer.ui.pages.ending import failure_page, installed_page, leaving_page, looking_page
+from installer.ui.pages.export import qr_page, save_page, send_log_page
 from installer.ui.pages.hardware import hardware_page
 from installer.ui.pages.installing import installing_page
 from installer.ui.pages.location import location_page
 from installer.ui.pages.menu import menu_page
 from installer.ui.pages.network import network_page
 from installer.ui.pages.rescue import rescue_page
-from installer.ui.pages.root import root_page
-from installer.ui.pages.save import log_page, qr_page, save_page
+from installer.ui.pages.root_account import root_page
+from installer.ui.pages.status import (
+    answer_search_page,
+    failure_page,
+    installed_page,
+    shutdown_page,
+)
 from installer.ui.pages.summary import summary_page
 from installer.ui.view import View
 
-Maker = Callable[[View], Page]
+PageBuilder = Callable[[View], Page]
 # The settings pages, in order.
-CHOICES: dict[str, Maker] = {
+SETTINGS_PAGES: dict[str, PageBuilder] = {
     "hardware": hardware_page,
     "disks": disks_page,
     "location": location_page,
@@ -32,40 +37,40 @@ CHOICES: dict[str, Maker] = {
     "summary": summary_page,
 }
 # The page for each stage of the session. The "choosing" stage shows the settings pages.
-STAGES: dict[str, Maker] = {
-    "looking": looking_page,
+STAGE_PAGES: dict[str, PageBuilder] = {
+    "looking": answer_search_page,
     "installing": installing_page,
     "failed": failure_page,
     "installed": installed_page,
     "rescue": rescue_page,
-    "leaving": leaving_page,
+    "leaving": shutdown_page,
 }
 # The menu and its subpages, which return to the page that they were opened from.
-ASIDE: dict[str, Maker] = {
+MENU_PAGES: dict[str, PageBuilder] = {
     "menu": menu_page,
     "save": save_page,
     "qr": qr_page,
-    "send-log": log_page,
+    "send-log": send_log_page,
 }
 
 
-def page_of(view: View) -> Page:
+def build_current_page(view: View) -> Page:
     """Return the page to display for this view."""
-    if view.page in ASIDE and view.state.stage not in ("looking", "leaving"):
-        return ASIDE[view.page](view)
-    if view.state.stage in STAGES:
-        return STAGES[view.state.stage](view)
-    name = view.page if view.page in CHOICES else "hardware"
+    if view.page in MENU_PAGES and view.state.stage not in ("looking", "leaving"):
+        return MENU_PAGES[view.page](view)
+    if view.state.stage in STAGE_PAGES:
+        return STAGE_PAGES[view.state.stage](view)
+    name = view.page if view.page in SETTINGS_PAGES else "hardware"
     return _settings_page(name, view)
 
 
 def _settings_page(name: str, view: View) -> Page:
-    names = list(CHOICES)
+    names = list(SETTINGS_PAGES)
     number = names.index(name)
-    page = CHOICES[name](view)
+    page = SETTINGS_PAGES[name](view)
     return replace(
         page,
         title=f"{number + 1}/{len(names)} {page.title}",
-        back=tuple(Go(before) for before in names[:number][-1:]),
-        next=tuple(Go(after) for after in names[number + 1 :][:1]),
+        back=tuple(GoToPage(before) for before in names[:number][-1:]),
+        next=tuple(GoToPage(after) for after in names[number + 1 :][:1]),
     )

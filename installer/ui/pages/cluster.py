@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from installer.session.draft import HIDDEN
-from installer.ui.page import Choice, Effects, Field, Option, Page, Remember, Text
-from installer.ui.text import _
+from installer.session.draft import SECRET_PLACEHOLDER
+from installer.ui.i18n import _
+from installer.ui.page import Effects, Field, Option, Page, SetLocalValue, SingleChoice, TextField
 from installer.ui.view import View
 
 
@@ -28,7 +28,7 @@ def cluster_page(view: View) -> Page:
 
 
 def _fields(view: View, mode: str) -> Iterator[Field]:
-    yield Choice(
+    yield SingleChoice(
         "mode",
         _("Cluster"),
         mode,
@@ -40,7 +40,7 @@ def _fields(view: View, mode: str) -> Iterator[Field]:
         lambda value: _choose(view, value),
     )
     if mode == "create":
-        yield Text(
+        yield TextField(
             "name",
             _("Cluster name"),
             view.text_at("cluster", "name"),
@@ -48,14 +48,14 @@ def _fields(view: View, mode: str) -> Iterator[Field]:
             view.problem("cluster", "name"),
         )
     if mode == "join":
-        known = view.at("cluster", "token") == HIDDEN
-        yield Text(
+        known = view.at("cluster", "token") == SECRET_PLACEHOLDER
+        yield TextField(
             "token",
             _("Join token (set)") if known else _("Join token"),
             view.memory.get("token", ""),
             # The state masks the token, so the field needs a local copy to keep its text.
             lambda text: (
-                Remember("token", text),
+                SetLocalValue("token", text),
                 view.set(("cluster", "token"), text.strip() or None),
             ),
             view.problem("cluster", "token"),
@@ -66,7 +66,7 @@ def _fields(view: View, mode: str) -> Iterator[Field]:
 
 def _choose(view: View, mode: str) -> Effects:
     table = None if mode == "none" else {"mode": mode}
-    return (Remember("token", ""), view.set(("cluster",), table))
+    return (SetLocalValue("token", ""), view.set(("cluster",), table))
 
 
 def _blocked(view: View, mode: str) -> str:

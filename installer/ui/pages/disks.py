@@ -6,19 +6,28 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 
 from installer.inventory.model import Disk, Inventory
-from installer.plan.disk_checks import why_unusable
-from installer.plan.disk_match import is_named
-from installer.plan.disks import name_order
-from installer.plan.show import size_text
-from installer.plan.storage.layout import stable_link
+from installer.plan.disk_checks import find_unusable_reason
+from installer.plan.disk_match import has_name
+from installer.plan.disk_selection import disk_sort_key
+from installer.plan.formatting import format_binary_size
+from installer.plan.storage.layout import stable_disk_path
 from installer.session.defaults import usable_disks
-from installer.ui.drawing import draw_disks
-from installer.ui.page import Choice, Drawing, Effects, Field, Many, Option, Page, Text
+from installer.ui.disk_diagram import draw_disks
+from installer.ui.i18n import _
+from installer.ui.page import (
+    Effects,
+    Field,
+    MultiChoice,
+    Option,
+    Page,
+    PreformattedText,
+    SingleChoice,
+    TextField,
+)
 from installer.ui.storage_choices import LAYOUTS, StorageChoices, from_table, to_table
-from installer.ui.text import _
 from installer.ui.view import View
 
-COMPRESSIONS = ("", "on", "off", "lz4", "zstd")
+ZFS_COMPRESSIONS = ("", "on", "off", "lz4", "zstd")
 BTRFS_COMPRESSIONS = ("", "off", "zlib", "lzo", "zstd")
 
 
@@ -75,7 +84,7 @@ def disks_page(view: View) -> Page:
 
 def _fields(view: View, choices: StorageChoices, change: Callable[..., Effects]) -> Iterator[Field]:
     names = layout_names()
-    yield Choice(
+    yield SingleChoice(
         "layout",
         _("Layout"),
         choices.layout,
@@ -87,7 +96,7 @@ def _fields(view: View, choices: StorageChoices, change: Callable[..., Effects])
     for name in choices.option_names:
         yield _option_field(name, choices, view, change)
     lines = draw_disks(view.state.disks, view.width - 6, ascii=view.ascii)
-    yield Drawing("drawing", tuple(lines) + tuple(_unusable(view.inventory)))
+    yield PreformattedText("drawing", tuple(lines) + tuple(_unusable(view.inventory)))
 
 
 def _disks_for_layout(choices: StorageChoices, layout: str) -> tuple[str, ...]:
@@ -98,10 +107,13 @@ def _disks_for_layout(choices: StorageChoices, layout: str) -> tuple[str, ...]:
 
 def _disk_field(
     inventory: Inventory, choices: StorageChoices, view: View, change: Callable[..., Effects]
-) -> Many:
+) -> MultiChoice:
     disks = usable_disks(inventory)
     named = {
-        stable_link(disk): name for name in choices.disks for disk in disks if is_named(disk, name)
+        stable_disk_path(disk): name
+        for name in choices.disks
+        for disk in disks
+        if has_name(disk, name)
     }
     single_disk = not LAYOUTS[choices.layout].raid
 
@@ -110,10 +122,10 @@ def _disk_field(
         added = tuple(value for value in values if value not in named)
         return change(disks=(added or values)[:1] if single_disk else values)
 
-    return Many(
+    return MultiChoice(
         "disks",
         _("Disks"),
-        tuple(stable_link(disk) for disk in disks if stable_link(disk) in named),
+        tuple(stable_disk_path(disk) for disk in disks if stable_disk_path(disk) in named),
         tuple(_option(disk) for disk in disks),
         choose,
         view.state.disks_problem if choices.disks else "",
@@ -121,12 +133,14 @@ def _disk_field(
 
 
 def _option(disk: Disk) -> Option:
-    label = "  ".join(filter(None, (disk.name, size_text(disk.size_bytes), disk.model)))
+    label = "  ".join(filter(None, (disk.name, format_binary_size(disk.size_bytes), disk.model)))
     serial = _("serial {serial}").format(serial=disk.serial) if disk.serial else _("no serial")
-    return Option(stable_link(disk), label, f"{serial}; {_('now')}: {contents_text(disk)}")
+    return Option(
+        stable_disk_path(disk), label, f"{serial}; {_('now')}: {format_disk_contents(disk)}"
+    )
 
 
-def contents_text(disk: Disk) -> str:
+def format_disk_contents(disk: Disk) -> str:
     """Summarize a disk's current contents."""
     kinds = dict.fromkeys(
         f'{content.kind} "{content.label}"' if content.label else content.kind
@@ -146,10 +160,10 @@ def _option_field(
 
     problem = view.problem("disk-setup", table, name)
     if name == "compress":
-        levels = COMPRESSIONS if table == "zfs" else BTRFS_COMPRESSIONS
+        levels = ZFS_COMPRESSIONS if table == "zfs" else BTRFS_COMPRESSIONS
         options = tuple(Option(level, level or _("default")) for level in levels)
-        return Choice(name, option_labels()[name], value, options, changed, problem)
-    return Text(name, option_labels()[name], value, changed, problem, normal=_number)
+        return SingleChoice(name, option_labels()[name], value, options, changed, problem)
+    return TextField(name, option_labels()[name], value, changed, problem, normal=_number)
 
 
 def _number(text: str) -> str:
@@ -161,9 +175,9 @@ def _number(text: str) -> str:
 
 def _unusable(inventory: Inventory | None) -> Iterator[str]:
     disks = inventory.disks if inventory else ()
-    for disk in sorted(disks, key=name_order):
-        if reason := why_unusable(disk, machine=disks):
-            yield f"{disk.path}  {size_text(disk.size_bytes)}: {reason}"
+    for disk in sorted(disks, key=disk_sort_key):
+        if reason := find_unusable_reason(disk, machine=disks):
+            yield f"{disk.path}  {format_binary_size(disk.size_bytes)}: {reason}"
 
 
 def _blocked(view: View, choices: StorageChoices) -> str:

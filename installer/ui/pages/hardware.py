@@ -5,26 +5,26 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from installer.inventory.model import Inventory, NetworkInterface
-from installer.plan.disk_checks import why_unusable
+from installer.plan.disk_checks import find_unusable_reason
 from installer.session.protocol import SetLanguage
-from installer.ui.page import Choice, Drawing, Option, Page
-from installer.ui.text import LANGUAGES, _
+from installer.ui.i18n import LANGUAGES, _
+from installer.ui.page import Option, Page, PreformattedText, SingleChoice
 from installer.ui.view import View
 
 # With less RAM, the node itself leaves none for guests.
-RECOMMENDED_MIB = 2000
+RECOMMENDED_RAM_MIB = 2000
 
 
 def hardware_page(view: View) -> Page:
-    language = Choice(
+    language = SingleChoice(
         "language",
         _("Language"),
         view.state.language,
         tuple(Option(code, name) for code, name in LANGUAGES.items()),
         lambda value: (SetLanguage.model_validate({"language": value}),),
     )
-    overview = Drawing("machine", tuple(_describe_hardware(view.inventory)))
-    warnings = Drawing("warnings", tuple(_warnings(view.inventory)))
+    overview = PreformattedText("machine", tuple(_describe_hardware(view.inventory)))
+    warnings = PreformattedText("warnings", tuple(_warnings(view.inventory)))
     return Page(
         "hardware",
         _("Hardware"),
@@ -62,15 +62,17 @@ def _describe_hardware(inventory: Inventory | None) -> Iterator[str]:
 
 
 def _disks(inventory: Inventory) -> str:
-    usable = sum(not why_unusable(disk, machine=inventory.disks) for disk in inventory.disks)
+    usable = sum(
+        not find_unusable_reason(disk, machine=inventory.disks) for disk in inventory.disks
+    )
     return _("{usable} of {all} can be used").format(usable=usable, all=len(inventory.disks))
 
 
 def _nic(nic: NetworkInterface) -> str:
-    return f"{nic.name}  {nic.mac}  {link_text(nic)}"
+    return f"{nic.name}  {nic.mac}  {format_link_state(nic)}"
 
 
-def link_text(nic: NetworkInterface) -> str:
+def format_link_state(nic: NetworkInterface) -> str:
     """Describe a NIC's link state and speed."""
     if nic.link_up is None:
         return _("link unknown")
@@ -84,9 +86,9 @@ def _warnings(inventory: Inventory | None) -> Iterator[str]:
     if not inventory.cpu_virtualization:
         yield _("! Hardware virtualization is not available. VMs will be slow.")
         yield _("  Enable VT-x, AMD-V or SVM in the firmware setup.")
-    if inventory.memory_mib < RECOMMENDED_MIB:
+    if inventory.memory_mib < RECOMMENDED_RAM_MIB:
         yield _("! This server has too little RAM to run guests.")
     if not any(nic.link_up for nic in inventory.interfaces):
         yield _("! No network link is up. Check the cables and switches.")
-    if all(why_unusable(disk, machine=inventory.disks) for disk in inventory.disks):
+    if all(find_unusable_reason(disk, machine=inventory.disks) for disk in inventory.disks):
         yield _("! No disk can be used. The next page shows why.")

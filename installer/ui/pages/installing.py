@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from installer.report.lines import format_step
-from installer.ui.page import Bar, Do, Drawing, Page
-from installer.ui.text import _
+from installer.report.text_listeners import format_step
+from installer.ui.i18n import _
+from installer.ui.page import LocalAction, Page, PreformattedText, ProgressBar
 from installer.ui.view import View
 
 # The rows needed around the step list: title, bar, current step and key hints.
-AROUND = 11
+RESERVED_ROWS = 11
 
 
 def installing_page(view: View) -> Page:
-    progress, rows = view.progress, max(4, view.height - AROUND)
+    progress, rows = view.progress, max(4, view.height - RESERVED_ROWS)
     finished = [
         f"{stage.seconds:7.1f} s  {format_step(stage.text)}"
         + ("" if stage.success else f"  {_('FAILED')}")
@@ -27,9 +27,9 @@ def installing_page(view: View) -> Page:
         ),
         lines=(format_step(progress.current) or _("preparing"),),
         fields=(
-            Bar("bar", progress.done(view.state.steps)),
-            Drawing("stages", tuple(finished)),
+            ProgressBar("bar", progress.done(view.state.steps)),
+            PreformattedText("stages", tuple(finished)),
         ),
-        next=(Do("show-log"),),
+        next=(LocalAction("show-log"),),
         next_label=_("Log"),
     )

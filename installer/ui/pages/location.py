@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import get_args
 
-from installer.answers.system import Keyboard, timezones
-from installer.ui.page import Choice, Effects, Option, Page, Remember, Text
-from installer.ui.places import country_names, keyboard_of, zones_of
-from installer.ui.text import _
+from installer.answers.system import KeyboardCode, list_timezones
+from installer.ui.i18n import _
+from installer.ui.page import Effects, Option, Page, SetLocalValue, SingleChoice, TextField
+from installer.ui.timezones import country_names, country_timezones, default_keyboard
 from installer.ui.view import View
 
-CODES: tuple[str, ...] = get_args(Keyboard)
+KEYBOARD_CODES: tuple[str, ...] = get_args(KeyboardCode)
 
 
 def keyboard_names() -> dict[str, str]:
@@ -46,7 +46,7 @@ def keyboard_names() -> dict[str, str]:
 def location_page(view: View) -> Page:
     country = view.text_at("global", "country")
     names = keyboard_names()
-    zones = dict.fromkeys([*zones_of(country), *timezones()])
+    zones = dict.fromkeys([*country_timezones(country), *list_timezones()])
     return Page(
         "location",
         _("Country, keyboard, time zone"),
@@ -57,7 +57,7 @@ def location_page(view: View) -> Page:
             "filter it."
         ),
         fields=(
-            Choice(
+            SingleChoice(
                 "country",
                 _("Country"),
                 country,
@@ -65,15 +65,15 @@ def location_page(view: View) -> Page:
                 lambda value: _choose_country(view, value),
                 view.problem("global", "country"),
             ),
-            Choice(
+            SingleChoice(
                 "keyboard",
                 _("Keyboard"),
                 view.text_at("global", "keyboard"),
-                tuple(Option(code, names.get(code, code)) for code in CODES),
+                tuple(Option(code, names.get(code, code)) for code in KEYBOARD_CODES),
                 lambda value: (view.set(("global", "keyboard"), value),),
                 view.problem("global", "keyboard"),
             ),
-            Choice(
+            SingleChoice(
                 "timezone",
                 _("Time zone"),
                 view.text_at("global", "timezone"),
@@ -81,11 +81,11 @@ def location_page(view: View) -> Page:
                 lambda value: (view.set(("global", "timezone"), value),),
                 view.problem("global", "timezone"),
             ),
-            Text(
+            TextField(
                 "try",
                 _("Test the keyboard"),
                 view.memory.get("try", ""),
-                lambda text: (Remember("try", text),),
+                lambda text: (SetLocalValue("try", text),),
                 normal=str,
             ),
         ),
@@ -94,9 +94,9 @@ def location_page(view: View) -> Page:
 
 
 def _choose_country(view: View, country: str) -> Effects:
-    zone = next(iter(zones_of(country)), "UTC")
+    zone = next(iter(country_timezones(country)), "UTC")
     return (
         view.set(("global", "country"), country),
         view.set(("global", "timezone"), zone),
-        view.set(("global", "keyboard"), keyboard_of(country, CODES)),
+        view.set(("global", "keyboard"), default_keyboard(country, KEYBOARD_CODES)),
     )

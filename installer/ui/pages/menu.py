@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from installer.session.protocol import Leave, Probe, Rescue, Sticks
-from installer.ui.page import Button, Do, Field, Go, Page
-from installer.ui.text import _
+from installer.session.protocol import ListUsbDrives, ProbeHardware, RescueCommand, ShutDown
+from installer.ui.i18n import _
+from installer.ui.page import Button, Field, GoToPage, LocalAction, Page
 from installer.ui.view import View
 
-HOME = Go("")
+CLOSE_MENU = GoToPage("")
 
 
 def menu_page(view: View) -> Page:
@@ -22,7 +22,7 @@ def menu_page(view: View) -> Page:
         ),
         lines=tuple(_ssh_lines(view)),
         fields=tuple(_buttons(view)),
-        back=(HOME,),
+        back=(CLOSE_MENU,),
     )
 
 
@@ -37,15 +37,19 @@ def _ssh_lines(view: View) -> Iterator[str]:
 
 def _buttons(view: View) -> Iterator[Field]:
     stage = view.state.stage
-    yield Button("shell", _("Shell"), (Do("shell"),))
-    yield Button("log", _("Show the log"), (Do("show-log"),))
-    yield Button("send", _("Send the log"), (Sticks(), Go("send-log")))
+    yield Button("shell", _("Shell"), (LocalAction("shell"),))
+    yield Button("log", _("Show the log"), (LocalAction("show-log"),))
+    yield Button("send", _("Send the log"), (ListUsbDrives(), GoToPage("send-log")))
     if stage in ("choosing", "failed", "installed"):
-        yield Button("save", _("Save the settings as an answer file"), (Sticks(), Go("save")))
+        yield Button(
+            "save", _("Save the settings as an answer file"), (ListUsbDrives(), GoToPage("save"))
+        )
     if stage in ("choosing", "failed"):
-        yield Button("rescue", _("Rescue an installed system"), (Rescue(action="find"), HOME))
-        yield Button("probe", _("Rescan the hardware"), (Probe(), HOME))
+        yield Button(
+            "rescue", _("Rescue an installed system"), (RescueCommand(action="find"), CLOSE_MENU)
+        )
+        yield Button("probe", _("Rescan the hardware"), (ProbeHardware(), CLOSE_MENU))
     if stage != "installing":
-        yield Button("reboot", _("Reboot"), (Leave(mode="reboot"),))
-        yield Button("power-off", _("Power off"), (Leave(mode="power-off"),))
-    yield Button("back", _("Back"), (HOME,))
+        yield Button("reboot", _("Reboot"), (ShutDown(mode="reboot"),))
+        yield Button("power-off", _("Power off"), (ShutDown(mode="power-off"),))
+    yield Button("back", _("Back"), (CLOSE_MENU,))

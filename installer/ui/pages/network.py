@@ -8,12 +8,21 @@ from typing import get_args
 
 from installer.answers.links import BondMode
 from installer.inventory.model import Inventory, NetworkInterface
-from installer.session.defaults import network_of
-from installer.ui.network_choices import DEFAULT_MODE, NetworkChoices, from_table, to_table
-from installer.ui.page import Button, Choice, Effects, Field, Many, Option, Page, Text
-from installer.ui.pages.hardware import link_text
-from installer.ui.text import _
-from installer.ui.view import View, joined, listed
+from installer.session.defaults import network_table_from_lease
+from installer.ui.i18n import _
+from installer.ui.network_choices import DEFAULT_BOND_MODE, NetworkChoices, from_table, to_table
+from installer.ui.page import (
+    Button,
+    Effects,
+    Field,
+    MultiChoice,
+    Option,
+    Page,
+    SingleChoice,
+    TextField,
+)
+from installer.ui.pages.hardware import format_link_state
+from installer.ui.view import View, normalize_list, split_list
 
 
 def network_page(view: View) -> Page:
@@ -41,14 +50,14 @@ def network_page(view: View) -> Page:
 
 
 def _fields(view: View, choices: NetworkChoices, change: Callable[..., Effects]) -> Iterator[Field]:
-    yield Text(
+    yield TextField(
         "fqdn",
         _("Hostname (FQDN)"),
         view.text_at("global", "fqdn"),
         lambda text: (view.set(("global", "fqdn"), text.strip()),),
         view.problem("global", "fqdn"),
     )
-    yield Many(
+    yield MultiChoice(
         "nics",
         _("Network interfaces"),
         choices.nics,
@@ -58,14 +67,14 @@ def _fields(view: View, choices: NetworkChoices, change: Callable[..., Effects])
     )
     if choices.mode:
         yield _choice("mode", _("Bond mode"), choices.mode, get_args(BondMode), change)
-    yield Text(
+    yield TextField(
         "vlan",
         _("VLAN tag (optional)"),
         choices.vlan,
         lambda text: change(vlan=text.strip()),
         view.problem("network", "vlans"),
     )
-    yield Choice(
+    yield SingleChoice(
         "source",
         _("IP configuration"),
         choices.source,
@@ -85,10 +94,10 @@ def _address_fields(
 ) -> Iterator[Field]:
     offered = [x for x in (view.inventory.leases if view.inventory else ()) if x.gateway]
     for lease in offered[:1]:
-        proposed = from_table(network_of(lease))
+        proposed = from_table(network_table_from_lease(lease))
         if proposed != replace(choices, nics=proposed.nics):
             label = _("Use the DHCP lease: {address}").format(address=lease.address)
-            command = view.set(("network",), network_of(lease))
+            command = view.set(("network",), network_table_from_lease(lease))
             yield Button("offer", label, (command,))
     labels = {
         "cidr": _("IP address (CIDR)"),
@@ -101,26 +110,26 @@ def _address_fields(
 
 def _addresses(
     name: str, label: str, view: View, choices: NetworkChoices, change: Callable[..., Effects]
-) -> Text:
-    return Text(
+) -> TextField:
+    return TextField(
         name,
         label,
         ", ".join(getattr(choices, name)),
-        lambda text: change(**{name: tuple(listed(text))}),
+        lambda text: change(**{name: tuple(split_list(text))}),
         view.problem("network", name),
-        normal=joined,
+        normal=normalize_list,
     )
 
 
 def _choice(
     name: str, label: str, value: str, values: tuple[str, ...], change: Callable[..., Effects]
-) -> Choice:
+) -> SingleChoice:
     options = tuple(Option(x, x) for x in values)
-    return Choice(name, label, value, options, lambda chosen: change(**{name: chosen}))
+    return SingleChoice(name, label, value, options, lambda chosen: change(**{name: chosen}))
 
 
 def _mode(nics: tuple[str, ...], mode: str) -> str:
-    return (mode or DEFAULT_MODE) if len(nics) > 1 else ""
+    return (mode or DEFAULT_BOND_MODE) if len(nics) > 1 else ""
 
 
 def _nics(view: View) -> tuple[NetworkInterface, ...]:
@@ -132,7 +141,7 @@ def _option(nic: NetworkInterface, inventory: Inventory | None) -> Option:
         (x.address for x in (inventory.leases if inventory else ()) if x.interface == nic.name), ""
     )
     offered = f", DHCP {lease}" if lease else ""
-    return Option(nic.name, f"{nic.name}  {nic.mac}  {link_text(nic)}{offered}")
+    return Option(nic.name, f"{nic.name}  {nic.mac}  {format_link_state(nic)}{offered}")
 
 
 def _blocked(view: View, choices: NetworkChoices) -> str:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from installer.rescue.plan import InstalledSystem
-from installer.session.protocol import Choose, Leave, Rescue
-from installer.ui.page import Button, Do, Field, Go, Page, Remember, Text
-from installer.ui.text import _
+from installer.session.protocol import EditSettings, RescueCommand, ShutDown
+from installer.ui.i18n import _
+from installer.ui.page import Button, Field, GoToPage, LocalAction, Page, SetLocalValue, TextField
 from installer.ui.view import View
 
 
@@ -42,32 +42,36 @@ def _fields(view: View) -> Iterator[Field]:
     if mounted:
         yield from _mounted(view, mounted)
     else:
-        yield Button("find", _("Scan for installed systems"), (Rescue(action="find"),))
+        yield Button("find", _("Scan for installed systems"), (RescueCommand(action="find"),))
         for number, system in enumerate(view.state.systems):
             label = _("Mount {name} on {device} ({storage})").format(
                 name=system.name, device=system.device, storage=system.storage
             )
-            yield Button(f"mount-{number}", label, (Rescue(action="mount", system=number),))
-    yield Button("choose", _("Leave rescue mode and install"), (Choose(), Go("hardware")))
-    yield Button("reboot", _("Reboot"), (Leave(mode="reboot"),))
+            yield Button(f"mount-{number}", label, (RescueCommand(action="mount", system=number),))
+    yield Button(
+        "choose", _("Leave rescue mode and install"), (EditSettings(), GoToPage("hardware"))
+    )
+    yield Button("reboot", _("Reboot"), (ShutDown(mode="reboot"),))
 
 
 def _mounted(view: View, system: InstalledSystem) -> Iterator[Field]:
-    yield Button("shell", _("Shell in {name}").format(name=system.name), (Do("shell"),))
+    yield Button("shell", _("Shell in {name}").format(name=system.name), (LocalAction("shell"),))
     if system.slipway:
-        yield Button("boot", _("Reinstall the boot loader"), (Rescue(action="boot-loader"),))
+        yield Button("boot", _("Reinstall the boot loader"), (RescueCommand(action="boot-loader"),))
     typed = view.memory.get("new-password", "")
-    yield Text(
+    yield TextField(
         "new-password",
         _("New root password"),
         typed,
-        lambda text: (Remember("new-password", text),),
+        lambda text: (SetLocalValue("new-password", text),),
         secret=True,
         normal=str,
     )
     if typed:
-        command = Rescue.model_validate({"action": "password", "password": typed})
-        yield Button("password", _("Set the password"), (command, Remember("new-password", "")))
+        command = RescueCommand.model_validate({"action": "password", "password": typed})
+        yield Button(
+            "password", _("Set the password"), (command, SetLocalValue("new-password", ""))
+        )
     yield Button(
-        "release", _("Unmount {name}").format(name=system.name), (Rescue(action="release"),)
+        "release", _("Unmount {name}").format(name=system.name), (RescueCommand(action="release"),)
     )

@@ -4,10 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from installer.answers.problems import key_text
-from installer.session.protocol import CONFIRMATION, PlanView, Start, Sticks
-from installer.ui.page import Button, Drawing, Field, Go, Page, Remember, Text
-from installer.ui.text import _
+from installer.answers.problems import format_key_path
+from installer.session.protocol import CONFIRMATION_WORD, ListUsbDrives, PlanView, StartInstallation
+from installer.ui.i18n import _
+from installer.ui.page import (
+    Button,
+    Field,
+    GoToPage,
+    Page,
+    PreformattedText,
+    SetLocalValue,
+    TextField,
+)
 from installer.ui.view import View
 
 
@@ -37,21 +45,21 @@ def summary_page(view: View) -> Page:
 
 
 def _fields(view: View, plan: PlanView) -> Iterator[Field]:
-    yield Drawing("plan", tuple(plan.text.splitlines()), long=True)
+    yield PreformattedText("plan", tuple(plan.text.splitlines()), long=True)
     typed = view.memory.get("confirmation", "")
     reply = view.replies.get("start")
-    unfinished = typed and not CONFIRMATION.startswith(typed)
-    expected = _('type "{word}"').format(word=CONFIRMATION)
-    yield Text(
+    unfinished = typed and not CONFIRMATION_WORD.startswith(typed)
+    expected = _('type "{word}"').format(word=CONFIRMATION_WORD)
+    yield TextField(
         "confirmation",
-        _('Type "{word}" to confirm').format(word=CONFIRMATION),
+        _('Type "{word}" to confirm').format(word=CONFIRMATION_WORD),
         typed,
-        lambda text: (Remember("confirmation", text.strip()),),
+        lambda text: (SetLocalValue("confirmation", text.strip()),),
         expected if unfinished else (reply.error if reply else ""),
     )
-    if typed == CONFIRMATION:
-        start = Start(confirmation=typed, digest=plan.digest)
-        yield Button("start", _("Install now"), (Remember("confirmation", ""), start))
+    if typed == CONFIRMATION_WORD:
+        start = StartInstallation(confirmation=typed, digest=plan.digest)
+        yield Button("start", _("Install now"), (SetLocalValue("confirmation", ""), start))
     yield _save()
 
 
@@ -61,10 +69,12 @@ def _missing(view: View) -> Iterator[str]:
     elif view.state.problems:
         yield _("These settings are missing or invalid:")
         for problem in view.state.problems:
-            yield f"{key_text(problem.path)}: {problem.message}"
+            yield f"{format_key_path(problem.path)}: {problem.message}"
     else:
         yield _("Planning the installation ...")
 
 
 def _save() -> Button:
-    return Button("save", _("Save the settings as an answer file"), (Sticks(), Go("save")))
+    return Button(
+        "save", _("Save the settings as an answer file"), (ListUsbDrives(), GoToPage("save"))
+    )

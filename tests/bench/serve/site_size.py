@@ -11,10 +11,10 @@ import time
 from pathlib import Path
 
 from image.serve import boot
-from image.serve.facts import Facts
+from image.serve.facts import MachineFacts
 from image.serve.load_site import load_site
+from image.serve.site_check import find_site_problems
 from image.serve.store import SCHEMA
-from image.serve.trial import problems
 from tests.serve.process import ANSWER
 from tests.serve.simulated import mac_of
 
@@ -42,15 +42,15 @@ def measure(count: int) -> dict[str, float]:
         path.write_text(site_with_tables(count))
         start = time.process_time()
         loaded = load_site(path)
-        assert not problems(loaded)
+        assert not find_site_problems(loaded)
         validated = time.process_time()
     db = sqlite3.connect(":memory:")
     db.row_factory = sqlite3.Row
     db.executescript(SCHEMA.read_text())
-    unlisted = Facts(("02:00:00:00:00:01",), "UNLISTED")
+    unlisted = MachineFacts(("02:00:00:00:00:01",), "UNLISTED")
     asking = time.process_time()
     for _ in range(REQUESTS):
-        assert boot.decide(db, loaded, unlisted, "192.0.2.9").boot == "hold"
+        assert boot.decide_boot(db, loaded, unlisted, "192.0.2.9").boot == "hold"
     request = (time.process_time() - asking) / REQUESTS
     db.close()
     return {"validate_seconds": validated - start, "boot_request_ms": request * 1000}

@@ -12,8 +12,8 @@ from statistics import median
 
 import httpx
 
-from agent.core.command import run
-from image.serve import front
+from agent.core.process import run
+from image.serve import daemons
 from tests.serve.process import Serving, free_ports
 
 ROUNDS = 10
@@ -63,7 +63,7 @@ def plain_nginx(folder: Path) -> Iterator[str]:
     path = folder / "plain.conf"
     path.write_text(
         f"daemon off; pid {folder}/plain.pid; error_log stderr; worker_processes auto;\n"
-        f"user {front.web_user(folder / 'netboot')};\n"
+        f"user {daemons.web_user(folder / 'netboot')};\n"
         "events { worker_connections 768; }\n"
         "http { sendfile on; tcp_nopush on; access_log off;\n"
         f"server {{ listen 127.0.0.1:{port}; root {folder}/netboot; }} }}\n"

@@ -13,10 +13,10 @@ from pathlib import Path
 
 import pytest
 
-from agent.cluster.pacemaker import configuration
-from agent.core.command import run
+from agent.cluster.pacemaker import corosync_conf
 from agent.core.files import write_atomically
-from image.tryout.wait import until
+from agent.core.process import run
+from image.tryout.wait import wait_until
 from tests.places import DATA, TOP
 
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -91,7 +91,7 @@ def own_folders(memory: Path, name: str = "node1") -> Iterator[None]:
             folder.mkdir(exist_ok=True)
             mount("tmpfs", folder, "tmpfs")
         # Debian's example; a node has none before it is in a cluster.
-        configuration.PATH.unlink()
+        corosync_conf.PATH.unlink()
         yield
     finally:
         # The threads that read what programs say share this one's view until now.
@@ -136,7 +136,7 @@ def libvirt() -> Iterator[None]:
     argv = ["libvirtd", "--pid-file", RUN / "pid"]
     with subprocess.Popen(argv, stderr=subprocess.DEVNULL) as daemon:
         try:
-            until(
+            wait_until(
                 lambda: run(["virsh", "uri"], check=False).status == 0 or None,
                 600,
                 "libvirt to answer",

@@ -15,10 +15,10 @@ import pytest
 
 from agent.__main__ import COMMANDS, main, make_parser
 from agent.commands import agent as command
-from agent.core.command import Result
-from agent.core.errors import Fatal, Retry, WaitForOperator
+from agent.core.errors import FatalError, OperatorRequiredError, TransientError
+from agent.core.process import ProcessResult
 from agent.first_boot import banner, console, facts, journal, status
-from agent.first_boot.converge import Run
+from agent.first_boot.converge import StepRunner
 from agent.first_boot.step import Step
 from agent.node import clock, config, stack
 from tests.places import TOP
@@ -44,12 +44,14 @@ class Node:
         for module, name in ((config, "node.toml"), (journal, "journal"), (status, "status")):
             monkeypatch.setattr(module, "PATH", folder / name)
         monkeypatch.setattr(stack, "PATH", SHIPPED)
-        monkeypatch.setattr(banner, "PATH", folder / "banner")
-        monkeypatch.setattr(banner, "run", lambda argv, check: Result(tuple(argv), 0, "", ""))
-        monkeypatch.setattr(facts, "address_of", lambda _interface: "192.0.2.10")
-        monkeypatch.setattr(clock, "synchronized", lambda: True)
-        monkeypatch.setattr(command, "LOCK", folder / "lock")
-        monkeypatch.setattr(command, "all_steps", lambda _config, _stack: self.steps)
+        monkeypatch.setattr(banner, "BANNER_PATH", folder / "banner")
+        monkeypatch.setattr(
+            banner, "run", lambda argv, check: ProcessResult(tuple(argv), 0, "", "")
+        )
+        monkeypatch.setattr(facts, "read_interface_address", lambda _interface: "192.0.2.10")
+        monkeypatch.setattr(clock, "is_synchronized", lambda: True)
+        monkeypatch.setattr(command, "LOCK_PATH", folder / "lock")
+        monkeypatch.setattr(command, "build_steps", lambda _config, _stack: self.steps)
         monkeypatch.setattr(console, "ACTIVE", folder / "consoles")
 
     def status(self) -> status.Status:
@@ -83,9 +85,9 @@ def test_a_second_run_acts_nothing(node: Node) -> None:
 @pytest.mark.parametrize(
     ("error", "code", "stage"),
     [
-        (WaitForOperator("no disk"), 4, "waiting for operator"),
-        (Fatal("no unit"), 4, "failed"),
-        (Retry("no bus"), 3, "retrying"),
+        (OperatorRequiredError("no disk"), 4, "waiting for operator"),
+        (FatalError("no unit"), 4, "failed"),
+        (TransientError("no bus"), 3, "retrying"),
     ],
 )
 def test_a_run_that_does_not_end_ready(
@@ -97,7 +99,9 @@ def test_a_run_that_does_not_end_ready(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """The unit is started again after 3 and not after 4."""
-    monkeypatch.setattr(command, "Run", partial(Run, pace=pace(FakeTime(), budget=0.0)))
+    monkeypatch.setattr(
+        command, "StepRunner", partial(StepRunner, pace=pace(FakeTime(), budget=0.0))
+    )
     node.steps = (FakeStep("one", set(), errors=(error,)),)
     assert main(["agent", "run"]) == code
     assert capsys.readouterr().out.splitlines()[-1].startswith("not ready: one: no ")
@@ -113,7 +117,7 @@ def test_a_wrong_configuration(node: Node, capsys: pytest.CaptureFixture[str]) -
 
 
 def test_only_one_agent_runs(node: Node, capsys: pytest.CaptureFixture[str]) -> None:
-    with command.only_one(node.folder / "lock"):
+    with command.agent_lock(node.folder / "lock"):
         assert main(["agent", "run"]) == 1
     assert "running already" in capsys.readouterr().err
     assert main(["agent", "run"]) == 0

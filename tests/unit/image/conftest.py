@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from agent.core import command
-from image.media.iso import Contents, make_iso
-from image.media.iso_reader import FinishedIso, read_iso
+from agent.core import process
+from image.media.iso import IsoContents, build_iso
+from image.media.iso_reader import IsoImage, read_iso
 from tests.unit.installer.answers.files import MINIMAL_TOML
 
 EPOCH = 1767225600
@@ -28,19 +28,19 @@ SIZES = {
 def quick_packages() -> Iterator[None]:
     """dpkg-deb makes them in a tenth of the time, and a little larger."""
     with pytest.MonkeyPatch.context() as patched:
-        patched.setitem(command.ENVIRONMENT, "DPKG_DEB_COMPRESSOR_LEVEL", "0")
+        patched.setitem(process.ENVIRONMENT, "DPKG_DEB_COMPRESSOR_LEVEL", "0")
         yield
 
 
 @pytest.fixture(scope="session")
-def built(tmp_path_factory: pytest.TempPathFactory) -> FinishedIso:
+def built(tmp_path_factory: pytest.TempPathFactory) -> IsoImage:
     folder = tmp_path_factory.mktemp("built")
     noise = random.Random(1)
     files = {name: folder / name.replace("/", "-") for name in SIZES}
     for name, path in files.items():
         path.write_bytes(noise.randbytes(SIZES[name]))
     iso = folder / "small.iso"
-    make_iso(Contents(files, EPOCH), iso, lambda line: None)
+    build_iso(IsoContents(files, EPOCH), iso, lambda line: None)
     return read_iso(iso)
 
 

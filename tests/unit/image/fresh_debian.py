@@ -9,9 +9,14 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from agent.core.command import Argument, Result, run
-from image.core.cache import Cache, Step, file_sha256
-from image.core.chroot import mmdebstrap_arguments, overlay, run_inside, system_mounts
+from agent.core.process import Argument, ProcessResult, run
+from image.core.cache import BuildStep, StepCache, hash_file
+from image.core.chroot import (
+    make_mmdebstrap_command,
+    mount_overlay,
+    mount_system_filesystems,
+    run_in_chroot,
+)
 
 CACHE = Path(os.environ["SLIPWAY_CACHE"])
 # What build.sh's own tree is.
@@ -43,7 +48,7 @@ class Computer:
         places = f"PATH=/{HOME}/.local/bin:/usr/sbin:/usr/bin"
         return [*enter, f"HOME=/{HOME}", places, "LANG=C.UTF-8", *words]
 
-    def run(self, *words: Argument, check: bool = True) -> Result:
+    def run(self, *words: Argument, check: bool = True) -> ProcessResult:
         """Run a command of the user."""
         return run(self.command(*words), check=check)
 
@@ -62,9 +67,9 @@ def fresh_debian(suite: str, packages: tuple[str, ...], scratch: Path) -> Iterat
     folder.mkdir()
     with ExitStack() as stack:
         root, changed = stack.enter_context(
-            overlay([_tree(suite, (*PACKAGES, *packages))], scratch)
+            mount_overlay([_tree(suite, (*PACKAGES, *packages))], scratch)
         )
-        stack.enter_context(system_mounts(root))
+        stack.enter_context(mount_system_filesystems(root))
         for name in SETTINGS:
             if Path("/etc", name).exists():
                 (root / "etc" / name).parent.mkdir(parents=True, exist_ok=True)
@@ -88,13 +93,13 @@ def _tree(suite: str, packages: tuple[str, ...]) -> Path:
         (folder / "sources.list").write_text(sources)
         root = folder / "root"
         # Unpacked and not configured, which takes half as long: but for what follows.
-        run(mmdebstrap_arguments(suite, folder, root, packages, ["--variant=extract"]))
+        run(make_mmdebstrap_command(suite, folder, root, packages, ["--variant=extract"]))
         for name in ("passwd", "group"):
             shutil.copy(root / f"usr/share/base-passwd/{name}.master", root / "etc" / name)
         libraries = (f"/{path.relative_to(root)}" for path in root.glob("usr/lib/python3*"))
-        run_inside(root, ["python3", "-m", "compileall", "-q", *libraries])
+        run_in_chroot(root, ["python3", "-m", "compileall", "-q", *libraries])
 
     inputs = {"packages": " ".join(packages), "sources": sources}
-    step = Step(f"fresh-{suite}", {**inputs, "code": file_sha256(Path(__file__))}, make)
-    cache = Cache(CACHE / "steps")
+    step = BuildStep(f"fresh-{suite}", {**inputs, "code": hash_file(Path(__file__))}, make)
+    cache = StepCache(CACHE / "steps")
     return (cache.find(step) or cache.make(step, print)) / "root"

@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from agent import __version__
-from agent.core.command import run
-from image.admin.admin_deb import administrator_package_file, make_administrator_package
-from image.admin.wheel import make_wheel, wheel_file
-from image.core.changelog import newest_release
+from agent.core.process import run
+from image.admin.admin_deb import admin_deb_path, build_admin_deb
+from image.admin.wheel import build_wheel, wheel_path
+from image.core.changelog import read_newest_release
 from tests.places import TOP
 
 pytestmark = pytest.mark.lab
@@ -22,9 +22,9 @@ pytestmark = pytest.mark.lab
 def root(tmp_path_factory: pytest.TempPathFactory, quick_packages: None) -> Path:
     """A system root with the package alone, and its scripts in DEBIAN."""
     folder = tmp_path_factory.mktemp("administrator")
-    make_wheel(TOP, folder)
-    make_administrator_package(TOP, wheel_file(folder), folder)
-    run(["dpkg-deb", "--raw-extract", administrator_package_file(folder), folder / "root"])
+    build_wheel(TOP, folder)
+    build_admin_deb(TOP, wheel_path(folder), folder)
+    run(["dpkg-deb", "--raw-extract", admin_deb_path(folder), folder / "root"])
     return folder / "root"
 
 
@@ -44,7 +44,7 @@ def test_debian_reads_its_changes(root: Path, tmp_path: Path) -> None:
     (tmp_path / "changelog").write_bytes(gzip.decompress(changelog.read_bytes()))
     fields = run(["dpkg-parsechangelog", "--file", tmp_path / "changelog"])
     assert f"Source: slipway-admin\nVersion: {__version__}\n" in fields.stdout
-    first_line = newest_release(TOP / "CHANGELOG.md").changes.partition("\n")[0]
+    first_line = read_newest_release(TOP / "CHANGELOG.md").changes.partition("\n")[0]
     assert first_line in fields.stdout
     assert not fields.stderr
 

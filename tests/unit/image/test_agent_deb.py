@@ -6,17 +6,17 @@ from pathlib import Path
 
 from agent import __version__
 from agent.__main__ import make_parser
-from agent.core.command import run
+from agent.core.process import run
 from image.core.chroot import DPKG_OPTIONS
-from image.packaging.agent_deb import make_package, package_file
-from image.packaging.manpages import FOLDER, commands_of, write_pages
+from image.packaging.agent_deb import agent_deb_path, build_agent_deb
+from image.packaging.manpages import MAN_DIR, list_subcommands, write_man_pages
 from image.rootfs import node
 from tests.places import TOP
 
 
 def test_contents_and_control(tmp_path: Path, quick_packages: None) -> None:
-    make_package(TOP, TOP / "image/stacks/kvm-ha.toml", tmp_path)
-    deb = package_file(tmp_path)
+    build_agent_deb(TOP, TOP / "image/stacks/kvm-ha.toml", tmp_path)
+    deb = agent_deb_path(tmp_path)
     fields = run(["dpkg-deb", "--field", deb, "Package", "Version", "Architecture"]).stdout
     assert fields.split() == ["Package:", "slipway", "Version:", __version__] + [
         "Architecture:",
@@ -46,17 +46,17 @@ def test_contents_and_control(tmp_path: Path, quick_packages: None) -> None:
 
 
 def test_every_command_has_a_manual_page(tmp_path: Path) -> None:
-    write_pages(tmp_path, __version__)
+    write_man_pages(tmp_path, __version__)
     pages = {path.name for path in tmp_path.rglob("*.8")}
-    commands = {command for command, _, _ in commands_of(make_parser())}
+    commands = {command for command, _, _ in list_subcommands(make_parser())}
     assert pages == {"slipway.8", *(f"slipway-{command}.8" for command in commands)}
     lines = [line for path in tmp_path.rglob("*.8") for line in path.read_text().splitlines()]
     requests = {line.split()[0] for line in lines if line.startswith((".", "'"))}
     assert requests == {".TH", ".SH", ".nf", ".fi", ".PP", ".TP", ".B", ".BR"}
-    shown = (tmp_path / FOLDER / "slipway-container.8").read_text()
+    shown = (tmp_path / MAN_DIR / "slipway-container.8").read_text()
     assert ".B \\-\\-dry\\-run, \\-\\-explain" in shown
     # An option of one kind of storage, below `storage add`.
-    assert ".B \\-\\-thin\\-pool" in (tmp_path / FOLDER / "slipway-storage.8").read_text()
+    assert ".B \\-\\-thin\\-pool" in (tmp_path / MAN_DIR / "slipway-storage.8").read_text()
 
 
 def test_completion_offers_what_the_command_line_has() -> None:
@@ -72,15 +72,19 @@ def test_completion_offers_what_the_command_line_has() -> None:
 
 
 def test_the_manual_passes_the_filters_of_the_node_image(tmp_path, quick_packages):
-    make_package(TOP, TOP / "image/stacks/kvm-ha.toml", tmp_path)
+    build_agent_deb(TOP, TOP / "image/stacks/kvm-ha.toml", tmp_path)
     # Without its scripts, the package can be unpacked into an empty root.
-    run(["dpkg-deb", "--raw-extract", package_file(tmp_path), tmp_path / "tree"])
+    run(["dpkg-deb", "--raw-extract", agent_deb_path(tmp_path), tmp_path / "tree"])
     for script in (tmp_path / "tree/DEBIAN").glob("p*"):
         script.unlink()
     run(["dpkg-deb", "--build", "-Znone", tmp_path / "tree", tmp_path / "plain.deb"])
     root = tmp_path / "root"
     (root / "var/lib/dpkg").mkdir(parents=True)
-    filters = [*(f"--{option}" for option in DPKG_OPTIONS), node.MANUAL, node.DOCUMENTS]
+    filters = [
+        *(f"--{option}" for option in DPKG_OPTIONS),
+        node.INCLUDE_MAN_PAGES,
+        node.INCLUDE_MANUAL,
+    ]
     run(["dpkg", f"--root={root}", *filters, "--force-depends", "--unpack", tmp_path / "plain.deb"])
     for name in ("README.md", "docs", "examples"):
         run(["diff", "--recursive", TOP / name, root / "usr/share/doc/slipway" / name])

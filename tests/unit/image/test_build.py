@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from agent.core.command import run
-from image.pipeline.build import MANIFEST, is_published, publish
-from image.rootfs.node import remove_idle_profiles
+from agent.core.process import run
+from image.pipeline.build import MANIFEST, is_published, publish_files
+from image.rootfs.node import delete_unconfined_profiles
 
 
 def make_files(folder: Path) -> list[Path]:
@@ -24,7 +24,7 @@ def test_digests_can_be_checked_by_sha256sum(tmp_path: Path) -> None:
     (out / "slipway-0-amd64.iso").touch()
     (out / "slipway-0-amd64-prepared.iso").write_text("with an answer")
     (out / MANIFEST).write_text(json.dumps({"sizes_bytes": {"slipway-0-amd64.iso": 0}}))
-    publish(make_files(tmp_path / "made"), out)
+    publish_files(make_files(tmp_path / "made"), out)
     assert "slipway-1-amd64.iso: OK" in run(["sha256sum", "-c", "SHA256SUMS"], cwd=out).stdout
     assert not (out / "slipway-0-amd64.iso").exists()
     assert (out / "slipway-0-amd64-prepared.iso").read_text() == "with an answer"
@@ -35,7 +35,7 @@ def test_published_means_same_steps_and_all_files(tmp_path: Path) -> None:
     out.mkdir()
     files = make_files(tmp_path / "made")
     assert not is_published({"iso": "1"}, files, out)
-    publish(files, out)
+    publish_files(files, out)
     (out / MANIFEST).write_text(json.dumps({"steps": {"iso": "1"}}))
     assert is_published({"iso": "1"}, files, out)
     assert not is_published({"iso": "2"}, files, out)
@@ -48,5 +48,5 @@ def test_only_profiles_that_confine_nothing_are_removed(tmp_path: Path) -> None:
     (profiles / "abstractions").mkdir(parents=True)
     (profiles / "steam").write_text("profile steam /usr/bin/steam flags=(unconfined) { userns, }")
     (profiles / "chronyd").write_text("profile chronyd /usr/sbin/chronyd { }")
-    remove_idle_profiles(tmp_path)
+    delete_unconfined_profiles(tmp_path)
     assert sorted(path.name for path in profiles.iterdir()) == ["abstractions", "chronyd"]

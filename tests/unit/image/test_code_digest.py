@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from agent.node import stack
-from image.core.code_digest import digest_of_code
+from image.core.code_digest import hash_reachable_code
 from image.core.site_keys import SiteKeys
-from image.pipeline.steps import Steps
+from image.pipeline.steps import BuildSteps
 from tests.places import TOP
 
 STACK = TOP / "image/stacks/kvm-ha.toml"
@@ -18,7 +18,7 @@ STACK = TOP / "image/stacks/kvm-ha.toml"
 
 def id_of_packages(top: Path, apt: Path) -> str:
     (apt / "sources.list").write_text("deb http://example.org/debian trixie main\n")
-    return Steps(top, apt, SiteKeys(apt), STACK, stack.load(STACK), 0).packages().id
+    return BuildSteps(top, apt, SiteKeys(apt), STACK, stack.load(STACK), 0).packages().id
 
 
 @pytest.mark.parametrize(
@@ -26,7 +26,7 @@ def id_of_packages(top: Path, apt: Path) -> str:
     [
         ("image/core/chroot.py", "DPKG_OPTIONS = (", 'DPKG_OPTIONS = ("force-all",', True),
         ("image/rootfs/zfs.py", 'SOURCE = "zfs-dkms"', 'SOURCE = "zfs"', True),
-        ("agent/core/command.py", '"LC_ALL": "C.UTF-8"', '"LC_ALL": "POSIX"', True),
+        ("agent/core/process.py", '"LC_ALL": "C.UTF-8"', '"LC_ALL": "POSIX"', True),
         (
             "image/core/debian_archive.py",
             '"""Return the sorted names of the packages that the stack file lists for a node."""',
@@ -71,7 +71,7 @@ def digest(folder: Path, **modules: str) -> str:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text)
     make.__module__ = "image.step"
-    return digest_of_code(make, folder)
+    return hash_reachable_code(make, folder)
 
 
 def test_imports_inside_of_functions_count(tmp_path: Path) -> None:

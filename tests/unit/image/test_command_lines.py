@@ -8,20 +8,20 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from agent.node import stack
-from image.core.chroot import squashfs_arguments
-from image.core.debian_archive import package_names
-from image.media.iso import Contents, esp_size_kib, xorriso_arguments
-from image.pipeline.build import release_epoch
-from image.rootfs.base import mmdebstrap_arguments
+from image.core.chroot import make_mksquashfs_command
+from image.core.debian_archive import list_stack_packages
+from image.media.iso import IsoContents, esp_size_kib, make_xorriso_command
+from image.pipeline.build import read_release_epoch
+from image.rootfs.base import make_bootstrap_command
 from tests.places import TOP
 
 
-def kvm_ha() -> stack.Stack:
+def kvm_ha() -> stack.SoftwareStack:
     return stack.load(TOP / "image/stacks/kvm-ha.toml")
 
 
 def test_the_stack_has_what_the_node_needs() -> None:
-    names = package_names(kvm_ha())
+    names = list_stack_packages(kvm_ha())
     assert {"linux-image-amd64", "lvm2", "libvirt-daemon-system", "pacemaker", "cockpit-ws"} <= set(
         names
     )
@@ -29,22 +29,22 @@ def test_the_stack_has_what_the_node_needs() -> None:
 
 
 def test_mmdebstrap_makes_no_initramfs_and_starts_nothing() -> None:
-    arguments = mmdebstrap_arguments(kvm_ha(), Path("/apt"), Path("/root-tree"))
+    arguments = make_bootstrap_command(kvm_ha(), Path("/apt"), Path("/root-tree"))
     assert arguments[-3:] == ["trixie", "/root-tree", "/apt/sources.list"]
     assert "--aptopt=/apt/apt.conf" in arguments
     assert any("policy-rc.d" in argument for argument in arguments)
 
 
 def test_squashfs_exclusions_come_last() -> None:
-    arguments = squashfs_arguments(Path("/tree"), Path("/out"), ("boot/*", "proc/*"))
+    arguments = make_mksquashfs_command(Path("/tree"), Path("/out"), ("boot/*", "proc/*"))
     assert arguments[:3] == ["mksquashfs", "/tree", "/out"]
     assert arguments[-3:] == ["-e", "boot/*", "proc/*"]
-    assert "-e" not in squashfs_arguments(Path("/tree"), Path("/out"))
+    assert "-e" not in make_mksquashfs_command(Path("/tree"), Path("/out"))
 
 
 def test_xorriso_appends_the_esp_and_grafts_big_files_in() -> None:
-    contents = Contents({"live/vmlinuz": Path("/k"), "live/initrd.img": Path("/i")}, 1)
-    arguments = xorriso_arguments(contents, Path("/tree"), Path("/esp"), Path("/out.iso"))
+    contents = IsoContents({"live/vmlinuz": Path("/k"), "live/initrd.img": Path("/i")}, 1)
+    arguments = make_xorriso_command(contents, Path("/tree"), Path("/esp"), Path("/out.iso"))
     at = arguments.index("-append_partition")
     assert arguments[at : at + 4] == ["-append_partition", "2", "0xef", "/esp"]
     assert "--interval:appended_partition_2:all::" in arguments
@@ -52,8 +52,8 @@ def test_xorriso_appends_the_esp_and_grafts_big_files_in() -> None:
 
 
 def test_the_marker_differs_between_releases() -> None:
-    assert Contents({}, 1).marker != Contents({}, 2).marker
-    assert Contents({}, 1).marker == Contents({}, 1).marker
+    assert IsoContents({}, 1).marker != IsoContents({}, 2).marker
+    assert IsoContents({}, 1).marker == IsoContents({}, 1).marker
 
 
 def test_the_esp_has_room_in_whole_64_kib(tmp_path: Path) -> None:
@@ -67,7 +67,7 @@ def test_the_esp_has_room_in_whole_64_kib(tmp_path: Path) -> None:
 def test_the_epoch_is_the_newest_release(tmp_path: Path) -> None:
     changelog = tmp_path / "CHANGELOG.md"
     changelog.write_text("# Changes\n\n## 0.2.0 (1970-01-02)\n\n## 0.1.0 (1970-01-01)\n")
-    assert release_epoch(changelog) == 86400
+    assert read_release_epoch(changelog) == 86400
     changelog.write_text("# Changes\n")
     with pytest.raises(SlipwayError, match="no release"):
-        release_epoch(changelog)
+        read_release_epoch(changelog)

@@ -8,12 +8,12 @@ import pytest
 from pydantic import SecretStr
 
 from agent import __version__
-from agent.core.command import run
+from agent.core.process import run
 from image.__main__ import main
-from image.media.inspect_iso import sizes
-from image.media.iso_reader import FinishedIso
-from image.media.prepare import Wanted, copy_arguments, prepare
-from installer.answers.places import Preparation
+from image.media.inspect_iso import summarize_sizes
+from image.media.iso_reader import IsoImage
+from image.media.prepare import PrepareOptions, make_copy_command, prepare_iso
+from installer.answers.locations import PreparedSource
 from tests.unit.installer.answers.files import MINIMAL_TOML
 
 ANSWER = (
@@ -44,14 +44,14 @@ def inspected(capsys: pytest.CaptureFixture[str], iso: Path, *options: str) -> s
 
 
 @pytest.fixture
-def prepared(built: FinishedIso, script: Path, tmp_path: Path) -> Path:
+def prepared(built: IsoImage, script: Path, tmp_path: Path) -> Path:
     answer = tmp_path / "answer.toml"
     answer.write_text(ANSWER)
-    prepare(built.path, Wanted(answer, first_boot=script), tmp_path / "new.iso")
+    prepare_iso(built.path, PrepareOptions(answer, first_boot=script), tmp_path / "new.iso")
     return tmp_path / "new.iso"
 
 
-def test_a_built_iso(built: FinishedIso, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_built_iso(built: IsoImage, capsys: pytest.CaptureFixture[str]) -> None:
     lines = inspected(capsys, built.path).splitlines()
     size = f"{built.path.stat().st_size / 1e6:.1f} MB"
     assert lines[0] == f"small.iso: Slipway {__version__}, {size}"
@@ -77,11 +77,11 @@ def test_secrets_are_shown_when_asked(prepared: Path, capsys: pytest.CaptureFixt
     assert all(f"    {line}".rstrip() in shown.splitlines() for line in ANSWER.splitlines())
 
 
-def test_settings(built: FinishedIso, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_settings(built: IsoImage, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     iso = tmp_path / "new.iso"
     url = "https://answers.example.org/a?key=s3cret"
-    source = Preparation(url=url, fingerprint="ab" * 32, token=SecretStr("node:s3cret"))
-    prepare(built.path, Wanted(source=source), iso)
+    source = PreparedSource(url=url, fingerprint="ab" * 32, token=SecretStr("node:s3cret"))
+    prepare_iso(built.path, PrepareOptions(source=source), iso)
     shown = inspected(capsys, iso)
     assert "  answer server: https://answers.example.org/a?…" in shown.splitlines()
     assert f"  certificate:   {'ab' * 32}" in shown.splitlines()
@@ -92,18 +92,20 @@ def test_settings(built: FinishedIso, tmp_path: Path, capsys: pytest.CaptureFixt
     assert "  token:         node:s3cret" in shown.splitlines()
 
 
-def test_a_label(built: FinishedIso, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    prepare(built.path, Wanted(source=Preparation(label="RACK7")), tmp_path / "new.iso")
+def test_a_label(built: IsoImage, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    prepare_iso(
+        built.path, PrepareOptions(source=PreparedSource(label="RACK7")), tmp_path / "new.iso"
+    )
     assert "  answer volume: RACK7" in inspected(capsys, tmp_path / "new.iso").splitlines()
 
 
 @pytest.mark.parametrize("name", ["answer.toml", "source.toml"])
 def test_files_that_are_not_valid_are_told_and_not_shown(
-    name: str, built: FinishedIso, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+    name: str, built: IsoImage, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     odd = tmp_path / "odd.iso"
     (tmp_path / "file").write_text('token = "s3cret"\nnew-key = 1\n')
-    run([*copy_arguments(built, odd), "-map", tmp_path / "file", f"/slipway/{name}", "-commit"])
+    run([*make_copy_command(built, odd), "-map", tmp_path / "file", f"/slipway/{name}", "-commit"])
     for options in ([], ["--show-secrets"]):
         shown = inspected(capsys, odd, *options)
         assert f"  /slipway/{name}: " in shown
@@ -118,4 +120,4 @@ def test_other_files_are_refused(tmp_path: Path, capsys: pytest.CaptureFixture[s
 
 def test_grub_is_one_entry_in_the_sizes() -> None:
     files = {"/boot/grub/a": 1, "/boot/b": 2, "/live/c": 3, "/.disk/d": 0, "/e": 4}
-    assert sizes(files) == {"/boot": 3, "/live/c": 3, "/e": 4}
+    assert summarize_sizes(files) == {"/boot": 3, "/live/c": 3, "/e": 4}

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
-from image.admin.admin_deb import make_administrator_package
-from image.admin.wheel import make_wheel, wheel_file
+from agent.core.process import run
+from image.admin.admin_deb import build_admin_deb
+from image.admin.wheel import build_wheel, wheel_path
 from image.core.site_keys import SiteKeys
-from image.packaging.agent_deb import make_packages
+from image.packaging.agent_deb import build_node_debs
 from tests.places import TOP
 
 # Warnings are not shown.
@@ -22,9 +22,9 @@ def test_packages(tmp_path: Path) -> None:
     keys = SiteKeys(tmp_path / "keys")
     keys.folder.mkdir()
     keys.make()
-    make_packages(TOP, TOP / "image/stacks/kvm-ha.toml", keys, tmp_path)
-    make_wheel(TOP, tmp_path)
-    make_administrator_package(TOP, wheel_file(tmp_path), tmp_path)
+    build_node_debs(TOP, TOP / "image/stacks/kvm-ha.toml", keys, tmp_path)
+    build_wheel(TOP, tmp_path)
+    build_admin_deb(TOP, wheel_path(tmp_path), tmp_path)
     packages = sorted(tmp_path.glob("*.deb"))
     assert len(packages) == 3
     said = run(["lintian", *OPTIONS, *packages], check=False)

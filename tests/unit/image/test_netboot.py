@@ -6,20 +6,20 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
+from agent.core.process import run
 from image.core.hard_links import link_tree
 from image.media import netboot
-from image.media.netboot import LIVE_IMAGES, make_netboot
-from image.serve.front import fill_tftp
-from image.serve.netboot_scripts import LIVE_SUMS, tree_of
-from installer.core.medium import FILE_NAMES
+from image.media.netboot import LIVE_IMAGES, build_netboot_tree
+from image.serve.daemons import fill_tftp
+from image.serve.netboot_scripts import LIVE_SUMS, read_netboot_tree
+from installer.core.medium import PATHS_ON_MEDIUM
 
 
 @pytest.fixture
 def medium(tmp_path: Path) -> dict[str, Path]:
     """Files of a medium: path on it, made where."""
     files = {}
-    for path in {*FILE_NAMES.values(), *LIVE_IMAGES}:
+    for path in {*PATHS_ON_MEDIUM.values(), *LIVE_IMAGES}:
         files[path] = tmp_path / "made" / Path(path).name
         files[path].parent.mkdir(exist_ok=True)
         files[path].write_text(path)
@@ -33,16 +33,18 @@ def tree(medium: dict[str, Path], tmp_path: Path, monkeypatch: pytest.MonkeyPatc
         firmware[name] = tmp_path / name
         firmware[name].write_text(name)
     monkeypatch.setattr(netboot, "FIRMWARE_FILES", firmware)
-    make_netboot(medium, tmp_path / "step")
-    return tmp_path / "step" / netboot.TREE
+    build_netboot_tree(medium, tmp_path / "step")
+    return tmp_path / "step" / netboot.TREE_DIR
 
 
 def test_everything_has_a_digest(tree: Path) -> None:
-    checked = run(["sha256sum", "--check", "--strict", netboot.SUMS], cwd=tree).stdout.splitlines()
+    checked = run(
+        ["sha256sum", "--check", "--strict", netboot.CHECKSUMS_FILE], cwd=tree
+    ).stdout.splitlines()
     paths = {str(path.relative_to(tree)) for path in tree.rglob("*") if path.is_file()}
-    assert {line.removesuffix(": OK") for line in checked} == paths - {netboot.SUMS}
+    assert {line.removesuffix(": OK") for line in checked} == paths - {netboot.CHECKSUMS_FILE}
     assert {"shimx64.efi", "grubx64.efi", "undionly.kpxe", "boot.ipxe"} < paths
-    assert set(FILE_NAMES.values()) < paths
+    assert set(PATHS_ON_MEDIUM.values()) < paths
 
 
 def test_the_initrd_fetches_what_live_boot_stacks(tree: Path) -> None:
@@ -66,7 +68,7 @@ def test_an_older_tree_is_replaced(tree: Path, tmp_path: Path) -> None:
 
 
 def test_its_own_scripts_name_no_server(tree: Path) -> None:
-    digest = tree_of(tree, "http://192.0.2.1").sums_sha256
+    digest = read_netboot_tree(tree, "http://192.0.2.1").sums_sha256
     for script in ("boot.ipxe", "grub/grub.cfg"):
         text = (tree / script).read_text()
         assert f"slipway.medium-sha256={digest}" in text

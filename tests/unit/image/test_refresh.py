@@ -7,13 +7,13 @@ import shutil
 from pathlib import Path
 
 from agent import __version__
-from agent.core.command import run
+from agent.core.process import run
 from agent.core.template import TEMPLATES
 from agent.upgrade.installed import is_older
 from image.core import debian_archive, version
-from image.core.cache import Cache
+from image.core.cache import StepCache
 from image.packaging import repository
-from image.packaging.metapackage import Metapackage, make_metapackage
+from image.packaging.metapackage import Metapackage, build_metapackage
 from image.pipeline import refresh
 from tests.places import TOP
 
@@ -37,14 +37,14 @@ def write_archive(folder: Path, day: int, versions: dict[str, str]) -> Path:
 
 
 def build_tree(apt: Path) -> Path:
-    lists = apt / "root" / debian_archive.LISTS
+    lists = apt / "root" / debian_archive.APT_LISTS_DIR
     lists.mkdir(parents=True)
     run([*debian_archive._make_command(lists, apt), "update"])
     return apt / "root"
 
 
 def test_a_refresh_takes_effect_only_for_packages_of_the_build(tmp_path: Path) -> None:
-    versions, cache = {"server": "1", "library": "1", "game": "1"}, Cache(tmp_path / "cache")
+    versions, cache = {"server": "1", "library": "1", "game": "1"}, StepCache(tmp_path / "cache")
     root = build_tree(write_archive(tmp_path, 1, versions))
     assert debian_archive.read_archive_date(root) == 1767225600
     write_archive(tmp_path, 8, versions | {"game": "2"})
@@ -60,7 +60,7 @@ def test_a_refresh_takes_effect_only_for_packages_of_the_build(tmp_path: Path) -
 
 def test_debians_kernel_is_no_candidate_on_a_node_with_zfs(tmp_path: Path) -> None:
     root = build_tree(write_archive(tmp_path, 1, {"linux-image-amd64": "2"}))
-    options = debian_archive._make_command(root / debian_archive.LISTS, tmp_path)[1:]
+    options = debian_archive._make_command(root / debian_archive.APT_LISTS_DIR, tmp_path)[1:]
     pins = f"--option=Dir::Etc::PreferencesParts={TEMPLATES}/zfs/etc/apt/preferences.d"
     policy = ["policy", "linux-image-amd64"]
     assert "Candidate: 2" in run(["apt-cache", *options, *policy]).stdout
@@ -97,7 +97,7 @@ def test_the_date_of_the_source_is_that_of_its_last_change(tmp_path: Path) -> No
 def test_a_release_is_named_by_its_packages(tmp_path: Path, quick_packages: None) -> None:
     about = Metapackage("slipway-node", "1", "all of it")
     first, again, other = (
-        repository.derive_name([make_metapackage(about, [needed], TOP, tmp_path / folder)])
+        repository.derive_release_name([build_metapackage(about, [needed], TOP, tmp_path / folder)])
         for folder, needed in (("first", "libc6"), ("again", "libc6"), ("other", "dpkg"))
     )
     assert first == again != other

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 from agent.core.template import TEMPLATES
 
 FUNCTION = TEMPLATES / "initramfs-live/usr/lib/live/boot/9991-slipway-toram.sh"

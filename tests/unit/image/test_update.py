@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
+from agent.core.process import run
 from tests.places import TOP
 from tests.unit.agent.own_node import own_folders
 

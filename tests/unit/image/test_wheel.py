@@ -12,9 +12,9 @@ from zipfile import ZipFile
 
 import pytest
 
-from agent.core.command import Result, run
-from image.admin.wheel import make_wheel, wheel_file
-from image.media.iso_reader import FinishedIso
+from agent.core.process import ProcessResult, run
+from image.admin.wheel import build_wheel, wheel_path
+from image.media.iso_reader import IsoImage
 from tests.places import TOP
 from tests.serve import process
 from tests.serve.process import ANSWER
@@ -24,16 +24,16 @@ from tests.unit.installer.session.machines import inventory
 
 pytestmark = pytest.mark.lab
 
-Slipway = Callable[..., Result]
+Slipway = Callable[..., ProcessResult]
 
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A system root with the package alone. PyPI's package `installer` installs it."""
     folder = tmp_path_factory.mktemp("wheel")
-    make_wheel(TOP, folder)
+    build_wheel(TOP, folder)
     install = ["python3", "-m", "installer", "--no-compile-bytecode"]
-    run([*install, "--destdir", folder / "root", wheel_file(folder)], cwd=folder)
+    run([*install, "--destdir", folder / "root", wheel_path(folder)], cwd=folder)
     return folder / "root"
 
 
@@ -47,13 +47,13 @@ def slipway(site: Path, tmp_path: Path) -> Slipway:
     import_it = "import installer, slipway; assert not hasattr(installer, 'answers')"
     run(["python3", "-c", import_it], cwd=tmp_path, env=env)
 
-    def command(*words: str, check: bool = True) -> Result:
+    def command(*words: str, check: bool = True) -> ProcessResult:
         return run(["python3", program, *words], cwd=tmp_path, env=env, check=check)
 
     return command
 
 
-def what_needs_no_root(slipway: Slipway, built: FinishedIso, folder: Path) -> None:
+def what_needs_no_root(slipway: Slipway, built: IsoImage, folder: Path) -> None:
     """Each command in an empty folder, which is the current one."""
     answer = ANSWER.replace("[answer]\n", "").replace("{{ counter('nodes') }}", "1")
     answer = answer.replace("{{ address('10.0.0.0/16', 10) }}", "10.0.0.10")
@@ -74,7 +74,7 @@ def what_needs_no_root(slipway: Slipway, built: FinishedIso, folder: Path) -> No
 
 
 def test_what_needs_no_root_works_in_any_folder(
-    slipway: Slipway, built: FinishedIso, tmp_path: Path
+    slipway: Slipway, built: IsoImage, tmp_path: Path
 ) -> None:
     what_needs_no_root(slipway, built, tmp_path)
 
@@ -87,9 +87,9 @@ def test_errors_are_one_sentence(slipway: Slipway) -> None:
 
 def test_a_build_with_it_makes_it_again(site: Path, tmp_path: Path) -> None:
     (package,) = site.rglob("dist-packages/slipway")
-    make_wheel(package, tmp_path)
+    build_wheel(package, tmp_path)
     (record,) = site.rglob("RECORD")
-    with ZipFile(wheel_file(tmp_path)) as again:
+    with ZipFile(wheel_path(tmp_path)) as again:
         names = {name for name in again.namelist() if name.startswith("slipway/")}
     listed = {line.split(",")[0] for line in record.read_text().splitlines()}
     assert names == {name for name in listed if name.startswith("slipway/")}
@@ -157,7 +157,7 @@ def on_computer(suite: str, source: str, *marks: pytest.MarkDecorator) -> object
         on_computer("trixie", "wheel", pytest.mark.matrix),
     ],
 )
-def test_a_fresh_debian(suite: str, source: str, built: FinishedIso, tmp_path: Path) -> None:
+def test_a_fresh_debian(suite: str, source: str, built: IsoImage, tmp_path: Path) -> None:
     """pipx takes what it needs from PyPI. The package works there, and goes without a trace."""
     packages = ("git",) if source == "git" else ()
     with fresh_debian(suite, packages, tmp_path) as computer:
@@ -167,7 +167,7 @@ def test_a_fresh_debian(suite: str, source: str, built: FinishedIso, tmp_path: P
         python = (computer.root / HOME / ".local/bin/slipway").readlink().with_name("python")
         computer.run(python, "-c", "from installer import install; import slipway")
 
-        def slipway(*words: str, check: bool = True) -> Result:
+        def slipway(*words: str, check: bool = True) -> ProcessResult:
             return computer.run("slipway", *words, check=check)
 
         what_needs_no_root(slipway, built, computer.folder)
@@ -180,8 +180,8 @@ def test_a_fresh_debian(suite: str, source: str, built: FinishedIso, tmp_path: P
 
 
 def as_wheel(folder: Path) -> str:
-    make_wheel(TOP, folder)
-    return f"{wheel_file(folder)}[serve]"
+    build_wheel(TOP, folder)
+    return f"{wheel_path(folder)}[serve]"
 
 
 def as_repository(folder: Path) -> str:

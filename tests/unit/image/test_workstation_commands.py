@@ -11,14 +11,14 @@ import tomllib
 import pytest
 
 from agent import __version__
-from agent.core.command import run
 from agent.core.debian_packages import PROGRAMS
 from agent.core.errors import ToolMissing
+from agent.core.process import run
 from image import administrator
 from image.admin.admin_deb import make_command_parsers
 from image.admin.init import EXAMPLE_PASSWORD, EXAMPLES
 from image.admin.parser import BUILD, USAGE
-from image.packaging.manpages import commands_of
+from image.packaging.manpages import list_subcommands
 from image.tryout.layouts import LAYOUTS
 from installer.__main__ import make_parser as make_installer_parser
 from tests.places import TOP
@@ -29,7 +29,7 @@ SCRIPT_COMMANDS = ("build", "test", "try", "serve", "bench", "run", "clean")
 
 def walk(parser):
     yield parser
-    for _, _, child in commands_of(parser):
+    for _, _, child in list_subcommands(parser):
         yield from walk(child)
 
 
@@ -77,7 +77,7 @@ def test_every_command_has_a_description_and_examples_that_parse(name, slipway):
 
 def test_the_commands_of_the_live_system_have_examples_that_parse():
     installer = make_installer_parser()
-    for name, _, parser in commands_of(installer):
+    for name, _, parser in list_subcommands(installer):
         if name not in PARSERS:
             assert parser.description
             installer.parse_args(parser.epilog.partition(installer.prog)[2].split())

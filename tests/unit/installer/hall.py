@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from installer.session.protocol import Command, Reply, command_line
+from installer.session.protocol import Command, CommandReply, encode_command
 from installer.session.session import Session
-from installer.ui.dialogue import Dialogue
-from installer.ui.page import Do
+from installer.ui.dialogue import PageController
+from installer.ui.page import LocalAction
 from tests.unit.installer.session.machines import FakeMachine
 
 
@@ -25,8 +25,8 @@ class Hall:
 
     machine: FakeMachine = field(default_factory=FakeMachine)
     told: dict[str, str] = field(default_factory=dict)
-    dialogues: list[Dialogue] = field(default_factory=list)
-    done: list[Do] = field(default_factory=list)
+    dialogues: list[PageController] = field(default_factory=list)
+    done: list[LocalAction] = field(default_factory=list)
     sent: list[bytes] = field(default_factory=list)
 
     def __post_init__(self) -> None:
@@ -37,7 +37,7 @@ class Hall:
         for dialogue in self.dialogues:
             self.tell(dialogue, topic)
 
-    def tell(self, dialogue: Dialogue, topic: str) -> None:
+    def tell(self, dialogue: PageController, topic: str) -> None:
         dialogue.receive(f'{{"{topic}":{self.told[topic]}}}'.encode())
 
     def begin(self) -> None:
@@ -51,9 +51,9 @@ class Hall:
         if self.session.inventory and self.session.state.stage == "choosing":
             self.session.tell_outlook(self.session.draft, self.session.inventory)
 
-    def enter(self, name: str) -> Dialogue:
+    def enter(self, name: str) -> PageController:
         """A new front end."""
-        dialogue = Dialogue(self._sender(len(self.dialogues)), self.done.append, name)
+        dialogue = PageController(self._sender(len(self.dialogues)), self.done.append, name)
         self.dialogues.append(dialogue)
         dialogue.connected(name)
         for topic in self.told:
@@ -69,9 +69,11 @@ class Hall:
 
         return send
 
-    def ask(self, command: Command, client: int = 99) -> Reply:
+    def ask(self, command: Command, client: int = 99) -> CommandReply:
         """One command of a program that draws nothing."""
-        reply = Reply.model_validate_json(self.session.answer(client, command_line(1, command)))
+        reply = CommandReply.model_validate_json(
+            self.session.answer(client, encode_command(1, command))
+        )
         self.think()
         return reply
 

@@ -12,14 +12,14 @@ import pytest
 
 from agent.cluster.trust import token
 from agent.core.errors import SlipwayError
-from installer import engine, reporting, start
-from installer.answers.load import Loaded
+from installer import engine, report_setup, start
+from installer.answers.load import LoadedAnswer
 from installer.core import clock, medium
 from installer.execute import target
-from installer.execute.executor import Installation
-from installer.report.document import NodeIdentity
+from installer.execute.executor import PlanExecutor
 from installer.report.events import Event
-from installer.session.machine import Machine
+from installer.report.webhook_payload import NodeIdentity
+from installer.session.host import LiveHost
 from tests.unit.installer.answers.files import MINIMAL, load
 from tests.unit.installer.answers.servers import AnswerServer, reply, serving
 from tests.unit.installer.plan.network.machines import STATIC, nic
@@ -50,7 +50,7 @@ class Run:
         """The socket's end: nothing comes after it."""
         self.events.append(Event(phase="message", path=(), text="closed"))
 
-    def load(self, _report: object) -> Loaded:
+    def load(self, _report: object) -> LoadedAnswer:
         return load(MINIMAL | {"network": STATIC} | self.tables)
 
     def execute(self) -> NodeIdentity:
@@ -69,25 +69,25 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
     run = Run()
     found = {"interfaces": (nic(1),), "cpu_virtualization": True}
     inventory = machine(disk("sda")).model_copy(update=found)
-    empty = medium.Medium(version="1", kernel_version="6.12", files={}, folder=tmp_path)
+    empty = medium.InstallationMedium(version="1", kernel_version="6.12", files={}, folder=tmp_path)
     (tmp_path / "installer.log").write_text("the log\n")
     nobody = {"ACTIVE": tmp_path / "no-consoles", "EventServer": lambda answering: run}
     replaced: dict[object, dict[str, object]] = {
         engine: {"identify": lambda: {"dmi": {}}, "probe": lambda: inventory},
-        reporting: nobody,
+        report_setup: nobody,
         start: {
             "LOG": tmp_path / "installer.log",
             "start_log": lambda _path: None,
             "find_answer": run.load,
         },
-        Machine: {"leave": lambda _machine, mode: run.left.append(mode)},
+        LiveHost: {"leave": lambda _machine, mode: run.left.append(mode)},
     }
     for where, replacements in replaced.items():
         for name, replacement in replacements.items():
             monkeypatch.setattr(where, name, replacement)
-    monkeypatch.setattr(medium, "load", lambda: empty)
-    monkeypatch.setattr(target, "unmount", lambda _target: None)
-    monkeypatch.setattr(Installation, "execute", lambda _installation, _begin: run.execute())
+    monkeypatch.setattr(medium, "read_medium", lambda: empty)
+    monkeypatch.setattr(target, "unmount_target", lambda _target: None)
+    monkeypatch.setattr(PlanExecutor, "execute", lambda _installation, _begin: run.execute())
     return run
 
 
@@ -102,7 +102,7 @@ def sent(server: AnswerServer) -> list[dict[str, Any]]:
 def test_success(run: Run) -> None:
     with serving(reply(200)) as server, serving(reply(200)) as post:
         run.tables = {"webhook": hook(server), "post-installation-webhook": hook(post)}
-        assert start.run(unattended=True) == 0
+        assert start.run_installer_flow(unattended=True) == 0
     assert run.left == ["reboot"]
     assert run.texts() == ["started", "plan made", "installed", "closed"]
     steps = [event.path for event in run.events if event.phase == "finish"]
@@ -125,7 +125,7 @@ def test_failure(run: Run, restart: bool) -> None:
             "webhook": hook(server),
             "global": MINIMAL["global"] | {"reboot-on-error": restart},
         }
-        assert start.run(unattended=True) == 1
+        assert start.run_installer_flow(unattended=True) == 1
     assert run.left == (["reboot"] if restart else [])
     assert run.texts()[:3] == ["started", "plan made", "/dev/sda: is gone"]
     assert [event.phase for event in run.events].count("failure") == 1
@@ -136,7 +136,7 @@ def test_failure(run: Run, restart: bool) -> None:
 
 def test_a_defect_is_a_failure_too(run: Run) -> None:
     run.error = ZeroDivisionError("division by zero")
-    assert start.run(unattended=True) == 1
+    assert start.run_installer_flow(unattended=True) == 1
     failures = [event.text for event in run.events if event.phase == "failure"]
     assert len(failures) == 1
     assert "internal installer error: ZeroDivisionError" in failures[0]
@@ -145,7 +145,7 @@ def test_a_defect_is_a_failure_too(run: Run) -> None:
 def test_an_account_of_the_node_is_refused_before_anything_is_done(run: Run) -> None:
     run.tables = {"users": [{"name": "daemon", "password": "correct horse"}]}
     run.error = AssertionError("something was done")
-    assert start.run(unattended=True) == 1
+    assert start.run_installer_flow(unattended=True) == 1
     assert "a system account or group named daemon" in run.texts()[1]
 
 
@@ -153,7 +153,7 @@ def test_a_program_that_is_not_there_is_an_error_before_anything_is_done(run: Ru
     run.error = AssertionError("something was done")
     with serving(reply(404)) as server:
         run.tables = {"first-boot": {"source": "from-url", **hook(server)}}
-        assert start.run(unattended=True) == 1
+        assert start.run_installer_flow(unattended=True) == 1
     assert "the first-boot program cannot be downloaded: HTTP status 404" in run.texts()[2]
 
 
@@ -165,8 +165,8 @@ def test_nobody_can_follow_where_the_socket_cannot_be(
     def no_socket(**_arguments: object) -> object:
         raise PermissionError(13, "Permission denied")
 
-    monkeypatch.setattr(reporting, "EventServer", no_socket)
-    assert start.run(unattended=True) == 0
+    monkeypatch.setattr(report_setup, "EventServer", no_socket)
+    assert start.run_installer_flow(unattended=True) == 0
     assert run.left == ["reboot"]
     assert "front ends cannot connect" in caplog.text
 
@@ -184,16 +184,16 @@ def test_nobody_can_follow_where_the_socket_cannot_be(
 def test_a_choice_among_nics_waits_until_links_are_known(
     table: dict[str, Any], waits: bool
 ) -> None:
-    assert engine.needs_links(load(MINIMAL | {"network": STATIC | table}).answer) == waits
+    assert engine.needs_link_states(load(MINIMAL | {"network": STATIC | table}).answer) == waits
 
 
 @pytest.mark.parametrize("synchronized", [True, False])
 def test_an_expired_token_stops_the_installation_if_the_clock_is_synchronized(
     synchronized, run, monkeypatch
 ):
-    monkeypatch.setattr(clock, "is_synchronized", lambda: synchronized)
-    expired = token.issue(["192.0.2.1:2226"], "0" * 64, 1).encode()
+    monkeypatch.setattr(clock, "is_clock_synchronized", lambda: synchronized)
+    expired = token.issue_token(["192.0.2.1:2226"], "0" * 64, 1).encode()
     run.tables = {"cluster": {"mode": "join", "token": expired}}
-    start.run(unattended=True)
+    start.run_installer_flow(unattended=True)
     assert any("the join token expired at 1970" in event.text for event in run.events)
     assert ("installed" in run.texts()) != synchronized

@@ -8,18 +8,18 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
 from agent.core.errors import SlipwayError
+from agent.core.process import run
 from agent.node.config import FIRST_BOOT, FIRST_BOOT_UNIT
-from image.media.prepare import read_program
+from image.media.prepare import read_first_boot_program
 from installer.answers.hooks import FirstBoot
-from installer.answers.plain_text import plain_script
-from installer.answers.prepared import MAXIMUM_PROGRAM_BYTES
-from installer.execute.files import write_program
+from installer.answers.prepared_iso import MAXIMUM_PROGRAM_BYTES
+from installer.answers.text_encoding import normalize_script
+from installer.execute.files import write_private_program
 from installer.first_boot import load_program
-from installer.plan.model import Plan, WriteFirstBoot
+from installer.plan.formatting import format_installation_plan
+from installer.plan.model import InstallationPlan, WriteFirstBoot
 from installer.plan.planner import make_plan
-from installer.plan.show import plan_text
 from tests.unit.installer.answers.files import MINIMAL, load
 from tests.unit.installer.answers.servers import QUICK, cut, make_certificate, reply, serving
 from tests.unit.installer.plan.network.machines import STATIC, nic
@@ -35,7 +35,7 @@ def from_url(url: str, fingerprint: str | None = None) -> FirstBoot:
     return FirstBoot(source="from-url", url=url, cert_fingerprint=fingerprint)
 
 
-def plan(**table: str) -> Plan:
+def plan(**table: str) -> InstallationPlan:
     inventory = machine(disk("sda")).model_copy(update={"interfaces": (nic(1),)})
     return make_plan(load(MINIMAL | {"network": STATIC, "first-boot": table}).answer, inventory)
 
@@ -68,14 +68,14 @@ def test_a_script_that_windows_saved_starts(saved: bytes, tmp_path: Path, told: 
     file.write_bytes(saved)
     assert load_program(FirstBoot(source="from-iso"), told.append, file) == SCRIPT.encode()
     assert told == [f"{file}: converted Windows line endings or encoding"]
-    assert read_program(file) == SCRIPT.encode()
+    assert read_first_boot_program(file) == SCRIPT.encode()
 
 
 def test_only_what_is_wrong_is_mended() -> None:
     old = "#!/bin/sh\r\necho gr\u00fcn\r\n".encode("cp1252")
-    assert plain_script(old) == old.replace(b"\r\n", b"\n")
+    assert normalize_script(old) == old.replace(b"\r\n", b"\n")
     for other in (b"\x7fELF\r\n\0", b"#!/bin/sh\nprintf 'a\r\n'\n", b"<html>\r\n"):
-        assert plain_script(other) == other
+        assert normalize_script(other) == other
 
 
 def test_it_must_be_on_the_medium(tmp_path: Path, told: list[str]) -> None:
@@ -138,7 +138,10 @@ def test_the_plan_puts_it_on_the_node() -> None:
     action = next(action for action in made.actions if isinstance(action, WriteFirstBoot))
     assert (action.path, action.source) == (str(FIRST_BOOT), "example.com")
     assert "hunter2" not in made.model_dump_json()
-    assert f"put the first-boot program from example.com at {FIRST_BOOT}" in plan_text(made)
+    assert (
+        f"put the first-boot program from example.com at {FIRST_BOOT}"
+        in format_installation_plan(made)
+    )
 
 
 @pytest.mark.parametrize("ordering", ORDERINGS)
@@ -162,7 +165,7 @@ def test_without_a_program_there_is_no_unit() -> None:
 @pytest.mark.parametrize("ordering", ORDERINGS)
 def test_systemd_understands_the_unit(ordering: str, tmp_path: Path) -> None:
     files = {file.path: file for file in plan(source="from-iso", ordering=ordering).files}
-    write_program(PROGRAM, str(FIRST_BOOT), tmp_path)
+    write_private_program(PROGRAM, str(FIRST_BOOT), tmp_path)
     unit = tmp_path / FIRST_BOOT_UNIT
     # The path of a program that exists.
     unit.write_text(files[UNIT].content.replace(str(FIRST_BOOT), f"{tmp_path}{FIRST_BOOT}"))
@@ -171,7 +174,7 @@ def test_systemd_understands_the_unit(ordering: str, tmp_path: Path) -> None:
 
 
 def test_only_root_may_see_the_program(tmp_path: Path) -> None:
-    write_program(PROGRAM, str(FIRST_BOOT), tmp_path)
+    write_private_program(PROGRAM, str(FIRST_BOOT), tmp_path)
     program = tmp_path / str(FIRST_BOOT).lstrip("/")
     assert program.read_bytes() == PROGRAM
     for path in (program, program.parent):
@@ -183,5 +186,5 @@ def test_the_program_cannot_leave_the_target(tmp_path: Path) -> None:
     (tmp_path / "outside").mkdir()
     (tmp_path / "target/var/lib/slipway").symlink_to(tmp_path / "outside")
     with pytest.raises(SlipwayError, match="outside of the target"):
-        write_program(PROGRAM, str(FIRST_BOOT), tmp_path / "target")
+        write_private_program(PROGRAM, str(FIRST_BOOT), tmp_path / "target")
     assert list((tmp_path / "outside").iterdir()) == []

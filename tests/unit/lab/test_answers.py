@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from image.tryout.answers import FQDN, answer, as_toml
+from image.tryout.answers import FQDN, format_answer_toml, make_answer
 from image.tryout.layouts import LAYOUTS
 from installer.answers.load import load_answer
 
@@ -14,7 +14,7 @@ KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh
 @pytest.mark.parametrize("dhcp", [False, True])
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_answers_are_valid(layout: str, dhcp: bool) -> None:
-    text = as_toml(answer(LAYOUTS[layout], KEY, dhcp=dhcp))
+    text = format_answer_toml(make_answer(LAYOUTS[layout], KEY, dhcp=dhcp))
     loaded = load_answer(text.encode(), "answer.toml")
     assert loaded.warnings == ()
     assert loaded.answer.global_.fqdn == FQDN

@@ -7,24 +7,24 @@ from pathlib import Path
 
 import pytest
 
-from image.tryout.qemu_command import KVM, TCG, qemu_arguments
+from image.tryout.qemu_command import KVM, TCG, make_qemu_command
 from image.tryout.spec import (
     GIB,
-    Disk,
+    DirectKernel,
+    DiskSpec,
     FirmwareName,
-    Forward,
-    Kernel,
-    MachineSpec,
-    Medium,
-    Nic,
-    Paths,
+    MediumSpec,
+    NicSpec,
+    PortForward,
     SocketNetwork,
     TapNetwork,
     UserNetwork,
+    VmPaths,
+    VmSpec,
 )
 
-PATHS = Paths(Path("/home"), Path("/logs"), Path("/sockets"))
-PLAIN = MachineSpec("node")
+PATHS = VmPaths(Path("/home"), Path("/logs"), Path("/sockets"))
+PLAIN = VmSpec("node")
 BASE = [
     *("qemu-system-x86_64", "-name", "node", "-nodefaults", "-S", "-machine", "q35"),
     *("-accel", "tcg,thread=multi"),
@@ -41,28 +41,28 @@ BASE = [
 USB = ["-device", "qemu-xhci,id=usb"]
 
 
-def added(spec: MachineSpec) -> list[str]:
+def added(spec: VmSpec) -> list[str]:
     """What a spec adds to the words of a plain machine."""
-    words = qemu_arguments(spec, PATHS, TCG)
+    words = make_qemu_command(spec, PATHS, TCG)
     assert words[: len(BASE)] == BASE
     return words[len(BASE) :]
 
 
 def test_a_plain_machine() -> None:
-    assert qemu_arguments(PLAIN, PATHS, TCG) == BASE + USB
+    assert make_qemu_command(PLAIN, PATHS, TCG) == BASE + USB
 
 
 def test_the_first_serial_line_may_lead_nowhere() -> None:
     lines = [["-serial", "null", "-serial", "chardev:serial"], ["-serial", "chardev:serial"]]
     for second, wanted in zip((True, False), lines, strict=True):
-        argv = qemu_arguments(MachineSpec("m", second_line=second), PATHS, KVM)
+        argv = make_qemu_command(VmSpec("m", second_line=second), PATHS, KVM)
         begin = argv.index("-serial")
         assert argv[begin : begin + len(wanted)] == wanted
         assert argv.count("-serial") == len(wanted) // 2
 
 
 def test_accelerator_processors_and_memory() -> None:
-    words = qemu_arguments(replace(PLAIN, cpus=2, memory_mib=512), PATHS, KVM)
+    words = make_qemu_command(replace(PLAIN, cpus=2, memory_mib=512), PATHS, KVM)
     expected = ["-accel", "kvm", "-cpu", "host", "-smp", "2", "-m", "512"]
     assert words[7:15] == expected
 
@@ -78,7 +78,7 @@ def test_uefi() -> None:
 
 
 def test_secure_boot_needs_system_management_mode() -> None:
-    words = qemu_arguments(replace(PLAIN, firmware="uefi-sb"), PATHS, TCG)
+    words = make_qemu_command(replace(PLAIN, firmware="uefi-sb"), PATHS, TCG)
     assert words[5:7] == ["-machine", "q35,smm=on"]
     assert words[len(BASE) : -len(USB)] == [
         "-global",
@@ -92,10 +92,10 @@ def test_secure_boot_needs_system_management_mode() -> None:
 
 def test_disks_on_every_bus() -> None:
     disks = (
-        Disk("vda", serial="S1"),
-        Disk("sda", GIB, bus="scsi", sector=4096),
-        Disk("nvme0n1", bus="nvme"),
-        Disk("sdb", bus="ata"),
+        DiskSpec("vda", serial="S1"),
+        DiskSpec("sda", GIB, bus="scsi", sector=4096),
+        DiskSpec("nvme0n1", bus="nvme"),
+        DiskSpec("sdb", bus="ata"),
     )
     options = "cache=unsafe,discard=unmap,detect-zeroes=unmap"
     assert added(replace(PLAIN, disks=disks)) == [
@@ -114,7 +114,7 @@ def test_disks_on_every_bus() -> None:
 
 
 def test_media_are_read_only_and_only_some_are_started_from() -> None:
-    media = (Medium(Path("/a,b.iso")), Medium(Path("/answer.img"), "usb", boot=False))
+    media = (MediumSpec(Path("/a,b.iso")), MediumSpec(Path("/answer.img"), "usb", boot=False))
     assert added(replace(PLAIN, media=media)) == [
         *USB,
         *("-drive", "if=none,id=medium0,format=raw,readonly=on,file=/a,,b.iso"),
@@ -126,8 +126,8 @@ def test_media_are_read_only_and_only_some_are_started_from() -> None:
 
 def test_networks() -> None:
     nics = (
-        Nic("52:54:00:00:00:01", UserNetwork((Forward(2222, 22), Forward(9999, 9090)))),
-        Nic("52:54:00:00:00:02", SocketNetwork(4444)),
+        NicSpec("52:54:00:00:00:01", UserNetwork((PortForward(2222, 22), PortForward(9999, 9090)))),
+        NicSpec("52:54:00:00:00:02", SocketNetwork(4444)),
     )
     assert added(replace(PLAIN, nics=nics)) == [
         *USB,
@@ -142,10 +142,10 @@ def test_networks() -> None:
 @pytest.mark.parametrize(("firmware", "boot"), [("bios", ",bootindex=1"), ("uefi", ",romfile=")])
 def test_a_network_card_to_start_from(firmware: FirmwareName, boot: str) -> None:
     nics = (
-        Nic("52:54:00:00:00:01", SocketNetwork(4444)),
-        Nic("52:54:00:00:00:02", TapNetwork("tap0"), boot=True),
+        NicSpec("52:54:00:00:00:01", SocketNetwork(4444)),
+        NicSpec("52:54:00:00:00:02", TapNetwork("tap0"), boot=True),
     )
-    words = qemu_arguments(replace(PLAIN, nics=nics, firmware=firmware), PATHS, TCG)
+    words = make_qemu_command(replace(PLAIN, nics=nics, firmware=firmware), PATHS, TCG)
     assert words[-4:] == [
         *("-netdev", "tap,id=net1,ifname=tap0,script=no,downscript=no"),
         "-device",
@@ -155,10 +155,10 @@ def test_a_network_card_to_start_from(firmware: FirmwareName, boot: str) -> None
 
 def test_user_networks_with_other_addresses() -> None:
     nics = (
-        Nic("52:54:00:00:00:01", UserNetwork(ipv4=False)),
-        Nic(
+        NicSpec("52:54:00:00:00:01", UserNetwork(ipv4=False)),
+        NicSpec(
             "52:54:00:00:00:02",
-            UserNetwork((Forward(2222, 22, "10.0.2.15"),), dhcp_start="10.0.2.77"),
+            UserNetwork((PortForward(2222, 22, "10.0.2.15"),), dhcp_start="10.0.2.77"),
         ),
     )
     words = added(replace(PLAIN, nics=nics))
@@ -168,7 +168,7 @@ def test_user_networks_with_other_addresses() -> None:
 
 
 def test_a_wire_and_the_user_network_meet_in_a_hub() -> None:
-    nics = (Nic("52:54:00:00:00:01", UserNetwork((Forward(2222, 22),), wire=True)),)
+    nics = (NicSpec("52:54:00:00:00:01", UserNetwork((PortForward(2222, 22),), wire=True)),)
     assert added(replace(PLAIN, nics=nics)) == [
         *USB,
         *("-netdev", "user,id=net0-user,hostfwd=tcp:127.0.0.1:2222-:22"),
@@ -188,7 +188,7 @@ def test_a_machine_that_goes_on_from_saved_memory() -> None:
 
 
 def test_kernel_and_extra_words() -> None:
-    kernel = Kernel(Path("/k"), "console=ttyS0 quiet", Path("/i"))
+    kernel = DirectKernel(Path("/k"), "console=ttyS0 quiet", Path("/i"))
     assert added(replace(PLAIN, kernel=kernel, extra=("-no-hpet",))) == [
         *USB,
         *("-kernel", "/k", "-append", "console=ttyS0 quiet", "-initrd", "/i", "-no-hpet"),
@@ -205,13 +205,13 @@ def test_kernel_and_extra_words() -> None:
         (replace(PLAIN, outlive=True), ["-action", "reboot=reset", "-action", "shutdown=poweroff"]),
     ],
 )
-def test_what_happens_at_reboot_and_power_off(spec: MachineSpec, words: list[str]) -> None:
+def test_what_happens_at_reboot_and_power_off(spec: VmSpec, words: list[str]) -> None:
     start = BASE.index("-action")
-    assert qemu_arguments(spec, PATHS, TCG)[start : start + 4] == words
+    assert make_qemu_command(spec, PATHS, TCG)[start : start + 4] == words
 
 
 def test_forwarded_port() -> None:
-    nics = (Nic("52:54:00:00:00:01", UserNetwork((Forward(2222, 22),))),)
+    nics = (NicSpec("52:54:00:00:00:01", UserNetwork((PortForward(2222, 22),))),)
     spec = replace(PLAIN, nics=nics)
     assert spec.forwarded(22) == 2222
     with pytest.raises(KeyError):

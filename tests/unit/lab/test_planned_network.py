@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from agent.core.command import run
-from installer.plan.network.files import network_files
+from agent.core.process import run
+from installer.plan.network.files import plan_network_files
 from tests.lab.planned_network import PROFILES, find_unplanned
 from tests.unit.installer.plan.network.machines import plan, static
 
@@ -35,7 +35,7 @@ LXC_NET = "ip link add lxcbr0 up type bridge; ip address add 10.0.3.1/24 dev lxc
 )
 def test_only_differences_from_the_plan_are_reported(change, expected):
     made = plan(static(routes=[{"to": "203.0.113.0/24", "via": "192.0.2.2"}]))
-    files = {x.path: x.content for x in network_files(made) if x.path.startswith(PROFILES)}
+    files = {x.path: x.content for x in plan_network_files(made) if x.path.startswith(PROFILES)}
 
     def output(program, *arguments):
         if program == "ls":

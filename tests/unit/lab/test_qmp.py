@@ -11,8 +11,8 @@ from typing import Any
 
 import pytest
 
-from image.tryout.errors import LabError, LabTimeout
-from image.tryout.qmp import Qmp
+from image.tryout.errors import EmulationError, EmulationTimeoutError
+from image.tryout.qmp import QmpClient
 
 GREETING: dict[str, Any] = {"QMP": {"version": {}, "capabilities": []}}
 DONE: dict[str, Any] = {"return": {}}
@@ -29,10 +29,10 @@ class Monitor:
         self._listener.bind(str(path))
         self._listener.listen()
 
-    def play(self, *answers: Sequence[dict[str, Any]]) -> Qmp:
+    def play(self, *answers: Sequence[dict[str, Any]]) -> QmpClient:
         self._thread = threading.Thread(target=self._serve, args=([[DONE], *answers],))
         self._thread.start()
-        return Qmp(self.path)
+        return QmpClient(self.path)
 
     def _serve(self, answers: list[Sequence[dict[str, Any]]]) -> None:
         connection, _ = self._listener.accept()
@@ -73,7 +73,7 @@ def test_commands_and_their_answers(monitor: Monitor) -> None:
 
 def test_a_refused_command(monitor: Monitor) -> None:
     qmp = monitor.play([{"error": {"class": "GenericError", "desc": "no such bus"}}])
-    with pytest.raises(LabError, match="device_add: no such bus"):
+    with pytest.raises(EmulationError, match="device_add: no such bus"):
         qmp.execute("device_add")
     qmp.close()
 
@@ -81,7 +81,7 @@ def test_a_refused_command(monitor: Monitor) -> None:
 def test_the_human_monitor_is_silent_when_it_succeeds(monitor: Monitor) -> None:
     qmp = monitor.play([{"return": ""}], [{"return": "Error: no disk\r\n"}])
     qmp.monitor("savevm one")
-    with pytest.raises(LabError, match="loadvm one: Error: no disk"):
+    with pytest.raises(EmulationError, match="loadvm one: Error: no disk"):
         qmp.monitor("loadvm one")
     qmp.close()
     assert monitor.commands[1]["arguments"] == {"command-line": "savevm one"}
@@ -97,7 +97,7 @@ def test_events_between_answers_are_kept_and_chosen_by_their_data(monitor: Monit
 
 def test_an_event_that_does_not_come(monitor: Monitor) -> None:
     qmp = monitor.play([DONE])
-    with pytest.raises(LabTimeout, match="waited 0.1 seconds for the event SHUTDOWN"):
+    with pytest.raises(EmulationTimeoutError, match="waited 0.1 seconds for the event SHUTDOWN"):
         qmp.wait_event("SHUTDOWN", 0.1)
     qmp.execute("cont")
     qmp.close()
@@ -105,11 +105,11 @@ def test_an_event_that_does_not_come(monitor: Monitor) -> None:
 
 def test_the_end_of_qemu(monitor: Monitor) -> None:
     qmp = monitor.play()
-    with pytest.raises(LabError, match="QEMU ended while waiting for the event RESET"):
+    with pytest.raises(EmulationError, match="QEMU ended while waiting for the event RESET"):
         qmp.wait_event("RESET", 5)
     qmp.close()
 
 
 def test_nobody_listens(tmp_path: Path) -> None:
     with pytest.raises(FileNotFoundError):
-        Qmp(tmp_path / "nothing")
+        QmpClient(tmp_path / "nothing")

@@ -9,9 +9,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from image.tryout.errors import LabError, LabTimeout
-from image.tryout.install import Milestone, follow
-from image.tryout.serial import Line, Serial
+from image.tryout.errors import EmulationError, EmulationTimeoutError
+from image.tryout.install import Milestone, wait_for_milestones
+from image.tryout.serial import ConsoleLine, SerialConsole
 
 # Only a failure takes so long.
 LIMIT = 300
@@ -22,8 +22,8 @@ class Console:
 
     def __init__(self) -> None:
         near, self.guest = socket.socketpair()
-        self.heard: list[Line] = []
-        self.serial = Serial(near, time.monotonic(), name="node", on_line=self.heard.append)
+        self.heard: list[ConsoleLine] = []
+        self.serial = SerialConsole(near, time.monotonic(), name="node", on_line=self.heard.append)
 
     def says(self, text: str) -> None:
         self.guest.sendall(text.encode())
@@ -55,7 +55,7 @@ def test_waiting_goes_forward_only(console: Console) -> None:
     console.says("login: \nlogin: ")
     console.serial.wait_for("login:", LIMIT, "the first")
     console.serial.wait_for("login:", LIMIT, "the second")
-    with pytest.raises(LabTimeout):
+    with pytest.raises(EmulationTimeoutError):
         console.serial.wait_for("login:", 0.1, "a third")
     console.says("\nlogin: ")
     console.serial.wait_for("login:", LIMIT, "the third")
@@ -64,7 +64,7 @@ def test_waiting_goes_forward_only(console: Console) -> None:
 def test_text_that_came_before_is_found(console: Console) -> None:
     console.says("a\nb\nc\n")
     console.serial.wait_for("c", LIMIT, "c")
-    with pytest.raises(LabTimeout):
+    with pytest.raises(EmulationTimeoutError):
         console.serial.wait_for("a", 0.1, "a")
 
 
@@ -78,7 +78,7 @@ def test_text_that_comes_later_is_found_with_its_time(console: Console) -> None:
 def test_a_timeout_says_what_and_shows_the_last_lines(console: Console) -> None:
     console.says("".join(f"line {number}\n" for number in range(100)) + "unfinished")
     console.serial.wait_for("unfinished", LIMIT, "all of it")
-    with pytest.raises(LabTimeout) as caught:
+    with pytest.raises(EmulationTimeoutError) as caught:
         console.serial.wait_for("never", 0.3, "the installer")
     text = str(caught.value)
     assert text.startswith("node: waited 0.3 seconds for the installer\n")
@@ -88,7 +88,9 @@ def test_a_timeout_says_what_and_shows_the_last_lines(console: Console) -> None:
 
 def test_words_that_end_the_waiting(console: Console) -> None:
     console.says("failed: no disk\n")
-    with pytest.raises(LabError, match="while waiting for it, the console said: failed: no disk"):
+    with pytest.raises(
+        EmulationError, match="while waiting for it, the console said: failed: no disk"
+    ):
         console.serial.wait_for("installed", LIMIT, "it", unless="failed: .*")
 
 
@@ -96,7 +98,7 @@ def test_the_end_of_the_machine(console: Console) -> None:
     console.says("last words")
     console.guest.close()
     console.serial.wait_for("last words", LIMIT, "them")
-    with pytest.raises(LabError, match="the machine ended while waiting for more"):
+    with pytest.raises(EmulationError, match="the machine ended while waiting for more"):
         console.serial.wait_for("more", LIMIT, "more")
 
 
@@ -123,7 +125,7 @@ def test_milestones_in_their_order(console: Console) -> None:
         Milestone("started", "installer: started", 5),
         Milestone("done", "installer: done", 5),
     )
-    seconds = follow(console.serial, milestones, "installer: failed")
+    seconds = wait_for_milestones(console.serial, milestones, "installer: failed")
     assert list(seconds) == ["started", "done"]
     assert 0 <= seconds["started"] <= seconds["done"]
 
@@ -134,5 +136,5 @@ def test_a_failure_ends_the_wait_for_a_milestone(console: Console) -> None:
         Milestone("started", "installer: started", 5),
         Milestone("done", "installer: done", 5),
     )
-    with pytest.raises(LabError, match="installer: failed: no disk"):
-        follow(console.serial, milestones, "installer: failed")
+    with pytest.raises(EmulationError, match="installer: failed: no disk"):
+        wait_for_milestones(console.serial, milestones, "installer: failed")

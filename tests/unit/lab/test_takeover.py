@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from image.tryout.errors import LabError
+from image.tryout.errors import EmulationError
 from tests.lab.takeover import parse
 
 JOURNAL = """\
@@ -28,5 +28,5 @@ def test_each_part_begins_where_the_one_before_it_ends() -> None:
 
 def test_a_part_that_is_missing_is_named() -> None:
     lines = JOURNAL.replace("node1: OK\n", "node1: Error\n")
-    with pytest.raises(LabError, match="does not say when it starts"):
+    with pytest.raises(EmulationError, match="does not say when it starts"):
         parse(lines, "node2", "vm-nfs", 1413.0)

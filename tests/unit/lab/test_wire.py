@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from image.tryout.errors import LabTimeout
+from image.tryout.errors import EmulationTimeoutError
 from tests.lab import frames, wire
 from tests.lab.frames import ACK, PUSH, SYN, Segment
 from tests.lab.wire import Wire
@@ -111,7 +111,7 @@ def test_a_question_is_asked_again(machine: Play, monkeypatch: pytest.MonkeyPatc
 def test_nobody_answers(machine: Play, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(wire, "INTERVAL", 0.01)
     monkeypatch.setattr(wire, "LIMIT", 0.05)
-    with pytest.raises(LabTimeout, match=f"{HOST} to have 192.0.2.15"):
+    with pytest.raises(EmulationTimeoutError, match=f"{HOST} to have 192.0.2.15"):
         machine({0: None}).resolve("192.0.2.15", HOST, "192.0.2.1")
 
 

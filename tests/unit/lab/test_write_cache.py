@@ -6,7 +6,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 from image.tryout.spec import MIB
 from image.tryout.write_cache import WriteCache
 

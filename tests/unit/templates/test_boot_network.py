@@ -6,7 +6,7 @@ import shlex
 
 import pytest
 
-from agent.core.command import run
+from agent.core.process import run
 from agent.core.template import TEMPLATES
 
 UNITS = TEMPLATES / "live/etc/systemd/system"

@@ -3,7 +3,7 @@
 import socket
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 from agent.core.template import TEMPLATES
 from tests.unit.agent.own_node import mount, own_folders, own_network, stand_in
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
+from agent.core.process import run
 from agent.core.template import TEMPLATES
 
 SCRIPT = TEMPLATES / "initramfs/etc/initramfs-tools/scripts/local-premount/slipway-zfs"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from agent.core.command import run
+from agent.core.process import run
 from agent.core.template import TEMPLATES
 
 PACKAGE = TEMPLATES / "package"

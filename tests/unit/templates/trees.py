@@ -17,34 +17,34 @@ from agent.cluster import kit
 from agent.cluster.clock import peers
 from agent.cluster.network import csync2, firewall, tunnel
 from agent.cluster.trust import authority, identity
-from agent.cluster.trust.authority import Authority, Revoked
-from agent.cluster.trust.folder import Folder
+from agent.cluster.trust.authority import CertificateAuthority, RevokedCertificate
+from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.template import render, render_tree
 from agent.first_boot.steps.storage import StorageStep as StorageStep
 from agent.guests.backup import schedule
-from agent.guests.containers import guest, lxc
-from agent.guests.containers.model import Container, Network
+from agent.guests.containers import lxc, rootfs
+from agent.guests.containers.model import ContainerNetwork, ContainerSpec
 from agent.guests.definitions.model import Claim
-from agent.guests.definitions.replicas import Job
+from agent.guests.definitions.replication_records import ReplicationJob
 from agent.guests.replication import plan as replication
+from agent.node.boot.fallback_menu import render_fallback_menu
 from agent.node.boot.layout import esp_files
-from agent.node.boot.trial import old_menu
 from agent.node.config import FIRST_BOOT
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 from agent.node.systemd import Systemd
 from agent.storages import images, registry
 from agent.storages.model import Nfs, Smb
-from agent.upgrade import old_system
-from agent.upgrade.roots import BtrfsRoot, LvmRoot, ZfsRoot
-from image.packaging.agent_deb import render_package
+from agent.upgrade import rollback
+from agent.upgrade.root_snapshots import BtrfsRoot, LvmRoot, ZfsRoot
+from image.packaging.agent_deb import render_package_files
 from image.packaging.deb import MAINTAINER
-from image.packaging.manpages import write_pages
-from image.serve import certificate, front
+from image.packaging.manpages import write_man_pages
+from image.serve import certificate, daemons
 from image.serve import netboot_scripts as scripts
 from image.serve.site import Dhcp, Server
-from installer.execute.files import write_files, write_program, write_secret
+from installer.execute.files import write_files, write_private_program, write_secret
 from installer.plan.model import WriteSecret
-from installer.plan.planner import make_plan, secrets_of
+from installer.plan.planner import collect_secrets, make_plan
 from tests.unit.installer.answers.files import MINIMAL, load
 from tests.unit.installer.plan.network.machines import STATIC, lease, nic
 from tests.unit.installer.plan.storage.machines import disk, machine
@@ -127,40 +127,40 @@ def nodes(folder: Path) -> Iterator[Path]:
         answer = load({**MINIMAL, **tables}).answer
         plan = make_plan(answer, computer)
         tree = folder / str(number)
-        render_package(tree)
+        render_package_files(tree)
         write_files((file.model_copy(update={"owner": "root"}) for file in plan.files), tree)
-        write_program(b"#!/bin/sh\n", str(FIRST_BOOT), tree)
+        write_private_program(b"#!/bin/sh\n", str(FIRST_BOOT), tree)
         for action in plan.actions:
             if isinstance(action, WriteSecret):
-                secret = secrets_of(answer)[action.secret].get_secret_value()
+                secret = collect_secrets(answer)[action.secret].get_secret_value()
                 write_secret(secret, action.path, tree)
         yield tree
 
 
 def members(folder: Path) -> Iterator[Path]:
     """What a member of a cluster has."""
-    own = Authority.create("lab", NOW)
+    own = CertificateAuthority.create("lab", NOW)
     for revoked, addresses in (
         ((), ("192.0.2.1",)),
-        ((Revoked(7, NOW),), ("192.0.2.1", "2001:db8::1")),
+        ((RevokedCertificate(7, NOW),), ("192.0.2.1", "2001:db8::1")),
     ):
         tree = folder / str(len(addresses))
-        state = Folder(tree / "cluster")
-        state.write(state.authority, authority.pem(own.certificate))
-        identity.certify_self(state, own, "node1", addresses)
+        state = ClusterStateDir(tree / "cluster")
+        state.write(state.authority, authority.to_pem(own.certificate))
+        identity.issue_own_certificate(state, own, "node1", addresses)
         if revoked:
             state.write(state.revoked, own.revocation_list(revoked, NOW))
         links = {"eno1": [ip_interface(f"{address}/28") for address in addresses]}
         put(
             tree,
             {
-                **tunnel.texts(addresses, state),
-                firewall.PATH: firewall.text(
-                    firewall.networks(addresses, links, ["10.0.0.1"]),
-                    firewall.links_of({"node1": addresses, "node2": ["10.0.0.1"]}, "node1"),
+                **tunnel.render_configurations(addresses, state),
+                firewall.PATH: firewall.render_rules(
+                    firewall.find_join_networks(addresses, links, ["10.0.0.1"]),
+                    firewall.build_links({"node1": addresses, "node2": ["10.0.0.1"]}, "node1"),
                 ),
-                **csync2.configurations(["node1", LONG], "node1"),
-                csync2.SECRET: csync2.secret(b"shared"),
+                **csync2.render_configurations(["node1", LONG], "node1"),
+                csync2.SECRET: csync2.derive_key(b"shared"),
             },
         )
         yield tree
@@ -175,7 +175,7 @@ def time_sources(folder: Path) -> Iterator[Path]:
 
 def kits(folder: Path) -> Iterator[Path]:
     """A cluster's kit."""
-    made = kit.make("lab", ["node1", "node2"], {"node1": "2001:db8::1"}, NOW)
+    made = kit.create_kit("lab", ["node1", "node2"], {"node1": "2001:db8::1"}, NOW)
     tables = {"agent/kit/create.toml": made["node1"], "agent/kit/join.toml": made["node2"]}
     yield put(folder, {name: table.table() for name, table in tables.items()})
 
@@ -183,8 +183,8 @@ def kits(folder: Path) -> Iterator[Path]:
 def containers(folder: Path) -> Iterator[Path]:
     """A container's configuration, with the package's part of it, and what is inside."""
     for name, network in {
-        "web-1": Network("vmbr0", "52:54:00:00:00:01"),
-        LONG: Network(
+        "web-1": ContainerNetwork("vmbr0", "52:54:00:00:00:01"),
+        LONG: ContainerNetwork(
             "vmbr0.20",
             "52:54:00:00:00:02",
             (ip_interface("192.0.2.5/24"), ip_interface("2001:db8::5/64")),
@@ -192,23 +192,25 @@ def containers(folder: Path) -> Iterator[Path]:
             ("192.0.2.1", "2001:db8::1"),
         ),
     }.items():
-        made = Container(name, network, memory_bytes=512 << 20, cores=0.5, start_at_boot=True)
-        text = lxc.configuration(made, f"lvm:/dev/slipway/container-{name}")
+        made = ContainerSpec(name, network, memory_bytes=512 << 20, cores=0.5, start_at_boot=True)
+        text = lxc.render_config(made, f"lvm:/dev/slipway/container-{name}")
         tree = folder / name
-        render_package(tree)
-        put(tree, {"agent/container/config": text, **guest.own_files(made)})
+        render_package_files(tree)
+        put(tree, {"agent/container/config": text, **rootfs.render_identity_files(made)})
         yield tree
 
 
 def schedules(folder: Path) -> Iterator[Path]:
     """Services and timers around guests."""
-    render_package(folder)
+    render_package_files(folder)
     own = Claim("node1", ("1" * 64,))
-    jobs = {key: Job(900, ("node1", "node2")) for key in ("vm-Web_1.x", "container-web")}
-    units = replication.units(jobs, {key: own for key in jobs}, "node1")
+    jobs = {key: ReplicationJob(900, ("node1", "node2")) for key in ("vm-Web_1.x", "container-web")}
+    units = replication.render_units(jobs, {key: own for key in jobs}, "node1")
     put(folder / "etc/systemd/system", units)
     for names in (["web"], []):
-        for step in schedule.add(f"every-{len(names)}", names, "/srv/a+b", 7, "Mon..Fri 22:30"):
+        for step in schedule.plan_add_schedule(
+            f"every-{len(names)}", names, "/srv/a+b", 7, "Mon..Fri 22:30"
+        ):
             if step.writes:
                 put(folder, {step.writes: step.input})
     yield folder
@@ -228,8 +230,8 @@ def storages(folder: Path) -> Iterator[Path]:
     path = Path("/var/lib/slipway/storages/fast-disks_2")
     mount = render("agent/etc/systemd/system/images.mount", path=path, device="/dev/a-b/images")
     files = {
-        f"etc/systemd/system/{images.unit_of(path)}": mount,
-        **{registry.path_of(name): registry.text_of(x) for name, x in declared.items()},
+        f"etc/systemd/system/{images.mount_unit_name(path)}": mount,
+        **{registry.config_path(name): registry.render_storage(x) for name, x in declared.items()},
     }
     for number, kind in enumerate(kinds):
         text = StorageStep(kind, {}, Systemd()).lxc_text
@@ -245,7 +247,7 @@ def administrator(folder: Path) -> Iterator[Path]:
 
 def package(folder: Path) -> Iterator[Path]:
     """The Debian package, and units that it adds to which the tools tree does not have."""
-    render_package(folder)
+    render_package_files(folder)
     service, socket = "[Service]\nExecStart=/bin/true\n", "[Socket]\nListenStream=/run/socket\n"
     names = ("corosync-qdevice", "libvirtd", "libvirtd-tls", "pcsd", "pcsd-ruby")
     units = {f"{name}.service": service for name in names}
@@ -255,7 +257,7 @@ def package(folder: Path) -> Iterator[Path]:
 
 def manual(folder: Path) -> Iterator[Path]:
     """The manual pages."""
-    write_pages(folder, __version__)
+    write_man_pages(folder, __version__)
     yield folder
 
 
@@ -279,14 +281,16 @@ def boot_menus(folder: Path) -> Iterator[Path]:
     ]
     esp = esp_files(["6.12.1+deb13-amd64", "6.12.9"], ["console=ttyS0", *parameters], "1A2B-3C4D")
     texts = {file.path: file.text for file in esp if file.text}
-    tree = scripts.Tree("http://[2001:db8::1]:8080/netboot", "ab" * 32)
+    tree = scripts.NetbootTree("http://[2001:db8::1]:8080/netboot", "ab" * 32)
     server = "netboot/server"
     put(
         folder,
         {
             "boot/grub.cfg": texts["grub/grub.cfg"],
             "boot/stub.cfg": texts["EFI/debian/grub.cfg"],
-            "boot/old.cfg": old_menu("6.12.1+deb13-amd64", ["root=/dev/a/b"], parameters),
+            "boot/old.cfg": render_fallback_menu(
+                "6.12.1+deb13-amd64", ["root=/dev/a/b"], parameters
+            ),
             f"{server}/disk.cfg": scripts.grub_disk(),
             f"{server}/first.cfg": scripts.grub_first("http://[2001:db8::1]:8080"),
             f"{server}/install.cfg": scripts.grub_install(tree, ["a=%;/?:@&[x]"]),
@@ -317,7 +321,7 @@ def old_systems(folder: Path) -> Iterator[Path]:
     told = {"address": "http://[2001:db8::1]:2227/.releases/1", "release": "0.2.0-3f9a1c"}
     sources = render("agent/upgrade/slipway.sources", key="/etc/apt/site.asc", **told)
     for root in roots:
-        tree = put(folder / type(root).__name__, old_system.take_over(root))
+        tree = put(folder / type(root).__name__, rollback.render_rollback_files(root))
         yield put(tree, {"etc/apt/sources.list.d/slipway.sources": sources})
 
 
@@ -333,7 +337,7 @@ def packages(folder: Path) -> Iterator[Path]:
 def servers(folder: Path) -> Iterator[Path]:
     """The netboot server's nginx and dnsmasq."""
     folder.mkdir()
-    own = certificate.own(folder, "192.0.2.1")
+    own = certificate.load_self_signed(folder, "192.0.2.1")
     network = {"interface": "lo", "network": ip_network("192.0.2.0/24")}
     full = {"range": ("192.0.2.50", "192.0.2.99"), "router": "192.0.2.1", "dns": ["192.0.2.2"]}
     for mode, more in {"proxy": {}, "full": full}.items():
@@ -343,6 +347,6 @@ def servers(folder: Path) -> Iterator[Path]:
         run, netboot = folder / "run", folder / "netboot"
         run.mkdir(exist_ok=True)
         netboot.mkdir(exist_ok=True)
-        nginx = front.nginx_configuration(web, run, netboot, own, "https://192.0.2.1:8443")
-        dnsmasq = front.dnsmasq_configuration(dhcp, "192.0.2.1", http, netboot, run / "leases")
+        nginx = daemons.nginx_configuration(web, run, netboot, own, "https://192.0.2.1:8443")
+        dnsmasq = daemons.dnsmasq_configuration(dhcp, "192.0.2.1", http, netboot, run / "leases")
         yield put(tree, {"serve/nginx.conf": nginx, "serve/dnsmasq.conf": dnsmasq})

@@ -13,7 +13,7 @@ def node(tmp_path, monkeypatch):
     """The node's configuration, with its aliases and dma's queue in a folder of the test."""
     own = SimpleNamespace(fqdn="node1.example.org", templates=SimpleNamespace(proxy=""))
     monkeypatch.setattr(config, "load", lambda: own)
-    monkeypatch.setattr(aliases, "PATH", tmp_path / "aliases")
-    monkeypatch.setattr(spool, "FOLDER", tmp_path / "spool")
-    monkeypatch.setattr(mail.configure, "__defaults__", (tmp_path / "dma",))
+    monkeypatch.setattr(aliases, "ALIASES_PATH", tmp_path / "aliases")
+    monkeypatch.setattr(spool, "SPOOL_DIR", tmp_path / "spool")
+    monkeypatch.setattr(mail.write_dma_config, "__defaults__", (tmp_path / "dma",))
     return own

@@ -14,8 +14,8 @@ import requests
 from aiosmtpd.controller import Controller
 from aiosmtpd.smtp import AuthResult
 
-from agent.alerts.model import Letter
-from agent.alerts.settings import Settings
+from agent.alerts.model import Notification
+from agent.alerts.settings import AlertSettings
 from agent.core.wait import wait_until
 from tests.serve.process import free_ports
 from tests.unit.installer.answers.servers import make_certificate
@@ -24,7 +24,7 @@ ACCOUNT, PASSWORD = "alerts@example.org", "correct hörse"
 
 
 def letter(title, time=1.0, text="details\n"):
-    return Letter(title=title, text=text, level="danger", time=time)
+    return Notification(title=title, text=text, level="danger", time=time)
 
 
 @dataclass
@@ -44,7 +44,7 @@ class Submission:
             "smarthost_user": ACCOUNT,
             "smarthost_password": PASSWORD,
         }
-        return Settings(**values | changes)
+        return AlertSettings(**values | changes)
 
     def subjects(self):
         return [message["Subject"] for _, message in self.got]

@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from agent.__main__ import dispatch
-from agent.alerts import memory, settings
-from agent.alerts.memory import Files
+from agent.alerts import settings, state
 from agent.alerts.outbox import Outbox
-from agent.alerts.settings import Settings
-from agent.cluster import local
+from agent.alerts.settings import AlertSettings
+from agent.alerts.state import FileAlertStore
+from agent.cluster import local_daemons
 from agent.cluster.pacemaker.guard import NoQuorumError
 from agent.commands import alerts
 from tests.unit.agent.alerts.servers import submission
@@ -26,10 +26,10 @@ def folder(tmp_path, monkeypatch):
     own = tmp_path / "node"
     for function in (settings.load, settings.save, settings.update_cluster):
         monkeypatch.setattr(function, "__defaults__", (own / "alerts.json",))
-    for kind in (Files, Outbox):
+    for kind in (FileAlertStore, Outbox):
         monkeypatch.setattr(kind.__init__, "__defaults__", (own,))
-    monkeypatch.setattr(alerts, "LOCK", tmp_path / "lock")
-    monkeypatch.setattr(local, "configured", lambda: False)
+    monkeypatch.setattr(alerts, "LOCK_PATH", tmp_path / "lock")
+    monkeypatch.setattr(local_daemons, "is_cluster_configured", lambda: False)
     return own
 
 
@@ -37,8 +37,8 @@ def folder(tmp_path, monkeypatch):
     "words", ["set mail new@example.org", "silence node2 4h", "silence a --end"]
 )
 def test_changes_without_quorum_are_refused(words, folder, monkeypatch):
-    monkeypatch.setattr(local, "configured", lambda: True)
-    monkeypatch.setattr(memory, "has_quorum", lambda: False)
+    monkeypatch.setattr(local_daemons, "is_cluster_configured", lambda: True)
+    monkeypatch.setattr(state, "has_quorum", lambda: False)
     with pytest.raises(NoQuorumError):
         dispatch(["alerts", *words.split()])
     assert not folder.exists()
@@ -48,14 +48,14 @@ def test_a_setting_reaches_dma_at_once(tmp_path):
     (tmp_path / "dma").mkdir()
     dispatch(["alerts", "set", "sender", "a@example.org"])
     dispatch(["alerts", "set", "webhook-format"])
-    assert settings.load() == Settings(sender="a@example.org")
+    assert settings.load() == AlertSettings(sender="a@example.org")
     assert "MASQUERADE a@example.org" in (tmp_path / "dma/dma.conf").read_text()
 
 
 def test_a_silence_begins_and_ends():
     for words in ("node1 1h", "node2 1h", "node1 --end"):
         dispatch(["alerts", "silence", *words.split()])
-    assert list(memory.recall(Files().texts()).silences) == ["node2"]
+    assert list(state.parse_alert_state(FileAlertStore().texts()).silences) == ["node2"]
 
 
 def interrupt_once(cib, other_writer):
@@ -78,10 +78,10 @@ def test_concurrent_changes_are_all_kept():
 
     interrupt_once(cib, lambda: change(smarthost="relay"))
     change(mail=())
-    assert settings.decrypt(cib.texts(), KEY) == Settings(smarthost="relay", mail=())
-    interrupt_once(cib, lambda: memory.set_silence(cib, "node1", 50, 0))
-    memory.set_silence(cib, "node2", 60, 0)
-    assert memory.recall(cib.texts()).silences == {"node1": 50, "node2": 60}
+    assert settings.decrypt(cib.texts(), KEY) == AlertSettings(smarthost="relay", mail=())
+    interrupt_once(cib, lambda: state.set_silence(cib, "node1", 50, 0))
+    state.set_silence(cib, "node2", 60, 0)
+    assert state.parse_alert_state(cib.texts()).silences == {"node1": 50, "node2": 60}
 
 
 def test_the_test_shows_what_each_server_answers(tmp_path, capsys):

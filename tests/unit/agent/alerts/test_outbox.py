@@ -6,16 +6,16 @@ import time
 
 import pytest
 
-from agent.alerts.errors import Rejected
+from agent.alerts.errors import MessageRejectedError
 from agent.alerts.outbox import Outbox
-from agent.core.errors import Retry
-from agent.health.model import DAY, Delivery, Health
-from agent.overview.problems.health import of_health
+from agent.core.errors import TransientError
+from agent.health.model import DAY, DeliveryHealth, HealthReport
+from agent.overview.problems.health import evaluate_health
 from tests.unit.agent.alerts.servers import letter
 
 
 def problems(now, **delivery):
-    found = of_health("node1", Health(time=now, delivery=Delivery(**delivery)))
+    found = evaluate_health("node1", HealthReport(time=now, delivery=DeliveryHealth(**delivery)))
     return {each.name: each.level for each in found}
 
 
@@ -28,7 +28,9 @@ def failing(error, got, word="poison"):
     return send
 
 
-@pytest.mark.parametrize("error", [Rejected("400"), Retry("500"), ValueError("s3cret"), OSError()])
+@pytest.mark.parametrize(
+    "error", [MessageRejectedError("400"), TransientError("500"), ValueError("s3cret"), OSError()]
+)
 def test_messages_that_always_fail_are_set_aside(error, tmp_path):
     outbox, mailed, posted = Outbox(tmp_path), [], []
     channels = {"mail": failing(error, mailed), "webhook": posted.append}
@@ -58,7 +60,7 @@ def test_a_damaged_file_is_set_aside(content, tmp_path):
 
 def test_a_long_outage_is_critical_and_loses_nothing(tmp_path):
     outbox, got = Outbox(tmp_path), []
-    down = {"webhook": failing(Retry("503"), got, "")}
+    down = {"webhook": failing(TransientError("503"), got, "")}
     for number in range(20):
         outbox.put(letter(str(number), 1000 + number), down)
         outbox.flush(down)
@@ -69,7 +71,7 @@ def test_a_long_outage_is_critical_and_loses_nothing(tmp_path):
 
 
 def test_a_receiver_that_rejects_everything_is_critical_until_it_is_removed(tmp_path):
-    outbox, channels = Outbox(tmp_path), {"webhook": failing(Rejected("400"), [], "")}
+    outbox, channels = Outbox(tmp_path), {"webhook": failing(MessageRejectedError("400"), [], "")}
     outbox.put(letter("a", 1000), channels)
     outbox.flush(channels)
     assert problems(1300, backlogs=outbox.backlogs())["node1/alerts/webhook"] == "danger"

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from agent.alerts.model import Memory, Message
-from agent.alerts.plan import DAY, plan, unheard
-from agent.alerts.text import text, title
+from agent.alerts.formatting import format_body, format_subject
+from agent.alerts.model import AlertChanges, AlertState
+from agent.alerts.plan import DAY, find_incomplete_reports, plan_notifications
 from agent.core.obstacle import Obstacle
-from agent.overview.model import Answer, Level, Part, Problem
+from agent.overview.model import AlertLevel, NodeReport, Problem, ReportSection
 from tests.unit.agent.overview.world import about_cluster, node, overview
 
 
-def problem(name: str, level: Level = "warning", what: str = "") -> Problem:
+def problem(name: str, level: AlertLevel = "warning", what: str = "") -> Problem:
     return Problem(name=name, level=level, what=what or f"{name} is bad", node=name.split("/")[0])
 
 
@@ -18,16 +18,16 @@ class People:
     """What they hear, minute by minute. The memory is what survives from one to the next."""
 
     def __init__(self) -> None:
-        self.memory = Memory()
+        self.memory = AlertState()
 
-    def hear(self, now: float, *found: Problem, silent: tuple[str, ...] = ()) -> Message:
-        message, memory = plan(found, silent, self.memory, now)
+    def hear(self, now: float, *found: Problem, silent: tuple[str, ...] = ()) -> AlertChanges:
+        message, memory = plan_notifications(found, silent, self.memory, now)
         # As another member reads it.
-        self.memory = Memory.model_validate_json(memory.model_dump_json())
+        self.memory = AlertState.model_validate_json(memory.model_dump_json())
         return message
 
 
-def names(message: Message) -> dict[str, list[str]]:
+def names(message: AlertChanges) -> dict[str, list[str]]:
     said = {"begun": message.begun, "worse": message.worse, "lasting": message.lasting}
     told = {kind: [one.name for one in each] for kind, each in said.items() if each}
     return told | ({"ended": [one.what for one in message.ended]} if message.ended else {})
@@ -45,7 +45,7 @@ def test_a_problem_is_told_when_it_begins_gets_worse_and_ends() -> None:
     message = people.hear(360)
     assert names(message) == {"ended": ["a/disk is bad"]}
     assert message.ended[0].since == 60
-    assert not people.hear(420) and people.memory == Memory()
+    assert not people.hear(420) and people.memory == AlertState()
 
 
 def test_ten_at_once_are_one_message_and_notes_are_none() -> None:
@@ -53,8 +53,8 @@ def test_ten_at_once_are_one_message_and_notes_are_none() -> None:
     found = [problem(f"node{number}/disk") for number in range(10)]
     message = people.hear(0, *found, problem("node1/updates", "info"))
     assert len(message.begun) == 10
-    assert title(message) == "node0/disk is bad (and 9 more)"
-    assert text(message).count("is bad") == 10
+    assert format_subject(message) == "node0/disk is bad (and 9 more)"
+    assert format_body(message).count("is bad") == 10
 
 
 def test_all_that_lasts_is_told_again_once_a_day() -> None:
@@ -77,7 +77,7 @@ def test_another_text_is_no_news_and_changes_nothing_that_is_kept() -> None:
 
 def test_what_is_silenced_is_told_when_the_silence_ends() -> None:
     people, bad = People(), problem("node1/disk/A1")
-    people.memory = Memory(silences={"node1": 3600.0, "node2/disk": 3600.0})
+    people.memory = AlertState(silences={"node1": 3600.0, "node2/disk": 3600.0})
     assert not people.hear(0, bad)
     assert names(people.hear(60, bad, problem("node10/disk"))) == {"begun": ["node10/disk"]}
     message = people.hear(3600, bad, problem("node10/disk"))
@@ -105,22 +105,22 @@ def test_a_node_that_is_silent_has_not_mended_anything() -> None:
 
 
 def test_who_did_not_say_everything() -> None:
-    assert unheard(overview()) == frozenset()
-    broken = Answer(parts=node().parts | {"storages": Part(error="libvirt failed")})
-    found = overview(node2=Answer(error="does not respond"), node3=broken)
-    assert unheard(found) == {"node2", "node3"}
+    assert find_incomplete_reports(overview()) == frozenset()
+    broken = NodeReport(parts=node().parts | {"storages": ReportSection(error="libvirt failed")})
+    found = overview(node2=NodeReport(error="does not respond"), node3=broken)
+    assert find_incomplete_reports(found) == {"node2", "node3"}
     obstacle = Obstacle(what="pcs failed")
-    ha = about_cluster().parts | {"ha": Part(error="pcs failed", obstacle=obstacle)}
-    half = overview().model_copy(update={"cluster": Answer(parts=ha)})
-    assert unheard(half) == {""}
-    assert unheard(half.model_copy(update={"alone": True})) == frozenset()
+    ha = about_cluster().parts | {"ha": ReportSection(error="pcs failed", obstacle=obstacle)}
+    half = overview().model_copy(update={"cluster": NodeReport(parts=ha)})
+    assert find_incomplete_reports(half) == {""}
+    assert find_incomplete_reports(half.model_copy(update={"alone": True})) == frozenset()
 
 
 def test_a_message_says_what_to_do_and_since_when() -> None:
     people = People()
     bad = problem("a/disk").model_copy(update={"todo": "slipway disk replace"})
     people.hear(0, problem("b/disk"))
-    assert text(people.hear(60, bad)) == (
+    assert format_body(people.hear(60, bad)) == (
         "New:\n  warning: a/disk is bad\n    action: slipway disk replace\n\n"
         "Resolved:\n  b/disk is bad\n    since 1970-01-01 00:00 UTC\n"
     )

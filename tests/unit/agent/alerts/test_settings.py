@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 
 from agent.alerts import mail, settings
-from agent.alerts.fields import split_smarthost
-from agent.alerts.settings import HIDDEN, Settings
-from agent.commands.alerts import changed_settings
+from agent.alerts.settings import SECRET_MASK, AlertSettings
+from agent.alerts.validators import split_smarthost
+from agent.commands.alerts import replace_setting
 from agent.core.errors import SlipwayError
 from tests.unit.agent.cluster.shared import Memory
 
-SECRET = Settings(
+SECRET = AlertSettings(
     mail=("ops@example.org",),
     smarthost="mail.example.org:465",
     smarthost_user="node",
@@ -25,25 +25,25 @@ SECRET = Settings(
 
 def key(folder: Path, text: bytes = b"shared by corosync") -> settings.Fernet:
     (folder / "authkey").write_bytes(text)
-    return settings.cluster_key(folder / "authkey")
+    return settings.derive_cluster_key(folder / "authkey")
 
 
 def test_every_member_takes_what_the_cluster_has(tmp_path: Path) -> None:
     cib, path = Memory(), tmp_path / "alerts.json"
-    assert not settings.agree(cib.texts(), key(tmp_path), path)
+    assert not settings.sync_from_cluster(cib.texts(), key(tmp_path), path)
     settings.publish(cib, SECRET, key(tmp_path))
-    assert settings.agree(cib.texts(), key(tmp_path), path)
+    assert settings.sync_from_cluster(cib.texts(), key(tmp_path), path)
     assert settings.load(path) == SECRET
     assert path.stat().st_mode & 0o777 == 0o600
-    kept = cib.texts()[settings.TEXT]
+    kept = cib.texts()[settings.SETTINGS_RECORD]
     assert not any(word in kept for word in ("ops", "example", "t0ken", "pass"))
 
 
 def test_with_another_key_the_settings_of_a_member_count(tmp_path: Path) -> None:
     cib, path = Memory(), tmp_path / "alerts.json"
     settings.save(SECRET, path)
-    settings.publish(cib, Settings(), key(tmp_path))
-    assert not settings.agree(cib.texts(), key(tmp_path, b"one was removed"), path)
+    settings.publish(cib, AlertSettings(), key(tmp_path))
+    assert not settings.sync_from_cluster(cib.texts(), key(tmp_path, b"one was removed"), path)
     assert settings.load(path) == SECRET
 
 
@@ -56,8 +56,8 @@ def test_a_node_that_was_told_nothing_writes_to_root(tmp_path: Path) -> None:
 def test_secrets_are_not_shown() -> None:
     shown = SECRET.shown()
     assert (shown["webhook"], shown["smarthost_password"], shown["heartbeat"]) == (
-        HIDDEN,
-        HIDDEN,
+        SECRET_MASK,
+        SECRET_MASK,
         "",
     )
     assert shown["smarthost"] == SECRET.smarthost
@@ -82,12 +82,12 @@ def test_secrets_are_not_shown() -> None:
 )
 def test_what_cannot_be_is_refused_and_not_repeated(name: str, value: object) -> None:
     with pytest.raises(SlipwayError) as error:
-        changed_settings(SECRET, name, value)
+        replace_setting(SECRET, name, value)
     assert "s3cret" not in str(error.value) and name.replace("_", "-") in str(error.value)
 
 
 def test_what_dma_is_told() -> None:
-    said = mail.texts(SECRET, "node1.example.org")
+    said = mail.render_dma_config(SECRET, "node1.example.org")
     lines = said["dma.conf"].splitlines()[1:]
     assert lines == [
         "MAILNAME node1.example.org",
@@ -97,7 +97,9 @@ def test_what_dma_is_told() -> None:
         "AUTHPATH /etc/dma/auth.conf",
     ]
     assert said["auth.conf"].splitlines()[1:] == ["node|mail.example.org:pass:word"]
-    plain = mail.texts(Settings(smarthost="relay"), "node1")["dma.conf"].splitlines()
+    plain = mail.render_dma_config(AlertSettings(smarthost="relay"), "node1")[
+        "dma.conf"
+    ].splitlines()
     assert plain[2:] == [
         "SECURETRANSFER",
         "STARTTLS",
@@ -105,12 +107,16 @@ def test_what_dma_is_told() -> None:
         "PORT 25",
         "OPPORTUNISTIC_TLS",
     ]
-    assert not any("SMARTHOST" in x for x in mail.texts(Settings(), "node1").values())
+    assert not any(
+        "SMARTHOST" in x for x in mail.render_dma_config(AlertSettings(), "node1").values()
+    )
 
 
 def test_dma_uses_the_sender_and_needs_tls_with_a_fingerprint() -> None:
-    chosen = Settings(smarthost="relay", smarthost_fingerprint="ab" * 32, sender="a@example.org")
-    lines = mail.texts(chosen, "node1")["dma.conf"].splitlines()
+    chosen = AlertSettings(
+        smarthost="relay", smarthost_fingerprint="ab" * 32, sender="a@example.org"
+    )
+    lines = mail.render_dma_config(chosen, "node1")["dma.conf"].splitlines()
     assert "MASQUERADE a@example.org" in lines and "OPPORTUNISTIC_TLS" not in lines
 
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from agent.alerts import aliases, mail, smtp
+from agent.alerts.notifier import build_channels
 from agent.alerts.outbox import Outbox
-from agent.alerts.tell import ways
-from agent.core.errors import Retry
+from agent.core.errors import TransientError
 from tests.unit.agent.alerts.servers import ACCOUNT, letter, submission
 
 pytestmark = pytest.mark.filterwarnings("ignore:::aiosmtpd")
@@ -18,9 +18,9 @@ pytestmark = pytest.mark.filterwarnings("ignore:::aiosmtpd")
 def test_common_submission_servers(tls, method, tmp_path, monkeypatch):
     with submission(tmp_path, tls, method) as server:
         if tls == "implicit":
-            monkeypatch.setattr(mail, "SMTPS", server.port)
+            monkeypatch.setattr(mail, "SMTPS_PORT", server.port)
         chosen = server.settings(smarthost_fingerprint=server.fingerprint)
-        reply = ways(chosen)["mail"](letter("61 °C", text=".\nzu heiß\n"))
+        reply = build_channels(chosen)["mail"](letter("61 °C", text=".\nzu heiß\n"))
     ((recipients, message),) = server.got
     assert "250 2.0.0 Queued as 42" in reply and server.logins == [method]
     assert (recipients, message["From"]) == (["admin@example.org"], ACCOUNT)
@@ -40,20 +40,20 @@ def test_common_submission_servers(tls, method, tmp_path, monkeypatch):
 def test_wrong_settings_show_the_reply_and_lose_nothing(changes, words, tmp_path):
     outbox = Outbox(tmp_path / "outbox")
     with submission(tmp_path) as server:
-        wrong = ways(server.settings(**changes))
+        wrong = build_channels(server.settings(**changes))
         outbox.put(letter("first"), wrong)
         outbox.flush(wrong)
         (backlog,) = outbox.backlogs()
         assert words in backlog.error and "s3cret" not in backlog.error
         assert not (server.logins and "fingerprint" in words)
-        outbox.flush(ways(server.settings()))
+        outbox.flush(build_channels(server.settings()))
     assert server.subjects() == ["first"] and outbox.backlogs() == ()
 
 
 @pytest.mark.parametrize("changes", [{}, {"smarthost_user": "", "smarthost_fingerprint": "a" * 64}])
 def test_a_password_or_a_fingerprint_requires_tls(changes, tmp_path):
     with submission(tmp_path, "none", login=False) as server:
-        with pytest.raises(Retry, match="does not offer STARTTLS"):
+        with pytest.raises(TransientError, match="does not offer STARTTLS"):
             smtp.submit(letter("secret"), server.settings(**changes))
         smtp.submit(letter("plain"), server.settings(smarthost_user=""))
     assert (server.subjects(), server.logins) == (["plain"], [])
@@ -62,7 +62,7 @@ def test_a_password_or_a_fingerprint_requires_tls(changes, tmp_path):
 def test_alerts_arrive_after_messages_that_the_server_rejects(tmp_path):
     outbox = Outbox(tmp_path / "outbox")
     with submission(tmp_path) as server:
-        channels = ways(server.settings())
+        channels = build_channels(server.settings())
         outbox.put(letter("spam", 1), channels)
         outbox.put(letter("long", 2, "a disk is hot\n" * 5000), channels)
         outbox.put(letter("quorum lost", 3), channels)
@@ -87,7 +87,7 @@ def test_alerts_arrive_after_messages_that_the_server_rejects(tmp_path):
 def test_any_title_in_an_outbox_of_0_2_0_is_sent(title, tmp_path):
     (tmp_path / "00000000001.000-mail").write_text(letter(title).model_dump_json())
     with submission(tmp_path) as server:
-        Outbox(tmp_path).flush(ways(server.settings()))
+        Outbox(tmp_path).flush(build_channels(server.settings()))
     ((_, message),) = server.got
     assert message["Bcc"] is None and message["Subject"].isprintable()
 
@@ -95,7 +95,7 @@ def test_any_title_in_an_outbox_of_0_2_0_is_sent(title, tmp_path):
 def test_one_unknown_recipient_neither_blocks_nor_repeats_mail(tmp_path):
     outbox = Outbox(tmp_path / "outbox")
     with submission(tmp_path) as server:
-        channels = ways(server.settings(mail=("gone@example.org", "admin@example.org")))
+        channels = build_channels(server.settings(mail=("gone@example.org", "admin@example.org")))
         outbox.put(letter("first"), channels)
         outbox.flush(channels)
         outbox.flush(channels)
@@ -104,7 +104,7 @@ def test_one_unknown_recipient_neither_blocks_nor_repeats_mail(tmp_path):
 
 
 def test_mail_to_root_goes_to_its_aliases(tmp_path):
-    aliases.PATH.write_text(
+    aliases.ALIASES_PATH.write_text(
         "# x\npostmaster: root\nroot: a@example.org,\n  ops # y\nops: b@x, root"
     )
     with submission(tmp_path) as server:
@@ -113,5 +113,5 @@ def test_mail_to_root_goes_to_its_aliases(tmp_path):
 
 
 def test_a_user_without_an_alias_is_local():
-    aliases.PATH.write_text("root: root@node1.example.org\n")
+    aliases.ALIASES_PATH.write_text("root: root@node1.example.org\n")
     assert aliases.expand_recipients(["root", "ann"], "node1.example.org") == ([], ["root", "ann"])

@@ -10,8 +10,8 @@ import pytest
 
 from agent.alerts import mail, spool
 from agent.alerts.delivery import configure_mailer
-from agent.core.command import run
-from agent.core.errors import Retry
+from agent.core.errors import TransientError
+from agent.core.process import run
 from agent.core.wait import wait_until
 from tests.serve.process import free_ports
 from tests.unit.agent.alerts.servers import ACCOUNT, letter, submission
@@ -54,18 +54,18 @@ def test_mail_of_other_programs_has_the_sender(dma, tmp_path):
 
 
 def test_waiting_mail_is_reported_and_follows_a_corrected_smarthost(dma, tmp_path, monkeypatch):
-    monkeypatch.setattr(spool, "SECONDS", 0.5)
+    monkeypatch.setattr(spool, "DELIVERY_TIMEOUT", 0.5)
     with submission(tmp_path, method="LOGIN") as server:
         wrong = server.settings(smarthost=f"127.0.0.1:{free_ports(1)[0]}")
         configure_mailer(wrong)
-        with pytest.raises(Retry, match="still queued.*the last line of dma's log"):
+        with pytest.raises(TransientError, match="still queued.*the last line of dma's log"):
             spool.send_and_wait(letter("waiting"), wrong)
-        (queued,) = spool.FOLDER.glob("Q*")
-        assert spool.find_oldest() == queued.stat().st_mtime
+        (queued,) = spool.SPOOL_DIR.glob("Q*")
+        assert spool.find_oldest_queue_time() == queued.stat().st_mtime
         configure_mailer(server.settings())
         wait_until(lambda: is_unlocked(queued), 60, "the end of dma's retries", 0.02)
         dma(["dma", "-q"])
-        wait_until(lambda: spool.find_oldest() is None, 60, "an empty queue", 0.02)
+        wait_until(lambda: spool.find_oldest_queue_time() is None, 60, "an empty queue", 0.02)
     assert server.subjects() == ["waiting"]
 
 
@@ -73,5 +73,5 @@ def test_a_bounce_fails_the_test_with_the_reply_before_it(monkeypatch):
     logged = ["trying delivery", "failed after RCPT TO: 550 no", "delivery failed, bouncing as 1"]
     monkeypatch.setattr(mail, "send", lambda *_: None)
     monkeypatch.setattr(spool, "_read_log", lambda since: [*logged, "delivery successful"])
-    with pytest.raises(Retry, match="550 no"):
+    with pytest.raises(TransientError, match="550 no"):
         spool.send_and_wait(letter("a test"), None)

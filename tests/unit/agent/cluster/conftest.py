@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from agent.core.command import run
+from agent.core.process import run
 
 # They wait for other members, or for a lock, and these may never come.
 WAITING = ("pcs", "cibadmin", "crm_mon", "corosync-", "apt-mark")

@@ -12,8 +12,8 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
-from agent.cluster.pacemaker import configuration, sbd
-from agent.core.command import sh
+from agent.cluster.pacemaker import corosync_conf, sbd
+from agent.core.process import sh
 from agent.node.systemd import Unit
 from tests.places import DATA
 from tests.unit.agent.cluster.shared import Memory
@@ -36,7 +36,7 @@ class Daemons:
         self.write()
 
     def write(self) -> None:
-        configuration.PATH.write_text(json.dumps(self.made))
+        corosync_conf.PATH.write_text(json.dumps(self.made))
 
     def __getattr__(self, name: str) -> Any:
         return getattr(sh, name)

@@ -16,18 +16,25 @@ from socketserver import BaseRequestHandler, ThreadingTCPServer
 import pytest
 from cryptography import x509
 
-from agent.cluster import refresh, removal, tokens
+from agent.cluster import join_tokens, reconcile, removal_cleanup
 from agent.cluster.enrolment import server
-from agent.cluster.enrolment.application import Endpoint
-from agent.cluster.enrolment.limits import RateLimit
+from agent.cluster.enrolment.application import EnrolmentEndpoint
+from agent.cluster.enrolment.rate_limit import RateLimit
 from agent.cluster.network import libvirt, tunnel
-from agent.cluster.trust import authority, identity, serving, token
-from agent.cluster.trust.authority import Authority
-from agent.cluster.trust.folder import Folder
-from agent.cluster.trust.records import Enrolment, Records, consume, purge, record_issued, revoke
+from agent.cluster.trust import authority, identity, server_certificate, token
+from agent.cluster.trust.authority import CertificateAuthority
+from agent.cluster.trust.records import (
+    Enrolment,
+    TrustRecords,
+    consume_token,
+    delete_expired_records,
+    record_issued,
+    revoke_certificates,
+)
+from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import ports
-from agent.core.command import run
-from image.tryout.wait import until
+from agent.core.process import run
+from image.tryout.wait import wait_until
 from tests.unit.agent.cluster.enrolment.endpoint import no_answer
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.own_node import RUN, own_folders, own_network
@@ -51,52 +58,52 @@ class Cluster:
     """node1, and machines that its cluster has given certificates to."""
 
     def __init__(self, folder: Path) -> None:
-        self.folder, self.shared, self.places = Folder(), Memory(), folder
-        self.own = Authority.create("lab", NOW)
+        self.folder, self.shared, self.places = ClusterStateDir(), Memory(), folder
+        self.own = CertificateAuthority.create("lab", NOW)
         self.folder.write(self.folder.authority_secret, self.own.text())
-        self.folder.write(self.folder.authority, authority.pem(self.own.certificate))
-        identity.certify_self(self.folder, self.own, "node1", (ADDRESS,))
+        self.folder.write(self.folder.authority, authority.to_pem(self.own.certificate))
+        identity.issue_own_certificate(self.folder, self.own, "node1", (ADDRESS,))
 
     def certify(self, name: str, place: str = "") -> x509.Certificate:
         """A machine gets a certificate for this name; place: of its files."""
-        folder = Folder(self.places / (place or name))
-        made = identity.certify_self(folder, self.own, name, ("192.0.2.9",))
+        folder = ClusterStateDir(self.places / (place or name))
+        made = identity.issue_own_certificate(folder, self.own, name, ("192.0.2.9",))
         record_issued(self.shared, made)
         return made
 
     def exchange(self, name: str, seconds: int) -> str:
         """A machine exchanges a token; gives the token's id."""
         key = authority.key_digest(self.certify(name).public_key())
-        made = token.issue(["192.0.2.1:2226"], "ab" * 32, int(time.time()) + 600)
+        made = token.issue_token(["192.0.2.1:2226"], "ab" * 32, int(time.time()) + 600)
         self.shared.create(f"token-{made.id}", str(made.record()))
-        consume(self.shared, made.id, Enrolment(name, key, int(time.time()) + seconds, False))
+        consume_token(self.shared, made.id, Enrolment(name, key, int(time.time()) + seconds, False))
         return made.id
 
 
 def leave(cluster: Cluster) -> None:
     """Each machine leaves in the way that it is called after; node2 stays."""
     cluster.certify("node2")
-    tokens.revoke(cluster.shared, cluster.exchange("token-revoked", 600), MEMBERS)
+    join_tokens.revoke_token(cluster.shared, cluster.exchange("token-revoked", 600), MEMBERS)
     cluster.exchange("never-came", 0)
-    purge(cluster.shared, time.time(), MEMBERS)
+    delete_expired_records(cluster.shared, time.time(), MEMBERS)
     cluster.certify("removed")
-    removal.disown("removed", cluster.shared)
+    removal_cleanup.revoke_node_credentials("removed", cluster.shared)
     cluster.certify("left")
-    removal.disown("left", cluster.shared)
-    earlier = Authority.create("lab", NOW)
-    place = Folder(cluster.places / "earlier-authority")
-    identity.certify_self(place, earlier, "node2", ("192.0.2.9",))
+    removal_cleanup.revoke_node_credentials("left", cluster.shared)
+    earlier = CertificateAuthority.create("lab", NOW)
+    place = ClusterStateDir(cluster.places / "earlier-authority")
+    identity.issue_own_certificate(place, earlier, "node2", ("192.0.2.9",))
     cluster.certify("replaced")
     new = cluster.certify("replaced", "replacing")
     key = authority.key_digest(new.public_key())
-    known = Records(cluster.shared.texts())
-    revoke(cluster.shared, known.earlier("replaced", new.serial_number, key))
-    serving.renew(cluster.folder, cluster.shared)
-    thief = Folder(cluster.places / "thief")
+    known = TrustRecords(cluster.shared.texts())
+    revoke_certificates(cluster.shared, known.earlier("replaced", new.serial_number, key))
+    server_certificate.renew_server_certificate(cluster.folder, cluster.shared)
+    thief = ClusterStateDir(cluster.places / "thief")
     for path in (thief.certificate, thief.key):
         thief.write(path, cluster.folder.serving.read_text())
-    refresh.publish(cluster.folder, cluster.shared)
-    refresh.take_up(cluster.folder, cluster.shared)
+    reconcile.publish_revocation_list(cluster.folder, cluster.shared)
+    reconcile.apply_revocation_list(cluster.folder, cluster.shared)
 
 
 class Greet(BaseRequestHandler):
@@ -111,7 +118,9 @@ def program(*argv: str, port: int) -> Iterator[None]:
     """A program that listens after a while."""
     with subprocess.Popen(argv, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as running:
         try:
-            until(lambda: _listens(port) or None, 300, f"port {port}", where=argv[0], interval=0.1)
+            wait_until(
+                lambda: _listens(port) or None, 300, f"port {port}", where=argv[0], interval=0.1
+            )
             yield
         finally:
             running.terminate()
@@ -122,10 +131,10 @@ def _listens(port: int) -> bool:
 
 
 @contextmanager
-def enrolment(folder: Folder) -> Iterator[None]:
+def enrolment(folder: ClusterStateDir) -> Iterator[None]:
     """The endpoint for nodes that join."""
     context = server.tls_context(folder.serving, folder.serving, folder.authority, folder.revoked)
-    endpoint = Endpoint(folder.authority.read_text(), no_answer, RateLimit())
+    endpoint = EnrolmentEndpoint(folder.authority.read_text(), no_answer, RateLimit())
     made = server.make_server(endpoint.application(), context)
     thread = threading.Thread(target=made.run, args=(server.listen([ADDRESS]),))
     thread.start()
@@ -146,7 +155,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         made = Cluster(tmp_path_factory.mktemp("machines"))
         leave(made)
         tunnel.configure((ADDRESS,), made.folder)
-        libvirt.configure(made.folder)
+        libvirt.link_certificates(made.folder)
         for _, port, _ in tunnel.PORTS:
             service = stack.enter_context(ThreadingTCPServer(("127.0.0.1", port), Greet))
             threading.Thread(target=service.serve_forever).start()
@@ -162,7 +171,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
 
 def opens(cluster: Cluster, machine: str, port: int) -> bool:
     """Whether a port answers to what a machine has."""
-    folder = Folder(cluster.places / machine)
+    folder = ClusterStateDir(cluster.places / machine)
     context = ssl.create_default_context(cafile=cluster.folder.authority)
     context.load_cert_chain(folder.certificate, folder.key)
     try:

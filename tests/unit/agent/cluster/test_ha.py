@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from agent.cluster.ha import FencingSituation, plan
-from agent.cluster.pacemaker.sbd import Sbd
-from agent.core.errors import Retry, WaitForOperator
+from agent.cluster.ha import FencingSituation, plan_enable_ha
+from agent.cluster.pacemaker.sbd import SbdState
+from agent.core.errors import OperatorRequiredError, TransientError
 
-OFF = Sbd(enabled=False, running=False, watchdog_seconds=5, fencing_seconds=0)
+OFF = SbdState(enabled=False, running=False, watchdog_seconds=5, fencing_seconds=0)
 SITUATION = FencingSituation(
     told=OFF,
     nodes=3,
@@ -29,38 +29,38 @@ def told(**changes: Any) -> FencingSituation:
 
 
 def test_from_nothing_to_fencing() -> None:
-    assert plan(SITUATION) == ("set up sbd", "restart", "tell the members")
+    assert plan_enable_ha(SITUATION) == ("set up sbd", "restart", "tell the members")
 
 
 def test_an_interrupted_attempt_goes_on() -> None:
-    assert plan(told(enabled=True)) == ("restart", "tell the members")
-    assert plan(told(enabled=True, running=True)) == ("tell the members",)
-    assert plan(told(enabled=True, running=True, fencing_seconds=30)) == ()
+    assert plan_enable_ha(told(enabled=True)) == ("restart", "tell the members")
+    assert plan_enable_ha(told(enabled=True, running=True)) == ("tell the members",)
+    assert plan_enable_ha(told(enabled=True, running=True, fencing_seconds=30)) == ()
 
 
 @pytest.mark.parametrize("changes", [{"offline": ("node3",)}, {"quorate": False}])
 def test_everybody_must_be_there(changes: dict[str, Any]) -> None:
-    with pytest.raises(Retry, match="missing: (node3|a quorum)"):
-        plan(replace(SITUATION, **changes))
+    with pytest.raises(TransientError, match="missing: (node3|a quorum)"):
+        plan_enable_ha(replace(SITUATION, **changes))
 
 
 def test_what_is_on_needs_nobody() -> None:
     on = told(enabled=True, running=True, fencing_seconds=30)
-    assert plan(replace(on, offline=("node2",), resources=("vm1",))) == ()
+    assert plan_enable_ha(replace(on, offline=("node2",), resources=("vm1",))) == ()
 
 
 def test_guests_under_pacemaker_are_not_stopped() -> None:
-    with pytest.raises(WaitForOperator, match="vm1"):
-        plan(replace(SITUATION, resources=("vm1",)))
+    with pytest.raises(OperatorRequiredError, match="vm1"):
+        plan_enable_ha(replace(SITUATION, resources=("vm1",)))
 
 
 def test_never_two_node_with_a_watchdog_alone() -> None:
-    with pytest.raises(WaitForOperator, match="two_node"):
-        plan(replace(SITUATION, nodes=2, two_node=True, tie_breaker=False))
+    with pytest.raises(OperatorRequiredError, match="two_node"):
+        plan_enable_ha(replace(SITUATION, nodes=2, two_node=True, tie_breaker=False))
 
 
 def test_an_even_number_needs_the_tie_breaker_or_a_device() -> None:
     even = replace(SITUATION, nodes=4, tie_breaker=False)
-    with pytest.raises(WaitForOperator, match="tie breaker"):
-        plan(even)
-    assert plan(replace(even, device=True)) == plan(SITUATION)
+    with pytest.raises(OperatorRequiredError, match="tie breaker"):
+        plan_enable_ha(even)
+    assert plan_enable_ha(replace(even, device=True)) == plan_enable_ha(SITUATION)

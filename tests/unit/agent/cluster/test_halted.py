@@ -6,9 +6,9 @@ from pathlib import Path
 from subprocess import DEVNULL, PIPE, Popen
 
 from agent.cluster import view
-from agent.cluster.pacemaker import configuration
-from agent.core.command import run
-from image.tryout.wait import until
+from agent.cluster.pacemaker import corosync_conf
+from agent.core.process import run
+from image.tryout.wait import wait_until
 from tests.unit.agent.own_node import mount, own_folders, own_network
 
 CONFIGURATION = """totem {
@@ -39,14 +39,18 @@ def test_whether_pacemaker_leads_anywhere(tmp_path: Path) -> None:
         mount("tmpfs", "/dev/shm", "tmpfs")
         run(["ip", "link", "set", "lo", "up"])
         run(["ip", "address", "add", "192.0.2.1/32", "dev", "lo"])
-        configuration.PATH.write_text(CONFIGURATION)
+        corosync_conf.PATH.write_text(CONFIGURATION)
         # Nobody knows anything of the others.
-        assert not view.pacemaker_halted()
+        assert not view.is_pacemaker_halted()
         with Popen(BOTH, stdin=PIPE, stdout=DEVNULL, stderr=DEVNULL, bufsize=0) as both:
             try:
-                until(lambda: view.pacemaker_halted() or None, SECONDS, "Corosync", where="node1")
+                wait_until(
+                    lambda: view.is_pacemaker_halted() or None, SECONDS, "Corosync", where="node1"
+                )
                 both.stdin.write(b"\n")
                 what = "Pacemaker"
-                until(lambda: not view.pacemaker_halted() or None, SECONDS, what, where="node1")
+                wait_until(
+                    lambda: not view.is_pacemaker_halted() or None, SECONDS, what, where="node1"
+                )
             finally:
                 both.kill()

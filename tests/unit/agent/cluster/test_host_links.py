@@ -7,11 +7,13 @@ from ipaddress import ip_interface, ip_network
 import pytest
 
 from agent.cluster.network import firewall
-from agent.cluster.network.links import resolve
-from agent.core.command import run
-from agent.core.errors import Retry
+from agent.cluster.network.links import resolve_link_addresses
+from agent.core.errors import TransientError
+from agent.core.process import run
 
-PRINT_ROUTES = "from agent.cluster.network.links import own_routes; print(*own_routes()['eno1'])"
+PRINT_ROUTES = (
+    "from agent.cluster.network.links import read_local_routes as read; print(*read()['eno1'])"
+)
 
 
 @pytest.mark.parametrize(
@@ -28,12 +30,16 @@ PRINT_ROUTES = "from agent.cluster.network.links import own_routes; print(*own_r
 def test_from_where_nodes_may_join(address, routes, token, expected):
     own = [address.partition("/")[0]]
     table = {"vmbr0": [ip_network(x) for x in routes], "eno2": [ip_network("192.0.2.0/25")]}
-    allowed = firewall.networks(own, {"vmbr0": [ip_interface(address)]}, own, table, lambda: token)
+    allowed = firewall.find_join_networks(
+        own, {"vmbr0": [ip_interface(address)]}, own, table, lambda: token
+    )
     assert allowed == (ip_network(expected),)
 
 
 def test_only_the_enrolment_port_is_opened_to_all():
-    rules = firewall.text([ip_network("0.0.0.0/0")], [firewall.Link("192.0.2.2", ())])
+    rules = firewall.render_rules(
+        [ip_network("0.0.0.0/0")], [firewall.ClusterLink("192.0.2.2", ())]
+    )
     members, _, networks = rules.partition("chain networks")
     assert "0.0.0.0/0" in networks and "0.0.0.0/0" not in members
 
@@ -55,8 +61,8 @@ python3 -c "$1"
 
 def test_a_late_ipv4_lease_is_waited_for():
     early = [ip_interface("2001:db8::2/64")]
-    assert resolve(["vmbr0"], {"vmbr0": early}) == ("2001:db8::2",)
-    with pytest.raises(Retry, match="no IPv4 address"):
-        resolve(["vmbr0"], {"vmbr0": early}, ["vmbr0"])
+    assert resolve_link_addresses(["vmbr0"], {"vmbr0": early}) == ("2001:db8::2",)
+    with pytest.raises(TransientError, match="no IPv4 address"):
+        resolve_link_addresses(["vmbr0"], {"vmbr0": early}, ["vmbr0"])
     both = {"vmbr0": [*early, ip_interface("192.0.2.2/24")]}
-    assert resolve(["vmbr0"], both, ["vmbr0"]) == ("192.0.2.2",)
+    assert resolve_link_addresses(["vmbr0"], both, ["vmbr0"]) == ("192.0.2.2",)

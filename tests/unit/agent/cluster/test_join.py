@@ -9,15 +9,15 @@ import pytest
 from cryptography.hazmat.primitives.serialization import load_pem_public_key
 
 from agent.cluster import join as module
-from agent.cluster import local
+from agent.cluster import local_daemons
+from agent.cluster.enrolment_protocol import CheckGuestsCommand, EnrolmentResponse
 from agent.cluster.join import JoinRequest, join
-from agent.cluster.messages import Answer, Guests
 from agent.cluster.pacemaker import pcs
 from agent.cluster.trust import authority
-from agent.cluster.trust.token import Token
-from agent.core.errors import Retry, WaitForOperator
+from agent.cluster.trust.token import JoinToken
+from agent.core.errors import OperatorRequiredError, TransientError
 from tests.unit.agent.cluster.enrolment.endpoint import no_answer, running
-from tests.unit.agent.cluster.test_client import answering
+from tests.unit.agent.cluster.test_enrolment_client import answering
 
 OLD = {"authority.crt": "old authority", "node.crt": "old", "authority.pem": "the only one"}
 
@@ -34,7 +34,7 @@ def kept(folder):
 
 
 def request(member, expires=None, node="node2"):
-    token = Token(
+    token = JoinToken(
         members=(member.address,),
         fingerprint=member.authority.fingerprint,
         id="0" * 16,
@@ -49,8 +49,8 @@ def request(member, expires=None, node="node2"):
 def destroyed(monkeypatch):
     """When the configuration of the old cluster was given up."""
     calls = []
-    monkeypatch.setattr(local, "configured", lambda: not calls)
-    monkeypatch.setattr(pcs, "destroy", lambda: calls.append("destroyed"))
+    monkeypatch.setattr(local_daemons, "is_cluster_configured", lambda: not calls)
+    monkeypatch.setattr(pcs, "destroy_local_cluster", lambda: calls.append("destroyed"))
     return calls
 
 
@@ -58,25 +58,25 @@ def destroyed(monkeypatch):
 def test_a_token_that_cannot_do_changes_nothing(tmp_path, destroyed, wrong):
     with running(tmp_path, no_answer) as member:
         member_of_another(member.folder)
-        with pytest.raises(WaitForOperator, match="token"):
+        with pytest.raises(OperatorRequiredError, match="token"):
             join(request(member, **wrong), None, member.folder)
         assert kept(member.folder) and not destroyed
 
 
 def test_a_token_that_the_members_refuse_changes_nothing(tmp_path, destroyed):
-    ask, heard = answering(Answer(status=403, error="the token is not valid"))
+    ask, heard = answering(EnrolmentResponse(status=403, error="the token is not valid"))
     with running(tmp_path, ask) as member:
         member_of_another(member.folder)
-        with pytest.raises(WaitForOperator, match="not valid"):
+        with pytest.raises(OperatorRequiredError, match="not valid"):
             join(request(member), None, member.folder)
         assert heard and kept(member.folder) and not destroyed
 
 
 def test_a_guest_with_a_name_of_the_cluster_keeps_the_node_out(tmp_path, destroyed):
-    ask, heard = answering(Answer(status=409, error="vm web is there already, on node1"))
+    ask, heard = answering(EnrolmentResponse(status=409, error="vm web is there already, on node1"))
     with running(tmp_path, ask) as member:
         member_of_another(member.folder)
-        with pytest.raises(WaitForOperator, match="vm web is there already") as raised:
+        with pytest.raises(OperatorRequiredError, match="vm web is there already") as raised:
             join(request(member), None, member.folder, guests={"vm-web": "one"})
         assert "virsh domrename" in str(raised.value)
         assert len(heard) == 1 and kept(member.folder) and not destroyed
@@ -87,7 +87,7 @@ def test_a_silent_member_costs_nothing(tmp_path, destroyed):
         member_of_another(member.folder)
         wanted = request(member)
     for _ in range(2):
-        with pytest.raises(Retry):
+        with pytest.raises(TransientError):
             join(wanted, None, member.folder)
     member.folder.bring_back()
     assert kept(member.folder) and not destroyed
@@ -105,12 +105,12 @@ def test_the_old_cluster_goes_when_the_new_one_has_taken_the_node_in(
     monkeypatch.setattr(module.transport, "open_transport", begin)
 
     async def ask(message):
-        if isinstance(message, Guests):
+        if isinstance(message, CheckGuestsCommand):
             # As of an earlier version.
-            return Answer(status=404)
+            return EnrolmentResponse(status=404)
         key, now = load_pem_public_key(message.key.encode()), datetime.datetime.now(datetime.UTC)
         signed = member.authority.sign(key, message.node, message.addresses, now)
-        return Answer(certificate=authority.pem(signed))
+        return EnrolmentResponse(certificate=authority.to_pem(signed))
 
     with running(tmp_path, ask) as member:
         member_of_another(member.folder)

@@ -8,11 +8,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from agent.cluster import client, join_clock
-from agent.cluster.client import Members
+from agent.cluster import enrolment_client, join_clock
+from agent.cluster.enrolment_client import EnrolmentClient
 from agent.cluster.join import join
-from agent.cluster.trust.authority import Authority
-from agent.core.errors import Retry, WaitForOperator
+from agent.cluster.trust.authority import CertificateAuthority
+from agent.core.errors import OperatorRequiredError, TransientError
 from agent.node import clock
 from agent.node.chrony import Chrony
 from tests.unit.agent.cluster.enrolment.endpoint import no_answer, running
@@ -28,10 +28,12 @@ class WrongClock:
         self.error, self.synchronized = 0.0, False
         own = SimpleNamespace(time=self.time, strftime=time.strftime, gmtime=time.gmtime)
         monkeypatch.setattr(join_clock, "time", own)
-        monkeypatch.setattr(clock, "trusted", lambda: self.synchronized)
+        monkeypatch.setattr(clock, "is_clock_trusted", lambda: self.synchronized)
         monkeypatch.setattr(Chrony, "step", lambda _, offset: self.step(offset))
-        monkeypatch.setattr("agent.cluster.join.Members", lambda *x: Members(*x, now=self.now))
-        monkeypatch.setattr(client.Members, "ask", self.ask)
+        monkeypatch.setattr(
+            "agent.cluster.join.EnrolmentClient", lambda *x: EnrolmentClient(*x, now=self.now)
+        )
+        monkeypatch.setattr(enrolment_client.EnrolmentClient, "ask", self.ask)
 
     def time(self) -> float:
         return time.time() + self.error
@@ -80,10 +82,10 @@ def test_a_synchronized_clock_is_not_set(tmp_path, wrong) -> None:
 
 def test_showing_the_ca_certificate_is_not_enough_to_set_the_clock(tmp_path, wrong) -> None:
     wrong.error = -8 * HOUR
-    cluster = Authority.create("lab", datetime.datetime.now(datetime.UTC))
+    cluster = CertificateAuthority.create("lab", datetime.datetime.now(datetime.UTC))
     with running(tmp_path, no_answer, other=cluster) as stranger:
         stranger.authority = cluster
-        with pytest.raises(Retry, match="certificate verify failed"):
+        with pytest.raises(TransientError, match="certificate verify failed"):
             join(request(stranger), None, stranger.folder)
     assert wrong.error == -8 * HOUR
 
@@ -91,12 +93,14 @@ def test_showing_the_ca_certificate_is_not_enough_to_set_the_clock(tmp_path, wro
 def test_a_time_at_which_the_token_has_expired_is_not_adopted(tmp_path, wrong) -> None:
     wrong.error = -30 * DAY
     with running(tmp_path, no_answer) as member:
-        with pytest.raises(Retry, match="days slow.*token has expired"):
+        with pytest.raises(TransientError, match="days slow.*token has expired"):
             join(request(member, expires=int(wrong.time()) + DAY), None, member.folder)
     assert wrong.error == -30 * DAY
 
 
-@pytest.mark.parametrize(("synchronized", "error"), [(False, Retry), (True, WaitForOperator)])
+@pytest.mark.parametrize(
+    ("synchronized", "error"), [(False, TransientError), (True, OperatorRequiredError)]
+)
 def test_only_a_synchronized_clock_proves_expiry(tmp_path, wrong, synchronized, error) -> None:
     wrong.error, wrong.synchronized = 30 * DAY, synchronized
     with running(tmp_path, no_answer) as member:

@@ -10,13 +10,13 @@ from pathlib import Path
 import pytest
 from cryptography.hazmat.primitives.serialization import load_pem_public_key
 
-from agent.cluster import join, local, members, transport, units
-from agent.cluster.client import NoQuorum
-from agent.cluster.enrolment.decide import NO_QUORUM
-from agent.cluster.messages import Answer, Enrol, Message
+from agent.cluster import join, local_daemons, peer_config, transport, units
+from agent.cluster.enrolment.admission import NO_QUORUM
+from agent.cluster.enrolment_client import ClusterWithoutQuorumError
+from agent.cluster.enrolment_protocol import EnrolCommand, EnrolmentMessage, EnrolmentResponse
 from agent.cluster.trust import authority
-from agent.cluster.trust.seal import seal
-from agent.core.errors import Retry, SlipwayError
+from agent.cluster.trust.envelope import encrypt_for_certificate
+from agent.core.errors import SlipwayError, TransientError
 from tests.unit.agent.cluster.enrolment.endpoint import Running, running
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.cluster.test_join import request
@@ -38,29 +38,33 @@ class Node:
         self.told = self.counted = self.takes_part = self.signs = False
         self.quorum, self.starts = True, [True, True]
 
-    async def answer(self, message: Message) -> Answer:
-        if isinstance(message, Enrol):
+    async def answer(self, message: EnrolmentMessage) -> EnrolmentResponse:
+        if isinstance(message, EnrolCommand):
             self.done.append("certified")
             key = load_pem_public_key(message.key.encode())
             now = datetime.datetime.now(datetime.UTC)
             signed = self.member.authority.sign(key, message.node, message.addresses, now)
-            return Answer(certificate=authority.pem(signed))
+            return EnrolmentResponse(certificate=authority.to_pem(signed))
         if not self.quorum:
             return NO_QUORUM
         assert message.pcsd_token == PCSD_TOKEN
         self.done.append("added")
         self.told = True
-        sealed = seal(self.member.authority.text(), message.certificate) if self.signs else None
-        return Answer(authority=sealed)
+        sealed = (
+            encrypt_for_certificate(self.member.authority.text(), message.certificate)
+            if self.signs
+            else None
+        )
+        return EnrolmentResponse(authority=sealed)
 
     def start(self, *_: object) -> None:
         self.done.append("started")
         self.takes_part = self.starts.pop(0)
         if not self.takes_part:
-            raise Retry("it is alone")
+            raise TransientError("it is alone")
 
     def join(self) -> None:
-        wanted = join.pending(self.member.folder) or request(self.member)
+        wanted = join.read_pending_join(self.member.folder) or request(self.member)
         join.join(wanted, None, self.member.folder, self.said.append)
 
 
@@ -68,13 +72,13 @@ class Node:
 def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Node]:
     made = Node()
     monkeypatch.setattr(transport, "open_transport", lambda *_: PCSD_TOKEN)
-    monkeypatch.setattr(local, "configured", lambda: made.told)
-    monkeypatch.setattr(local, "members_know", lambda _: made.counted)
-    monkeypatch.setattr(local, "takes_part", lambda _: made.takes_part)
-    monkeypatch.setattr(local, "start_configured", made.start)
+    monkeypatch.setattr(local_daemons, "is_cluster_configured", lambda: made.told)
+    monkeypatch.setattr(local_daemons, "is_known_to_members", lambda _: made.counted)
+    monkeypatch.setattr(local_daemons, "is_online", lambda _: made.takes_part)
+    monkeypatch.setattr(local_daemons, "start_and_wait", made.start)
     monkeypatch.setattr(join, "Cib", lambda: made.shared)
-    monkeypatch.setattr(members, "refresh", lambda _: made.done.append("members"))
-    monkeypatch.setattr(units, "start", lambda *_: made.done.append("services"))
+    monkeypatch.setattr(peer_config, "refresh_peer_config", lambda _: made.done.append("members"))
+    monkeypatch.setattr(units, "start_units", lambda *_: made.done.append("services"))
     with running(tmp_path, made.answer) as made.member:
         yield made
 
@@ -86,16 +90,16 @@ def test_each_step_is_told_and_done_once(node: Node, signs: bool) -> None:
         node.join()
     assert node.done == ["certified", "added", "started", "members", "services"]
     assert len(set(filter(None, node.said))) == 4
-    assert (join.joined(folder), join.pending(folder)) == ("node2", None)
+    assert (join.joined_node_name(folder), join.read_pending_join(folder)) == ("node2", None)
     assert ("signer-node2" in node.shared.texts()) == folder.authority_secret.exists() == signs
     assert folder.serving.exists()
 
 
 def test_without_quorum_it_waits_and_keeps_its_certificate(node: Node) -> None:
     node.quorum = False
-    with pytest.raises(NoQuorum):
+    with pytest.raises(ClusterWithoutQuorumError):
         node.join()
-    assert not join.joined(node.member.folder)
+    assert not join.joined_node_name(node.member.folder)
     node.quorum = True
     node.join()
     assert node.done[:3] == ["certified", "added", "started"]
@@ -113,7 +117,7 @@ def test_without_quorum_it_waits_and_keeps_its_certificate(node: Node) -> None:
 )
 def test_it_was_cut_off_while_it_was_added(node: Node, counted, quorum, starts, done) -> None:
     node.quorum = False
-    with pytest.raises(NoQuorum):
+    with pytest.raises(ClusterWithoutQuorumError):
         node.join()
     node.told, node.counted, node.quorum, node.starts = True, counted, quorum, list(starts)
     node.join()
@@ -136,7 +140,7 @@ def test_a_token_that_has_expired_says_when(node: Node) -> None:
 
 def test_what_it_joins_with_is_kept_as_every_version_reads_it(node: Node) -> None:
     node.quorum = False
-    with pytest.raises(NoQuorum):
+    with pytest.raises(ClusterWithoutQuorumError):
         node.join()
     kept = json.loads(node.member.folder.request.read_text())
     assert {"v", "k", "fp"} <= kept["token"].keys()

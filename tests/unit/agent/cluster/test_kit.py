@@ -15,7 +15,7 @@ import pytest
 from agent.__main__ import main
 from agent.cluster import kit
 from agent.cluster.trust import token
-from agent.cluster.trust.authority import Authority
+from agent.cluster.trust.authority import CertificateAuthority
 from agent.core.errors import SlipwayError
 from tests.places import TOP
 
@@ -25,30 +25,30 @@ ADDRESSES = {"node1": "192.0.2.1", "node2": "192.0.2.2", "node3": "2001:db8::3"}
 
 
 def test_the_first_creates_and_the_others_join() -> None:
-    made = kit.make("lab", NODES, ADDRESSES, NOW)
+    made = kit.create_kit("lab", NODES, ADDRESSES, NOW)
     tables = {node: tomllib.loads(part.table())["cluster"] for node, part in made.items()}
     assert [tables[node]["mode"] for node in NODES] == ["create", "join", "join"]
     first = tables["node1"]
     assert first["name"] == "lab"
-    authority = Authority.load(first["authority"])
-    records = [token.Record.parse(text) for text in first["tokens"]]
+    authority = CertificateAuthority.load(first["authority"])
+    records = [token.TokenRecord.parse(text) for text in first["tokens"]]
     for node, record in zip(NODES[1:], records, strict=True):
-        ticket = token.Token.decode(tables[node]["token"])
+        ticket = token.JoinToken.decode(tables[node]["token"])
         assert ticket.fingerprint == authority.fingerprint
-        assert token.accepts(record, ticket.secret, node, NOW.timestamp())
-        assert not token.accepts(record, ticket.secret, "node1", NOW.timestamp())
+        assert token.is_secret_accepted(record, ticket.secret, node, NOW.timestamp())
+        assert not token.is_secret_accepted(record, ticket.secret, "node1", NOW.timestamp())
         assert ticket.secret not in made["node1"].table()
 
 
 def test_a_node_looks_for_the_first_one_first_and_never_for_itself() -> None:
-    made = kit.make("lab", NODES, ADDRESSES, NOW)["node2"]
-    assert isinstance(made, kit.Join)
+    made = kit.create_kit("lab", NODES, ADDRESSES, NOW)["node2"]
+    assert isinstance(made, kit.JoinTable)
     assert made.token.members == ("192.0.2.1:2226", "[2001:db8::3]:2226")
 
 
 def test_without_addresses_nodes_are_looked_for_by_name() -> None:
-    made = kit.make("lab", NODES, {}, NOW)["node3"]
-    assert isinstance(made, kit.Join)
+    made = kit.create_kit("lab", NODES, {}, NOW)["node3"]
+    assert isinstance(made, kit.JoinTable)
     assert made.token.members == ("node1:2226", "node2:2226")
 
 
@@ -66,7 +66,7 @@ def test_bad_names_and_addresses_are_refused(
     nodes: tuple[str, ...], addresses: dict[str, str]
 ) -> None:
     with pytest.raises(SlipwayError):
-        kit.make("lab", nodes, addresses, NOW)
+        kit.create_kit("lab", nodes, addresses, NOW)
 
 
 def test_files_are_for_the_owner_only(tmp_path: Path) -> None:

@@ -7,20 +7,25 @@ from pathlib import Path
 
 import pytest
 
-from agent.cluster.names import check_addresses, check_node_name, own_name, renamed
-from agent.cluster.trust.folder import Folder
+from agent.cluster.names import (
+    check_addresses,
+    check_node_name,
+    describe_hostname_mismatch,
+    local_node_name,
+)
+from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.errors import SlipwayError
 from tests.unit.agent.own_node import own_folders
 
 
 def test_a_member_that_was_renamed_is_the_same(tmp_path: Path) -> None:
     with own_folders(tmp_path, "node1"):
-        assert own_name() == "node1" and renamed() == ""
-        folder = Folder()
+        assert local_node_name() == "node1" and describe_hostname_mismatch() == ""
+        folder = ClusterStateDir()
         folder.write(folder.member, "node1", secret=False)
         socket.sethostname("web-server")
-        assert own_name() == "node1"
-        assert "hostnamectl hostname node1" in renamed()
+        assert local_node_name() == "node1"
+        assert "hostnamectl hostname node1" in describe_hostname_mismatch()
 
 
 @pytest.mark.parametrize(

@@ -10,14 +10,14 @@ import pytest
 
 from agent.cluster import qdevice, status
 from agent.cluster.pacemaker import fencing, restart
-from agent.cluster.pacemaker.configuration import READER, Configuration
-from agent.cluster.pacemaker.monitor import parse
-from agent.cluster.qdevice import Device, QuorumSituation, plan_add, plan_remove
-from agent.core.commands import Command, perform
-from agent.core.errors import Retry, SlipwayError, WaitForOperator
+from agent.cluster.pacemaker.corosync_conf import READER, CorosyncConf
+from agent.cluster.pacemaker.crm_mon import parse_status
+from agent.cluster.qdevice import QuorumDeviceServer, QuorumSituation, plan_add, plan_remove
+from agent.core.command_plan import Command, run_plan
+from agent.core.errors import OperatorRequiredError, SlipwayError, TransientError
 from tests.unit.agent.cluster.test_status import HARDWARE, ON, RECORDED
 
-WANTED = Device("q.example.org", "ffsplit")
+WANTED = QuorumDeviceServer("q.example.org", "ffsplit")
 WITHOUT = QuorumSituation(
     running=True,
     device=None,
@@ -61,7 +61,7 @@ def test_fencing_takes_longer_with_a_device() -> None:
     fenced = replace(WITH, watchdog_seconds=35)
     assert words(plan_add(WANTED, fenced)) == []
     assert words(plan_remove(fenced)) == [FAST, STOP, REMOVE, BOTH, START]
-    times = fencing.timeouts(2, device=True)
+    times = fencing.choose_timeouts(2, device=True)
     assert 30 < times.watchdog and 2 * times.watchdog <= times.fencing
 
 
@@ -104,14 +104,18 @@ def test_an_interrupted_remove_goes_on(now: QuorumSituation, left: list[str]) ->
     [
         ({"nodes": 1}, WANTED, "one node would stop"),
         ({"running": False}, WANTED, "does not run"),
-        ({}, Device("node2", "ffsplit"), "is a member"),
-        ({}, Device("192.0.2.2", "ffsplit"), "is a member"),
-        ({}, Device("--force", "ffsplit"), "neither a name"),
-        ({"device": Device("other.example.org", "lms")}, WANTED, "already: other"),
-        ({"device": Device("q.example.org", "lms")}, WANTED, "already: q.example.org .lms"),
+        ({}, QuorumDeviceServer("node2", "ffsplit"), "is a member"),
+        ({}, QuorumDeviceServer("192.0.2.2", "ffsplit"), "is a member"),
+        ({}, QuorumDeviceServer("--force", "ffsplit"), "neither a name"),
+        ({"device": QuorumDeviceServer("other.example.org", "lms")}, WANTED, "already: other"),
+        (
+            {"device": QuorumDeviceServer("q.example.org", "lms")},
+            WANTED,
+            "already: q.example.org .lms",
+        ),
     ],
 )
-def test_refusals(changes: dict[str, Any], wanted: Device, said: str) -> None:
+def test_refusals(changes: dict[str, Any], wanted: QuorumDeviceServer, said: str) -> None:
     with pytest.raises(SlipwayError, match=said):
         plan_add(wanted, replace(WITHOUT, **changes))
 
@@ -123,19 +127,19 @@ def test_nothing_to_remove() -> None:
 
 @pytest.mark.parametrize("changes", [{"offline": ("node2",)}, {"quorate": False}])
 def test_everybody_must_be_there(changes: dict[str, Any]) -> None:
-    with pytest.raises(Retry, match="missing: (node2|a quorum)"):
+    with pytest.raises(TransientError, match="missing: (node2|a quorum)"):
         plan_add(WANTED, replace(WITHOUT, **changes))
 
 
 def test_a_silent_device_goes_while_everybody_is_there() -> None:
     silent = replace(WITH, quorate=False)
     assert words(plan_remove(silent)) == [STOP, REMOVE, BOTH, START]
-    with pytest.raises(Retry, match="missing: node2"):
+    with pytest.raises(TransientError, match="missing: node2"):
         plan_remove(replace(silent, offline=("node2",)))
 
 
 def test_guests_under_pacemaker_are_not_stopped() -> None:
-    with pytest.raises(WaitForOperator, match="vm1"):
+    with pytest.raises(OperatorRequiredError, match="vm1"):
         plan_add(WANTED, replace(WITHOUT, resources=("vm1",)))
 
 
@@ -148,7 +152,7 @@ def test_after_a_failure_the_cluster_runs_again() -> None:
             raise SlipwayError("a member does not answer")
 
     with pytest.raises(SlipwayError, match="does not answer"):
-        perform(plan_add(WANTED, WITHOUT), runner)
+        run_plan(plan_add(WANTED, WITHOUT), runner)
     assert ran == [STOP, ADD, START]
     assert restart.STOP.undo == restart.START.argv
 
@@ -157,26 +161,26 @@ def test_a_server_that_is_down_costs_no_restart() -> None:
     with socket.socket() as bound:
         bound.bind(("127.0.0.1", 0))
         with pytest.raises(SlipwayError, match="does not answer"):
-            qdevice.check_reached("127.0.0.1", bound.getsockname()[1])
+            qdevice.check_reachable("127.0.0.1", bound.getsockname()[1])
 
 
 @pytest.fixture
-def made() -> Configuration:
+def made() -> CorosyncConf:
     found = READER.validate_json((RECORDED / "config.json").read_text())
     device = {"model_options": {"host": "q.example.org", "algorithm": "ffsplit"}}
     return READER.validate_python({**found.model_dump(), "quorum_device": device})
 
 
 @pytest.mark.parametrize(("votes", "may", "said"), [(True, 0, "votes"), (False, 0, "NO VOTE")])
-def test_the_status_names_it(made: Configuration, votes: bool, may: int, said: str) -> None:
-    view = parse((RECORDED / "crm_mon.xml").read_text())
-    state = status.compose(made, view, ON, HARDWARE, "node1", device_votes=votes)
+def test_the_status_names_it(made: CorosyncConf, votes: bool, may: int, said: str) -> None:
+    view = parse_status((RECORDED / "crm_mon.xml").read_text())
+    state = status.build_cluster_state(made, view, ON, HARDWARE, "node1", device_votes=votes)
     assert state.quorum.may_fail == may
     assert f"quorum device: q.example.org (ffsplit), {'' if votes else 'GIVES '}{said}" in (
-        status.text(state)
+        status.format_cluster_state(state)
     )
     assert any("corosync-qnetd" in line for line in state.advice) is not votes
-    now = qdevice.situation_of(state, view.resources)
+    now = qdevice.build_quorum_situation(state, view.resources)
     assert now.device == WANTED
     assert {"node3", "10.77.1.3"} <= now.members
 

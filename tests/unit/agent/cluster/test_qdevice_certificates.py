@@ -13,11 +13,16 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from cryptography.x509.oid import NameOID
 
 from agent.cluster import qdevice_certificates
-from agent.cluster.qdevice_certificates import DATABASE, Credentials, check_cluster, parse
+from agent.cluster.qdevice_certificates import (
+    DATABASE,
+    DeviceCredentials,
+    check_cluster,
+    parse_credentials,
+)
 from agent.cluster.trust import authority
-from agent.cluster.trust.folder import Folder
-from agent.core.command import run
+from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.errors import SlipwayError
+from agent.core.process import run
 from tests.unit.agent.own_node import own_folders, stand_in
 
 BEGIN = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)
@@ -35,7 +40,7 @@ def certificate(name: str, key: rsa.RSAPrivateKey, issuer: str, signed: rsa.RSAP
         .not_valid_after(BEGIN + datetime.timedelta(days=36500))
         .sign(signed, hashes.SHA256())
     )
-    return authority.pem(made)
+    return authority.to_pem(made)
 
 
 def new_key() -> rsa.RSAPrivateKey:
@@ -50,14 +55,14 @@ def private(key: rsa.RSAPrivateKey) -> str:
 SERVER, OWN = new_key(), new_key()
 AUTHORITY = certificate("QNet CA", SERVER, "QNet CA", SERVER)
 CLUSTER = certificate("lab", OWN, "QNet CA", SERVER)
-GOOD = Credentials(AUTHORITY, CLUSTER, private(OWN))
+GOOD = DeviceCredentials(AUTHORITY, CLUSTER, private(OWN))
 
 
 @pytest.mark.parametrize(
     "text", [GOOD.text(), GOOD.key + GOOD.certificate + GOOD.authority], ids=["own order", "other"]
 )
 def test_certificates_and_key_in_any_order(text: str) -> None:
-    given = parse(text)
+    given = parse_credentials(text)
     assert given == GOOD
     check_cluster(given, "lab")
 
@@ -80,7 +85,7 @@ def test_certificates_and_key_in_any_order(text: str) -> None:
 )
 def test_what_does_not_fit_is_named_without_the_key(text: str, said: str) -> None:
     with pytest.raises(SlipwayError, match=said) as caught:
-        parse(text)
+        parse_credentials(text)
     assert "PRIVATE" not in str(caught.value)
 
 
@@ -94,9 +99,9 @@ def test_the_key_is_not_shown() -> None:
 
 
 def test_pcs_is_told_the_authority_while_the_device_is_added(tmp_path: Path) -> None:
-    folder = Folder(tmp_path)
+    folder = ClusterStateDir(tmp_path)
     folder.write(folder.quorum_device, GOOD.text())
-    assert qdevice_certificates.answer("authority", folder) == AUTHORITY
+    assert qdevice_certificates.provide_certificate("authority", folder) == AUTHORITY
 
 
 def test_the_key_goes_into_the_database_before_its_certificate_is_told(
@@ -115,9 +120,9 @@ def test_the_key_goes_into_the_database_before_its_certificate_is_told(
         return None
 
     monkeypatch.setattr(qdevice_certificates, "run", fake)
-    folder = Folder(tmp_path)
+    folder = ClusterStateDir(tmp_path)
     folder.write(folder.quorum_device, GOOD.text())
-    assert qdevice_certificates.answer("cluster", folder) == CLUSTER
+    assert qdevice_certificates.provide_certificate("cluster", folder) == CLUSTER
     assert GOOD.key in imported[0] and CLUSTER in imported[0]
     assert "friendlyName: Cluster Cert" in imported[0]
 
@@ -127,5 +132,5 @@ def test_afterwards_they_come_from_the_database(tmp_path: Path, which: str, name
     """NSS ends its lines as mail does."""
     with own_folders(tmp_path):
         stand_in("certutil", "printf '%s\\r\\n' \"$@\"")
-        said = qdevice_certificates.answer(which, Folder(), Path("/nssdb"))
+        said = qdevice_certificates.provide_certificate(which, ClusterStateDir(), Path("/nssdb"))
     assert said == f"-L\n-d\n/nssdb\n-n\n{name}\n-a\n"

@@ -9,19 +9,19 @@ from pathlib import Path
 
 import pytest
 
-from agent.cluster import ha, lock, qdevice, readdress, status
+from agent.cluster import ha, membership_lock, qdevice, readdress, status
 from agent.cluster.pacemaker import cib, fencing, sbd
-from agent.cluster.qdevice import Device
-from agent.cluster.trust.folder import Folder
-from agent.core import command, wait
-from agent.core.errors import Retry, SlipwayError, WaitForOperator
+from agent.cluster.qdevice import QuorumDeviceServer
+from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.core import process, wait
+from agent.core.errors import OperatorRequiredError, SlipwayError, TransientError
 from tests.unit.agent.cluster.daemons import Daemons
 from tests.unit.agent.cluster.test_qdevice_certificates import GOOD
 from tests.unit.agent.cluster.test_status import HARDWARE
 from tests.unit.agent.own_node import own_folders
 from tests.unit.fake_time import FakeTime
 
-DEVICE = Device("q.example.org", "lms")
+DEVICE = QuorumDeviceServer("q.example.org", "lms")
 NEW = ("10.77.0.2", "10.77.1.22")
 
 
@@ -29,12 +29,12 @@ NEW = ("10.77.0.2", "10.77.1.22")
 def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Daemons]:
     with own_folders(tmp_path):
         made = Daemons()
-        monkeypatch.setattr(command, "sh", made)
+        monkeypatch.setattr(process, "sh", made)
         monkeypatch.setattr(sbd, "_SYSTEMD", made)
-        monkeypatch.setattr(cib, "properties", lambda: made.properties)
-        monkeypatch.setattr(fencing, "present", lambda: HARDWARE)
+        monkeypatch.setattr(cib, "read_properties", lambda: made.properties)
+        monkeypatch.setattr(fencing, "find_watchdog", lambda: HARDWARE)
         monkeypatch.setattr(wait, "time", FakeTime())
-        monkeypatch.setattr(qdevice, "check_reached", lambda _: None)
+        monkeypatch.setattr(qdevice, "check_reachable", lambda _: None)
         for module in (ha, qdevice):
             monkeypatch.setattr(module, "Pcsd", lambda: made)
         for module in (qdevice, readdress):
@@ -51,20 +51,20 @@ def times() -> tuple[int, int]:
 
 
 def add_device() -> None:
-    qdevice.add(DEVICE, GOOD.text(), "node1")
+    qdevice.add_device(DEVICE, GOOD.text(), "node1")
 
 
 @pytest.mark.parametrize(("expected", "seconds"), [(0, (10, 30)), (8, (10, 30)), (9, (15, 45))])
 def test_fencing_comes_with_one_restart(cluster: Daemons, expected: int, seconds) -> None:
     for _ in range(2):
-        ha.enable("node1", expected)
+        ha.enable_ha("node1", expected)
     assert seen().ha and (times(), cluster.stops) == (seconds, 1)
 
 
 def test_fencing_that_does_not_work_is_told(cluster: Daemons, monkeypatch) -> None:
-    monkeypatch.setattr(fencing, "present", lambda: None)
-    with pytest.raises(Retry, match="HA is off: this node has no watchdog"):
-        ha.enable("node1")
+    monkeypatch.setattr(fencing, "find_watchdog", lambda: None)
+    with pytest.raises(TransientError, match="HA is off: this node has no watchdog"):
+        ha.enable_ha("node1")
 
 
 @pytest.mark.parametrize(
@@ -73,55 +73,55 @@ def test_fencing_that_does_not_work_is_told(cluster: Daemons, monkeypatch) -> No
 def test_two_members_that_cannot_be_fenced(cluster: Daemons, options, said: str) -> None:
     cluster.made |= {"nodes": cluster.made["nodes"][:2], "quorum_options": options}
     cluster.write()
-    with pytest.raises(WaitForOperator, match=said):
-        ha.enable("node1")
+    with pytest.raises(OperatorRequiredError, match=said):
+        ha.enable_ha("node1")
     cluster.made["quorum_options"] = {"auto_tie_breaker": "1"}
     cluster.write()
-    ha.enable("node1")
+    ha.enable_ha("node1")
 
 
 @pytest.mark.parametrize(
     "change",
     [
-        lambda: ha.enable("node1"),
+        lambda: ha.enable_ha("node1"),
         add_device,
         lambda: readdress.readdress("node2", NEW, "node1", explain=False),
     ],
 )
 def test_nothing_stops_while_a_guest_runs_or_a_member_is_off(cluster: Daemons, change) -> None:
     cluster.guests = True
-    with pytest.raises(WaitForOperator, match="run under Pacemaker: vm1"):
+    with pytest.raises(OperatorRequiredError, match="run under Pacemaker: vm1"):
         change()
     cluster.guests, cluster.late = False, 1
-    with pytest.raises(Retry, match="missing: node3"):
+    with pytest.raises(TransientError, match="missing: node3"):
         change()
     assert not cluster.stops
 
 
 @pytest.mark.parametrize("order", [1, -1])
 def test_a_device_and_fencing_in_either_order(cluster: Daemons, order: int) -> None:
-    for step in [add_device, lambda: ha.enable("node1")][::order]:
+    for step in [add_device, lambda: ha.enable_ha("node1")][::order]:
         step()
     assert seen().ha and seen().quorum.device_votes and times() == (35, 70)
     assert (seen().quorum.device, seen().quorum.options) == ("lms", ())
     assert cluster.known_hosts == {DEVICE.host: "127.0.0.1:2226"}
     add_device()
     assert cluster.stops == 2
-    qdevice.remove("node1")
+    qdevice.remove_device("node1")
     assert seen().ha and times() == (10, 30) and not cluster.known_hosts
     assert (seen().quorum.server, seen().quorum.options) == (
         "",
         ("auto_tie_breaker", "wait_for_all"),
     )
     with pytest.raises(SlipwayError, match="has no quorum device"):
-        qdevice.remove("node1")
+        qdevice.remove_device("node1")
 
 
 def test_the_devices_key_lies_there_only_while_nobody_joins(cluster: Daemons) -> None:
-    key, during = Folder().quorum_device, []
+    key, during = ClusterStateDir().quorum_device, []
     cluster.on_stop = lambda: during.extend([key.read_text(), *cluster.shared.texts()])
     add_device()
-    assert during == [GOOD.text(), lock.NAME]
+    assert during == [GOOD.text(), membership_lock.NAME]
     assert not key.exists() and not cluster.shared.texts()
     assert not cluster.properties and not cluster.late
 
@@ -131,7 +131,7 @@ def test_a_device_that_cannot_serve(cluster: Daemons, monkeypatch) -> None:
         raise SlipwayError(f"{host} is down")
 
     with monkeypatch.context() as patched, pytest.raises(SlipwayError, match="org is down"):
-        patched.setattr(qdevice, "check_reached", down)
+        patched.setattr(qdevice, "check_reachable", down)
         add_device()
     cluster.made["cluster_name"] = "rack"
     cluster.write()
@@ -140,7 +140,7 @@ def test_a_device_that_cannot_serve(cluster: Daemons, monkeypatch) -> None:
     assert not cluster.stops
     cluster.made["cluster_name"], cluster.server_votes = "lab", False
     cluster.write()
-    with pytest.raises(Retry, match="waiting for the vote of q.example.org"):
+    with pytest.raises(TransientError, match="waiting for the vote of q.example.org"):
         add_device()
 
 
@@ -150,9 +150,9 @@ def test_a_device_goes_from_a_cluster_that_is_down(
 ) -> None:
     """corosync: it still runs, and has to be stopped."""
     add_device()
-    monkeypatch.setattr(qdevice.view, "pacemaker_halted", lambda: corosync)
+    monkeypatch.setattr(qdevice.view, "is_pacemaker_halted", lambda: corosync)
     cluster.running = False
-    qdevice.remove("node1")
+    qdevice.remove_device("node1")
     assert seen().running and not seen().quorum.server and cluster.stops == 1 + corosync
 
 
@@ -168,7 +168,11 @@ def test_a_member_is_certified_for_both_addresses_while_they_change(
     monkeypatch.setattr(wait.time, "sleep", the_member_looks)
     cluster.on_stop = lambda: happened.extend(cluster.shared.texts())
     readdress.readdress("node2", NEW, "node1", explain=False)
-    assert happened == [(" ".join([*NEW, "10.77.1.2"]), 0), lock.NAME, (" ".join(NEW), 0)]
+    assert happened == [
+        (" ".join([*NEW, "10.77.1.2"]), 0),
+        membership_lock.NAME,
+        (" ".join(NEW), 0),
+    ]
     assert seen().members[1].addresses == NEW
 
 
@@ -179,6 +183,6 @@ def test_addresses_stay_where_they_cannot_change(cluster: Daemons, capsys) -> No
         readdress.readdress("node2", (NEW[1], NEW[1]), "node1", explain=False)
     with pytest.raises(SlipwayError, match="belongs to node1"):
         readdress.readdress("node2", ("10.77.0.1", NEW[1]), "node1", explain=False)
-    with pytest.raises(Retry, match="a certificate of node2 for 10.77.0.2, 10.77.1.22, "):
+    with pytest.raises(TransientError, match="a certificate of node2 for 10.77.0.2, 10.77.1.22, "):
         readdress.readdress("node2", NEW, "node1", explain=False)
     assert not cluster.stops

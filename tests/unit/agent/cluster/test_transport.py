@@ -9,7 +9,7 @@ import pytest
 from agent.cluster import transport, units
 from agent.cluster.network import libvirt, tunnel
 from agent.cluster.pacemaker import pcs
-from agent.cluster.trust.folder import Folder
+from agent.cluster.trust.state_dir import ClusterStateDir
 from tests.unit.agent.own_node import ACTIVE, install, own_folders
 
 SERVING = (tunnel.UNIT, units.ENDPOINT)
@@ -19,13 +19,13 @@ def test_a_member_that_was_removed_serves_with_its_new_certificate(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its programs have read the old one, and their configuration is the same as before."""
-    monkeypatch.setattr(libvirt, "take_up", lambda _: None)
+    monkeypatch.setattr(libvirt, "reload_certificates", lambda _: None)
     monkeypatch.setattr(pcs, "accept_token", lambda _: None)
     ran: list[list[str]] = []
-    monkeypatch.setattr(units, "start", lambda *_: ran.append(running()))
+    monkeypatch.setattr(units, "start_units", lambda *_: ran.append(running()))
     with own_folders(tmp_path):
         install("systemctl")
-        folder, addresses = Folder(), ("192.0.2.2",)
+        folder, addresses = ClusterStateDir(), ("192.0.2.2",)
         tunnel.configure(addresses, folder)
         ACTIVE.mkdir()
         for _ in range(2):

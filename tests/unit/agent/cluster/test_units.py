@@ -8,14 +8,14 @@ from pathlib import Path
 
 import pytest
 
-from agent.cluster import local, members, transport, units
+from agent.cluster import local_daemons, peer_config, transport, units
 from agent.cluster.clock import peers
 from agent.cluster.network import csync2, firewall, hosts, libvirt, tunnel
-from agent.cluster.pacemaker import configuration
-from agent.cluster.pacemaker.configuration import READER
-from agent.cluster.trust.folder import Folder
+from agent.cluster.pacemaker import corosync_conf
+from agent.cluster.pacemaker.corosync_conf import READER
+from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import wait
-from agent.core.errors import Retry
+from agent.core.errors import TransientError
 from agent.core.template import TEMPLATES
 from agent.node.systemd import Unit
 from tests.places import DATA
@@ -65,14 +65,14 @@ def test_the_units_of_a_member_are_in_the_package() -> None:
 def test_names_copies_and_firewall_follow_the_members(monkeypatch: pytest.MonkeyPatch) -> None:
     made, systemd = READER.validate_json((DATA / "cluster/config.json").read_text()), Systemd()
     addresses = {"eth0": [ip_interface("10.77.0.1/24")]}
-    monkeypatch.setattr(configuration, "read", lambda: made)
-    monkeypatch.setattr(members, "own_addresses", lambda: addresses)
+    monkeypatch.setattr(corosync_conf, "read_corosync_conf", lambda: made)
+    monkeypatch.setattr(peer_config, "read_local_addresses", lambda: addresses)
     csync2.SHARED_SECRET.write_text("Corosync's")
-    with pytest.raises(Retry, match="addresses in the cluster: 10.77.0.1, 10.77.1.1"):
-        members.refresh(systemd)
+    with pytest.raises(TransientError, match="addresses in the cluster: 10.77.0.1, 10.77.1.1"):
+        peer_config.refresh_peer_config(systemd)
     addresses["eth1"] = [ip_interface("10.77.1.1/24")]
     for _ in range(2):
-        members.refresh(systemd)
+        peer_config.refresh_peer_config(systemd)
     assert systemd.asked == [f"restart {firewall.UNIT}", f"restart {peers.UNIT}"]
     assert f"ConditionPathExists={peers.SOURCES}\n" in (UNITS / peers.UNIT).read_text()
     sources = [line.split()[1] for line in peers.SOURCES.read_text().splitlines()[1:]]
@@ -91,12 +91,12 @@ def test_names_copies_and_firewall_follow_the_members(monkeypatch: pytest.Monkey
     key = csync2.SECRET.read_text()
     assert "Corosync" not in key and csync2.SECRET.stat().st_mode & 0o777 == 0o600
     csync2.SHARED_SECRET.write_text("renewed")
-    members.refresh(systemd)
+    peer_config.refresh_peer_config(systemd)
     assert csync2.SECRET.read_text() != key
 
 
 def test_copies_are_sent_whatever_csync2_remembers() -> None:
-    csync2.send("node1", [Path("/a")], ["node2", "node3"])
+    csync2.send_files("node1", [Path("/a")], ["node2", "node3"])
     common = f"{csync2.SENDING} csync2 -N node1.tunnel -B"
     assert RAN.read_text() == f"{common} -F -m /a\n{common} -P node2,node3 -u /a\n"
 
@@ -119,16 +119,16 @@ def test_copies_are_sent_whatever_csync2_remembers() -> None:
 )
 def test_libvirt_is_restarted_only_to_get_its_socket(active, asked: list[str], ran: str) -> None:
     systemd = Systemd(*active)
-    libvirt.take_up(systemd)
+    libvirt.reload_certificates(systemd)
     assert (systemd.asked, RAN.read_text()) == (asked, ran)
 
 
 @pytest.mark.parametrize("runs", [False, True])
 def test_libvirt_listens_no_more(runs: bool) -> None:
     systemd = Systemd(*[libvirt.SERVICE] * runs)
-    libvirt.configure(Folder())
-    libvirt.close(systemd)
-    assert not any(link.is_symlink() for link in libvirt.links(Folder()))
+    libvirt.link_certificates(ClusterStateDir())
+    libvirt.stop_listening(systemd)
+    assert not any(link.is_symlink() for link in libvirt.certificate_symlinks(ClusterStateDir()))
     assert RAN.read_text() == "systemctl stop libvirtd-tls.socket\n"
     assert systemd.asked == ["restart libvirtd.service", "prove libvirtd.service"] * runs
 
@@ -138,7 +138,7 @@ def test_the_tunnel_starts_anew_with_other_addresses_and_pcsds_token_stays() -> 
     tokens, asked = set(), []
     for address in ("192.0.2.1", "192.0.2.1", "192.0.2.9"):
         systemd = Systemd()
-        tokens.add(transport.open_transport(Folder(), [address], systemd))
+        tokens.add(transport.open_transport(ClusterStateDir(), [address], systemd))
         asked.append(systemd.asked)
     start = [f"{verb} {tunnel.UNIT} pcsd.service" for verb in ("start", "prove")]
     anew = [f"restart {tunnel.UNIT}", *start]
@@ -152,13 +152,14 @@ def test_the_tunnel_starts_anew_with_other_addresses_and_pcsds_token_stays() -> 
 def test_a_node_that_is_started_is_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
     systemd = Systemd()
     monkeypatch.setattr(wait, "time", FakeTime())
-    monkeypatch.setattr(local, "takes_part", lambda _: False)
-    with pytest.raises(Retry, match="waiting for node1 to be online"):
-        local.start_configured("node1", systemd)
+    monkeypatch.setattr(local_daemons, "is_online", lambda _: False)
+    with pytest.raises(TransientError, match="waiting for node1 to be online"):
+        local_daemons.start_and_wait("node1", systemd)
     assert systemd.asked == ["start corosync.service pacemaker.service"]
 
 
 def test_members_of_every_version_make_the_same_key_for_csync2() -> None:
     assert (
-        csync2.secret(b"key") == "e58c7fa782c400f000937a8e9f46c67082339e02790fc0971b73a7cc6ba622aa"
+        csync2.derive_key(b"key")
+        == "e58c7fa782c400f000937a8e9f46c67082339e02790fc0971b73a7cc6ba622aa"
     )

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from agent.cluster import local, view
-from agent.cluster.pacemaker import configuration, knet, monitor, restart, sbd
+from agent.cluster import local_daemons, view
+from agent.cluster.pacemaker import corosync_conf, crm_mon, knet, restart, sbd
 from agent.cluster.pacemaker.pcs import Pcsd
-from agent.core.errors import Retry
+from agent.core.errors import TransientError
 from agent.node.systemd import Systemd
 from tests.places import DATA
 from tests.unit.agent.cluster import pcsd
@@ -48,28 +48,28 @@ def test_who_takes_part(node: pcsd.Pcsd, tmp_path: Path) -> None:
 def test_a_node_takes_part_once_it_is_online_with_quorum(
     node: pcsd.Pcsd, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(local, "Pcsd", lambda: Pcsd(tmp_path / "pcsd"))
-    assert local.takes_part("node1") and not local.takes_part("node3")
-    assert local.cluster_name() == "lab"
+    monkeypatch.setattr(local_daemons, "Pcsd", lambda: Pcsd(tmp_path / "pcsd"))
+    assert local_daemons.is_online("node1") and not local_daemons.is_online("node3")
+    assert local_daemons.read_cluster_name() == "lab"
     Path("/etc/corosync/minority").touch()
-    assert not local.takes_part("node1")
-    monkeypatch.setattr(local, "Pcsd", lambda: Pcsd(tmp_path / "nobody"))
-    assert not local.takes_part("node1")
+    assert not local_daemons.is_online("node1")
+    monkeypatch.setattr(local_daemons, "Pcsd", lambda: Pcsd(tmp_path / "nobody"))
+    assert not local_daemons.is_online("node1")
 
 
 def test_a_node_starts_only_when_all_members_know_it(node: pcsd.Pcsd, machine: Machine) -> None:
-    machine.systemd.fakes = {name: FakeUnit() for name in local.UNITS}
+    machine.systemd.fakes = {name: FakeUnit() for name in local_daemons.UNITS}
     systemd = Systemd(lambda: machine.bus)
-    assert not local.members_know(systemd)
-    configuration.PATH.write_text("totem {}")
-    assert local.members_know(systemd)
+    assert not local_daemons.is_known_to_members(systemd)
+    corosync_conf.PATH.write_text("totem {}")
+    assert local_daemons.is_known_to_members(systemd)
     machine.systemd.fakes["pacemaker.service"].enabled = "disabled"
-    assert not local.members_know(systemd)
+    assert not local_daemons.is_known_to_members(systemd)
 
 
 def test_all_members_are_waited_for(node: pcsd.Pcsd, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(restart, "START_SECONDS", 0)
-    with pytest.raises(Retry, match="all members to be online again"):
+    with pytest.raises(TransientError, match="all members to be online again"):
         restart.wait_until_online()
     file = Path("/etc/slipway/crm_mon.xml")
     file.write_text(file.read_text().replace('online="false"', 'online="true"'))
@@ -77,21 +77,21 @@ def test_all_members_are_waited_for(node: pcsd.Pcsd, monkeypatch: pytest.MonkeyP
 
 
 def test_links_that_are_down(node: pcsd.Pcsd) -> None:
-    assert knet.lost_links() == {2: (1,)}
+    assert knet.read_failed_links() == {2: (1,)}
 
 
 def test_without_the_clusters_software(tmp_path: Path) -> None:
     with own_folders(tmp_path):
-        assert monitor.read_pacemaker() is None and knet.lost_links() == {}
-        assert not view.has_quorum() and not view.device_votes()
-        assert local.cluster_name() == "" and sbd.fencing_seconds() == 0
+        assert crm_mon.read_pacemaker() is None and knet.read_failed_links() == {}
+        assert not view.has_quorum() and not view.is_device_voting()
+        assert local_daemons.read_cluster_name() == "" and sbd.read_fencing_timeout() == 0
 
 
 def test_how_a_node_is_fenced(node: pcsd.Pcsd, machine: Machine) -> None:
     machine.systemd.fakes = {sbd.UNIT: FakeUnit("active")}
     systemd = Systemd(lambda: machine.bus)
     sbd.SETTINGS.write_text('# SBD_WATCHDOG_TIMEOUT=5\nSBD_WATCHDOG_TIMEOUT="10"\n')
-    assert sbd.read(systemd) == sbd.Sbd(True, True, 10, 30)
+    assert sbd.read_sbd_state(systemd) == sbd.SbdState(True, True, 10, 30)
     machine.systemd.fakes = {sbd.UNIT: FakeUnit("inactive", enabled="disabled")}
     sbd.SETTINGS.unlink()
-    assert sbd.read(systemd) == sbd.Sbd(False, False, 0, 30)
+    assert sbd.read_sbd_state(systemd) == sbd.SbdState(False, False, 0, 30)

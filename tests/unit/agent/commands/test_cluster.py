@@ -10,8 +10,8 @@ import pytest
 from agent.__main__ import make_parser
 from agent.cluster.create import NewCluster
 from agent.cluster.network import links
-from agent.cluster.pacemaker import configuration
-from agent.cluster.trust.folder import Folder
+from agent.cluster.pacemaker import corosync_conf
+from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.commands import cluster
 from agent.core.errors import SlipwayError
 from agent.node import config
@@ -35,19 +35,19 @@ def test_a_node_that_is_alone_or_was_removed_begins_a_cluster(
     monkeypatch.setattr(cluster, "create", lambda new, *_, **__: made.append(new))
     monkeypatch.setattr(cluster, "_print", lambda _: 0)
     addresses = {"vmbr0": [ip_interface("192.0.2.1/24")]}
-    monkeypatch.setattr(links, "own_addresses", lambda: addresses)
+    monkeypatch.setattr(links, "read_local_addresses", lambda: addresses)
     with own_folders(tmp_path):
         config.PATH.parent.mkdir(exist_ok=True)
         config.PATH.write_text(SETTINGS)
         assert options.function(options) == 0
-        folder = Folder()
+        folder = ClusterStateDir()
         for path in (folder.member, folder.certificate, folder.authority):
             folder.write(path, "node1")
         # It was removed from another one.
         assert options.function(options) == 0
         assert not folder.certificate.exists()
         folder.write(folder.member, "node1")
-        configuration.PATH.write_text("a cluster")
+        corosync_conf.PATH.write_text("a cluster")
         with pytest.raises(SlipwayError, match="belongs to a cluster already"):
             options.function(options)
     assert made == [NewCluster("lab", "node1", ("192.0.2.1",))] * 2

@@ -8,17 +8,21 @@ from pathlib import Path
 import pytest
 
 from agent.__main__ import main
-from agent.guests.containers import look
-from agent.guests.containers.model import Record
-from agent.guests.containers.plan import Seen
+from agent.guests.containers import query
+from agent.guests.containers.model import ContainerMetadata
+from agent.guests.containers.plan import ContainerState
 from agent.node.storage import Directory
 
-RECORD = Record(storage=Directory(path=Path("/srv")), disk_bytes=4 << 30, template="debian/13")
+RECORD = ContainerMetadata(
+    storage=Directory(path=Path("/srv")), disk_bytes=4 << 30, template="debian/13"
+)
 
 
 def listed(configuration: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(look, "names", lambda: ("db",))
-    monkeypatch.setattr(look, "see", lambda name: Seen(name, RECORD, configuration, "STOPPED"))
+    monkeypatch.setattr(query, "list_containers", lambda: ("db",))
+    monkeypatch.setattr(
+        query, "read_container", lambda name: ContainerState(name, RECORD, configuration, "STOPPED")
+    )
 
 
 @pytest.mark.parametrize(

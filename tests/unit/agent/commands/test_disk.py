@@ -10,9 +10,9 @@ import pytest
 
 from agent.__main__ import main
 from agent.commands import disk
-from agent.core.command import run
+from agent.core.process import run
 from agent.node import config, hypervisor
-from agent.node.hypervisor import Guest
+from agent.node.hypervisor import DomainDefinition
 from tests.accidents.disks import DISK_BYTES, TABLE, mirror
 from tests.unit.agent.own_node import own_folders
 
@@ -29,7 +29,7 @@ kernel_parameters = []
 @pytest.fixture
 def disks(tmp_path_factory, monkeypatch):
     """Two with a btrfs, and an empty one."""
-    monkeypatch.setattr(hypervisor, "guests", lambda: ())
+    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: ())
     with own_folders(tmp_path_factory.mktemp("node")):
         config.PATH.parent.mkdir(exist_ok=True)
         config.PATH.write_text(SETTINGS)
@@ -73,8 +73,8 @@ def test_a_disk_that_a_machine_has_is_left_alone(disks, monkeypatch, capsys):
     old, _, new = disks
     xml = f"""<domain><devices><disk type='block' device='disk'><source dev='{new}'/>
     <target dev='vda'/></disk></devices></domain>"""
-    web = Guest("web", active=False, autostart=False, xml=xml)
-    monkeypatch.setattr(hypervisor, "guests", lambda: (web,))
+    web = DomainDefinition("web", active=False, autostart=False, xml=xml)
+    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: (web,))
     before = content(new)
     assert main(("disk", "replace", old, new, "--wipe")) == 1
     assert f"{new}: it is in use by these guests: vm web" in capsys.readouterr().err

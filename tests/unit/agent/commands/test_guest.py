@@ -14,10 +14,10 @@ from agent.core.template import TEMPLATES
 @pytest.fixture(autouse=True)
 def guests(monkeypatch):
     vms = [SimpleNamespace(name=name) for name in ("web", "twin", "container")]
-    monkeypatch.setattr(guest.hypervisor, "machines", lambda: vms)
-    monkeypatch.setattr(guest.containers, "names", lambda: ("mail", "twin"))
+    monkeypatch.setattr(guest.hypervisor, "list_vms", lambda: vms)
+    monkeypatch.setattr(guest.containers, "list_containers", lambda: ("mail", "twin"))
     resources = {("machine", "db"): "vm-db"}
-    monkeypatch.setattr(guest.power, "resource_of", lambda *key: resources.get(key, ""))
+    monkeypatch.setattr(guest.power, "find_ha_resource_id", lambda *key: resources.get(key, ""))
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from agent.__main__ import main, make_parser
-from agent.commands.storage import storage_of
+from agent.commands.storage import parse_storage_options
 from agent.core.errors import SlipwayError
 from agent.node.storage import Directory, StorageKind, Zfs
 from agent.storages.model import (
@@ -19,7 +19,7 @@ from agent.storages.model import (
     Rbd,
     Smb,
     ThinPool,
-    fields_of,
+    list_storage_fields,
 )
 
 TARGET = "iqn.2026-11.org.example:disks"
@@ -53,13 +53,13 @@ TARGET = "iqn.2026-11.org.example:disks"
 )
 def test_a_storage_from_the_command_line(line: str, storage: StorageKind) -> None:
     options = make_parser("storage").parse_args(["storage", "add", *line.split()])
-    assert storage_of(options) == storage
+    assert parse_storage_options(options) == storage
 
 
 def test_an_option_that_cannot_be() -> None:
     words = ["storage", "add", "nfs", "a", "--server", "nas", "--export", "a"]
     with pytest.raises(SlipwayError, match="--export cannot be 'a'"):
-        storage_of(make_parser("storage").parse_args(words))
+        parse_storage_options(make_parser("storage").parse_args(words))
 
 
 @pytest.mark.parametrize("kind", KINDS)
@@ -67,5 +67,5 @@ def test_help_tells_what_each_option_is(kind: str, capsys: pytest.CaptureFixture
     with pytest.raises(SystemExit):
         main(["storage", "add", kind, "--help"])
     said = " ".join(capsys.readouterr().out.split())
-    for field in fields_of(kind).values():
+    for field in list_storage_fields(kind).values():
         assert field.description and " ".join(field.description.split()) in said

@@ -8,13 +8,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from agent.alerts import settings, tell
-from agent.alerts.memory import Files
+from agent.alerts import notifier as alerts_notifier
+from agent.alerts import settings
 from agent.alerts.outbox import Outbox
-from agent.alerts.settings import Settings
-from agent.cluster import local
+from agent.alerts.settings import AlertSettings
+from agent.alerts.state import FileAlertStore
+from agent.cluster import local_daemons
 from agent.commands import watch
-from agent.health import look
+from agent.health import collector
 from agent.overview.model import Problem
 from tests.unit.agent.overview.world import overview
 
@@ -27,33 +28,35 @@ class RoundFinished(BaseException):
 
 def test_alerts_are_sent_when_the_health_report_cannot_be_saved(tmp_path, monkeypatch, caplog):
     (tmp_path / "run").write_text("a file, so that nothing can be created below it")
-    monkeypatch.setattr(look, "save", partial(look.save, path=tmp_path / "run/health.json"))
-    monkeypatch.setattr(look, "load", partial(look.load, tmp_path / "run/health.json"))
-    monkeypatch.setattr(look, "LOOKS", {})
+    monkeypatch.setattr(
+        collector, "save", partial(collector.save, path=tmp_path / "run/health.json")
+    )
+    monkeypatch.setattr(collector, "load", partial(collector.load, tmp_path / "run/health.json"))
+    monkeypatch.setattr(collector, "HEALTH_CHECKS", {})
     monkeypatch.setattr(watch, "check_delivery", lambda before, _now: before.delivery)
-    monkeypatch.setattr(watch, "own_name", lambda: "node1")
-    monkeypatch.setattr(local, "configured", lambda: False)
-    monkeypatch.setattr(settings, "load", Settings)
-    monkeypatch.setattr(tell, "configure_mailer", lambda _settings: None)
+    monkeypatch.setattr(watch, "local_node_name", lambda: "node1")
+    monkeypatch.setattr(local_daemons, "is_cluster_configured", lambda: False)
+    monkeypatch.setattr(settings, "load", AlertSettings)
+    monkeypatch.setattr(alerts_notifier, "configure_mailer", lambda _settings: None)
     sent = []
-    monkeypatch.setattr(tell, "ways", lambda _settings: {"mail": sent.append})
-    notifier = tell.Teller(
+    monkeypatch.setattr(alerts_notifier, "build_channels", lambda _settings: {"mail": sent.append})
+    notifier = alerts_notifier.Notifier(
         "node1",
         lambda: overview().model_copy(update={"problems": (OFFLINE,)}),
-        Files(tmp_path / "state"),
+        FileAlertStore(tmp_path / "state"),
         Outbox(tmp_path / "outbox"),
         tmp_path / "events",
         tmp_path / "slipway.prom",
         sleep=lambda _seconds: None,
     )
-    monkeypatch.setattr(watch, "Teller", lambda *_: notifier)
+    monkeypatch.setattr(watch, "Notifier", lambda *_: notifier)
 
     def sleep(seconds):
-        if seconds != watch.OTHERS_SECONDS:
+        if seconds != watch.PEER_WAIT_SECONDS:
             raise RoundFinished
 
     monkeypatch.setattr(watch, "time", SimpleNamespace(time=lambda: 1.8e9, sleep=sleep))
     with pytest.raises(RoundFinished):
-        watch.run(argparse.Namespace())
+        watch.run_monitoring(argparse.Namespace())
     assert "this node's health cannot be checked" in caplog.text
     assert [letter.title for letter in sent] == ["node1: node3 is offline"]

@@ -9,8 +9,8 @@ from functools import partial
 import pytest
 
 from agent import __main__ as program
-from agent.commands.events import line
-from agent.core import audit, history
+from agent.commands.events import format_event
+from agent.core import audit, event_log
 from agent.core.errors import SlipwayError
 
 
@@ -22,7 +22,7 @@ def log(tmp_path, monkeypatch):
     record = partial(audit.record_command, folder=folder, login=tmp_path / "loginuid")
     monkeypatch.setattr(audit, "record_command", record)
     monkeypatch.setattr(audit, "CGROUP", tmp_path / "cgroup")
-    return lambda: [(each.kind, each.who, each.what) for each in history.events(0, folder)]
+    return lambda: [(each.kind, each.who, each.what) for each in event_log.read_events(0, folder)]
 
 
 @pytest.mark.parametrize("name", ["web", "test", "status", "list", "show", "kit", "events"])
@@ -75,7 +75,7 @@ def test_a_failed_change_is_recorded_with_its_reason(log, monkeypatch, outcome, 
 
 def test_a_failure_is_shown_as_one():
     event = {"time": 0, "kind": "failed", "who": "root", "what": "slipway ha enable"}
-    assert line(event).endswith("root: failed: slipway ha enable")
+    assert format_event(event).endswith("root: failed: slipway ha enable")
 
 
 @pytest.mark.parametrize(

@@ -72,7 +72,7 @@ def test_deleting_needs_a_yes_on_a_terminal(line):
 
 @pytest.mark.parametrize("typed", [b"\n", b"\x04", b"yes please\n", b"\xff\n"])
 def test_any_other_answer_deletes_nothing(typed, monkeypatch):
-    monkeypatch.setattr(sign_in.second_factor, "remove", pytest.fail)
+    monkeypatch.setattr(sign_in.second_factor, "delete_second_factor", pytest.fail)
     with terminal(typed), pytest.raises(SlipwayError, match="nothing was changed"):
         dispatch(["sign-in", "remove", "anna"])
 

@@ -7,18 +7,18 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.errors import Retry
-from agent.core.lock import locked
+from agent.core.errors import TransientError
+from agent.core.lock import file_lock
 
 
 def test_the_second_waits_for_the_first(tmp_path: Path) -> None:
     path, told, order = tmp_path / "run/lock", threading.Event(), []
 
     def second() -> None:
-        with locked(path, told.set):
+        with file_lock(path, told.set):
             order.append("second")
 
-    with locked(path):
+    with file_lock(path):
         thread = threading.Thread(target=second)
         thread.start()
         assert told.wait(30)
@@ -29,10 +29,10 @@ def test_the_second_waits_for_the_first(tmp_path: Path) -> None:
 
 def test_who_does_not_want_to_wait(tmp_path: Path) -> None:
     def refuse() -> None:
-        raise Retry("busy")
+        raise TransientError("busy")
 
-    with locked(tmp_path / "lock"):
-        with pytest.raises(Retry, match="busy"), locked(tmp_path / "lock", refuse):
+    with file_lock(tmp_path / "lock"):
+        with pytest.raises(TransientError, match="busy"), file_lock(tmp_path / "lock", refuse):
             pass
-    with locked(tmp_path / "lock", refuse):
+    with file_lock(tmp_path / "lock", refuse):
         pass

@@ -12,7 +12,9 @@ PAGE = (TOP / "docs/network.md").read_text()
 
 
 def test_the_page_lists_what_the_firewall_closes() -> None:
-    section = PAGE.partition("\nBetween members of a ")[2].partition("\nA node makes these outgoing")[0]
+    section = PAGE.partition("\nBetween members of a ")[2].partition(
+        "\nA node makes these outgoing"
+    )[0]
     told = re.findall(r"^\| (UDP|TCP) ([0-9–]+) \|", section, re.MULTILINE)
     closed = {("TCP", str(each)) for each in firewall.TCP} | {("UDP", ports.COROSYNC)}
     # chrony restricts this port to members.
@@ -26,5 +28,5 @@ def test_the_page_has_the_other_ports() -> None:
 
 
 def test_an_address_in_a_url() -> None:
-    assert ports.endpoint("node1.example.org") == "node1.example.org:2226"
-    assert ports.endpoint("2001:db8::1", ports.WEB) == "[2001:db8::1]:9090"
+    assert ports.format_endpoint("node1.example.org") == "node1.example.org:2226"
+    assert ports.format_endpoint("2001:db8::1", ports.WEB) == "[2001:db8::1]:9090"

@@ -7,8 +7,8 @@ from math import inf
 import pytest
 
 from agent.core import wait
-from agent.core.errors import Fatal, Retry
-from agent.core.wait import Tries, look_until, persist, wait_until
+from agent.core.errors import FatalError, TransientError
+from agent.core.wait import Backoff, poll_until, retry_with_backoff, wait_until
 
 
 class Time:
@@ -22,8 +22,10 @@ class Time:
         self.slept.append(seconds)
         self.now += seconds
 
-    def tries(self, total: float = inf) -> Tries:
-        return Tries(first=2, longest=8, total=total, monotonic=lambda: self.now, sleep=self.sleep)
+    def tries(self, total: float = inf) -> Backoff:
+        return Backoff(
+            first=2, longest=8, total=total, monotonic=lambda: self.now, sleep=self.sleep
+        )
 
 
 @pytest.fixture
@@ -36,19 +38,19 @@ def time(monkeypatch: pytest.MonkeyPatch) -> Time:
 
 def test_the_first_look_that_is_good(time: Time) -> None:
     seen = iter(range(10))
-    assert look_until(lambda number: number == 3, lambda: next(seen), 60, pause=2) == 3
+    assert poll_until(lambda number: number == 3, lambda: next(seen), 60, pause=2) == 3
     assert time.slept == [2, 2, 2]
 
 
 def test_what_is_there_when_the_time_is_over(time: Time) -> None:
-    assert look_until(bool, lambda: "", 1) == ""
+    assert poll_until(bool, lambda: "", 1) == ""
     assert sum(time.slept) == 1
-    with pytest.raises(Retry, match="after 1 seconds still waiting for rain"):
+    with pytest.raises(TransientError, match="after 1 seconds still waiting for rain"):
         wait_until(lambda: False, 1, "rain")
 
 
 def test_tries_with_pauses_that_grow(time: Time) -> None:
-    errors = [Retry(str(number)) for number in range(5)]
+    errors = [TransientError(str(number)) for number in range(5)]
     told: list[str] = []
 
     def attempt() -> str:
@@ -56,7 +58,9 @@ def test_tries_with_pauses_that_grow(time: Time) -> None:
             raise errors.pop(0)
         return "done"
 
-    found = persist(attempt, Retry, lambda error, _: told.append(error.message), time.tries())
+    found = retry_with_backoff(
+        attempt, TransientError, lambda error, _: told.append(error.message), time.tries()
+    )
     assert (found, told) == ("done", ["0", "1", "2", "3", "4"])
     for slept, longest in zip(time.slept, (2, 4, 8, 8, 8), strict=True):
         assert longest / 2 <= slept <= longest
@@ -66,10 +70,17 @@ def test_the_last_error_when_the_time_is_over_and_others_at_once(time: Time) -> 
     def fail(error: Exception) -> None:
         raise error
 
-    with pytest.raises(Retry, match="busy"):
-        persist(lambda: fail(Retry("busy")), Retry, lambda *_: None, time.tries(total=20))
+    with pytest.raises(TransientError, match="busy"):
+        retry_with_backoff(
+            lambda: fail(TransientError("busy")),
+            TransientError,
+            lambda *_: None,
+            time.tries(total=20),
+        )
     assert 8 <= sum(time.slept) < 20
     slept = len(time.slept)
-    with pytest.raises(Fatal):
-        persist(lambda: fail(Fatal("broken")), Retry, lambda *_: None, time.tries())
+    with pytest.raises(FatalError):
+        retry_with_backoff(
+            lambda: fail(FatalError("broken")), TransientError, lambda *_: None, time.tries()
+        )
     assert len(time.slept) == slept

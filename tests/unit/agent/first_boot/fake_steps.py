@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
-from agent.core.errors import Fatal
-from agent.first_boot.converge import Pace, Run
-from agent.first_boot.journal import Journal
-from agent.first_boot.plan import Progress
+from agent.core.errors import FatalError
+from agent.first_boot.converge import RetryTiming, StepRunner
+from agent.first_boot.journal import StepJournal
+from agent.first_boot.plan import StepProgress
 from agent.first_boot.step import Step
 from tests.unit.fake_time import FakeTime
 
@@ -30,9 +30,9 @@ class Power:
             raise PowerCut
 
 
-def pace(time: FakeTime, budget: float = 600.0) -> Pace:
+def pace(time: FakeTime, budget: float = 600.0) -> RetryTiming:
     """The longest waits, in this time."""
-    return Pace(budget, time.monotonic, time.sleep, jitter=lambda _least, most: most)
+    return RetryTiming(budget, time.monotonic, time.sleep, jitter=lambda _least, most: most)
 
 
 class FakeStep(Step):
@@ -77,13 +77,13 @@ class FakeStep(Step):
         if self.errors:
             raise self.errors.pop(0)
         if f"{self.name}: hidden" not in self.node:
-            raise Fatal("half of it is missing")
+            raise FatalError("half of it is missing")
         return ""
 
 
 def converge(
-    journal: Journal, *steps: Step, time: FakeTime | None = None, budget: float = 600.0
-) -> Mapping[str, Progress]:
+    journal: StepJournal, *steps: Step, time: FakeTime | None = None, budget: float = 600.0
+) -> Mapping[str, StepProgress]:
     """Run the agent once over these steps."""
     time = time or FakeTime()
-    return Run(steps, journal, lambda _progress: None, pace(time, budget)).converge()
+    return StepRunner(steps, journal, lambda _progress: None, pace(time, budget)).converge()

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.errors import CommandFailed, Fatal, Retry, WaitForOperator
+from agent.core.errors import CommandFailed, FatalError, OperatorRequiredError, TransientError
 from agent.core.obstacle import Obstacle
-from agent.first_boot.converge import describe
-from agent.first_boot.journal import Journal
-from agent.first_boot.plan import Progress
+from agent.first_boot.converge import format_error
+from agent.first_boot.journal import StepJournal
+from agent.first_boot.plan import StepProgress
 from agent.first_boot.step import Step
 from tests.unit.agent.first_boot.fake_steps import FakeStep, Power, PowerCut, converge, pace
 from tests.unit.fake_time import FakeTime
@@ -22,7 +22,7 @@ def path(tmp_path: Path) -> Path:
     return tmp_path / "journal.json"
 
 
-def states(progress: dict[str, Progress]) -> dict[str, str]:
+def states(progress: dict[str, StepProgress]) -> dict[str, str]:
     return {name: step.state for name, step in progress.items()}
 
 
@@ -36,12 +36,12 @@ def three_steps(node: set[str], power: Power) -> tuple[Step, ...]:
 
 def test_a_second_run_acts_nothing(path: Path) -> None:
     node: set[str] = set()
-    converge(Journal(path), *three_steps(node, Power()))
+    converge(StepJournal(path), *three_steps(node, Power()))
     assert len(node) == 6
     before = path.read_bytes()
-    progress = converge(Journal(path), *three_steps(node, Power()))
+    progress = converge(StepJournal(path), *three_steps(node, Power()))
     assert states(dict(progress)) == {"one": "done", "two": "done", "three": "done"}
-    assert [Journal(path).record(name).acted for name in progress] == [1, 1, 1]
+    assert [StepJournal(path).record(name).acted for name in progress] == [1, 1, 1]
     assert path.read_bytes() == before
 
 
@@ -61,7 +61,7 @@ def test_it_converges_wherever_the_power_fails(path: Path, monkeypatch: pytest.M
     def run_until_cut(node: set[str], fails_at: int) -> bool:
         power.fails_at, power.passed = fails_at, 0
         try:
-            converge(Journal(path), *three_steps(node, power))
+            converge(StepJournal(path), *three_steps(node, power))
         except PowerCut:
             return True
         return False
@@ -76,110 +76,117 @@ def test_it_converges_wherever_the_power_fails(path: Path, monkeypatch: pytest.M
         run_until_cut(node, cuts // 2 + 1)
         assert not run_until_cut(node, 0)
         assert len(node) == 6
-        journal = Journal(path)
+        journal = StepJournal(path)
         records = [journal.record(name) for name in ("one", "two", "three")]
         assert all(record.state == "done" and not record.unfinished for record in records)
         assert all(1 <= record.acted <= 3 for record in records)
         assert not run_until_cut(node, 0)
-        assert [Journal(path).record(name) for name in ("one", "two", "three")] == records
+        assert [StepJournal(path).record(name) for name in ("one", "two", "three")] == records
     # Three steps, each with 5 points of its own and 3 writes of 4 points.
     assert cuts - 1 == 3 * (5 + 3 * 4)
 
 
 def test_what_was_lost_is_brought_back(path: Path) -> None:
     node: set[str] = set()
-    converge(Journal(path), FakeStep("one", node))
+    converge(StepJournal(path), FakeStep("one", node))
     node.clear()
-    converge(Journal(path), FakeStep("one", node))
+    converge(StepJournal(path), FakeStep("one", node))
     assert node == {"one: seen", "one: hidden"}
-    assert Journal(path).record("one").acted == 2
+    assert StepJournal(path).record("one").acted == 2
 
 
 def test_a_changed_input_is_acted_upon(path: Path) -> None:
     node: set[str] = set()
-    converge(Journal(path), FakeStep("one", node, input="old"))
-    converge(Journal(path), FakeStep("one", node, input="new"))
-    converge(Journal(path), FakeStep("one", node, input="new"))
-    assert Journal(path).record("one").acted == 2
+    converge(StepJournal(path), FakeStep("one", node, input="old"))
+    converge(StepJournal(path), FakeStep("one", node, input="new"))
+    converge(StepJournal(path), FakeStep("one", node, input="new"))
+    assert StepJournal(path).record("one").acted == 2
 
 
 def test_a_proof_that_fails_is_repeated_without_acting_again(path: Path) -> None:
     time = FakeTime()
-    step = FakeStep("one", set(), errors=(Retry("not yet"), Retry("not yet"), Retry("not yet")))
-    progress = converge(Journal(path), step, time=time)
+    step = FakeStep(
+        "one",
+        set(),
+        errors=(TransientError("not yet"), TransientError("not yet"), TransientError("not yet")),
+    )
+    progress = converge(StepJournal(path), step, time=time)
     assert (progress["one"].state, progress["one"].attempts) == ("done", 4)
-    assert Journal(path).record("one").acted == 1
+    assert StepJournal(path).record("one").acted == 1
     assert [seconds for seconds in time.slept if seconds] == [2, 4, 8]
 
 
 def test_tries_end_with_the_time_of_the_run(path: Path) -> None:
     time = FakeTime()
-    step = FakeStep("one", set(), errors=tuple(Retry("no bus", hint="wait") for _ in range(99)))
-    progress = converge(Journal(path), step, time=time, budget=100.0)
+    step = FakeStep(
+        "one", set(), errors=tuple(TransientError("no bus", hint="wait") for _ in range(99))
+    )
+    progress = converge(StepJournal(path), step, time=time, budget=100.0)
     assert progress["one"].state == "failed"
     assert progress["one"].reason == "no bus - wait"
     assert time.now <= 1100
-    assert Journal(path).record("one").attempts == progress["one"].attempts == 6
+    assert StepJournal(path).record("one").attempts == progress["one"].attempts == 6
 
 
 def test_a_step_that_used_the_time_up_keeps_none_from_its_first_try(path: Path) -> None:
     node: set[str] = set()
     time = FakeTime()
     slow = FakeStep("slow", node, point=lambda: time.sleep(300))
-    progress = converge(Journal(path), slow, FakeStep("next", node), time=time, budget=100.0)
+    progress = converge(StepJournal(path), slow, FakeStep("next", node), time=time, budget=100.0)
     assert states(dict(progress)) == {"slow": "done", "next": "done"}
 
 
 def test_who_waits_for_a_person_keeps_only_those_who_need_it(path: Path) -> None:
     node: set[str] = set()
     progress = converge(
-        Journal(path),
-        FakeStep("disk", node, errors=(WaitForOperator("no disk", hint="add one"),)),
+        StepJournal(path),
+        FakeStep("disk", node, errors=(OperatorRequiredError("no disk", hint="add one"),)),
         FakeStep("web", node),
         FakeStep("last", node, needs=("disk", "web")),
     )
     assert states(dict(progress)) == {"disk": "waiting", "web": "done", "last": "pending"}
     assert progress["disk"].reason == "no disk - add one"
     assert progress["disk"].obstacle == Obstacle(what="no disk", todo="add one")
-    assert Journal(path).record("disk").state == "waiting"
-    after = converge(Journal(path), FakeStep("disk", node), FakeStep("web", node))
+    assert StepJournal(path).record("disk").state == "waiting"
+    after = converge(StepJournal(path), FakeStep("disk", node), FakeStep("web", node))
     assert states(dict(after)) == {"disk": "done", "web": "done"}
 
 
 @pytest.mark.parametrize(
     ("error", "state", "retried"),
     [
-        (Retry("busy"), "done", True),
+        (TransientError("busy"), "done", True),
         (CommandFailed(("tool",), 1, "busy"), "done", True),
         (OSError(28, "No space left on device"), "done", True),
-        (Fatal("never"), "failed", False),
-        (WaitForOperator("help"), "waiting", False),
+        (FatalError("never"), "failed", False),
+        (OperatorRequiredError("help"), "waiting", False),
         (KeyError("a mistake in the program"), "failed", False),
     ],
 )
 def test_classes_of_errors(path: Path, error: Exception, state: str, retried: bool) -> None:
-    progress = converge(Journal(path), FakeStep("one", set(), errors=(error,)))
+    progress = converge(StepJournal(path), FakeStep("one", set(), errors=(error,)))
     assert progress["one"].state == state
     assert progress["one"].attempts == (2 if retried else 1)
 
 
 def test_a_reason_is_one_line_with_what_to_do() -> None:
-    assert describe(Retry("a\nb", where="x", hint="c")) == "x: a b - c"
+    assert format_error(TransientError("a\nb", where="x", hint="c")) == "x: a b - c"
     assert (
-        describe(CommandFailed(("tool", "x"), 1, "no\nbus")) == "tool exited with status 1: no bus"
+        format_error(CommandFailed(("tool", "x"), 1, "no\nbus"))
+        == "tool exited with status 1: no bus"
     )
-    assert describe(OSError(28, "No space left")) == "No space left"
-    assert describe(KeyError("x")) == "unexpected error: KeyError: 'x'"
+    assert format_error(OSError(28, "No space left")) == "No space left"
+    assert format_error(KeyError("x")) == "unexpected error: KeyError: 'x'"
 
 
 def test_every_change_is_told(path: Path) -> None:
-    from agent.first_boot.converge import Run
+    from agent.first_boot.converge import StepRunner
 
     told: list[dict[str, str]] = []
-    steps = (FakeStep("one", set(), errors=(Retry("busy"),)),)
-    Run(
+    steps = (FakeStep("one", set(), errors=(TransientError("busy"),)),)
+    StepRunner(
         steps,
-        Journal(path),
+        StepJournal(path),
         lambda progress: told.append(states(dict(progress))),
         pace(FakeTime()),
     ).converge()

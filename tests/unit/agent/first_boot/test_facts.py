@@ -8,6 +8,6 @@ from agent.first_boot import facts
 
 
 def test_kvm_is_present_when_its_device_opens(tmp_path: Path) -> None:
-    assert not facts.kvm_present(tmp_path / "kvm")
+    assert not facts.has_kvm(tmp_path / "kvm")
     (tmp_path / "kvm").touch()
-    assert facts.kvm_present(tmp_path / "kvm")
+    assert facts.has_kvm(tmp_path / "kvm")

@@ -8,18 +8,28 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from agent.first_boot.journal import Record, State
-from agent.first_boot.plan import Order, Progress, backoff_limit, next_step, reasons_to_act
+from agent.first_boot.journal import StepRecord, StepState
+from agent.first_boot.plan import (
+    StepDependencies,
+    StepProgress,
+    choose_next_step,
+    compute_backoff_limit,
+    find_reasons_to_act,
+)
 
-ORDERS = (Order("one"), Order("two"), Order("last", needs=("one", "two")))
+ORDERS = (
+    StepDependencies("one"),
+    StepDependencies("two"),
+    StepDependencies("last", needs=("one", "two")),
+)
 
 
-def progress(one: Progress, two: Progress, last: Progress) -> dict[str, Progress]:
+def progress(one: StepProgress, two: StepProgress, last: StepProgress) -> dict[str, StepProgress]:
     return {"one": one, "two": two, "last": last}
 
 
-DONE, PENDING = Progress("done"), Progress()
-STUCK = Progress("waiting", attempts=1, retry_at=None)
+DONE, PENDING = StepProgress("done"), StepProgress()
+STUCK = StepProgress("waiting", attempts=1, retry_at=None)
 
 
 @pytest.mark.parametrize(
@@ -31,18 +41,18 @@ STUCK = Progress("waiting", attempts=1, retry_at=None)
         (progress(DONE, DONE, DONE), None),
         (progress(STUCK, PENDING, PENDING), ("two", 50.0)),
         (progress(STUCK, DONE, PENDING), None),
-        (progress(Progress("failed", attempts=1, retry_at=70.0), DONE, PENDING), ("one", 70.0)),
-        (progress(Progress("failed", attempts=1, retry_at=70.0), PENDING, DONE), ("two", 50.0)),
-        (progress(Progress("failed", attempts=1, retry_at=20.0), PENDING, DONE), ("two", 50.0)),
+        (progress(StepProgress("failed", attempts=1, retry_at=70.0), DONE, PENDING), ("one", 70.0)),
+        (progress(StepProgress("failed", attempts=1, retry_at=70.0), PENDING, DONE), ("two", 50.0)),
+        (progress(StepProgress("failed", attempts=1, retry_at=20.0), PENDING, DONE), ("two", 50.0)),
     ],
 )
-def test_next_step(state: dict[str, Progress], expected: tuple[str, float] | None) -> None:
-    assert next_step(ORDERS, state, now=50.0) == expected
+def test_next_step(state: dict[str, StepProgress], expected: tuple[str, float] | None) -> None:
+    assert choose_next_step(ORDERS, state, now=50.0) == expected
 
 
 any_progress = st.builds(
-    Progress,
-    state=st.sampled_from(get_args(State)),
+    StepProgress,
+    state=st.sampled_from(get_args(StepState)),
     attempts=st.integers(0, 5),
     retry_at=st.none() | st.floats(0, 100),
 )
@@ -50,9 +60,9 @@ any_progress = st.builds(
 
 @given(st.builds(progress, any_progress, any_progress, any_progress), st.floats(0, 100))
 def test_no_step_runs_twice_too_early_or_before_what_it_needs(
-    state: dict[str, Progress], now: float
+    state: dict[str, StepProgress], now: float
 ) -> None:
-    chosen = next_step(ORDERS, state, now)
+    chosen = choose_next_step(ORDERS, state, now)
     if chosen is None:
         return
     name, instant = chosen
@@ -64,36 +74,38 @@ def test_no_step_runs_twice_too_early_or_before_what_it_needs(
 
 
 def test_a_done_step_that_still_holds_does_not_act() -> None:
-    assert reasons_to_act(Record(state="done", input="abc"), "abc", ()) == ()
+    assert find_reasons_to_act(StepRecord(state="done", input="abc"), "abc", ()) == ()
 
 
 def test_a_node_that_is_already_as_desired_is_left_alone() -> None:
-    assert reasons_to_act(Record(), "abc", ()) == ()
+    assert find_reasons_to_act(StepRecord(), "abc", ()) == ()
 
 
 @pytest.mark.parametrize(
     ("record", "missing", "reasons"),
     [
-        (Record(state="done", input="abc"), ("the pool",), ("the pool",)),
+        (StepRecord(state="done", input="abc"), ("the pool",), ("the pool",)),
         (
-            Record(state="in progress", input="abc", unfinished=True),
+            StepRecord(state="in progress", input="abc", unfinished=True),
             (),
             ("its last action did not finish",),
         ),
         (
-            Record(state="failed", input="abc", unfinished=True),
+            StepRecord(state="failed", input="abc", unfinished=True),
             (),
             ("its last action did not finish",),
         ),
-        (Record(state="failed", input="abc"), (), ()),
-        (Record(state="done", input="old"), (), ("its input has changed",)),
+        (StepRecord(state="failed", input="abc"), (), ()),
+        (StepRecord(state="done", input="old"), (), ("its input has changed",)),
     ],
 )
-def test_reasons_to_act(record: Record, missing: tuple[str, ...], reasons: tuple[str, ...]) -> None:
-    assert reasons_to_act(record, "abc", missing) == reasons
+def test_reasons_to_act(
+    record: StepRecord, missing: tuple[str, ...], reasons: tuple[str, ...]
+) -> None:
+    assert find_reasons_to_act(record, "abc", missing) == reasons
 
 
 def test_waits_double_up_to_the_cap() -> None:
-    waits = [backoff_limit(attempts) for attempts in range(1, 8)]
+    waits = [compute_backoff_limit(attempts) for attempts in range(1, 8)]
     assert waits == [2, 4, 8, 16, 32, 60, 60]
-    assert backoff_limit(10_000) == 60
+    assert compute_backoff_limit(10_000) == 60

@@ -11,8 +11,8 @@ from threading import Thread
 
 import pytest
 
-from agent.core.command import run
-from agent.core.errors import Retry
+from agent.core.errors import TransientError
+from agent.core.process import run
 from agent.first_boot import probes
 from agent.node import hypervisor
 from agent.node.stack import HttpsProbe, LibvirtProbe, PoolProbe, Probe, TcpProbe
@@ -65,18 +65,18 @@ def https(server: http.server.ThreadingHTTPServer, certificate: Path) -> str:
 def test_https_answers(https: str, monkeypatch: pytest.MonkeyPatch) -> None:
     # A proxy for the outside world has nothing to do with it.
     monkeypatch.setenv("https_proxy", "http://127.0.0.1:1/")
-    probes.check(HttpsProbe(kind="https", url=https))
+    probes.run_probe(HttpsProbe(kind="https", url=https))
 
 
 def test_https_answers_with_an_error(https: str) -> None:
-    with pytest.raises(Retry, match="503"):
-        probes.check(HttpsProbe(kind="https", url=f"{https}broken"))
+    with pytest.raises(TransientError, match="503"):
+        probes.run_probe(HttpsProbe(kind="https", url=f"{https}broken"))
 
 
 def test_http_is_not_https(server: http.server.ThreadingHTTPServer) -> None:
     url = f"https://127.0.0.1:{server.server_address[1]}/"
-    with pytest.raises(Retry, match="does not respond"):
-        probes.check(HttpsProbe(kind="https", url=url))
+    with pytest.raises(TransientError, match="does not respond"):
+        probes.run_probe(HttpsProbe(kind="https", url=url))
 
 
 @pytest.fixture
@@ -88,23 +88,25 @@ def free_port() -> int:
 
 def test_tcp(free_port: int) -> None:
     probe = TcpProbe(kind="tcp", address="127.0.0.1", port=free_port)
-    with pytest.raises(Retry, match=f"port {free_port} does not respond: .*refused"):
-        probes.check(probe)
+    with pytest.raises(TransientError, match=f"port {free_port} does not respond: .*refused"):
+        probes.run_probe(probe)
     with socket.create_server(("127.0.0.1", free_port)):
-        probes.check(probe)
+        probes.run_probe(probe)
 
 
 def test_all_failures_are_told(free_port: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(hypervisor, "pool_missing", lambda name: (f"no {name}", "sorry"))
+    monkeypatch.setattr(hypervisor, "list_pool_problems", lambda name: (f"no {name}", "sorry"))
     closed = TcpProbe(kind="tcp", address="127.0.0.1", port=free_port)
     several: tuple[Probe, ...] = (closed, PoolProbe(kind="pool", name="local"), closed)
-    lines = probes.failures(several)
+    lines = probes.collect_probe_failures(several)
     assert len(lines) == 3
     assert lines[1] == "no local, sorry"
 
 
 def test_libvirt_is_asked_at_the_uri(monkeypatch: pytest.MonkeyPatch) -> None:
     asked: list[str] = []
-    monkeypatch.setattr(hypervisor, "prove", asked.append)
-    assert probes.failures((LibvirtProbe(kind="libvirt", uri="qemu:///system"),)) == ()
+    monkeypatch.setattr(hypervisor, "verify_hypervisor", asked.append)
+    assert (
+        probes.collect_probe_failures((LibvirtProbe(kind="libvirt", uri="qemu:///system"),)) == ()
+    )
     assert asked == ["qemu:///system"]

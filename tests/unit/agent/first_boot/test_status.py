@@ -10,26 +10,26 @@ import pytest
 
 from agent import __version__
 from agent.__main__ import main
-from agent.core.command import Argument, Result
-from agent.core.errors import Retry
+from agent.core.errors import TransientError
+from agent.core.process import Argument, ProcessResult
 from agent.first_boot import banner
 from agent.first_boot import facts as node
 from agent.first_boot import status
-from agent.first_boot.journal import Journal
-from agent.first_boot.plan import Progress
-from agent.first_boot.report import Reporter
+from agent.first_boot.journal import StepJournal
+from agent.first_boot.plan import StepProgress
+from agent.first_boot.report import StatusReporter
 from agent.node import clock
-from agent.node.config import Boot, NodeConfig
+from agent.node.config import BootConfig, NodeConfig
 from agent.node.storage import LvmThin
 
-DONE = Progress("done", seconds=1.5)
-RETRIED = Progress("failed", "no bus", attempts=1, retry_at=5.0)
-GIVEN_UP = Progress("failed", "no unit", attempts=1, retry_at=None)
-WAITING = Progress("waiting", "no disk", attempts=1, retry_at=None)
+DONE = StepProgress("done", seconds=1.5)
+RETRIED = StepProgress("failed", "no bus", attempts=1, retry_at=5.0)
+GIVEN_UP = StepProgress("failed", "no unit", attempts=1, retry_at=None)
+WAITING = StepProgress("waiting", "no disk", attempts=1, retry_at=None)
 CONFIG = NodeConfig(
     fqdn="node1.example.org",
     storage=LvmThin(volume_group="pve", thin_pool="data"),
-    boot=Boot(esps=(), kernel_parameters=()),
+    boot=BootConfig(esps=(), kernel_parameters=()),
 )
 
 
@@ -37,20 +37,20 @@ CONFIG = NodeConfig(
     ("steps", "stage"),
     [
         ((DONE, DONE), "ready"),
-        ((DONE, Progress()), "converging"),
-        ((DONE, Progress("in progress")), "converging"),
+        ((DONE, StepProgress()), "converging"),
+        ((DONE, StepProgress("in progress")), "converging"),
         ((DONE, RETRIED), "retrying"),
         ((RETRIED, WAITING), "waiting for operator"),
         ((WAITING, GIVEN_UP), "failed"),
     ],
 )
-def test_stage(steps: tuple[Progress, ...], stage: status.Stage) -> None:
-    assert status.stage_of({str(place): step for place, step in enumerate(steps)}) == stage
+def test_stage(steps: tuple[StepProgress, ...], stage: status.Stage) -> None:
+    assert status.determine_stage({str(place): step for place, step in enumerate(steps)}) == stage
 
 
 def test_unmet_says_why() -> None:
-    progress = {"a": DONE, "b": WAITING, "c": Progress()}
-    assert status.unmet_of(progress) == ("b: no disk", "c: pending")
+    progress = {"a": DONE, "b": WAITING, "c": StepProgress()}
+    assert status.format_unmet_steps(progress) == ("b: no disk", "c: pending")
 
 
 class FakeNode:
@@ -59,17 +59,17 @@ class FakeNode:
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.address = ""
         self.commands: list[tuple[Argument, ...]] = []
-        monkeypatch.setattr(node, "address_of", lambda _interface: self.address)
-        monkeypatch.setattr(node, "kvm_present", lambda: False)
-        monkeypatch.setattr(clock, "synchronized", self.synchronized)
+        monkeypatch.setattr(node, "read_interface_address", lambda _interface: self.address)
+        monkeypatch.setattr(node, "has_kvm", lambda: False)
+        monkeypatch.setattr(clock, "is_synchronized", self.synchronized)
         monkeypatch.setattr(banner, "run", self.run)
 
     def synchronized(self) -> bool:
-        raise Retry("no bus")
+        raise TransientError("no bus")
 
-    def run(self, argv: list[Argument], *, check: bool) -> Result:
+    def run(self, argv: list[Argument], *, check: bool) -> ProcessResult:
         self.commands.append(tuple(argv))
-        return Result((), 0, "", "")
+        return ProcessResult((), 0, "", "")
 
 
 @pytest.fixture
@@ -78,13 +78,13 @@ def fake(monkeypatch: pytest.MonkeyPatch) -> FakeNode:
 
 
 @pytest.fixture
-def reporter(fake: FakeNode, tmp_path: Path) -> Reporter:
-    journal = Journal(tmp_path / "journal.json")
+def reporter(fake: FakeNode, tmp_path: Path) -> StatusReporter:
+    journal = StepJournal(tmp_path / "journal.json")
     journal.begin("storage", "abc")
-    return Reporter(CONFIG, journal, tmp_path / "run/status.json", tmp_path / "run/banner")
+    return StatusReporter(CONFIG, journal, tmp_path / "run/status.json", tmp_path / "run/banner")
 
 
-def test_every_change_is_published(fake: FakeNode, reporter: Reporter) -> None:
+def test_every_change_is_published(fake: FakeNode, reporter: StatusReporter) -> None:
     reporter.changed({"storage": RETRIED})
     first = status.load(reporter.status_path)
     assert (first.stage, first.ready, first.unmet) == ("retrying", False, ("storage: no bus",))
@@ -94,7 +94,7 @@ def test_every_change_is_published(fake: FakeNode, reporter: Reporter) -> None:
     last = status.load(reporter.status_path)
     assert (last.stage, last.ready, last.unmet, last.clock) == ("ready", True, (), "unknown")
     assert last.steps["storage"] == status.StepStatus(state="done", reason="", seconds=1.5, acted=1)
-    assert last.node == status.Node(
+    assert last.node == status.NodeFacts(
         fqdn="node1.example.org",
         address="192.0.2.10",
         web_url="https://192.0.2.10:9090",
@@ -105,22 +105,22 @@ def test_every_change_is_published(fake: FakeNode, reporter: Reporter) -> None:
 
 
 def test_the_address_is_read_until_it_is_known_and_when_the_node_is_ready(
-    fake: FakeNode, reporter: Reporter
+    fake: FakeNode, reporter: StatusReporter
 ) -> None:
-    def address_after(progress: Progress) -> str:
+    def address_after(progress: StepProgress) -> str:
         reporter.changed({"storage": progress})
         assert reporter.status.node
         return reporter.status.node.address
 
-    assert address_after(Progress()) == ""
+    assert address_after(StepProgress()) == ""
     fake.address = "192.0.2.10"
-    assert address_after(Progress("in progress")) == "192.0.2.10"
+    assert address_after(StepProgress("in progress")) == "192.0.2.10"
     fake.address = "192.0.2.11"
     assert address_after(RETRIED) == "192.0.2.10"
     assert address_after(DONE) == "192.0.2.11"
 
 
-def test_the_banner_follows_the_stage(fake: FakeNode, reporter: Reporter) -> None:
+def test_the_banner_follows_the_stage(fake: FakeNode, reporter: StatusReporter) -> None:
     reporter.changed({"storage": RETRIED})
     text = reporter.banner_path.read_text()
     assert "node1.example.org: retrying\n" in text
@@ -133,11 +133,11 @@ def test_the_banner_follows_the_stage(fake: FakeNode, reporter: Reporter) -> Non
 
 
 def test_consoles_are_drawn_anew_only_when_the_banner_changes(
-    fake: FakeNode, reporter: Reporter
+    fake: FakeNode, reporter: StatusReporter
 ) -> None:
     fake.address = "192.0.2.10"
-    reporter.changed({"storage": Progress(), "services": Progress()})
-    reporter.changed({"storage": DONE, "services": Progress()})
+    reporter.changed({"storage": StepProgress(), "services": StepProgress()})
+    reporter.changed({"storage": DONE, "services": StepProgress()})
     assert fake.commands == [("agetty", "--reload")]
     reporter.changed({"storage": DONE, "services": DONE})
     assert len(fake.commands) == 2
@@ -147,16 +147,16 @@ def test_consoles_are_drawn_anew_only_when_the_banner_changes(
 def published(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Where `slipway status` looks for the status."""
     path = tmp_path / "status.json"
-    monkeypatch.setattr(status, "PATH", path)
+    monkeypatch.setattr(status, "STATUS_PATH", path)
     return path
 
 
-READY = status.Status(
+READY = status.AgentStatus(
     stage="ready",
     ready=True,
     unmet=(),
     steps={"time": status.StepStatus(state="done", reason="a note", seconds=5.0, acted=1)},
-    node=status.Node(
+    node=status.NodeFacts(
         fqdn="node1.example.org",
         address="192.0.2.10",
         web_url="https://192.0.2.10:9090",
@@ -181,7 +181,7 @@ def test_a_node_that_was_just_started_is_not_ready(
 def test_a_ready_node(published: Path, capsys: pytest.CaptureFixture[str]) -> None:
     status.publish(READY, published)
     assert main(["status", "--json"]) == 0
-    assert status.Status.model_validate_json(capsys.readouterr().out) == READY
+    assert status.AgentStatus.model_validate_json(capsys.readouterr().out) == READY
     assert main(["status"]) == 0
     shown = capsys.readouterr().out
     for words in ("node1.example.org: ready", "https://192.0.2.10:9090", "KVM): present", "a note"):

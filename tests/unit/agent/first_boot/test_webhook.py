@@ -9,17 +9,17 @@ from pathlib import Path
 
 import pytest
 
-from agent.first_boot.status import NOT_STARTED, Status
-from agent.first_boot.webhook import Patience, webhook
+from agent.first_boot.status import NOT_STARTED, AgentStatus
+from agent.first_boot.webhook import WebhookTimeouts, open_webhook
 from installer.execute.files import write_secret
-from installer.plan.webhook import webhook_file, webhook_secret
+from installer.plan.webhook import build_webhook_secret, plan_webhook_file
 from tests.unit.installer.answers.files import MINIMAL, load
 from tests.unit.installer.answers.servers import make_certificate, reply, serving
 
 # Asks again at once, and outlasts the slowest machine that runs the tests.
-PATIENCE = Patience(request=300, first=0.01, longest=0.1, close=600)
-CONVERGING = Status(stage="converging", ready=False, unmet=("network: pending",))
-READY = Status(stage="ready", ready=True, unmet=())
+PATIENCE = WebhookTimeouts(request=300, first=0.01, longest=0.1, close=600)
+CONVERGING = AgentStatus(stage="converging", ready=False, unmet=("network: pending",))
+READY = AgentStatus(stage="ready", ready=True, unmet=())
 
 
 def installed(folder: Path, port: int, fingerprint: str) -> Path:
@@ -30,8 +30,8 @@ def installed(folder: Path, port: int, fingerprint: str) -> Path:
         "token": "secret-token",
     }
     table = load(MINIMAL | {"webhook": hook}).answer.webhook
-    (action,) = webhook_file(table)
-    write_secret(webhook_secret(table)[action.secret].get_secret_value(), action.path, folder)
+    (action,) = plan_webhook_file(table)
+    write_secret(build_webhook_secret(table)[action.secret].get_secret_value(), action.path, folder)
     return folder / action.path.lstrip("/")
 
 
@@ -41,7 +41,7 @@ def test_the_last_status_arrives_whatever_the_server_did_before(tmp_path: Path) 
     with serving(*replies, certificate=tmp_path / "server.pem") as server:
         path = installed(tmp_path, server.port, fingerprint)
         assert path.stat().st_mode & 0o777 == 0o600
-        with webhook(path, PATIENCE) as hook:
+        with open_webhook(path, PATIENCE) as hook:
             assert hook
             hook.tell(CONVERGING)
             # As when all is done.
@@ -59,7 +59,7 @@ def test_another_certificate_is_not_told_the_token(
     make_certificate(tmp_path / "server.pem")
     hasty = replace(PATIENCE, close=0.3)
     with serving(reply(204), certificate=tmp_path / "server.pem") as server:
-        with webhook(installed(tmp_path, server.port, "0" * 64), hasty) as hook:
+        with open_webhook(installed(tmp_path, server.port, "0" * 64), hasty) as hook:
             assert hook
             hook.tell(READY)
     assert server.asked == []
@@ -70,7 +70,7 @@ def test_another_certificate_is_not_told_the_token(
 def test_a_refusal_is_not_repeated(tmp_path: Path) -> None:
     fingerprint = make_certificate(tmp_path / "server.pem")
     with serving(reply(401), certificate=tmp_path / "server.pem") as server:
-        with webhook(installed(tmp_path, server.port, fingerprint), PATIENCE) as hook:
+        with open_webhook(installed(tmp_path, server.port, fingerprint), PATIENCE) as hook:
             assert hook
             hook.tell(NOT_STARTED)
     assert len(server.asked) == 1
@@ -78,10 +78,10 @@ def test_a_refusal_is_not_repeated(tmp_path: Path) -> None:
 
 def test_a_node_without_a_webhook(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.WARNING)
-    with webhook(tmp_path / "missing.json") as hook:
+    with open_webhook(tmp_path / "missing.json") as hook:
         assert hook is None
     assert caplog.text == ""
     (tmp_path / "damaged.json").write_text("{")
-    with webhook(tmp_path / "damaged.json") as hook:
+    with open_webhook(tmp_path / "damaged.json") as hook:
         assert hook is None
     assert "cannot be read" in caplog.text

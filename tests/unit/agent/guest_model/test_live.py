@@ -3,7 +3,7 @@
 import pytest
 
 from agent.guest_model.live import follow_disks
-from agent.guest_model.parts import Kind
+from agent.guest_model.parts import PartKind
 from tests.unit.agent.guest_model.samples import VMS, vm_with
 
 SLOT = "<address type='pci' bus='0x05'/>"
@@ -18,7 +18,9 @@ def based_on(path, more="<backingStore/>"):
 
 
 def sources(vm):
-    return [f"{part.name} {part.source}" for part in vm.parts_of(Kind.DISK, Kind.BACKING_FILE)]
+    return [
+        f"{part.name} {part.source}" for part in vm.parts_of(PartKind.DISK, PartKind.BACKING_FILE)
+    ]
 
 
 @pytest.mark.parametrize(

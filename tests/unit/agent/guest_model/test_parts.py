@@ -6,23 +6,23 @@ from pathlib import Path
 import pytest
 
 from agent.guest_model.container import ContainerConfig
-from agent.guest_model.document import InvalidDefinition
-from agent.guest_model.images import all_parts
-from agent.guest_model.parts import Kind, Source
-from agent.guest_model.policy import TABLE, Operation, judge
+from agent.guest_model.document import InvalidDefinitionError
+from agent.guest_model.images import read_all_parts
+from agent.guest_model.parts import PartKind, PartSource
+from agent.guest_model.policy import POLICY_TABLE, GuestOperation, apply_policy
 from agent.guest_model.vm import Vm
 from agent.storages.disks import is_shared
 from tests.unit.agent.guest_model.samples import CONTAINER, STORAGES, VMS, vm_with
 
 
-def refused(parts, operation=Operation.FAILOVER):
-    verdict = judge(parts, operation, lambda source: is_shared(source, STORAGES))
+def refused(parts, operation=GuestOperation.FAILOVER):
+    verdict = apply_policy(parts, operation, lambda source: is_shared(source, STORAGES))
     return [str(part) for part in verdict.refused]
 
 
 def test_the_table_has_every_kind_and_operation():
-    assert set(TABLE) == set(Kind)
-    assert {len(row) for row in TABLE.values()} == {len(Operation)}
+    assert set(POLICY_TABLE) == set(PartKind)
+    assert {len(row) for row in POLICY_TABLE.values()} == {len(GuestOperation)}
 
 
 def test_failover_refuses_exactly_the_parts_that_only_one_node_has():
@@ -46,27 +46,27 @@ def test_failover_refuses_exactly_the_parts_that_only_one_node_has():
 
 def test_a_windows_vm_has_firmware_state_and_identity():
     assert [part.kind for part in VMS["windows11"].parts] == [
-        *(Kind.GENERATION_ID, Kind.SMBIOS, Kind.UEFI_VARIABLES),
-        *(Kind.DISK, Kind.TPM_STATE, Kind.NIC),
+        *(PartKind.GENERATION_ID, PartKind.SMBIOS, PartKind.UEFI_VARIABLES),
+        *(PartKind.DISK, PartKind.TPM_STATE, PartKind.NIC),
     ]
 
 
 @pytest.mark.parametrize(
     ("devices", "settings", "kind"),
     [
-        ("<teleporter/>", "", Kind.UNKNOWN),
-        ("<disk type='tape'><target dev='sda'/></disk>", "", Kind.UNKNOWN),
-        ("<serial type='file'><source xmlns:x='x' x:path='/a'/></serial>", "", Kind.UNKNOWN),
-        ("", "<qemu:commandline><qemu:arg value='-s'/></qemu:commandline>", Kind.UNKNOWN),
-        ("<serial type='dev'><source path='/dev/ttyS0'/></serial>", "", Kind.HOST_DEVICE),
-        ("<input type='evdev'><source dev='/dev/input/event1'/></input>", "", Kind.HOST_DEVICE),
-        ("<tpm><backend type='passthrough'/></tpm>", "", Kind.HOST_DEVICE),
-        ("<disk type='nvme'><target dev='vdb'/></disk>", "", Kind.HOST_DEVICE),
-        ("<serial type='pty'><log file='/etc/passwd'/></serial>", "", Kind.HOST_OUTPUT),
-        ("<emulator>/usr/bin/kvm<!-- -->/../../../tmp/x</emulator>", "", Kind.HOST_FILE),
-        ("", "<os><kernel>/boot/vmlinuz</kernel></os>", Kind.HOST_FILE),
-        ("", "<os><loader>/usr/share/OVMF/../../../etc/shadow</loader></os>", Kind.HOST_FILE),
-        ("", "<seclabel type='none'/>", Kind.SECURITY_OVERRIDE),
+        ("<teleporter/>", "", PartKind.UNKNOWN),
+        ("<disk type='tape'><target dev='sda'/></disk>", "", PartKind.UNKNOWN),
+        ("<serial type='file'><source xmlns:x='x' x:path='/a'/></serial>", "", PartKind.UNKNOWN),
+        ("", "<qemu:commandline><qemu:arg value='-s'/></qemu:commandline>", PartKind.UNKNOWN),
+        ("<serial type='dev'><source path='/dev/ttyS0'/></serial>", "", PartKind.HOST_DEVICE),
+        ("<input type='evdev'><source dev='/dev/input/event1'/></input>", "", PartKind.HOST_DEVICE),
+        ("<tpm><backend type='passthrough'/></tpm>", "", PartKind.HOST_DEVICE),
+        ("<disk type='nvme'><target dev='vdb'/></disk>", "", PartKind.HOST_DEVICE),
+        ("<serial type='pty'><log file='/etc/passwd'/></serial>", "", PartKind.HOST_OUTPUT),
+        ("<emulator>/usr/bin/kvm<!-- -->/../../../tmp/x</emulator>", "", PartKind.HOST_FILE),
+        ("", "<os><kernel>/boot/vmlinuz</kernel></os>", PartKind.HOST_FILE),
+        ("", "<os><loader>/usr/share/OVMF/../../../etc/shadow</loader></os>", PartKind.HOST_FILE),
+        ("", "<seclabel type='none'/>", PartKind.SECURITY_OVERRIDE),
     ],
 )
 def test_unusual_parts_are_found_and_can_be_removed(devices, settings, kind):
@@ -77,8 +77,8 @@ def test_unusual_parts_are_found_and_can_be_removed(devices, settings, kind):
 
 def test_an_unknown_device_is_never_ignored():
     parts = vm_with("<teleporter type='fast'/>").parts
-    for operation in Operation:
-        verdict = judge(parts, operation)
+    for operation in GuestOperation:
+        verdict = apply_policy(parts, operation)
         named = [str(part) for part in verdict.refused + verdict.omitted]
         assert named == ["unknown device or setting <teleporter type='fast'>"]
 
@@ -92,7 +92,7 @@ def test_a_backing_file_that_only_the_image_names_is_a_part(tmp_path):
     disk = f"<disk><driver type='%s'/><source file='{tmp_path}/top'/><target dev='vda'/></disk>"
 
     def chain(image_format):
-        parts = all_parts(vm_with(disk % image_format), lambda source: source.path)
+        parts = read_all_parts(vm_with(disk % image_format), lambda source: source.path)
         return [Path(part.source.path).name for part in parts]
 
     assert chain("qcow2") == ["top", "middle", "base"]
@@ -104,24 +104,26 @@ def test_changes_keep_unknown_xml():
     vm = Vm(VMS["windows11"].xml.replace("<devices>", f"{unknown}<devices>"))
     changed = (
         vm.with_persistent_tpm()
-        .with_source("sda", Source("/dev/zvol/tank/new", format="raw"))
+        .with_source("sda", PartSource("/dev/zvol/tank/new", format="raw"))
         .with_variables_at(Path("/srv/vars"))
         .as_clone("copy", "6f1c2a34-5b6d-4e7f-8a90-0000000000ff")
     )
     assert unknown in changed.xml and "<libosinfo:os " in changed.xml
-    assert changed.parts_of(Kind.DISK)[0].source == Source("/dev/zvol/tank/new", format="raw")
+    assert changed.parts_of(PartKind.DISK)[0].source == PartSource(
+        "/dev/zvol/tank/new", format="raw"
+    )
 
 
 def test_a_clone_shares_no_identity_with_its_source():
     clone = VMS["windows11"].as_clone("copy", "6f1c2a34-5b6d-4e7f-8a90-0000000000ff")
     for identity in (VMS["windows11"].uuid, "0b7d3c52", "52:54:00", "windows11_VARS"):
         assert identity not in clone.xml
-    assert clone.name == "copy" and clone.parts_of(Kind.GENERATION_ID)
+    assert clone.name == "copy" and clone.parts_of(PartKind.GENERATION_ID)
 
 
 def test_removing_media_leaves_the_drive():
     vm = VMS["cloud-image"]
-    ejected = vm.without(vm.parts_of(Kind.MEDIA))
+    ejected = vm.without(vm.parts_of(PartKind.MEDIA))
     assert "seed.iso" not in ejected.xml and 'device="cdrom"' in ejected.xml
 
 
@@ -129,7 +131,7 @@ def test_removing_media_leaves_the_drive():
     "text", ["", "<domain>", "<pool/>", "<!DOCTYPE d [<!ENTITY a 'b'>]><domain/>", "<a>" * 9999]
 )
 def test_a_text_that_is_no_definition_gets_a_clear_error(text):
-    with pytest.raises(InvalidDefinition):
+    with pytest.raises(InvalidDefinitionError):
         Vm(text)
 
 

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from agent import __main__
-from agent.core import command
-from agent.guests.containers import look
-from agent.guests.templates.store import FOLDER as TEMPLATES
+from agent.core import process
+from agent.guests.containers import query
+from agent.guests.templates.store import STORE_DIR as TEMPLATES
 from agent.node import config, hypervisor
 from tests.unit.agent.own_node import mount, own_folders
 
@@ -35,8 +35,8 @@ def _folders(tmp_path_factory):
 @pytest.fixture
 def node_in_memory(_folders, monkeypatch):
     """No machines, and a network for containers; see disks_in_memory.new_node."""
-    monkeypatch.setattr(hypervisor, "guests", lambda: ())
-    monkeypatch.setattr(look, "check_bridge", lambda _: None)
-    monkeypatch.setattr(command, "sh", None)
+    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: ())
+    monkeypatch.setattr(query, "check_bridge", lambda _: None)
+    monkeypatch.setattr(process, "sh", None)
     # To make one takes longer than most commands in memory.
     monkeypatch.setattr(__main__, "make_parser", cache(__main__.make_parser))

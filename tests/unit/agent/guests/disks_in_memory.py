@@ -16,9 +16,9 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
-from agent.core import command
-from agent.core.command import sh
-from agent.guests.containers.model import FOLDER
+from agent.core import process
+from agent.core.process import sh
+from agent.guests.containers.model import LXC_DIR
 from agent.node import config
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 
@@ -119,7 +119,7 @@ class Disks:
         path = path.removesuffix("/.")
         if path in self.disks or path in self.mounted:
             return self.get(self.mounted.get(path, path))
-        container = Path(path).relative_to(FOLDER).parts[0]
+        container = Path(path).relative_to(LXC_DIR).parts[0]
         label = f"@{Path(path).name}" if "/.zfs/snapshot/" in path else ""
         return self.get(f"{DATASET}/container-{container}{label}")
 
@@ -295,11 +295,11 @@ class Disks:
 
 def new_node(storage: GuestStorage) -> Disks:
     """From now on the node has no container, and this storage."""
-    for folder in (FOLDER, Path(BTRFS)):
+    for folder in (LXC_DIR, Path(BTRFS)):
         shutil.rmtree(folder, ignore_errors=True)
         folder.mkdir()
     values = storage.model_dump(mode="json").items()
     lines = "\n".join(f"{name} = {json.dumps(value)}" for name, value in values)
     config.PATH.write_text(SETTINGS.format(lines))
-    disks = command.sh = Disks({})
+    disks = process.sh = Disks({})
     return disks

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
-from agent.core.commands import perform
+from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
-from agent.guests.backup import work as backup
-from agent.guests.definitions.model import claims
-from agent.guests.definitions.replicas import JOB, jobs, replicas
+from agent.guests.backup import operations as backup
+from agent.guests.definitions.model import parse_claims
+from agent.guests.definitions.replication_records import (
+    JOB_PREFIX,
+    parse_replica_nodes,
+    parse_replication_jobs,
+)
 from agent.guests.ha import plan as ha
-from agent.guests.ha.model import Place, Resource
+from agent.guests.ha.model import HaPlacement, HaResource
 from agent.guests.replication import plan
-from agent.storages.disks import disks_of
+from agent.storages.disks import list_vm_disks
 from tests.unit.agent.guests.definitions.world import digest
 from tests.unit.agent.guests.volumes import Volume
 from tests.unit.agent.guests.years import KEEP, MACHINE, Years, disk
@@ -60,15 +64,19 @@ def write(world: Years, name: str, guest: str) -> None:
 def replicate_add(world: Years, name: str, guest: str) -> None:
     with world.on(name):
         claim = world.claim(guest)
-        what = plan.disks(guest, claim, disks_of(MACHINE.format(guest[3:]), {}))
-        seen = plan.ReplicationMembers(name, frozenset(world.nodes), jobs(world.cib.texts()))
-        job = plan.job(what, [*world.nodes], 900, seen)
-        world.cib.replace(JOB + guest, str(job))
+        what = plan.classify_vm_disks(guest, claim, list_vm_disks(MACHINE.format(guest[3:]), {}))
+        seen = plan.ReplicationMembers(
+            name, frozenset(world.nodes), parse_replication_jobs(world.cib.texts())
+        )
+        job = plan.plan_job(what, [*world.nodes], 900, seen)
+        world.cib.replace(JOB_PREFIX + guest, str(job))
 
 
 def replicate_run(world: Years, name: str, guest: str) -> None:
     place = (
-        Place(next(iter(world.runs(guest)), None), "started") if guest in world.managed else None
+        HaPlacement(next(iter(world.runs(guest)), None), "started")
+        if guest in world.managed
+        else None
     )
     world.replicate(name, guest, place)
 
@@ -77,19 +85,19 @@ def ha_add(world: Years, name: str, guest: str) -> None:
     with world.on(name) as node:
         world.claim(guest)
         texts = world.cib.texts()
-        known = claims(texts)
-        copied = replicas(texts)
+        known = parse_claims(texts)
+        copied = parse_replica_nodes(texts)
         situation = ha.HaSituation(
             own=name,
             members=frozenset(world.nodes),
             resources={
-                each: Resource(each, None, "started", False, True) for each in world.managed
+                each: HaResource(each, None, "started", False, True) for each in world.managed
             },
             disks={k: copied.get(k, frozenset()) | {c.node} for k, c in known.items()},
         )
         defined = guest in node.definitions
-        candidate = ha.Candidate(guest, known.get(guest), ("vda",), ("vda",), (), defined)
-        perform(ha.add(candidate, None, situation, failback=False))
+        candidate = ha.HaCandidate(guest, known.get(guest), ("vda",), ("vda",), (), defined)
+        run_plan(ha.plan_ha_add(candidate, None, situation, failback=False))
 
 
 def pcs_resource_delete(world: Years, _: str, guest: str) -> None:

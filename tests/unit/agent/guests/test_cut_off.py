@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from agent.__main__ import main
-from agent.guests.backup.model import PARTIAL
-from agent.guests.containers.model import FOLDER, Record
+from agent.guests.backup.model import PARTIAL_SUFFIX
+from agent.guests.containers.model import LXC_DIR, ContainerMetadata
 from tests.accidents.actions import Incident
 from tests.unit.agent.guests.disks_in_memory import BTRFS, DATASET, POOL, STORAGES, new_node
 
@@ -59,11 +59,11 @@ class Node:
         self.storage = STORAGES[kind]
         self.tools = new_node(self.storage)
         shutil.rmtree(BACKUPS, ignore_errors=True)
-        record = Record(storage=self.storage, disk_bytes=64 << 20, template="debian")
+        record = ContainerMetadata(storage=self.storage, disk_bytes=64 << 20, template="debian")
         backup = BACKUPS / "container/old/20201119T010000Z"
         backup.mkdir(parents=True)
         (backup / "root.tar.zst").write_text("saved")
-        for folder in (FOLDER / "web", FOLDER / "mail", backup):
+        for folder in (LXC_DIR / "web", LXC_DIR / "mail", backup):
             folder.mkdir(exist_ok=True)
             (folder / "slipway.json").write_text(record.model_dump_json())
             (folder / "config").write_text("lxc.net.0.hwaddr = 00:16:3e:00:00:01\n")
@@ -98,7 +98,7 @@ class Node:
 
     def started(self):
         """Web runs, if it can."""
-        if self.disk("web") in self.tools.disks and (FOLDER / "web/config").exists():
+        if self.disk("web") in self.tools.disks and (LXC_DIR / "web/config").exists():
             self.tools.states["web"] = "RUNNING"
 
 
@@ -153,11 +153,11 @@ def test_a_backup_that_is_stopped_leaves_nothing(node_in_memory, kind):
     """The program that it is at may have done its work."""
     for number in count():
         node = Node(kind, left=False)
-        before = set(node.tools.disks), set(FOLDER.iterdir())
+        before = set(node.tools.disks), set(LXC_DIR.iterdir())
         incident = Incident(number, "interrupted")
         incident.meet(lambda: main(COMMANDS["back up"].split()))
         if not incident.happened:
             break
-        assert (set(node.tools.disks), set(FOLDER.iterdir())) == before, number
-        assert not list(BACKUPS.glob(f"container/web/*{PARTIAL}")), number
+        assert (set(node.tools.disks), set(LXC_DIR.iterdir())) == before, number
+        assert not list(BACKUPS.glob(f"container/web/*{PARTIAL_SUFFIX}")), number
     assert number

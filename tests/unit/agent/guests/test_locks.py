@@ -6,8 +6,8 @@ from types import SimpleNamespace
 import pytest
 
 from agent.__main__ import dispatch, make_parser
-from agent.core import command
-from agent.guests.backup import work as backup
+from agent.core import process
+from agent.guests.backup import operations as backup
 from agent.node import guest_lock
 from tests.unit.agent.guests.disks_in_memory import STORAGES, new_node
 
@@ -89,8 +89,10 @@ def test_every_command_is_classified():
 @pytest.mark.usefixtures("node_in_memory")
 def test_the_lock_comes_first(name, monkeypatch, tmp_path):
     new_node(STORAGES["zfs"])
-    monkeypatch.setattr(backup, "guests", lambda: {"web": "vm"})
-    monkeypatch.setattr(backup, "choose", lambda *_: SimpleNamespace(guest="web", path=tmp_path))
+    monkeypatch.setattr(backup, "list_guests_to_back_up", lambda: {"web": "vm"})
+    monkeypatch.setattr(
+        backup, "select_backup", lambda *_: SimpleNamespace(guest="web", path=tmp_path)
+    )
     open_lock = guest_lock._open_lock
 
     def stop_at_web(guest, folder):
@@ -99,6 +101,6 @@ def test_the_lock_comes_first(name, monkeypatch, tmp_path):
         return open_lock(guest, folder)
 
     monkeypatch.setattr(guest_lock, "_open_lock", stop_at_web)
-    monkeypatch.setattr(command.sh, "Command", lambda program: pytest.fail(f"{program} ran"))
+    monkeypatch.setattr(process.sh, "Command", lambda program: pytest.fail(f"{program} ran"))
     with pytest.raises(Locked):
         dispatch(f"{name} {CHANGING[name]}".split())

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from agent.__main__ import main
-from agent.core import commands
-from agent.core.command import run
-from agent.guests.containers import look
+from agent.core import command_plan
+from agent.core.process import run
+from agent.guests.containers import query
 from agent.node import config
 from agent.node.storage import Directory
 from tests.accidents.chance import SEED, seconds
@@ -36,7 +36,7 @@ kernel_parameters = []
 
 @pytest.fixture
 def node(tmp_path_factory, monkeypatch):
-    monkeypatch.setattr(look, "check_bridge", lambda _: None)
+    monkeypatch.setattr(query, "check_bridge", lambda _: None)
     place = tmp_path_factory.mktemp("place")
     with own_folders(tmp_path_factory.mktemp("node")):
         config.PATH.parent.mkdir(exist_ok=True)
@@ -59,7 +59,7 @@ def test_nothing_is_lost(node, tmp_path):
 
 def taken(containers, monkeypatch):
     """Before the first proof the disk of `web` makes room for another one."""
-    ask, disk = commands._check_preconditions, DISKS / "container-web"
+    ask, disk = command_plan._check_preconditions, DISKS / "container-web"
 
     def prove(each, runner):
         if not disk.with_name("moved").exists():
@@ -68,20 +68,20 @@ def taken(containers, monkeypatch):
             (disk / "content").write_text("another")
         ask(each, runner)
 
-    monkeypatch.setattr(commands, "_check_preconditions", prove)
+    monkeypatch.setattr(command_plan, "_check_preconditions", prove)
     return disk
 
 
 def started(containers, monkeypatch):
     """Before the first proof the container `web` starts."""
-    ask = commands._check_preconditions
+    ask = command_plan._check_preconditions
     containers.go_on("web")
 
     def prove(each, runner):
         stand_in("lxc-info", "echo RUNNING")
         ask(each, runner)
 
-    monkeypatch.setattr(commands, "_check_preconditions", prove)
+    monkeypatch.setattr(command_plan, "_check_preconditions", prove)
     return DISKS / "container-web"
 
 

@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from agent.core.errors import SlipwayError
-from agent.guests import look, power
+from agent.guests import power, query
 from agent.guests.model import Guest
 from agent.node import hypervisor
-from agent.node.hypervisor import Machine, Pool
-from agent.storages.fill import sizes
+from agent.node.hypervisor import Pool, VmStatus
+from agent.storages.usage import read_pool_sizes
 
 libvirt = pytest.importorskip("libvirt")
 URI = "test:///default"
@@ -28,23 +28,23 @@ def libvirtd() -> Iterator[Any]:
 
 
 def test_machines_as_libvirt_has_them(libvirtd: Any) -> None:
-    (machine,) = hypervisor.machines(URI)
+    (machine,) = hypervisor.list_vms(URI)
     assert (machine.name, machine.state, machine.cores) == ("test", "running", 2)
-    assert look.of_machine(machine).memory_bytes == 8 << 30
+    assert query.describe_vm(machine).memory_bytes == 8 << 30
     domain = libvirtd.lookupByName("test")
     domain.suspend()
-    assert hypervisor.machines(URI)[0].state == "paused"
+    assert hypervisor.list_vms(URI)[0].state == "paused"
     domain.destroy()
-    assert hypervisor.machines(URI)[0].state == "stopped"
+    assert hypervisor.list_vms(URI)[0].state == "stopped"
 
 
 def test_pools_and_how_full_they_are(libvirtd: Any, tmp_path: Path) -> None:
-    (pool,) = hypervisor.pools_in_full(URI)
+    (pool,) = hypervisor.list_pools(URI)
     assert (pool.name, pool.kind, pool.active) == ("default-pool", "dir", True)
     here = Pool("local", "dir", True, str(tmp_path), 0, 0)
-    capacity, used = sizes(here)
+    capacity, used = read_pool_sizes(here)
     assert 0 < used < capacity
-    assert sizes(Pool("san", "logical", True, "", 100, 40)) == (100, 60)
+    assert read_pool_sizes(Pool("san", "logical", True, "", 100, 40)) == (100, 60)
 
 
 def test_a_container() -> None:
@@ -53,7 +53,7 @@ def test_a_container() -> None:
         "lxc.cgroup2.cpu.max": ("150000 100000",),
         "lxc.start.auto": ("1",),
     }
-    assert look.of_container("db", "running", values, ("192.0.2.7",)) == Guest(
+    assert query.describe_container("db", "running", values, ("192.0.2.7",)) == Guest(
         kind="container",
         name="db",
         state="running",
@@ -62,7 +62,9 @@ def test_a_container() -> None:
         start_at_boot=True,
         addresses=("192.0.2.7",),
     )
-    unlimited = look.of_container("db", "stopped", {"lxc.cgroup2.cpu.max": ("max 100000",)}, ())
+    unlimited = query.describe_container(
+        "db", "stopped", {"lxc.cgroup2.cpu.max": ("max 100000",)}, ()
+    )
     assert (unlimited.cores, unlimited.memory_bytes, unlimited.start_at_boot) == (0, 0, False)
 
 
@@ -92,23 +94,23 @@ def test_a_container() -> None:
 def test_what_starts_and_stops_a_guest(
     arguments: tuple[Any, Any, str, str], force: bool, line: str
 ) -> None:
-    (command,) = power.plan(*arguments, ["web"], force=force)
+    (command,) = power.plan_power_action(*arguments, ["web"], force=force)
     assert str(command) == line
 
 
 def test_a_container_that_must_not_start_here_says_why_before_lxc_is_asked() -> None:
-    ask, start = map(str, power.plan("start", "container", "web", "", ["web"]))
+    ask, start = map(str, power.plan_power_action("start", "container", "web", "", ["web"]))
     assert ask == "slipway guest may-start container web --from /var/lib/lxc/web/config"
     assert start.startswith("lxc-start --name web ")
 
 
 def test_a_guest_of_another_node_and_one_that_ha_would_start_again() -> None:
     with pytest.raises(SlipwayError, match="no machine web on this node"):
-        power.plan("start", "machine", "web", "", [])
+        power.plan_power_action("start", "machine", "web", "", [])
     with pytest.raises(SlipwayError, match="is HA-managed"):
-        power.plan("stop", "machine", "web", "web", [], force=True)
+        power.plan_power_action("stop", "machine", "web", "web", [], force=True)
 
 
 def test_a_state_that_libvirt_does_not_name() -> None:
-    machine = Machine("web", "other", 1, 1024, autostart=True)
-    assert look.of_machine(machine).state == "other"
+    machine = VmStatus("web", "other", 1, 1024, autostart=True)
+    assert query.describe_vm(machine).state == "other"

@@ -5,17 +5,17 @@ from xml.etree.ElementTree import Element
 
 import pytest
 
-from agent.cluster.pacemaker.monitor import NodeState
-from agent.core.commands import explain
+from agent.cluster.pacemaker.crm_mon import NodeState
+from agent.core.command_plan import format_plan
 from agent.core.errors import SlipwayError
-from agent.guests.definitions import look as definitions
+from agent.guests.definitions import query as definitions
 from agent.guests.definitions.model import Claim
-from agent.guests.ha import look as ha
 from agent.guests.ha import plan as ha_plan
-from agent.guests.ha.model import Resource
-from agent.guests.maintenance import look as maintenance
+from agent.guests.ha import query as ha
+from agent.guests.ha.model import HaResource
+from agent.guests.maintenance import query as maintenance
+from agent.guests.migration import operations
 from agent.guests.migration import plan as migration
-from agent.guests.migration import work
 from agent.node import hypervisor
 from tests.unit.agent.guest_model.samples import CONTAINER, STORAGES, VMS
 
@@ -23,7 +23,7 @@ MEMBERS = frozenset({"node1", "node2"})
 CLUSTER = migration.MigrationMembers(
     "node1", MEMBERS, {name: NodeState(name, True, False, False, False) for name in MEMBERS}
 )
-TARGET = migration.Target(pools=frozenset({"local", "local-zfs"}))
+TARGET = migration.MigrationTarget(pools=frozenset({"local", "local-zfs"}))
 TEXTS = {f"vm-{name}": vm.xml for name, vm in VMS.items()} | {"container-mounts": CONTAINER.text}
 # What ties each guest to its node.
 TIES = {
@@ -72,10 +72,10 @@ def node(monkeypatch):
         (hypervisor, "active", lambda: here.running),
         (hypervisor, "ties", lambda *_: ()),
         (hypervisor, "volume", volume),
-        (work, "Cib", lambda: cib),
-        (work, "resources", lambda _cib: here.managed),
-        (work, "shown", lambda *_: (started,)),
-        (work, "run", lambda _argv: SimpleNamespace(stdout=here.snapshots)),
+        (operations, "Cib", lambda: cib),
+        (operations, "resources", lambda _cib: here.managed),
+        (operations, "shown", lambda *_: (started,)),
+        (operations, "run", lambda _argv: SimpleNamespace(stdout=here.snapshots)),
         (maintenance, "Cib", lambda: cib),
         (maintenance, "cluster", lambda _own: CLUSTER),
         (maintenance, "look_at", lambda _node: TARGET),
@@ -88,15 +88,21 @@ def node(monkeypatch):
 
 def add_to_ha(name):
     situation = ha_plan.HaSituation("node1", MEMBERS, disks=dict.fromkeys(TEXTS, MEMBERS))
-    return explain(ha_plan.add(ha.candidate(name), None, situation, failback=False))
+    return format_plan(
+        ha_plan.plan_ha_add(ha.read_ha_candidate(name), None, situation, failback=False)
+    )
 
 
 def migrate(name):
-    return explain(migration.plan(work.moving(name), "node2", CLUSTER, TARGET).begin)
+    return format_plan(
+        migration.plan_migration(
+            operations.read_migrating_guest(name), "node2", CLUSTER, TARGET
+        ).begin
+    )
 
 
 def fates():
-    return {row.name: row for row in maintenance.table_of("node1").rows}
+    return {row.name: row for row in maintenance.read_drain_plan("node1").rows}
 
 
 @pytest.mark.parametrize("planner", [add_to_ha, migrate])
@@ -113,7 +119,9 @@ def test_a_vm_is_planned_or_refused_with_every_tie_named(node, planner, name):
 @pytest.mark.parametrize("managed", [False, True])
 def test_maintenance_promises_a_move_only_to_vms_without_ties(node, managed):
     if managed:
-        node.managed = {f"vm-{name}": Resource(name, None, "started", False, False) for name in VMS}
+        node.managed = {
+            f"vm-{name}": HaResource(name, None, "started", False, False) for name in VMS
+        }
     rows = fates()
     for name, ties in TIES.items():
         assert (rows[name].fate == "cannot move") == bool(ties)
@@ -147,7 +155,9 @@ def test_zfs_snapshots_keep_a_vm_here_unless_its_volumes_stay_as_replicas(node, 
     with pytest.raises(SlipwayError, match="ZFS snapshot rpool/data/several-disks-0@before"):
         migrate("several-disks")
     job = SimpleNamespace(nodes=MEMBERS)
-    monkeypatch.setattr(work, "jobs", lambda _texts: {"vm-several-disks": job})
+    monkeypatch.setattr(
+        operations, "parse_replication_jobs", lambda _texts: {"vm-several-disks": job}
+    )
     assert "virsh migrate" in migrate("several-disks")
 
 
@@ -158,5 +168,8 @@ def test_only_an_offline_migration_sends_the_firmware_state_itself(node):
 
 
 def test_the_time_limit_of_a_migration_grows_with_its_disks(node):
-    limits = [migration.time_limit(work.moving(name)) for name in ("windows11", "several-disks")]
+    limits = [
+        migration.compute_migration_timeout(operations.read_migrating_guest(name))
+        for name in ("windows11", "several-disks")
+    ]
     assert limits == [3600, 3600 + 200_000]

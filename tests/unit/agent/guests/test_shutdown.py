@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from agent.__main__ import main
-from agent.core.command import run
-from agent.core.commands import Command
-from agent.core.errors import Retry
-from agent.core.wait import Tries
+from agent.core.command_plan import Command
+from agent.core.errors import TransientError
+from agent.core.process import run
+from agent.core.wait import Backoff
 from agent.guests import shutdown
 from agent.node import config, hypervisor
 from tests.lab import button_guest
@@ -33,17 +33,17 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
 def disk(node: None, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     """That of the machine `web`, which runs as `db` does; `off` does not."""
     # The machines need a moment until they notice their button.
-    monkeypatch.setattr(shutdown, "AGAIN_SECONDS", 1.0)
-    monkeypatch.setattr(shutdown, "LOOK_SECONDS", 0.1)
+    monkeypatch.setattr(shutdown, "REPEAT_SHUTDOWN_SECONDS", 1.0)
+    monkeypatch.setattr(shutdown, "POLL_SECONDS", 0.1)
     for name in ("web", "db", "off"):
         Path(f"/var/lib/{name}.img").write_bytes(button_guest.disk())
         define(name, DISK.format(f"/var/lib/{name}.img"))
     for name in ("web", "db"):
         run(["virsh", "start", name])
     yield Path("/var/lib/web.img")
-    for name in hypervisor.active():
+    for name in hypervisor.list_active_vms():
         run(["virsh", "destroy", name])
-    for name in hypervisor.persistent():
+    for name in hypervisor.list_persistent_vms():
         run(["virsh", "undefine", name])
 
 
@@ -54,8 +54,8 @@ def ending(name: str) -> str:
 
 
 def test_all_are_asked_and_what_ran_starts_again(disk: Path) -> None:
-    shutdown.shut_down(AMPLE)
-    assert hypervisor.active() == {}
+    shutdown.shut_down_local_guests(AMPLE)
+    assert hypervisor.list_active_vms() == {}
     assert (ending("web"), ending("db")) == ("shutdown", "shutdown")
     run(["virsh", "undefine", "db"])
     disk.rename("/var/lib/elsewhere")
@@ -66,26 +66,26 @@ def test_all_are_asked_and_what_ran_starts_again(disk: Path) -> None:
         if len(pauses) == 2:
             Path("/var/lib/elsewhere").rename(disk)
 
-    shutdown.resume(tries=Tries(1, 1, sleep=sleep))
+    shutdown.restart_stopped_guests(tries=Backoff(1, 1, sleep=sleep))
     assert len(pauses) == 2
-    assert hypervisor.active() == {"web": True}
-    assert not list(shutdown.RAN.iterdir())
+    assert hypervisor.list_active_vms() == {"web": True}
+    assert not list(shutdown.RESUME_DIR.iterdir())
 
 
 def test_a_guest_that_arrives_while_others_start_is_started_too(
     disk: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    shutdown.shut_down(AMPLE, only={"vm-web"})
-    perform = shutdown.perform
+    shutdown.shut_down_local_guests(AMPLE, only={"vm-web"})
+    perform = shutdown.run_plan
 
     def and_one_arrives(commands: Iterable[Command], *, undo: bool) -> None:
-        monkeypatch.setattr(shutdown, "perform", perform)
+        monkeypatch.setattr(shutdown, "run_plan", perform)
         perform(commands, undo=undo)
-        (shutdown.RAN / "vm-off").touch()
+        (shutdown.RESUME_DIR / "vm-off").touch()
 
-    monkeypatch.setattr(shutdown, "perform", and_one_arrives)
-    shutdown.resume()
-    assert hypervisor.active().keys() == {"web", "db", "off"}
+    monkeypatch.setattr(shutdown, "run_plan", and_one_arrives)
+    shutdown.restart_stopped_guests()
+    assert hypervisor.list_active_vms().keys() == {"web", "db", "off"}
 
 
 def test_a_damaged_configuration_costs_no_guest_its_power(disk: Path) -> None:
@@ -99,13 +99,13 @@ def test_who_takes_no_notice_loses_its_power_in_time(disk: Path) -> None:
     run(["virsh", "destroy", "web"])
     disk.write_bytes(bytes(button_guest.SIZE))
     run(["virsh", "start", "web"])
-    shutdown.shut_down(2)
-    assert hypervisor.active() == {}
+    shutdown.shut_down_local_guests(2)
+    assert hypervisor.list_active_vms() == {}
     assert ending("web") == "destroyed"
     disk.unlink()
-    with pytest.raises(Retry, match="vm web: "):
-        shutdown.resume(tries=Tries(1, 1, total=0))
-    assert not list(shutdown.RAN.iterdir())
+    with pytest.raises(TransientError, match="vm web: "):
+        shutdown.restart_stopped_guests(tries=Backoff(1, 1, total=0))
+    assert not list(shutdown.RESUME_DIR.iterdir())
 
 
 def test_one_that_ends_by_itself_in_the_last_moment_keeps_no_other_on(
@@ -116,8 +116,8 @@ def test_one_that_ends_by_itself_in_the_last_moment_keeps_no_other_on(
         return asked
 
     monkeypatch.setattr(shutdown, "_wait", wait)
-    shutdown.shut_down(AMPLE)
-    assert hypervisor.active() == {}
+    shutdown.shut_down_local_guests(AMPLE)
+    assert hypervisor.list_active_vms() == {}
 
 
 def test_the_limit_is_in_the_nodes_configuration() -> None:

@@ -12,11 +12,11 @@ from pathlib import Path
 
 import pytest
 
-from agent.guests.backup import work as backup
-from agent.guests.backup.model import TIME
+from agent.guests.backup import operations as backup
+from agent.guests.backup.model import TIME_FORMAT
 from agent.guests.definitions import plan as definitions
-from agent.guests.definitions import start
-from agent.guests.replication import work as replication
+from agent.guests.definitions import start_guard
+from agent.guests.replication import operations as replication
 from tests.unit.agent.guests.events import EVENTS, virsh_define
 from tests.unit.agent.guests.years import Years
 
@@ -55,10 +55,10 @@ def test_nothing_is_lost_and_nothing_runs_twice(
 @pytest.mark.parametrize(
     ("module", "name", "fault", "what"),
     [
-        (backup, "name_of", lambda now, _: now.strftime(TIME), "backups of"),
+        (backup, "name_of", lambda now, _: now.strftime(TIME_FORMAT), "backups of"),
         (definitions, "_notes", lambda _: (), "no definition of"),
         (replication, "_keep_newer", lambda *_: None, "is gone"),
-        (start, "check", lambda _: None, "runs on"),
+        (start_guard, "check", lambda _: None, "runs on"),
     ],
     ids=["by the clock", "deleted with pcs", "a newer disk overwritten", "started by anybody"],
 )

@@ -21,22 +21,23 @@ from types import SimpleNamespace
 
 import pytest
 
-from agent.cluster import local
-from agent.cluster.pacemaker import configuration
+from agent.cluster import local_daemons
+from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.trust.folder import Folder
-from agent.core import command
+from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.core import process
 from agent.core.errors import SlipwayError
-from agent.guests.backup import work as backup
-from agent.guests.containers import look as containers
-from agent.guests.definitions import look, start
-from agent.guests.definitions.model import Claim, claims, copy_of, key
-from agent.guests.definitions.replicas import jobs
-from agent.guests.ha.model import Place
-from agent.guests.replication import aside, plan
-from agent.guests.replication import work as replication
+from agent.guests.backup import operations as backup
+from agent.guests.containers import query as containers
+from agent.guests.definitions import query, start_guard
+from agent.guests.definitions.model import Claim, definition_copy_path, make_guest_key, parse_claims
+from agent.guests.definitions.replication_records import parse_replication_jobs
+from agent.guests.ha.model import HaPlacement
+from agent.guests.replication import diverged_disks
+from agent.guests.replication import operations as replication
+from agent.guests.replication import plan
 from agent.node import hypervisor
-from agent.storages.disks import disks_of
+from agent.storages.disks import list_vm_disks
 from tests.unit.agent.guests.definitions.world import Node, World
 from tests.unit.agent.guests.volumes import Pool, syncoid
 
@@ -78,31 +79,39 @@ class Years(World):
 
     def patch(self, patch: pytest.MonkeyPatch) -> None:
         """Every program that the product starts runs here, and it looks here."""
-        patch.setattr(command.sh, "Command", self.program)
+        patch.setattr(process.sh, "Command", self.program)
         patch.setattr(time, "time", lambda: self.time + self.nodes[self.here].ahead)
         patch.setattr(backup, "datetime", Clock)
         patch.setattr(socket, "gethostname", lambda: self.nodes[self.here].hostname)
-        patch.setattr(Folder, "read", lambda *_: self.here)
-        patch.setattr(local, "configured", lambda: True)
+        patch.setattr(ClusterStateDir, "read", lambda *_: self.here)
+        patch.setattr(local_daemons, "is_cluster_configured", lambda: True)
         members = [SimpleNamespace(name=name) for name in self.nodes]
-        patch.setattr(configuration, "read", lambda: SimpleNamespace(nodes=self.members(members)))
+        patch.setattr(
+            corosync_conf,
+            "read_corosync_conf",
+            lambda: SimpleNamespace(nodes=self.members(members)),
+        )
         for name in ("texts", "create", "replace", "delete"):
             patch.setattr(Cib, name, staticmethod(getattr(self.cib, name)))
-        patch.setattr(look, "definitions", lambda: dict(self.nodes[self.here].definitions))
-        patch.setattr(look, "copies", lambda: dict(self.nodes[self.here].copies))
-        patch.setattr(start, "digest", str)
-        patch.setattr(start, "write_atomically", lambda *_: None)
-        patch.setattr(hypervisor, "guests", self.machines)
-        patch.setattr(containers, "names", lambda: ())
+        patch.setattr(
+            query, "read_local_definitions", lambda: dict(self.nodes[self.here].definitions)
+        )
+        patch.setattr(query, "read_copy_digests", lambda: dict(self.nodes[self.here].copies))
+        patch.setattr(start_guard, "hash_definition", str)
+        patch.setattr(start_guard, "write_atomically", lambda *_: None)
+        patch.setattr(hypervisor, "list_domain_definitions", self.machines)
+        patch.setattr(containers, "list_containers", lambda: ())
 
     def members(self, known: Sequence[SimpleNamespace]) -> list[SimpleNamespace]:
         return [each for each in known if each.name in self.nodes]
 
-    def machines(self) -> list[hypervisor.Guest]:
+    def machines(self) -> list[hypervisor.DomainDefinition]:
         """What libvirt of this node has."""
         node = self.nodes[self.here]
         names = {each.removeprefix("vm-") for each in {*node.definitions, *node.active}}
-        return [hypervisor.Guest(name, False, False, MACHINE.format(name)) for name in names]
+        return [
+            hypervisor.DomainDefinition(name, False, False, MACHINE.format(name)) for name in names
+        ]
 
     def program(self, name: str) -> Callable[..., SimpleNamespace]:
         """As sh.Command."""
@@ -135,7 +144,10 @@ class Years(World):
             case "cibadmin", "--query", "--no-children", *_:
                 return "<cib have-quorum='1'/>"
             case "cibadmin", "--query", "--scope", "resources":
-                pairs = (f"<nvpair name='config' value='{copy_of(k)}'/>" for k in self.managed)
+                pairs = (
+                    f"<nvpair name='config' value='{definition_copy_path(k)}'/>"
+                    for k in self.managed
+                )
                 return f"<resources>{''.join(pairs)}</resources>"
             case "cibadmin", "--query", "--xpath", query:
                 return "".join(f'<primitive id="{k}"/>' for k in self.managed if f"'{k}'" in query)
@@ -146,7 +158,7 @@ class Years(World):
             case "pcs", "resource", "delete", "--force", name:
                 self.managed.discard(name)
             case "virsh", "undefine", name, *_:
-                del node.definitions[key("vm", name)]
+                del node.definitions[make_guest_key("vm", name)]
             case "virsh", "define", path:
                 node.definitions[Path(path).stem] = node.copies[Path(path).stem]
             case ("pcs", "cluster" | "property", *_) | ("pcs", "-f", _, "property", *_):
@@ -177,7 +189,7 @@ class Years(World):
         node = self.nodes.get(name)
         if node is None or not node.online:
             raise Failed(f"ssh: {name} does not answer")
-        if key("vm", dataset.removeprefix("tank/")) in node.active:
+        if make_guest_key("vm", dataset.removeprefix("tank/")) in node.active:
             raise Failed(f"ssh: {dataset} is in use on {name}")
         return node
 
@@ -188,7 +200,7 @@ class Years(World):
         if asked.startswith("set-aside"):
             _, _, suffix, guids = asked.split(" ")
             with self.on(host):
-                return aside.set_aside(dataset, suffix, guids.split(","))
+                return diverged_disks.set_aside(dataset, suffix, guids.split(","))
         return "".join(
             node.pool.zfs(*each.replace("'", "").split()[1:]) for each in asked.split("; ")
         )
@@ -212,7 +224,7 @@ class Years(World):
         """One event, mostly where the guest is, and what follows from it."""
         self.time += 600
         (event,) = self.chance.choices([*events], [*events.values()])
-        guest, claimed = self.chance.choice([*self.wanted]), claims(self.cib.texts())
+        guest, claimed = self.chance.choice([*self.wanted]), parse_claims(self.cib.texts())
         places = [*self.nodes] + [claimed[guest].node] * 4 if guest in claimed else [*self.nodes]
         name = self.chance.choice([each for each in places if each in self.nodes])
         self.log.append(f"{event.__name__} {name} {guest}")
@@ -242,7 +254,7 @@ class Years(World):
 
     def claim(self, guest: str) -> Claim:
         """To whom a guest belongs. Raises SlipwayError, as commands do."""
-        found = claims(self.cib.texts()).get(guest)
+        found = parse_claims(self.cib.texts()).get(guest)
         if found is None or not self.quorate(self.here):
             raise SlipwayError(f"{self.here} knows no {guest}")
         return found
@@ -280,19 +292,21 @@ class Years(World):
         """Start a guest, unless libvirt's hook refuses."""
         with self.on(name) as node:
             try:
-                start.may_start("vm", guest.removeprefix("vm-"), shared=self.cib)
+                start_guard.authorize_start("vm", guest.removeprefix("vm-"), shared=self.cib)
             except SlipwayError:
                 return False
             if disk(guest) in node.pool:
                 node.active.add(guest)
         return guest in node.active
 
-    def replicate(self, name: str, guest: str, place: Place | None = None) -> None:
+    def replicate(self, name: str, guest: str, place: HaPlacement | None = None) -> None:
         """As the timer does it, or Pacemaker after a stop. Raises SlipwayError."""
         with self.on(name):
             claim = self.claim(guest)
-            what = plan.disks(guest, claim, disks_of(MACHINE.format(guest.removeprefix("vm-")), {}))
-            known = jobs(self.cib.texts())
+            what = plan.classify_vm_disks(
+                guest, claim, list_vm_disks(MACHINE.format(guest.removeprefix("vm-")), {})
+            )
+            known = parse_replication_jobs(self.cib.texts())
             seen = plan.ReplicationMembers(name, frozenset(self.nodes), known)
             replication._run(what, plan.check_run(what, seen, place), name, self.cib)
 

@@ -8,10 +8,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from agent.cluster.trust.authority import AUTHORITY_LIFETIME, Authority
-from agent.health import cards, certificates, clock, memory, space, updates
-from agent.health.model import DAY, Health, Updates
-from agent.overview.problems.health import _evaluate_updates, of_health
+from agent.cluster.trust.authority import AUTHORITY_LIFETIME, CertificateAuthority
+from agent.health import certificates, clock, memory, nics, space, updates
+from agent.health.model import DAY, HealthReport, PendingUpdates
+from agent.overview.problems.health import _evaluate_updates, evaluate_health
 from tests.unit.agent.health.test_pools import write
 
 # chronyc 4.6.1, of a chronyd without a server, and of one with a clock that it takes for right.
@@ -39,18 +39,18 @@ def fill(root: Path, killed: int, corrected: int) -> None:
 
 
 def test_memory_and_who_was_killed_for_it(tmp_path: Path) -> None:
-    seen = Health()
+    seen = HealthReport()
     for now, killed, lately in ((0, 1, 1), (60, 3, 3), (DAY + 30, 3, 2), (3 * DAY, 3, 0)):
         fill(tmp_path, killed, 0)
-        seen = Health(memory=memory.read(seen, now, tmp_path))
+        seen = HealthReport(memory=memory.read_memory(seen, now, tmp_path))
         assert seen.memory.killed.lately == lately
     assert (seen.memory.available, seen.memory.size) == (51200, 1024000)
 
 
 def test_errors_of_memory_modules(tmp_path: Path) -> None:
-    assert memory.read_ecc(Health(), 0, tmp_path).corrected.total == 0
+    assert memory.read_ecc(HealthReport(), 0, tmp_path).corrected.total == 0
     fill(tmp_path, 0, 9)
-    found = memory.read_ecc(Health(), 0, tmp_path)
+    found = memory.read_ecc(HealthReport(), 0, tmp_path)
     assert (found.corrected.lately, found.lost.lately) == (10, 0)
 
 
@@ -70,29 +70,29 @@ def test_cards_that_have_a_use_and_no_link(tmp_path: Path) -> None:
             (net / name / "device").mkdir()
         if above:
             (net / name / "master").symlink_to(f"../{above}")
-    (uplink,) = cards.read(Health(), 0, tmp_path)
+    (uplink,) = nics.read_uplinks(HealthReport(), 0, tmp_path)
     assert (uplink.name, uplink.up, uplink.down) == ("bond0", ("eno1",), ("eno2",))
 
 
 def test_the_clock_remembers_since_when_it_is_alone() -> None:
-    lost = clock.parse(f"{LOST}Not synchronised\n", None, 100, 0)
+    lost = clock.parse_tracking(f"{LOST}Not synchronised\n", None, 100, 0)
     assert lost.lost == 100
-    assert clock.parse(f"{LOST}Not synchronised\n", lost, 160, 0).lost == 100
-    good = clock.parse(f"{GOOD}Normal\n", lost, 220, 0)
+    assert clock.parse_tracking(f"{LOST}Not synchronised\n", lost, 160, 0).lost == 100
+    good = clock.parse_tracking(f"{GOOD}Normal\n", lost, 220, 0)
     assert (good.lost, good.offset) == (None, -0.06)
 
 
 def test_a_clock_that_is_set_shows_until_chrony_has_compared_it() -> None:
-    good = clock.parse(f"{GOOD}Normal", None, 100, 10)
-    unnoticed = clock.parse(f"{GOOD}Normal", good, 440, 310)
-    noticed = clock.parse(f"{LOST}Not synchronised", unnoticed, 480, 310)
-    compared = clock.parse(f"{GOOD}Normal".replace("312.7", "412.7"), noticed, 520, 310)
+    good = clock.parse_tracking(f"{GOOD}Normal", None, 100, 10)
+    unnoticed = clock.parse_tracking(f"{GOOD}Normal", good, 440, 310)
+    noticed = clock.parse_tracking(f"{LOST}Not synchronised", unnoticed, 480, 310)
+    compared = clock.parse_tracking(f"{GOOD}Normal".replace("312.7", "412.7"), noticed, 520, 310)
     assert [each.moved for each in (good, unnoticed, noticed, compared)] == [0, 300, 300, 0]
     assert noticed.lost == 180
 
 
 def levels(seen):
-    return {each.name.removeprefix("node1/"): each.level for each in of_health("node1", seen)}
+    return {each.name.removeprefix("node1/"): each.level for each in evaluate_health("node1", seen)}
 
 
 def tracking(stratum, interval):
@@ -112,26 +112,29 @@ def tracking(stratum, interval):
 )
 def test_a_clock_whose_servers_are_gone(line, age, reachable, found):
     now = 1000 + age
-    assert levels(Health(time=now, clock=clock.parse(line, None, now, 0, reachable))) == found
+    assert (
+        levels(HealthReport(time=now, clock=clock.parse_tracking(line, None, now, 0, reachable)))
+        == found
+    )
 
 
 def test_a_cluster_that_has_lost_its_time_servers():
-    before = clock.parse(tracking(3, 64), None, 1000, 0)
-    after = clock.parse(f"{GOOD}Normal", before, 2000, 0)
+    before = clock.parse_tracking(tracking(3, 64), None, 1000, 0)
+    after = clock.parse_tracking(f"{GOOD}Normal", before, 2000, 0)
     assert after.lost is None and after.internal and after.had_server
-    assert levels(Health(clock=after.model_copy(update={"offset": 0}))) == {
+    assert levels(HealthReport(clock=after.model_copy(update={"offset": 0}))) == {
         "clock/server": "warning"
     }
 
 
 def test_only_the_selected_source_counts_as_reachable():
     other = "^,?,192.0.2.2,11,6,377,3,0.0,0.0,0.0\n"
-    assert clock.is_reachable(f"{other}^,*,192.0.2.1,2,6,10,300,0.0,0.0,0.0\n")
-    assert not clock.is_reachable(f"{other}^,*,192.0.2.1,2,6,0,900,0.0,0.0,0.0\n")
+    assert clock.is_source_reachable(f"{other}^,*,192.0.2.1,2,6,10,300,0.0,0.0,0.0\n")
+    assert not clock.is_source_reachable(f"{other}^,*,192.0.2.1,2,6,0,900,0.0,0.0,0.0\n")
 
 
 def test_a_container_at_its_limit_is_not_the_node_out_of_memory(tmp_path):
-    seen, events = Health(), tmp_path / "sys/fs/cgroup/lxc.payload.web/memory.events"
+    seen, events = HealthReport(), tmp_path / "sys/fs/cgroup/lxc.payload.web/memory.events"
 
     def after(now, killed, ooms=None, kills=None):
         nonlocal seen
@@ -139,7 +142,7 @@ def test_a_container_at_its_limit_is_not_the_node_out_of_memory(tmp_path):
         write(events.parent, {events.name: f"max 9\noom {ooms}\noom_kill {kills}"})
         if ooms is None:
             events.unlink()
-        seen = Health(memory=memory.read(seen, now, tmp_path))
+        seen = HealthReport(memory=memory.read_memory(seen, now, tmp_path))
         return {name: level for name, level in levels(seen).items() if name != "memory"}
 
     limit = {"memory/limit/web": "warning"}
@@ -171,35 +174,35 @@ def test_ports_outside_the_lacp_group(changes, unaggregated, tmp_path):
         write(card / "bonding_slave", {"ad_aggregator_id": "1", "ad_actor_oper_port_state": "61"})
         (card / "master").symlink_to("../bond0")
     write(net, changes)
-    seen = Health(uplinks=cards.read(Health(), 0, tmp_path))
+    seen = HealthReport(uplinks=nics.read_uplinks(HealthReport(), 0, tmp_path))
     assert seen.uplinks[0].unaggregated == unaggregated
     assert levels(seen).get("uplink/bond0/lacp") == ("warning" if unaggregated else None)
 
 
 def test_space_is_told_once_for_each_file_system(tmp_path: Path) -> None:
     places = (str(tmp_path), str(tmp_path.parent), str(tmp_path / "nothing"))
-    (found,) = space.read(Health(), 0, places)
+    (found,) = space.read_usage(HealthReport(), 0, places)
     assert found.path == str(tmp_path) and 0 < found.used < found.size
 
 
 def test_certificates_that_are_there(tmp_path: Path) -> None:
     now = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)
     path = tmp_path / "authority.pem"
-    path.write_text(Authority.create("lab", now).text())
+    path.write_text(CertificateAuthority.create("lab", now).text())
     (tmp_path / "empty").touch()
-    (found,) = certificates.ends((tmp_path / "empty", path, tmp_path / "none"))
+    (found,) = certificates.read_expiry_dates((tmp_path / "empty", path, tmp_path / "none"))
     assert found.path == str(path)
     assert found.ends == (now + AUTHORITY_LIFETIME).timestamp()
 
 
 def test_updates_wait_since_the_first_was_seen() -> None:
     kernels = ["6.12.60+deb13-amd64", "6.12.43+deb13-amd64"]
-    first = updates.compose(APT, kernels, kernels[1], Updates(), 100)
-    assert first == Updates(security=("libssl3t64",), since=100, kernel=kernels[0])
-    assert updates.compose(APT, kernels, kernels[0], first, 900) == Updates(
+    first = updates.build_pending_updates(APT, kernels, kernels[1], PendingUpdates(), 100)
+    assert first == PendingUpdates(security=("libssl3t64",), since=100, kernel=kernels[0])
+    assert updates.build_pending_updates(APT, kernels, kernels[0], first, 900) == PendingUpdates(
         security=("libssl3t64",), since=100
     )
-    assert updates.compose("", [], kernels[0], first, 900) == Updates()
+    assert updates.build_pending_updates("", [], kernels[0], first, 900) == PendingUpdates()
 
 
 def test_a_kernel_without_zfs_waits_for_a_release_and_not_for_a_reboot(tmp_path, monkeypatch):
@@ -209,9 +212,9 @@ def test_a_kernel_without_zfs_waits_for_a_release_and_not_for_a_reboot(tmp_path,
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text("content")
     monkeypatch.setattr(updates, "ROOT", tmp_path)
-    monkeypatch.setattr(updates, "ARGV", ("true",))
+    monkeypatch.setattr(updates, "SIMULATE_UPGRADE_COMMAND", ("true",))
     monkeypatch.setattr(updates.os, "uname", lambda: SimpleNamespace(release=running))
-    found = updates.read(Health(), 100)
-    assert found == Updates(security=(f"linux-image-{newer}",), since=100)
-    ((_, level, what, todo),) = _evaluate_updates(Health(time=100, updates=found))
+    found = updates.read_pending_updates(HealthReport(), 100)
+    assert found == PendingUpdates(security=(f"linux-image-{newer}",), since=100)
+    ((_, level, what, todo),) = _evaluate_updates(HealthReport(time=100, updates=found))
     assert level == "warning" and newer in what and "slipway upgrade start" in todo

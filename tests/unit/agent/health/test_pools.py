@@ -8,17 +8,17 @@ from pathlib import Path
 import pytest
 
 from agent.health import pools
-from agent.health.look import Look, Watcher
-from agent.health.model import Health
-from agent.health.pools import of_btrfs, of_md, of_zfs
-from agent.node.disk.sets import zfs_disks
-from agent.overview.problems.health import of_health
+from agent.health.collector import HealthCheck, HealthCollector
+from agent.health.model import HealthReport
+from agent.health.pools import parse_zfs_pools, read_btrfs_pools, read_md_arrays
+from agent.node.disk.arrays import zfs_disks
+from agent.overview.problems.health import evaluate_health
 from tests.places import DATA
 
 
 def test_a_pool_of_zfs_that_lost_a_disk() -> None:
     whole, gone, mended = (
-        next(of_zfs(json.loads((DATA / f"zfs/{name}.json").read_text())))
+        next(parse_zfs_pools(json.loads((DATA / f"zfs/{name}.json").read_text())))
         for name in ("status", "status-gone", "resilvered")
     )
     assert (whole.state, whole.errors, whole.read_through) == ("", 0, None)
@@ -32,7 +32,7 @@ def test_errors_are_counted_at_the_disks() -> None:
     mirror["checksum_errors"] = "2"
     for disk in mirror["vdevs"].values():
         disk["checksum_errors"] = "2"
-    assert next(of_zfs(told)).errors == 4
+    assert next(parse_zfs_pools(told)).errors == 4
 
 
 def write(root: Path, files: dict[str, str]) -> None:
@@ -60,7 +60,7 @@ def test_arrays_of_md(tmp_path: Path) -> None:
                 f"{folder}/dev-sdb3/slot": "none" if second == "faulty" else "1",
             },
         )
-    assert [(pool.name, pool.state) for pool in of_md(tmp_path)] == [
+    assert [(pool.name, pool.state) for pool in read_md_arrays(tmp_path)] == [
         ("md125", "degraded"),
         ("md126", "degraded, and copying to a new disk"),
         ("md127", ""),
@@ -83,7 +83,7 @@ def test_file_systems_of_btrfs(tmp_path: Path) -> None:
             f"{folder}/devinfo/2/error_stats": "invalid",
         },
     )
-    (pool,) = of_btrfs(tmp_path)
+    (pool,) = read_btrfs_pools(tmp_path)
     assert (pool.name, pool.state, pool.errors, pool.read_through) == (uuid, "degraded", 7, None)
 
 
@@ -92,13 +92,16 @@ def test_a_disk_of_btrfs_that_is_pulled_while_in_use(tmp_path: Path) -> None:
     write(folder, {"label": "", "devinfo/1/missing": "0", "devinfo/1/error_stats": "", "sdb": ""})
     (folder / "devices").mkdir()
     (folder / "devices/sdb").symlink_to("../sdb")
-    assert [pool.state for pool in of_btrfs(tmp_path)] == [""]
+    assert [pool.state for pool in read_btrfs_pools(tmp_path)] == [""]
     (folder / "sdb").unlink()
-    assert [pool.state for pool in of_btrfs(tmp_path)] == ["degraded"]
+    assert [pool.state for pool in read_btrfs_pools(tmp_path)] == ["degraded"]
 
 
 def levels(found):
-    return {x.name.split("/", 2)[2]: x.level for x in of_health("node1", Health(pools=[*found]))}
+    return {
+        x.name.split("/", 2)[2]: x.level
+        for x in evaluate_health("node1", HealthReport(pools=[*found]))
+    }
 
 
 def array(root, name, *disks, count="2", state="clean"):
@@ -122,7 +125,7 @@ def array(root, name, *disks, count="2", state="clean"):
 )
 def test_a_third_disk_in_a_complete_array(third, found, tmp_path):
     array(tmp_path, "md0", "0 in_sync", "1 in_sync,want_replacement", third, count="2 (3)")
-    assert levels(of_md(tmp_path)) == found
+    assert levels(read_md_arrays(tmp_path)) == found
 
 
 @pytest.mark.parametrize("count", ["", "0", "2"])
@@ -130,19 +133,23 @@ def test_an_inactive_array_is_ignored(count, tmp_path):
     array(tmp_path, "md0", "none spare", count=count, state="inactive")
     array(tmp_path, "md1", "0 in_sync")
     array(tmp_path, "md2", "0 in_sync", "1 in_sync", state="broken")
-    seen = Watcher(looks={"pools": Look(lambda *given: pools.read(*given, tmp_path))}).look(1)
+    seen = HealthCollector(
+        looks={"pools": HealthCheck(lambda *given: pools.read_pools(*given, tmp_path))}
+    ).look(1)
     assert (levels(seen.pools), seen.failed) == ({"md1": "danger", "md2": "danger"}, {})
 
 
 def test_an_unreadable_pool_keeps_its_state_and_hides_no_other(tmp_path, monkeypatch):
-    watcher = Watcher(looks={"pools": Look(lambda *given: pools.read(*given, tmp_path))})
+    watcher = HealthCollector(
+        looks={"pools": HealthCheck(lambda *given: pools.read_pools(*given, tmp_path))}
+    )
     array(tmp_path, "md0", "0 in_sync")
     watcher.look(1)
     array(tmp_path, "md0", count="odd")
     array(tmp_path, "md1", "0 in_sync")
     for folder in ("sys/fs/btrfs/1-2", "proc/spl/kstat/zfs"):
         (tmp_path / folder).mkdir(parents=True)
-    monkeypatch.setattr(pools, "ZPOOL", ("false",))
+    monkeypatch.setattr(pools, "ZPOOL_STATUS_COMMAND", ("false",))
     seen = watcher.look(2)
     assert levels(seen.pools) == {"md0": "danger", "md1": "danger"}
     assert all(words in seen.failed["pools"] for words in ("md0", "1-2", "the zfs pools"))
@@ -164,10 +171,10 @@ def test_zfs_disks_beside_the_data_disks(role, state, found):
     told = json.loads((DATA / "zfs/status.json").read_text())
     pool = told["pools"]["rpool"]
     pool[role] = {"sdx": {"name": "sdx", "guid": 7, "vdev_type": "disk", "state": state}}
-    assert levels(of_zfs(told)) == found
+    assert levels(parse_zfs_pools(told)) == found
     assert [each for each, _ in zfs_disks(pool)] == ["", "", role]
     pool[role]["sdx"]["write_errors"] = 3
-    assert next(of_zfs(told)).errors == 3
+    assert next(parse_zfs_pools(told)).errors == 3
 
 
 def test_a_zfs_spare_in_use_is_one_disk():

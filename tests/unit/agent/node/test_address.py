@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from agent.cluster.network.links import own_addresses
-from agent.core.command import run
+from agent.cluster.network.links import read_local_addresses
+from agent.core.process import run
 from agent.node import address as module
 from tests.unit.agent.own_node import own_network
 
@@ -26,13 +26,15 @@ def test_address(given: tuple[str, ...], address: str) -> None:
         run(["ip", "link", "add", "vmbr0", "type", "bridge"])
         for each in given:
             run(["ip", "address", "add", *each.split(), "dev", "vmbr0"])
-        assert module.address_of("vmbr0") == address
-        assert (address in map(str, (x.ip for x in own_addresses()["vmbr0"]))) is bool(address)
+        assert module.read_interface_address("vmbr0") == address
+        assert (address in map(str, (x.ip for x in read_local_addresses()["vmbr0"]))) is bool(
+            address
+        )
 
 
 def test_links_without_an_address() -> None:
-    assert module.address_of("lo") == ""
-    assert module.address_of("no-such-link") == ""
+    assert module.read_interface_address("lo") == ""
+    assert module.read_interface_address("no-such-link") == ""
 
 
 @pytest.mark.parametrize(

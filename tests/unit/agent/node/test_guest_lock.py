@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import read_variable, run
+from agent.core.process import read_variable, run
 from agent.node import guest_lock
 from agent.node.guest_lock import GuestBusy, lock_guest, lock_guests
 

@@ -9,7 +9,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from agent.core.errors import Retry, WaitForOperator
+from agent.core.errors import OperatorRequiredError, TransientError
 from agent.node import hypervisor
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 from tests.unit.agent import own_node
@@ -27,42 +27,42 @@ def libvirtd() -> Iterator[Any]:
 
 
 def test_the_hypervisor_answers(libvirtd: Any) -> None:
-    hypervisor.prove(URI)
+    hypervisor.verify_hypervisor(URI)
 
 
 def test_a_hypervisor_that_is_not_there() -> None:
-    with pytest.raises(Retry, match="nothing:///at/all"):
-        hypervisor.prove("nothing:///at/all")
+    with pytest.raises(TransientError, match="nothing:///at/all"):
+        hypervisor.verify_hypervisor("nothing:///at/all")
 
 
 def test_a_pool_is_registered_once(libvirtd: Any, tmp_path: Path) -> None:
-    assert hypervisor.pool_missing("local", URI) == ("the pool local is not defined",)
+    assert hypervisor.list_pool_problems("local", URI) == ("the pool local is not defined",)
     path = tmp_path / "images & more"
-    hypervisor.register("local", Directory(path=path), URI)
-    assert hypervisor.pool_missing("local", URI) == ()
+    hypervisor.register_pool("local", Directory(path=path), URI)
+    assert hypervisor.list_pool_problems("local", URI) == ()
     assert path.is_dir()
     identity = libvirtd.storagePoolLookupByName("local").UUIDString()
-    hypervisor.register("local", Directory(path=path), URI)
+    hypervisor.register_pool("local", Directory(path=path), URI)
     assert libvirtd.storagePoolLookupByName("local").UUIDString() == identity
 
 
 def test_a_pool_that_was_stopped_is_activated(libvirtd: Any, tmp_path: Path) -> None:
-    hypervisor.register("local", Directory(path=tmp_path), URI)
+    hypervisor.register_pool("local", Directory(path=tmp_path), URI)
     pool = libvirtd.storagePoolLookupByName("local")
     pool.destroy()
     pool.setAutostart(0)
-    assert hypervisor.pool_missing("local", URI) == (
+    assert hypervisor.list_pool_problems("local", URI) == (
         "the pool local is not active",
         "the pool local does not start with the node",
     )
-    hypervisor.register("local", Directory(path=tmp_path), URI)
-    assert hypervisor.pool_missing("local", URI) == ()
+    hypervisor.register_pool("local", Directory(path=tmp_path), URI)
+    assert hypervisor.list_pool_problems("local", URI) == ()
 
 
 def test_a_pool_of_somebody_else_is_not_touched(libvirtd: Any, tmp_path: Path) -> None:
-    hypervisor.register("local", Directory(path=tmp_path / "theirs"), URI)
-    with pytest.raises(WaitForOperator, match="theirs, not at .*ours"):
-        hypervisor.register("local", Directory(path=tmp_path / "ours"), URI)
+    hypervisor.register_pool("local", Directory(path=tmp_path / "theirs"), URI)
+    with pytest.raises(OperatorRequiredError, match="theirs, not at .*ours"):
+        hypervisor.register_pool("local", Directory(path=tmp_path / "ours"), URI)
 
 
 @pytest.mark.parametrize(
@@ -82,8 +82,8 @@ def test_volumes_that_replication_has_created_are_known(tmp_path: Path) -> None:
     """The real libvirt caches volumes; a folder plays ZFS."""
     folder = Path("/var/lib/replicas")
     with own_node.own_folders(tmp_path), own_node.libvirt():
-        hypervisor.register("replicas", Directory(path=folder))
+        hypervisor.register_pool("replicas", Directory(path=folder))
         (folder / "web").touch()
-        assert "replicas/web" in hypervisor.volumes()
+        assert "replicas/web" in hypervisor.list_volumes()
         (folder / "db").touch()
-        assert hypervisor.volume(("replicas", "db")) is not None
+        assert hypervisor.find_volume(("replicas", "db")) is not None

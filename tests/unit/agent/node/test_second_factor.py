@@ -8,8 +8,8 @@ from urllib.parse import parse_qs, urlsplit
 
 import pytest
 
-from agent.core.command import Argument, Result
 from agent.core.errors import SlipwayError
+from agent.core.process import Argument, ProcessResult
 from agent.node import second_factor
 
 WRITTEN = """\
@@ -23,19 +23,19 @@ LSPDMOXDYB6ED7KZLBF5HNMROM
 
 @pytest.fixture
 def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    def write(argv: Sequence[Argument]) -> Result:
+    def write(argv: Sequence[Argument]) -> ProcessResult:
         words = [str(word) for word in argv]
         (secret,) = (word for word in words if word.startswith("--secret="))
         Path(secret.removeprefix("--secret=")).write_text(WRITTEN)
         assert not [word for word in words if "LSPD" in word]
-        return Result(tuple(words), 0, "", "")
+        return ProcessResult(tuple(words), 0, "", "")
 
     monkeypatch.setattr(second_factor, "run", write)
     return tmp_path / "second-factor"
 
 
 def test_enrolment_gives_what_the_app_reads(folder: Path) -> None:
-    made = second_factor.enrol("root", "node1.example.org", folder)
+    made = second_factor.enrol_user("root", "node1.example.org", folder)
     uri = urlsplit(made.uri)
     assert (uri.scheme, uri.netloc, uri.path) == (
         "otpauth",
@@ -48,24 +48,24 @@ def test_enrolment_gives_what_the_app_reads(folder: Path) -> None:
 
 
 def test_nobody_is_enrolled_twice_by_mistake(folder: Path) -> None:
-    second_factor.enrol("root", "node1", folder)
+    second_factor.enrol_user("root", "node1", folder)
     with pytest.raises(SlipwayError, match="root has a second factor"):
-        second_factor.enrol("root", "node1", folder)
-    second_factor.remove("root", folder)
-    second_factor.enrol("root", "node1", folder)
+        second_factor.enrol_user("root", "node1", folder)
+    second_factor.delete_second_factor("root", folder)
+    second_factor.enrol_user("root", "node1", folder)
 
 
 def test_accounts_must_be_known(folder: Path) -> None:
     with pytest.raises(SlipwayError, match="no account nobody-here"):
-        second_factor.enrol("nobody-here", "node1", folder)
+        second_factor.enrol_user("nobody-here", "node1", folder)
     assert not folder.exists()
 
 
 def test_only_what_is_there_is_removed(folder: Path) -> None:
     outside = folder.parent / "kept"
     outside.touch()
-    second_factor.enrol("root", "node1", folder)
+    second_factor.enrol_user("root", "node1", folder)
     for name in ("daemon", "../kept"):
         with pytest.raises(SlipwayError, match="has no second factor"):
-            second_factor.remove(name, folder)
+            second_factor.delete_second_factor(name, folder)
     assert outside.exists()

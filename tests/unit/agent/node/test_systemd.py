@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from agent.core import wait
-from agent.core.errors import Fatal, Retry, WaitForOperator
+from agent.core.errors import FatalError, OperatorRequiredError, TransientError
 from agent.node import clock, systemd
 from agent.node.systemd import Systemd
 from tests.unit.agent.fake_services import FakeUnit, Machine
@@ -72,7 +72,7 @@ def test_all_units_are_asked_to_start_before_any_is_waited_for(machine: Machine)
 def test_a_unit_that_does_not_come_up_is_named(machine: Machine) -> None:
     units = manager(machine, a=FakeUnit(starts_as="failed"), b=FakeUnit())
     units.bring_up(["a.service", "b.service"])
-    with pytest.raises(Retry, match="a.service is failed") as caught:
+    with pytest.raises(TransientError, match="a.service is failed") as caught:
         units.prove(["a.service", "b.service"])
     assert caught.value.hint == "journalctl -b -u a.service"
 
@@ -81,25 +81,25 @@ def test_waiting_for_a_unit_has_an_end(machine: Machine, monkeypatch: pytest.Mon
     monkeypatch.setattr(systemd, "SETTLE_SECONDS", 0.05)
     units = manager(machine, a=FakeUnit(looks=1_000_000))
     units.bring_up(["a.service"])
-    with pytest.raises(Retry, match="a.service is inactive"):
+    with pytest.raises(TransientError, match="a.service is inactive"):
         units.prove(["a.service"])
 
 
 def test_a_masked_unit_waits_for_a_person(machine: Machine) -> None:
     units = manager(machine, a=FakeUnit(loaded="masked"))
-    with pytest.raises(WaitForOperator, match="masked") as caught:
+    with pytest.raises(OperatorRequiredError, match="masked") as caught:
         units.missing(["a.service"])
     assert caught.value.hint == "systemctl unmask a.service"
 
 
 def test_a_unit_that_is_not_installed_is_fatal(machine: Machine) -> None:
-    with pytest.raises(Fatal, match="b.service .* not-found"):
+    with pytest.raises(FatalError, match="b.service .* not-found"):
         manager(machine).missing(["b.service"])
 
 
 def test_an_answer_that_is_an_error_can_be_tried_again(machine: Machine) -> None:
     units = manager(machine)
-    with pytest.raises(Retry, match="org.freedesktop.systemd1"), units._calls() as calls:
+    with pytest.raises(TransientError, match="org.freedesktop.systemd1"), units._calls() as calls:
         calls.StartUnit("nothing.service", "replace")
 
 
@@ -107,13 +107,13 @@ def test_a_service_that_is_not_there_can_be_tried_again(bus_address: str) -> Non
     import pydbus
 
     with pydbus.connect(bus_address) as bus:
-        with pytest.raises(Retry, match="systemd1"):
+        with pytest.raises(TransientError, match="systemd1"):
             Systemd(lambda: bus).missing(["a.service"])
-        with pytest.raises(Retry, match="timedate1"):
-            clock.synchronized(lambda: bus)
+        with pytest.raises(TransientError, match="timedate1"):
+            clock.is_synchronized(lambda: bus)
 
 
 def test_the_clock_is_read_from_timedated(machine: Machine) -> None:
-    assert clock.synchronized(lambda: machine.bus) is False
+    assert clock.is_synchronized(lambda: machine.bus) is False
     machine.timedate.NTPSynchronized = True
-    assert clock.synchronized(lambda: machine.bus) is True
+    assert clock.is_synchronized(lambda: machine.bus) is True

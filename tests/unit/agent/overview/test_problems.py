@@ -8,20 +8,20 @@ from typing import Any
 
 import pytest
 
-from agent.cluster.pacemaker.monitor import Fenced, PacemakerView, lately_fenced
+from agent.cluster.pacemaker.crm_mon import FencingEvent, PacemakerView, find_recently_fenced
 from agent.cluster.status import NO_CLUSTER
 from agent.core.obstacle import Obstacle
-from agent.first_boot.journal import Journal
-from agent.first_boot.plan import Progress
-from agent.first_boot.report import build
-from agent.first_boot.status import NOT_STARTED, Status
-from agent.overview.model import Answer, Overview, Part
-from agent.overview.problems import alone, problems
+from agent.first_boot.journal import StepJournal
+from agent.first_boot.plan import StepProgress
+from agent.first_boot.report import build_status
+from agent.first_boot.status import NOT_STARTED, AgentStatus
+from agent.overview.model import NodeReport, Overview, ReportSection
+from agent.overview.problems import find_problems, is_standalone
 from tests.unit.agent.overview.world import about_cluster, cluster, job, node, overview, storage
 
 
 def said(found: Overview) -> list[tuple[str, str]]:
-    return [(problem.level, problem.what) for problem in problems(found)]
+    return [(problem.level, problem.what) for problem in find_problems(found)]
 
 
 def test_a_healthy_cluster_has_no_problems() -> None:
@@ -49,7 +49,7 @@ def test_every_problem_has_a_name_of_its_own() -> None:
         about = about_cluster(state, ha={"guests": [failed]}, replicas=replicas)
         return overview(node3=node3).model_copy(update={"cluster": about})
 
-    first, later = problems(all_at_once(86, 900)), problems(all_at_once(94, 7200))
+    first, later = find_problems(all_at_once(86, 900)), find_problems(all_at_once(94, 7200))
     names = [problem.name for problem in first]
     assert len(names) == 16 and all(names) and len(set(names)) == len(names)
     assert names == [problem.name for problem in later]
@@ -60,23 +60,23 @@ def test_a_node_that_is_off_is_named_once_with_what_to_do() -> None:
     state = cluster()
     state["members"][1]["state"] = "offline"
     state["quorum"].update(online=2, may_fail=0)
-    found = overview(state, node2=Answer(error="does not respond"))
+    found = overview(state, node2=NodeReport(error="does not respond"))
     assert said(found) == [
         ("danger", "node2 is offline"),
         ("warning", "no redundancy: one more node failure will lose quorum"),
     ]
-    assert "slipway cluster remove node2" in problems(found)[0].todo
+    assert "slipway cluster remove node2" in find_problems(found)[0].todo
 
 
 def test_a_node_in_maintenance_may_be_off() -> None:
     state = cluster()
     state["members"][1]["state"] = "offline"
-    found = overview(state, node2=Answer(error="does not respond"))
+    found = overview(state, node2=NodeReport(error="does not respond"))
     empty = {"state": "empty", "since": 0, "stay": False, "why": ""}
     stuck = {**empty, "why": "machine db cannot move"}
-    nodes = Part(value={"nodes": {"node2": empty, "node3": stuck}, "away": {}})
+    nodes = ReportSection(value={"nodes": {"node2": empty, "node3": stuck}, "away": {}})
     found = found.model_copy(
-        update={"cluster": Answer(parts={**found.cluster.parts, "maintenance": nodes})}
+        update={"cluster": NodeReport(parts={**found.cluster.parts, "maintenance": nodes})}
     )
     assert said(found) == [
         ("warning", "node3 cannot be drained: machine db cannot move"),
@@ -89,13 +89,15 @@ def test_a_node_that_restarts_is_no_news_until_it_takes_too_long() -> None:
     state = cluster()
     state["members"][1]["state"] = "offline"
     state["quorum"].update(online=2, may_fail=0)
-    found = overview(state, node2=Answer(error="does not respond"))
-    late = {"replicas": Part(value={"jobs": [job(age=600, error="node2 does not respond")]})}
+    found = overview(state, node2=NodeReport(error="does not respond"))
+    late = {
+        "replicas": ReportSection(value={"jobs": [job(age=600, error="node2 does not respond")]})
+    }
 
     def after(seconds: int) -> list[tuple[str, str]]:
-        nodes = Part(value={"nodes": {}, "away": {}, "leaving": {"node2": seconds}})
+        nodes = ReportSection(value={"nodes": {}, "away": {}, "leaving": {"node2": seconds}})
         parts = {**found.cluster.parts, **late, "maintenance": nodes}
-        return said(found.model_copy(update={"cluster": Answer(parts=parts)}))
+        return said(found.model_copy(update={"cluster": NodeReport(parts=parts)}))
 
     assert after(1799) == [
         ("info", "no redundancy: one more node failure will lose quorum"),
@@ -110,7 +112,7 @@ def test_a_node_that_restarts_is_no_news_until_it_takes_too_long() -> None:
 def test_a_node_whose_pacemaker_was_stopped() -> None:
     state = cluster()
     state["members"][1]["state"] = "offline"
-    (problem,) = problems(overview(state))
+    (problem,) = find_problems(overview(state))
     assert (problem.level, problem.what) == ("danger", "node2 is offline")
     assert "on node2: systemctl start pacemaker" in problem.todo
 
@@ -123,10 +125,10 @@ def test_a_link_that_is_lost_while_another_carries_on() -> None:
 
 
 def test_a_node_that_was_fenced_is_told_for_a_day() -> None:
-    event = Fenced("node3", "reboot", "success", "2026-01-02 03:04:05.678901Z")
+    event = FencingEvent("node3", "reboot", "success", "2026-01-02 03:04:05.678901Z")
     view = PacemakerView(True, "node1", (), (), (event,))
     fenced = datetime(2026, 1, 2, 3, 4, 6, tzinfo=UTC)
-    found = [lately_fenced(view, fenced + timedelta(hours=hours)) for hours in (0, 23, 24)]
+    found = [find_recently_fenced(view, fenced + timedelta(hours=hours)) for hours in (0, 23, 24)]
     assert found == [("node3",), ("node3",), ()]
     state = cluster() | {"fenced": ["node3"]}
     said_of_it = "node3 was fenced in the last 24 hours"
@@ -134,7 +136,7 @@ def test_a_node_that_was_fenced_is_told_for_a_day() -> None:
 
 
 def test_a_node_that_takes_part_and_does_not_answer() -> None:
-    found = overview(node3=Answer(error="does not respond"))
+    found = overview(node3=NodeReport(error="does not respond"))
     assert said(found) == [("warning", "node3 does not respond")]
 
 
@@ -144,7 +146,7 @@ def test_without_quorum_the_missing_nodes_are_named() -> None:
         member["state"] = "offline"
     state["quorum"].update(quorate=False, online=1, may_fail=0)
     state.update(ha=False, why_off="the cluster has no quorum, node2, node3 is missing")
-    first = problems(overview(state))[0]
+    first = find_problems(overview(state))[0]
     assert first.what == "the cluster has no quorum: 1 of 3 nodes are online"
     assert first.todo == "boot node2, node3"
 
@@ -153,16 +155,16 @@ def test_why_ha_is_off_and_how_it_is_switched_on() -> None:
     state = cluster()
     off = {"what": "fencing is off", "todo": "slipway ha enable"}
     state.update(ha=False, why_off="fencing is off - slipway ha enable", obstacle=off)
-    (problem,) = problems(overview(state))
+    (problem,) = find_problems(overview(state))
     assert problem.what == "HA is disabled: fencing is off"
     assert problem.todo == "slipway ha enable"
 
 
 def test_a_node_that_belongs_to_no_cluster_is_no_problem() -> None:
     obstacle = Obstacle(what=NO_CLUSTER, todo="join one with: slipway join TOKEN")
-    part = Part(error="this node belongs to no cluster\n  join one", obstacle=obstacle)
-    about = Answer(parts={"cluster": part, "ha": part, "guests": part})
-    assert alone(about) and not alone(about_cluster())
+    part = ReportSection(error="this node belongs to no cluster\n  join one", obstacle=obstacle)
+    about = NodeReport(parts={"cluster": part, "ha": part, "guests": part})
+    assert is_standalone(about) and not is_standalone(about_cluster())
     found = Overview(node="node1", alone=True, cluster=about, nodes={"node1": node()})
     assert said(found) == []
 
@@ -196,15 +198,15 @@ def test_what_a_node_says_of_itself(part: str, value: Any, level: str, words: st
 def test_what_an_agent_waits_for_and_what_it_goes_on_with(tmp_path: Path) -> None:
     no_disk = Obstacle(what="no disk", todo="slipway disk replace")
     steps = {
-        "network": Progress("done", "a note"),
+        "network": StepProgress("done", "a note"),
         # As a member of an older version says it.
-        "time": Progress("failed", "chrony.service is inactive"),
-        "storage": Progress("waiting", str(no_disk), retry_at=None, obstacle=no_disk),
-        "cluster": Progress(),
-        "services": Progress("in progress"),
+        "time": StepProgress("failed", "chrony.service is inactive"),
+        "storage": StepProgress("waiting", str(no_disk), retry_at=None, obstacle=no_disk),
+        "cluster": StepProgress(),
+        "services": StepProgress("in progress"),
     }
-    status = build(steps, Journal(tmp_path / "journal.json")).model_dump(mode="json")
-    found = problems(overview(node2=node(status=status)))
+    status = build_status(steps, StepJournal(tmp_path / "journal.json")).model_dump(mode="json")
+    found = find_problems(overview(node2=node(status=status)))
     assert [(one.level, one.what, one.todo) for one in found] == [
         ("danger", "node2: storage: no disk", "slipway disk replace"),
         ("warning", "node2: time: chrony.service is inactive", ""),
@@ -220,8 +222,8 @@ def test_an_agent_that_has_not_run() -> None:
 
 def test_an_agent_that_cannot_begin() -> None:
     damaged = Obstacle(what="the configuration is damaged", todo="mend it")
-    status = Status(stage="failed", ready=False, unmet=(str(damaged),), obstacle=damaged)
-    (problem,) = problems(overview(node2=node(status=status.model_dump(mode="json"))))
+    status = AgentStatus(stage="failed", ready=False, unmet=(str(damaged),), obstacle=damaged)
+    (problem,) = find_problems(overview(node2=node(status=status.model_dump(mode="json"))))
     assert problem.level == "danger"
     assert (problem.what, problem.todo) == ("node2: the configuration is damaged", "mend it")
 
@@ -245,7 +247,7 @@ def test_a_guest_that_started_from_a_replica_is_told_with_its_age() -> None:
     newer = {"guest": "web", "node": "node2", "started": "", "lost": 660, "kept": []}
     for kept, todo in (([], "boot it"), (["tank/web.returned-1"], "zfs destroy -r")):
         about = about_cluster(replicas={"jobs": [], "newer": [newer | {"kept": kept}]})
-        (problem,) = problems(overview().model_copy(update={"cluster": about}))
+        (problem,) = find_problems(overview().model_copy(update={"cluster": about}))
         assert problem.what == "web has started from a replica that was 0:11:00 old"
         assert problem.node == "node2" and todo in problem.todo
         assert all(name in problem.todo for name in kept)
@@ -267,9 +269,9 @@ def test_a_guest_without_a_fresh_backup_is_a_problem() -> None:
 def test_a_part_that_fails_is_named_and_the_rest_is_there() -> None:
     obstacle = Obstacle(what="libvirt failed", todo="journalctl -b")
     broken = node().parts | {
-        "storages": Part(error="libvirt failed\n  journalctl -b", obstacle=obstacle)
+        "storages": ReportSection(error="libvirt failed\n  journalctl -b", obstacle=obstacle)
     }
-    (problem,) = problems(overview(node2=Answer(parts=broken)))
+    (problem,) = find_problems(overview(node2=NodeReport(parts=broken)))
     assert (problem.level, problem.what) == ("warning", "node2: libvirt failed")
     assert problem.todo == "journalctl -b"
 
@@ -277,7 +279,7 @@ def test_a_part_that_fails_is_named_and_the_rest_is_there() -> None:
 def test_a_guest_that_ha_gave_up() -> None:
     guest = {"name": "web", "kind": "machine", "state": "failed"}
     found = overview().model_copy(update={"cluster": about_cluster(ha={"guests": [guest]})})
-    (problem,) = problems(found)
+    (problem,) = find_problems(found)
     assert problem.todo == "pcs resource cleanup"
 
 

@@ -19,8 +19,8 @@ import requests
 from agent.__main__ import main
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import Obstacle
-from agent.overview import parts, server
-from agent.overview.model import Answer, Part, Subject
+from agent.overview import collector, server
+from agent.overview.model import NodeReport, ReportSection, ReportSubject
 
 # Only a failure takes so long.
 LIMIT = 300.0
@@ -41,12 +41,12 @@ class Collecting:
     def times(self) -> int:
         return len(self.log.read_text())
 
-    def __call__(self, subject: Subject) -> dict[str, Part]:
+    def __call__(self, subject: ReportSubject) -> dict[str, ReportSection]:
         with self.log.open("a") as stream:
             stream.write("x")
         if subject == "cluster":
             assert self.free.wait(LIMIT)
-        return {subject: Part(value=self.times)}
+        return {subject: ReportSection(value=self.times)}
 
 
 @contextmanager
@@ -54,7 +54,7 @@ def serving(
     listening: socket.socket, collecting: Collecting, folder: Path, idle: float = LIMIT
 ) -> Iterator[BaseProcess]:
     """A server in a process of its own. idle: seconds after which it ends when nobody asks."""
-    made = server.Server(listening, collecting, folder)
+    made = server.OverviewServer(listening, collecting, folder)
     made.timeout = idle
     process = FORK.Process(target=made.serve_until_idle)
     process.start()
@@ -88,7 +88,9 @@ def test_it_tells_again_what_it_has_just_collected(url: str, collecting: Collect
     collecting.free.set()
     for _ in range(3):
         found = requests.get(f"{url}/node", timeout=LIMIT)
-        assert Answer.model_validate_json(found.content).parts == {"node": Part(value=1)}
+        assert NodeReport.model_validate_json(found.content).parts == {
+            "node": ReportSection(value=1)
+        }
     assert requests.get(f"{url}/cluster", timeout=LIMIT).json()["parts"]["cluster"]["value"] == 2
     assert collecting.times == 2
 
@@ -103,7 +105,7 @@ def test_backups_are_looked_for_at_a_slower_pace(
             assert requests.get(f"{url}/{subject}", timeout=LIMIT).status_code == 200
         return collecting.times
 
-    assert [ask(0), ask(server.FRESH_SECONDS), ask(server.FRESH_BACKUPS_SECONDS)] == [2, 3, 5]
+    assert [ask(0), ask(server.CACHE_SECONDS), ask(server.BACKUP_CACHE_SECONDS)] == [2, 3, 5]
     assert ask(-3600) == 7
 
 
@@ -146,14 +148,14 @@ def test_a_client_that_says_nothing_holds_nobody_up(url: str) -> None:
 
 
 def test_each_part_is_what_its_command_prints() -> None:
-    found = parts.collect({"status": ("status", "--json")}, main)
+    found = collector.collect_sections({"status": ("status", "--json")}, main)
     assert found["status"].value["schema_version"] == 1
     assert found["status"].error == ""
 
 
 def test_a_command_that_this_version_does_not_have() -> None:
-    found = parts.collect({"x": ("teleport", "--json")}, main)
-    assert found["x"] == Part(
+    found = collector.collect_sections({"x": ("teleport", "--json")}, main)
+    assert found["x"] == ReportSection(
         error="this version of Slipway does not support: slipway teleport --json"
     )
 
@@ -176,7 +178,7 @@ def test_one_that_hangs_or_dies_takes_no_other_with_it(capfd: pytest.CaptureFixt
     # The time is up when the others have been heard.
     clock = iter([0.0, 0.0, 0.0, LIMIT]).__next__
     words = {name: (name,) for name in ("fails", "works", "hangs")}
-    found = parts.collect(words, commands, LIMIT, clock)
+    found = collector.collect_sections(words, commands, LIMIT, clock)
     assert found["hangs"].error == "slipway hangs timed out after 300 seconds"
     assert found["fails"].error.startswith("slipway fails failed")
     assert found["works"].value == {"fine": True}
@@ -189,7 +191,7 @@ def test_those_that_share_a_process_are_heard_one_after_the_other(
     words = {name: (name,) for name in ("hangs", "fails", "works")}
     clock = iter([0.0, 0.0, 0.0, LIMIT]).__next__
     together = ("fails", "works")
-    found = parts.collect(words, commands, LIMIT, clock, together)
+    found = collector.collect_sections(words, commands, LIMIT, clock, together)
     assert list(found) == list(words)
     assert found["fails"].error.startswith("slipway fails failed")
     assert found["works"].value == {"fine": True}
@@ -198,12 +200,12 @@ def test_those_that_share_a_process_are_heard_one_after_the_other(
 
 
 def test_what_helps_against_an_error_is_told_apart() -> None:
-    found = parts.collect({"x": ("refuses",)}, commands)
+    found = collector.collect_sections({"x": ("refuses",)}, commands)
     obstacle = Obstacle(what="sda: no disk", todo="put one in")
-    assert found["x"] == Part(error="sda: no disk\n  put one in", obstacle=obstacle)
+    assert found["x"] == ReportSection(error="sda: no disk\n  put one in", obstacle=obstacle)
 
 
 def test_what_went_wrong_is_the_error_of_the_part() -> None:
-    found = parts.part("slipway x", "", "slipway: no disk\n  put one in\n")
-    assert found == Part(error="no disk\n  put one in")
-    assert parts.part("slipway x", "", "").error == "slipway x printed nothing"
+    found = collector.parse_section("slipway x", "", "slipway: no disk\n  put one in\n")
+    assert found == ReportSection(error="no disk\n  put one in")
+    assert collector.parse_section("slipway x", "", "").error == "slipway x printed nothing"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from agent.overview.model import Answer, Overview, Part
+from agent.overview.model import NodeReport, Overview, ReportSection
 
 NAMES = ("node1", "node2", "node3")
 
@@ -48,7 +48,7 @@ def job(age: float | None = 60, error: str = "") -> dict[str, Any]:
     }
 
 
-def node(**parts: Any) -> Answer:
+def node(**parts: Any) -> NodeReport:
     """What a node says. parts: instead of those of a healthy node."""
     values: dict[str, Any] = {
         "status": {"stage": "ready", "unmet": [], "clock": "synchronized"},
@@ -56,10 +56,12 @@ def node(**parts: Any) -> Answer:
         "storages": {"storages": [storage()]},
         "templates": {"templates": []},
     }
-    return Answer(parts={name: Part(value=each) for name, each in (values | parts).items()})
+    return NodeReport(
+        parts={name: ReportSection(value=each) for name, each in (values | parts).items()}
+    )
 
 
-def about_cluster(state: dict[str, Any] | None = None, **parts: Any) -> Answer:
+def about_cluster(state: dict[str, Any] | None = None, **parts: Any) -> NodeReport:
     """What a node says about the cluster."""
     values: dict[str, Any] = {
         "cluster": state or cluster(),
@@ -67,10 +69,12 @@ def about_cluster(state: dict[str, Any] | None = None, **parts: Any) -> Answer:
         "ha": {"guests": []},
         "replicas": {"jobs": [job()]},
     }
-    return Answer(parts={name: Part(value=each) for name, each in (values | parts).items()})
+    return NodeReport(
+        parts={name: ReportSection(value=each) for name, each in (values | parts).items()}
+    )
 
 
-def overview(state: dict[str, Any] | None = None, **nodes: Answer) -> Overview:
+def overview(state: dict[str, Any] | None = None, **nodes: NodeReport) -> Overview:
     """All of it, seen from node1."""
     found = {name: node() for name in NAMES} | nodes
     return Overview(node="node1", cluster=about_cluster(state), nodes=found)

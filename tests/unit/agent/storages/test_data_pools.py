@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.errors import WaitForOperator
+from agent.core.errors import OperatorRequiredError
 from agent.node.storage import Directory, LvmThin, Zfs
 from agent.storages import data_pools, zvols
 from tests.unit.agent.own_node import install, own_folders
@@ -25,14 +25,14 @@ def test_a_file_system_is_mounted_where_the_node_expects_it(tmp_path: Path) -> N
     pool = Directory(path=tmp_path / "pools/fast")
     Path("/etc/fstab").write_text(f"tmpfs {pool.path} tmpfs size=1M 0 0\n")
     assert not data_pools.is_attached(pool)
-    data_pools.attach(pool)
+    data_pools.attach_pool(pool)
     assert pool.path.is_mount() and data_pools.is_attached(pool)
 
 
 def test_a_pool_of_zfs_is_imported() -> None:
     pool = Zfs(dataset="tank/guests")
     assert not data_pools.is_attached(pool)
-    data_pools.attach(pool)
+    data_pools.attach_pool(pool)
     assert data_pools.is_attached(pool)
     assert not data_pools.is_attached(Zfs(dataset="other"))
 
@@ -42,8 +42,8 @@ def test_lvm_needs_nothing() -> None:
 
 
 def test_a_pool_without_its_disks_waits_for_somebody() -> None:
-    with pytest.raises(WaitForOperator, match="one or more devices is currently unavailable"):
-        data_pools.attach(Zfs(dataset="damaged"))
+    with pytest.raises(OperatorRequiredError, match="one or more devices is currently unavailable"):
+        data_pools.attach_pool(Zfs(dataset="damaged"))
     assert not data_pools.is_attached(Zfs(dataset="damaged"))
 
 

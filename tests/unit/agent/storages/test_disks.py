@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from agent.node.storage import Zfs
-from agent.storages.disks import Disk, disks_of
+from agent.storages.disks import VmDisk, list_vm_disks
 from agent.storages.model import Nfs, Storage
 from tests.unit.agent.definitions import machine
 
@@ -26,14 +26,14 @@ DISKS = """
 
 
 def test_every_disk_with_a_source() -> None:
-    assert disks_of(machine(DISKS), STORAGES) == (
-        Disk("vda", "local-zfs/web", shared=False, dataset="rpool/guests/web"),
-        Disk("sda", "/var/lib/libvirt/images/debian.iso", shared=False, disk=False),
-        Disk("vdb", "/dev/zvol/rpool/guests/data", shared=False, dataset="rpool/guests/data"),
-        Disk("vdc", "/var/lib/slipway/storages/nas/log.qcow2", shared=True),
-        Disk("vdd", "pool/web", shared=True),
+    assert list_vm_disks(machine(DISKS), STORAGES) == (
+        VmDisk("vda", "local-zfs/web", shared=False, dataset="rpool/guests/web"),
+        VmDisk("sda", "/var/lib/libvirt/images/debian.iso", shared=False, disk=False),
+        VmDisk("vdb", "/dev/zvol/rpool/guests/data", shared=False, dataset="rpool/guests/data"),
+        VmDisk("vdc", "/var/lib/slipway/storages/nas/log.qcow2", shared=True),
+        VmDisk("vdd", "pool/web", shared=True),
     )
 
 
 def test_a_disk_is_named_with_its_place() -> None:
-    assert str(Disk("vda", "local-zfs/web", shared=False)) == "vda (local-zfs/web)"
+    assert str(VmDisk("vda", "local-zfs/web", shared=False)) == "vda (local-zfs/web)"

@@ -8,14 +8,14 @@ from pathlib import Path
 
 import pytest
 
-from agent.core import commands
-from agent.core.command import Result, run
-from agent.core.errors import CommandFailed, WaitForOperator
+from agent.core import command_plan
+from agent.core.errors import CommandFailed, OperatorRequiredError
+from agent.core.process import ProcessResult, run
 from agent.first_boot.steps.storage import StorageStep
 from agent.node.storage import Directory, LvmThin, Zfs
 from agent.node.systemd import Systemd
 from agent.storages import images
-from agent.storages.images import Images
+from agent.storages.images import ImageFilesystem
 
 POOL = LvmThin(volume_group="slipway", thin_pool="data")
 
@@ -27,7 +27,7 @@ class Tools:
         self.volumes = set(volumes)
         self.ran: list[str] = []
 
-    def run(self, argv: Sequence[str], *, check: bool = True, **given: object) -> Result:
+    def run(self, argv: Sequence[str], *, check: bool = True, **given: object) -> ProcessResult:
         words = tuple(argv)
         assert all(words)
         if words[0] == "systemd-escape":
@@ -42,25 +42,27 @@ class Tools:
             self.input = given["input"]
         if check and status:
             raise CommandFailed(words, status, "not found")
-        return Result(words, status, output, "")
+        return ProcessResult(words, status, output, "")
 
 
 @pytest.fixture
-def make(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Images]:
-    def make(tools: Tools, storage: LvmThin | Zfs | Directory) -> Images:
+def make(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., ImageFilesystem]:
+    def make(tools: Tools, storage: LvmThin | Zfs | Directory) -> ImageFilesystem:
         monkeypatch.setattr(images, "run", tools.run)
-        monkeypatch.setattr(commands, "run", tools.run)
-        return Images(tmp_path / "images", storage, units=tmp_path)
+        monkeypatch.setattr(command_plan, "run", tools.run)
+        return ImageFilesystem(tmp_path / "images", storage, units=tmp_path)
 
     return make
 
 
 def mounted(tmp_path: Path) -> list[str]:
-    unit = images.unit_of(tmp_path / "images")
+    unit = images.mount_unit_name(tmp_path / "images")
     return [f"tee {tmp_path}/{unit}", f"systemctl enable --now {unit}"]
 
 
-def test_a_thin_volume_as_large_as_its_pool(make: Callable[..., Images], tmp_path: Path) -> None:
+def test_a_thin_volume_as_large_as_its_pool(
+    make: Callable[..., ImageFilesystem], tmp_path: Path
+) -> None:
     tools = Tools()
     made = make(tools, POOL)
     assert made.missing() == (f"{tmp_path}/images has no file system of its own",)
@@ -73,52 +75,56 @@ def test_a_thin_volume_as_large_as_its_pool(make: Callable[..., Images], tmp_pat
     ]
 
 
-def test_the_unit_that_mounts(make: Callable[..., Images], tmp_path: Path) -> None:
+def test_the_unit_that_mounts(make: Callable[..., ImageFilesystem], tmp_path: Path) -> None:
     write, _ = make(Tools("slipway/images"), POOL).commands()
     assert f"What=/dev/slipway/images\nWhere={tmp_path}/images\nType=xfs\n" in write.input
-    assert images.unit_of(Path("/srv/a-b")) == r"srv-a\x2db.mount"
-    assert images.unit_of(Path("/srv/.a b")) == r"srv-.a\x20b.mount"
+    assert images.mount_unit_name(Path("/srv/a-b")) == r"srv-a\x2db.mount"
+    assert images.mount_unit_name(Path("/srv/.a b")) == r"srv-.a\x20b.mount"
 
 
-def test_an_interrupted_volume_is_made_anew(make: Callable[..., Images]) -> None:
+def test_an_interrupted_volume_is_made_anew(make: Callable[..., ImageFilesystem]) -> None:
     tools = Tools("slipway/images.new")
     make(tools, POOL).make()
     assert tools.ran[0] == "lvremove --yes slipway/images.new"
 
 
-def test_a_volume_with_disks_is_only_mounted(make: Callable[..., Images], tmp_path: Path) -> None:
+def test_a_volume_with_disks_is_only_mounted(
+    make: Callable[..., ImageFilesystem], tmp_path: Path
+) -> None:
     tools = Tools("slipway/images")
     make(tools, POOL).make()
     assert tools.ran == mounted(tmp_path)
 
 
-def test_a_dataset(make: Callable[..., Images], tmp_path: Path) -> None:
+def test_a_dataset(make: Callable[..., ImageFilesystem], tmp_path: Path) -> None:
     tools = Tools()
     make(tools, Zfs(dataset="rpool/data")).make()
     properties = f"-o mountpoint={tmp_path}/images -o recordsize=64K"
     assert tools.ran == [f"zfs create {properties} rpool/data/images"]
 
 
-def test_a_dataset_that_is_there_is_mounted(make: Callable[..., Images]) -> None:
+def test_a_dataset_that_is_there_is_mounted(make: Callable[..., ImageFilesystem]) -> None:
     tools = Tools("rpool/data/images")
     make(tools, Zfs(dataset="rpool/data")).make()
     assert tools.ran == ["zfs mount rpool/data/images"]
 
 
-def test_files_are_not_hidden(make: Callable[..., Images], tmp_path: Path) -> None:
+def test_files_are_not_hidden(make: Callable[..., ImageFilesystem], tmp_path: Path) -> None:
     (tmp_path / "images").mkdir()
     (tmp_path / "images" / "guest.qcow2").touch()
     tools = Tools()
-    with pytest.raises(WaitForOperator, match="has files"):
+    with pytest.raises(OperatorRequiredError, match="has files"):
         make(tools, POOL).make()
     assert tools.ran == []
 
 
-def test_files_are_hidden_by_no_dataset(make: Callable[..., Images], tmp_path: Path) -> None:
+def test_files_are_hidden_by_no_dataset(
+    make: Callable[..., ImageFilesystem], tmp_path: Path
+) -> None:
     (tmp_path / "images").mkdir()
     (tmp_path / "images" / "guest.qcow2").touch()
     tools = Tools()
-    with pytest.raises(WaitForOperator, match="has files"):
+    with pytest.raises(OperatorRequiredError, match="has files"):
         make(tools, Zfs(dataset="rpool/data")).make()
     assert tools.ran == []
     there = Tools("rpool/data/images")
@@ -127,7 +133,7 @@ def test_files_are_hidden_by_no_dataset(make: Callable[..., Images], tmp_path: P
 
 
 def test_files_that_came_while_it_was_not_mounted(
-    make: Callable[..., Images], tmp_path: Path
+    make: Callable[..., ImageFilesystem], tmp_path: Path
 ) -> None:
     (tmp_path / "images").mkdir()
     (tmp_path / "images" / "stray").touch()
@@ -138,7 +144,7 @@ def test_files_that_came_while_it_was_not_mounted(
 
 @pytest.mark.parametrize("storage", [LvmThin(volume_group="slipway"), Directory(path=Path("/x"))])
 def test_no_thin_pool_no_file_system(
-    make: Callable[..., Images], storage: LvmThin | Directory
+    make: Callable[..., ImageFilesystem], storage: LvmThin | Directory
 ) -> None:
     made = make(Tools(), storage)
     assert made.missing() == ()
@@ -162,7 +168,7 @@ def test_libvirts_pools() -> None:
 
 @pytest.mark.parametrize("storage", [POOL, Zfs(dataset="rpool/data")])
 def test_what_is_mounted_needs_nothing(storage: LvmThin | Zfs) -> None:
-    assert Images(Path("/proc"), storage).commands() == ()
+    assert ImageFilesystem(Path("/proc"), storage).commands() == ()
 
 
 def test_others_pass_through_the_folder_and_do_nothing_else() -> None:

@@ -12,13 +12,14 @@ import libvirt
 import pytest
 from pydantic import TypeAdapter
 
-from agent.core.command import Result, run
-from agent.core.commands import command, execute
+from agent.core.command_plan import command, run_or_print_plan
 from agent.core.errors import SlipwayError
+from agent.core.process import ProcessResult, run
 from agent.node.storage import MOUNTS, Directory, Zfs, pool_xml
-from agent.storages import plan, reach, registry, thin
-from agent.storages.disks import disks_of
-from agent.storages.images import UNITS, unit_of
+from agent.storages import plan, reachability, registry, thin
+from agent.storages.disks import list_vm_disks
+from agent.storages.guest_disks import is_used_by
+from agent.storages.images import UNITS, mount_unit_name
 from agent.storages.model import (
     Gluster,
     Iscsi,
@@ -28,13 +29,12 @@ from agent.storages.model import (
     Smb,
     Storage,
     ThinPool,
+    format_location,
     secret_id,
-    where,
 )
-from agent.storages.mounts import devices, is_bare
+from agent.storages.mounts import is_unmounted_share, read_mount_sources
 from agent.storages.plan import PoolState
 from agent.storages.secret import secret_xml
-from agent.storages.users import is_used_by
 from tests.unit.agent.definitions import machine
 from tests.unit.agent.own_node import ACTIVE, install, own_folders
 
@@ -57,10 +57,10 @@ NAMES = list(STORAGES)
 def test_a_storage_is_kept_as_it_was_declared(name: str, tmp_path: Path) -> None:
     registry.save(name, STORAGES[name], "geheim", tmp_path)
     assert registry.load(tmp_path) == {name: STORAGES[name]}
-    secret = registry.secret_of(name, tmp_path)
+    secret = registry.secret_path(name, tmp_path)
     assert stat.S_IMODE(secret.stat().st_mode) == 0o600
-    assert "geheim" not in registry.path_of(name, tmp_path).read_text()
-    registry.forget(name, tmp_path)
+    assert "geheim" not in registry.config_path(name, tmp_path).read_text()
+    registry.delete_storage_config(name, tmp_path)
     assert list(tmp_path.iterdir()) == []
 
 
@@ -147,7 +147,7 @@ def test_libvirt_understands_pool_and_secret(name: str, tmp_path: Path) -> None:
 
 
 def lines(name: str, state: PoolState = PoolState(), server: str = "192.0.2.9") -> list[str]:
-    return [" ".join(step.argv) for step in plan.connect(name, STORAGES[name], state, server)]
+    return [" ".join(step.argv) for step in plan.plan_connect(name, STORAGES[name], state, server)]
 
 
 def test_a_local_storage_starts_with_libvirt_and_one_with_a_server_does_not() -> None:
@@ -176,14 +176,14 @@ def test_a_share_that_is_only_a_folder_is_mounted_below_its_pool() -> None:
 def test_only_a_share_is_taken_for_its_folder(tmp_path: Path) -> None:
     table = tmp_path / "mounts"
     table.write_text("proc /proc proc rw 0 0\n")
-    assert is_bare("share", STORAGES["share"], table)
-    assert not is_bare("nas", STORAGES["nas"], table)
+    assert is_unmounted_share("share", STORAGES["share"], table)
+    assert not is_unmounted_share("nas", STORAGES["nas"], table)
     table.write_text("//nas/guests /var/lib/slipway/storages/share cifs rw 0 0\n")
-    assert not is_bare("share", STORAGES["share"], table)
+    assert not is_unmounted_share("share", STORAGES["share"], table)
 
 
 def test_the_password_of_a_share_is_in_no_argument() -> None:
-    mount = list(plan.connect("share", STORAGES["share"], PoolState(), ""))[1]
+    mount = list(plan.plan_connect("share", STORAGES["share"], PoolState(), ""))[1]
     assert mount.argv[-2:] == ("//nas.example.org/guests", "/var/lib/slipway/storages/share")
     assert mount.argv[:4] == ("mount", "-t", "cifs", "-o")
     assert mount.env == {"PASSWD_FILE": "/etc/slipway/storages/share.secret"}
@@ -205,16 +205,18 @@ def test_secrets_go_to_libvirt_by_file() -> None:
 
 def test_giving_up() -> None:
     used = PoolState(defined=True, active=True, mounted=True)
-    share = [" ".join(step.argv) for step in plan.disconnect("share", STORAGES["share"], used)]
+    share = [" ".join(step.argv) for step in plan.plan_disconnect("share", STORAGES["share"], used)]
     assert share == [
         "virsh pool-destroy share",
         "virsh pool-undefine share",
         "umount /var/lib/slipway/storages/share",
     ]
     # libvirt has unmounted this one.
-    nas = [" ".join(step.argv) for step in plan.disconnect("nas", STORAGES["nas"], used)]
+    nas = [" ".join(step.argv) for step in plan.plan_disconnect("nas", STORAGES["nas"], used)]
     assert nas == ["virsh pool-destroy nas", "virsh pool-undefine nas"]
-    san = [" ".join(step.argv) for step in plan.disconnect("san", STORAGES["san"], PoolState())]
+    san = [
+        " ".join(step.argv) for step in plan.plan_disconnect("san", STORAGES["san"], PoolState())
+    ]
     assert san == [f"virsh secret-undefine {secret_id('san')}"]
 
 
@@ -244,11 +246,11 @@ def test_any_server_of_several_is_enough(monkeypatch: pytest.MonkeyPatch) -> Non
         asked.append((host, port))
         return host == "192.0.2.2"
 
-    monkeypatch.setattr(reach, "_answers", answers)
-    assert reach.answering(STORAGES["brick"]) == "192.0.2.2"
+    monkeypatch.setattr(reachability, "_answers", answers)
+    assert reachability.find_reachable_server(STORAGES["brick"]) == "192.0.2.2"
     assert asked == [("192.0.2.1", 24007), ("192.0.2.2", 24007)]
-    assert reach.answering(STORAGES["nas"]) is None
-    assert reach.answering(STORAGES["dir"]) == ""
+    assert reachability.find_reachable_server(STORAGES["nas"]) is None
+    assert reachability.find_reachable_server(STORAGES["dir"]) == ""
 
 
 @pytest.mark.parametrize(
@@ -270,27 +272,27 @@ def test_any_server_of_several_is_enough(monkeypatch: pytest.MonkeyPatch) -> Non
     ],
 )
 def test_where_a_storage_is(name: str, place: str, servers: list[tuple[str, int]]) -> None:
-    assert where(STORAGES[name]) == place
-    assert list(reach.servers_of(STORAGES[name])) == servers
+    assert format_location(STORAGES[name]) == place
+    assert list(reachability.list_servers(STORAGES[name])) == servers
 
 
 def test_a_server_that_listens_answers() -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
         san = Iscsi(portal="127.0.0.1", port=port, target=TARGET)
-        assert reach.answering(san) == "127.0.0.1"
-    assert reach.answering(san) is None
+        assert reachability.find_reachable_server(san) == "127.0.0.1"
+    assert reachability.find_reachable_server(san) is None
 
 
 def test_a_thin_pool_gives_its_mount_up(tmp_path: Path) -> None:
     with own_folders(tmp_path):
         install("systemctl")
-        unit = unit_of(MOUNTS / "thin")
+        unit = mount_unit_name(MOUNTS / "thin")
         (UNITS / unit).write_text("[Mount]\n[Install]\nWantedBy=local-fs.target\n")
-        execute(
+        run_or_print_plan(
             [command("systemctl", "daemon-reload"), command("systemctl", "enable", "--now", unit)]
         )
-        execute(plan.disconnect("thin", STORAGES["thin"], PoolState(mounted=True)))
+        run_or_print_plan(plan.plan_disconnect("thin", STORAGES["thin"], PoolState(mounted=True)))
         assert list(ACTIVE.iterdir()) == [] and not list(UNITS.rglob(f"*{unit}"))
 
 
@@ -301,7 +303,10 @@ def test_ceph_is_asked_as_its_own_first_client_unless_another_is_named() -> None
 def test_spaces_in_what_is_mounted_and_where(tmp_path: Path) -> None:
     with own_folders(tmp_path):
         run(["mount", "--mkdir", "--types", "tmpfs", "old disks", "/etc/our place"])
-        assert devices(Path("/proc/thread-self/mounts"))[Path("/etc/our place")] == "old disks"
+        assert (
+            read_mount_sources(Path("/proc/thread-self/mounts"))[Path("/etc/our place")]
+            == "old disks"
+        )
 
 
 def test_the_devices_of_a_target_are_its_own_luns(tmp_path: Path, monkeypatch) -> None:
@@ -323,17 +328,17 @@ def test_a_drive_is_a_disk_unless_it_says_otherwise() -> None:
     drive = "<disk {}><source file='/a'/></disk>"
     cdrom = drive.format("device='cdrom'")
     xml = f"<domain><devices>{drive.format('')}{cdrom}</devices></domain>"
-    assert [each.disk for each in disks_of(xml, {})] == [True, False]
+    assert [each.disk for each in list_vm_disks(xml, {})] == [True, False]
 
 
 def test_lvm_is_asked_for_bytes_in_json(monkeypatch: pytest.MonkeyPatch) -> None:
-    def lvs(argv: list[str]) -> Result:
+    def lvs(argv: list[str]) -> ProcessResult:
         assert " ".join(argv).startswith("lvs --reportformat json --units b --nosuffix --options ")
-        return Result((), 0, '{"report": [{"lv": []}]}', "")
+        return ProcessResult((), 0, '{"report": [{"lv": []}]}', "")
 
-    monkeypatch.setattr(thin, "devices", lambda _: {Path("/a"): f"{thin.MAPPER}a-b"})
+    monkeypatch.setattr(thin, "read_mount_sources", lambda _: {Path("/a"): f"{thin.MAPPER}a-b"})
     monkeypatch.setattr(thin, "run", lvs)
-    assert thin.mounted() == {}
+    assert thin.read_mounted_pool_usage() == {}
 
 
 def test_secrets_have_the_names_that_people_give_them_by() -> None:
@@ -341,5 +346,5 @@ def test_secrets_have_the_names_that_people_give_them_by() -> None:
 
 
 def test_where_the_installer_leaves_a_storage() -> None:
-    assert registry.path_of("nas") == Path("/etc/slipway/storages/nas.toml")
-    assert registry.secret_of("nas") == Path("/etc/slipway/storages/nas.secret")
+    assert registry.config_path("nas") == Path("/etc/slipway/storages/nas.toml")
+    assert registry.secret_path("nas") == Path("/etc/slipway/storages/nas.secret")

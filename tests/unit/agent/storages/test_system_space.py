@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 from agent.core.template import TEMPLATES
 from agent.storages import system_space
 from tests.unit.agent.own_node import btrfs, install, own_folders, stand_in
@@ -21,9 +21,9 @@ def test_the_system_has_a_reservation_once(tmp_path: Path) -> None:
         assert system == "rpool/ROOT/slipway"
         folder = Path("/etc/zfs/node1", system)
         folder.mkdir(parents=True)
-        assert not system_space.is_kept(system)
-        system_space.keep(system)
-        assert system_space.is_kept(system)
+        assert not system_space.has_reservation(system)
+        system_space.reserve_space(system)
+        assert system_space.has_reservation(system)
         # Half of what is left.
         assert (folder / ".reservation").read_text() == "2000\n"
 
@@ -59,6 +59,6 @@ def test_a_large_pool_gives_four_gibibytes(tmp_path: Path) -> None:
             f'case "$1 $2" in "list -H") echo 5 {2**40} ;; "get -H") echo none ;; '
             '*) echo "$@" | tee /etc/told ;; esac',
         )
-        assert not system_space.is_kept("rpool/ROOT")
-        system_space.keep("rpool/ROOT")
+        assert not system_space.has_reservation("rpool/ROOT")
+        system_space.reserve_space("rpool/ROOT")
         assert Path("/etc/told").read_text() == f"set reservation={5 + (4 << 30)} rpool/ROOT\n"

@@ -6,7 +6,14 @@ import json
 from pathlib import Path
 
 from agent.core.template import TEMPLATES
-from agent.storages.thin import PROFILE, ThinUsage, grows, make_grow, mounted, usage
+from agent.storages.thin import (
+    PROFILE,
+    ThinUsage,
+    enable_autoextend,
+    has_autoextend,
+    parse_pool_usage,
+    read_mounted_pool_usage,
+)
 from tests.unit.agent.own_node import own_folders, stand_in
 
 MAPPED = "/dev/mapper/slipway-"
@@ -35,12 +42,12 @@ VOLUMES = [
 
 
 def test_the_pool_counts_and_not_what_lies_in_it() -> None:
-    assert usage(VOLUMES, f"{MAPPED}images") == ThinUsage(1000000, 975000, 4000, 1000)
+    assert parse_pool_usage(VOLUMES, f"{MAPPED}images") == ThinUsage(1000000, 975000, 4000, 1000)
 
 
 def test_other_file_systems_lie_in_no_pool() -> None:
-    assert usage(VOLUMES, f"{MAPPED}root") is None
-    assert usage(VOLUMES, "/dev/mapper/crypt") is None
+    assert parse_pool_usage(VOLUMES, f"{MAPPED}root") is None
+    assert parse_pool_usage(VOLUMES, "/dev/mapper/crypt") is None
 
 
 def test_all_pools_are_asked_for_at_once(tmp_path: Path) -> None:
@@ -52,20 +59,23 @@ def test_all_pools_are_asked_for_at_once(tmp_path: Path) -> None:
         table.write_text("proc /proc proc rw 0 0\n" + "".join(rows))
         stand_in("lvs", f"echo >>/etc/asked\ncat <<'END'\n{said}\nEND")
         usage_of_data = ThinUsage(1000000, 975000, 4000, 1000)
-        assert mounted(table) == {Path("/images"): usage_of_data, Path("/no space"): usage_of_data}
+        assert read_mounted_pool_usage(table) == {
+            Path("/images"): usage_of_data,
+            Path("/no space"): usage_of_data,
+        }
         assert Path("/etc/asked").read_text() == "\n"
 
 
 def test_what_is_used_are_whole_bytes() -> None:
     odd = [volume("data", data="33.33333", metadata="33.33"), volume("images", pool="data")]
-    assert usage(odd, f"{MAPPED}images") == ThinUsage(1000000, 333333, 4000, 1333)
+    assert parse_pool_usage(odd, f"{MAPPED}images") == ThinUsage(1000000, 333333, 4000, 1333)
 
 
 def test_a_pool_is_made_to_grow(tmp_path: Path) -> None:
     with own_folders(tmp_path):
         stand_in("lvs", '[ "$*" = "--noheadings --options lv_profile a/b" ] && cat /etc/profile')
         stand_in("lvchange", '[ "$1 $3" = "--metadataprofile a/b" ] && echo "  $2" >/etc/profile')
-        assert not grows("a", "b")
-        make_grow("a", "b")
-        assert grows("a", "b")
+        assert not has_autoextend("a", "b")
+        enable_autoextend("a", "b")
+        assert has_autoextend("a", "b")
     assert (TEMPLATES / f"package/etc/lvm/profile/{PROFILE}.profile").exists()

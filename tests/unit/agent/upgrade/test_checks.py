@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from agent.core.errors import SlipwayError
-from agent.guests.maintenance.model import Maintenance, Row, Table
-from agent.health.model import Health, Memory
-from agent.overview.model import Answer, Overview, Part, Problem
+from agent.guests.maintenance.model import DrainPlan, DrainPlanRow, MaintenanceRecord
+from agent.health.model import HealthReport, MemoryHealth
+from agent.overview.model import NodeReport, Overview, Problem, ReportSection
 from agent.upgrade import checks
-from agent.upgrade.checks import Check
+from agent.upgrade.checks import FailedCheck
 
 GIB = 1 << 30
 
@@ -19,7 +19,7 @@ def names(found: object) -> list[tuple[str, str]]:
 
 
 def test_all_members_are_there_and_take_guests() -> None:
-    found = checks.of_members({"a", "b", "c"}, {"a", "c"}, {"c": Maintenance("empty", 1)})
+    found = checks.check_members({"a", "b", "c"}, {"a", "c"}, {"c": MaintenanceRecord("empty", 1)})
     assert names(found) == [("members", "b"), ("members", "c")]
 
 
@@ -27,20 +27,20 @@ def test_all_members_are_there_and_take_guests() -> None:
     ("nodes", "may_fail", "fails"), [(3, 1, False), (3, 0, True), (1, 0, False)]
 )
 def test_the_others_keep_their_quorum(nodes: int, may_fail: int, fails: bool) -> None:
-    state = Part(value={"quorum": {"nodes": nodes, "may_fail": may_fail}})
-    found = Overview(node="a", cluster=Answer(parts={"cluster": state}), nodes={})
-    assert names(checks.of_quorum(found)) == [("members", "")] * fails
+    state = ReportSection(value={"quorum": {"nodes": nodes, "may_fail": may_fail}})
+    found = Overview(node="a", cluster=NodeReport(parts={"cluster": state}), nodes={})
+    assert names(checks.check_quorum(found)) == [("members", "")] * fails
 
 
 def test_each_guest_has_somewhere_to_go() -> None:
     rows = (
-        Row(kind="machine", name="web", fate="moves", node="b"),
-        Row(
+        DrainPlanRow(kind="machine", name="web", fate="moves", node="b"),
+        DrainPlanRow(
             kind="machine", name="card", fate="cannot move", why="b: a card", todo="rule card stop"
         ),
-        Row(kind="container", name="mail", fate="is shut down"),
+        DrainPlanRow(kind="container", name="mail", fate="is shut down"),
     )
-    (found,) = checks.of_guests(Table(node="a", takers=("b",), rows=rows))
+    (found,) = checks.check_guests(DrainPlan(node="a", takers=("b",), rows=rows))
     assert "card cannot leave a: b: a card" in found.what and found.todo == "rule card stop"
 
 
@@ -49,16 +49,16 @@ def test_each_guest_has_somewhere_to_go() -> None:
     [(("x", "x"), ("web",), False), (("x", "y"), (), False), (("x", "y"), ("web",), True)],
 )
 def test_processors(offers: tuple[str, ...], bound: tuple[str, ...], fails: bool) -> None:
-    assert bool(list(checks.of_processors(offers, bound))) is fails
+    assert bool(list(checks.check_processors(offers, bound))) is fails
 
 
 def test_the_others_have_room_for_each_nodes_guests() -> None:
-    def health(free: int, size: int) -> Health:
-        return Health(memory=Memory(available=free * GIB, size=size * GIB))
+    def health(free: int, size: int) -> HealthReport:
+        return HealthReport(memory=MemoryHealth(available=free * GIB, size=size * GIB))
 
     full = {"a": health(2, 16), "b": health(5, 16), "c": health(5, 8)}
-    assert names(checks.of_memory(full)) == [("memory", "a"), ("memory", "b")]
-    assert not list(checks.of_memory({"a": health(1, 64)}))
+    assert names(checks.check_memory(full)) == [("memory", "a"), ("memory", "b")]
+    assert not list(checks.check_memory({"a": health(1, 64)}))
 
 
 def test_data_without_a_second_copy_waits() -> None:
@@ -68,14 +68,17 @@ def test_data_without_a_second_copy_waits() -> None:
         Problem(level="warning", what="hot", name="a/disk/sda", node="a"),
         Problem(level="info", what="copying", name="a/pool/tank", node="a"),
     )
-    found = Overview(node="a", cluster=Answer(), nodes={}, problems=problems)
-    assert [each.what for each in checks.of_disks(found)] == ["degraded", "old"]
+    found = Overview(node="a", cluster=NodeReport(), nodes={}, problems=problems)
+    assert [each.what for each in checks.check_disks(found)] == ["degraded", "old"]
 
 
 def test_a_person_may_accept_a_check_by_its_name() -> None:
-    failed = [Check(name="space", what="full", todo="apt clean"), Check(name="memory", what="low")]
+    failed = [
+        FailedCheck(name="space", what="full", todo="apt clean"),
+        FailedCheck(name="memory", what="low"),
+    ]
     with pytest.raises(SlipwayError, match="(?s)full.*low.*--accept memory --accept space"):
-        checks.refuse(failed, ())
+        checks.require_checks_accepted(failed, ())
     with pytest.raises(SlipwayError, match="low"):
-        checks.refuse(failed, ("space",))
-    checks.refuse(failed, ("space", "memory"))
+        checks.require_checks_accepted(failed, ("space",))
+    checks.require_checks_accepted(failed, ("space", "memory"))

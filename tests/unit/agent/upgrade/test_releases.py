@@ -12,14 +12,14 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
 from agent.core.errors import CommandFailed, SlipwayError
+from agent.core.process import run
 from agent.upgrade import checks
 from agent.upgrade import installed as packages
-from agent.upgrade import look, releases
+from agent.upgrade import query, releases
 from image.core.site_keys import SiteKeys
-from image.packaging.metapackage import Metapackage, make_metapackage
-from image.packaging.repository import make_release, publish_release
+from image.packaging.metapackage import Metapackage, build_metapackage
+from image.packaging.repository import build_release, publish_release
 from tests.lab.web_server import served
 from tests.places import TOP
 from tests.unit.agent.own_node import mount, own_folders
@@ -61,9 +61,9 @@ def publish(
     """A release whose slipway-node needs these packages."""
     made = repository.parent / f"made-{name}-{len(depends)}"
     about = Metapackage(releases.NODE, name, "all of it")
-    deb = make_metapackage(about, depends or ("libc6",), TOP, made)
+    deb = build_metapackage(about, depends or ("libc6",), TOP, made)
     os.utime(deb, (date + len(depends),) * 2)
-    make_release(name, [deb], keys, made, debian)
+    build_release(name, [deb], keys, made, debian)
     publish_release(made, repository)
     return repository / name
 
@@ -75,9 +75,9 @@ def installed() -> str:
 @pytest.mark.lab
 def test_a_node_installs_what_its_site_has_signed(node: Path, keys: SiteKeys) -> None:
     release = publish(node, keys, "1.0")
-    assert [each.name for each in releases.on_medium(node)] == ["1.0"]
-    releases.prepare("1.0", f"file:{release}", zfs=False)
-    releases.install(zfs=False)
+    assert [each.name for each in releases.read_medium_releases(node)] == ["1.0"]
+    releases.download_release("1.0", f"file:{release}", zfs=False)
+    releases.install_release(zfs=False)
     assert installed() == "1.0"
 
 
@@ -85,15 +85,15 @@ def test_a_node_installs_what_its_site_has_signed(node: Path, keys: SiteKeys) ->
 def test_a_repository_may_go_away_in_the_middle(node: Path, keys: SiteKeys) -> None:
     publish(node, keys, "1.0")
     with served(node, "127.0.0.1") as address:
-        releases.prepare("1.0", f"{address}/1.0", zfs=False)
-    releases.install(zfs=False)
+        releases.download_release("1.0", f"{address}/1.0", zfs=False)
+    releases.install_release(zfs=False)
     assert installed() == "1.0"
 
 
 def test_a_clock_that_is_behind_is_named(node: Path, keys: SiteKeys) -> None:
     release = publish(node, keys, "1.0", date=int(time.time()) + 86400)
     with pytest.raises(SlipwayError, match="from the future, by this node's clock"):
-        releases.prepare("1.0", f"file:{release}", zfs=False)
+        releases.download_release("1.0", f"file:{release}", zfs=False)
 
 
 def test_a_release_that_somebody_has_changed_is_refused(node: Path, keys: SiteKeys) -> None:
@@ -101,7 +101,7 @@ def test_a_release_that_somebody_has_changed_is_refused(node: Path, keys: SiteKe
     signed = release / "dists/1.0/InRelease"
     signed.write_text(signed.read_text().replace("Origin: Slipway", "Origin: Elsewhere"))
     with pytest.raises(CommandFailed, match="(?i)signature|signed"):
-        releases.prepare("1.0", f"file:{release}", zfs=False)
+        releases.download_release("1.0", f"file:{release}", zfs=False)
 
 
 def test_a_published_release_never_changes(node: Path, keys: SiteKeys) -> None:
@@ -111,52 +111,52 @@ def test_a_published_release_never_changes(node: Path, keys: SiteKeys) -> None:
         publish(node, keys, "1.0", "libc6", "dpkg")
     assert (release / "dists/1.0/InRelease").read_text() == before
     publish(node, keys, "1.1", "libc6", "dpkg")
-    found = releases.on_medium(node)
+    found = releases.read_medium_releases(node)
     assert [each.name for each in found] == ["1.0", "1.1"]
-    assert releases.chosen(found, None).name == "1.1"
+    assert releases.select_release(found, None).name == "1.1"
     with pytest.raises(SlipwayError, match="no release 2"):
-        releases.chosen(found, "2")
+        releases.select_release(found, "2")
 
 
 def test_a_medium_is_shared_with_the_others(node: Path, keys: SiteKeys) -> None:
     release = publish(node, keys, "1.0")
-    assert releases.share(release, "192.0.2.1") == "http://192.0.2.1:2227/.releases/1.0"
+    assert releases.share_release(release, "192.0.2.1") == "http://192.0.2.1:2227/.releases/1.0"
     about = json.loads((releases.SHARED / "1.0/release.json").read_text())
     assert about["name"] == "1.0"
     # Who has it does not ask itself over the network.
-    releases.prepare("1.0", "http://192.0.2.1:2227/.releases/1.0", zfs=False)
+    releases.download_release("1.0", "http://192.0.2.1:2227/.releases/1.0", zfs=False)
 
 
 def test_what_a_node_needs_is_not_removed() -> None:
     """Said by apt 3.0.4."""
     said = "Remv zfs-dkms [2.3.9-0+deb13u1]\nRemv dkms [3.2.1-1]\nInst slipway-zfs (1 now [all])\n"
-    assert releases.removed(said) == []
-    assert releases.removed(f"{said}Remv pacemaker [3.0.0-2]\n") == ["pacemaker"]
+    assert releases.parse_removed_packages(said) == []
+    assert releases.parse_removed_packages(f"{said}Remv pacemaker [3.0.0-2]\n") == ["pacemaker"]
 
 
 @pytest.mark.lab
 def test_what_is_held_is_fetched_and_what_would_go_is_named(node: Path, keys: SiteKeys) -> None:
-    releases.prepare("1.0", f"file:{publish(node, keys, '1.0')}", zfs=False)
-    releases.install(zfs=False)
+    releases.download_release("1.0", f"file:{publish(node, keys, '1.0')}", zfs=False)
+    releases.install_release(zfs=False)
     about = Metapackage("from-elsewhere", "1", "needs the old release")
-    run(["dpkg", "--install", make_metapackage(about, (f"{releases.NODE} (= 1.0)",), TOP, node)])
+    run(["dpkg", "--install", build_metapackage(about, (f"{releases.NODE} (= 1.0)",), TOP, node)])
     run(["apt-mark", "hold", releases.NODE])
     newer, before = f"file:{publish(node, keys, '1.1')}", releases.SOURCES.read_text()
     assert releases.would_remove("1.1", newer, zfs=False) == ["from-elsewhere"]
     assert releases.SOURCES.read_text() == before
-    releases.prepare("1.1", newer, zfs=False)
+    releases.download_release("1.1", newer, zfs=False)
     # As libc6-dev came for DKMS, on nodes of 0.1.0.
     run(["apt-mark", "auto", "from-elsewhere"])
     assert releases.would_remove("1.1", newer, zfs=False) == []
 
 
 def upgrade(release: Path) -> None:
-    releases.prepare(release.name, f"file:{release}", zfs=False)
-    releases.install(zfs=False)
+    releases.download_release(release.name, f"file:{release}", zfs=False)
+    releases.install_release(zfs=False)
 
 
 def check(release: Path, **options: bool) -> list[str]:
-    found = look.of_release("node1", release.name, f"file:{release}", **options)
+    found = query.run_release_checks("node1", release.name, f"file:{release}", **options)
     return [each.what for each in found]
 
 
@@ -164,7 +164,7 @@ def check(release: Path, **options: bool) -> list[str]:
 def test_only_a_newer_release_is_installed(node: Path, keys: SiteKeys) -> None:
     newer = publish(node, keys, "1.0+20")
     older = publish(node, keys, "1.0+9", date=1_700_000_100)
-    assert releases.chosen(releases.on_medium(node), None).name == newer.name
+    assert releases.select_release(releases.read_medium_releases(node), None).name == newer.name
     assert check(newer) == []
     upgrade(newer)
     assert check(newer) == ["the release (1.0+20) is already installed"]
@@ -192,7 +192,7 @@ def test_the_site_key_is_replaced_as_the_manual_says(node: Path, tmp_path: Path)
     shutil.copy(new.packages, releases.SITE_KEY)
     assert check(release) == []
     nodes = {"node1": releases.read_installation(), "node2": other, "off": releases.Installation()}
-    assert [each.node for each in checks.of_keys("node1", nodes)] == ["node2"]
+    assert [each.node for each in checks.check_site_keys("node1", nodes)] == ["node2"]
 
 
 def test_a_release_bypasses_the_proxy_and_a_stale_copy_and_may_leave_its_server(
@@ -204,8 +204,8 @@ def test_a_release_bypasses_the_proxy_and_a_stale_copy_and_may_leave_its_server(
     with served(node, "127.0.0.1") as address, served(node.parent / "proxy", "127.0.0.1") as proxy:
         Path("/etc/apt/apt.conf.d/90slipway-proxy").write_text(f'Acquire::http::Proxy "{proxy}";')
         monkeypatch.setenv("http_proxy", proxy)
-        assert releases.listed(address)
-        releases.prepare("1.0", f"{address}/1.0", zfs=False)
+        assert releases.fetch_releases(address)
+        releases.download_release("1.0", f"{address}/1.0", zfs=False)
     releases.disable_source()
     run([*releases.APT, "update", "--error-on=any"])
     assert releases.last_repository() == address
@@ -215,7 +215,7 @@ def test_a_locked_package_database_is_waited_for(node: Path, monkeypatch) -> Non
     with open("/var/lib/dpkg/lock-frontend", "w") as lock:
         fcntl.lockf(lock, fcntl.LOCK_EX)
         monkeypatch.setattr(
-            packages, "LOCK_TRIES", packages.Tries(0, 0, 60, sleep=lambda _: lock.close())
+            packages, "LOCK_TRIES", packages.Backoff(0, 0, 60, sleep=lambda _: lock.close())
         )
         packages.run_unlocked(["dpkg", "--configure", "--pending"])
         assert lock.closed

@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
-from agent.core.commands import perform
+from agent.core.command_plan import run_plan
+from agent.core.process import run
 from agent.core.template import TEMPLATES
-from agent.upgrade import old_system, restore, work
-from agent.upgrade.model import CAME_BACK
-from agent.upgrade.roots import BtrfsRoot
+from agent.upgrade import operations, restore, rollback
+from agent.upgrade.model import ROLLBACK_MARKER
+from agent.upgrade.root_snapshots import BtrfsRoot
 from tests.unit.agent.own_node import mount, own_folders, stand_in
 
 CONTROL = """Package: daemon
@@ -77,7 +77,7 @@ def top(tmp_path):
             write(system, dict.fromkeys(DATA, "before") | before)
             (system / "srv").mkdir()
             install(system, "1", tmp_path)
-            perform(BtrfsRoot(disk, "@").keep())
+            run_plan(BtrfsRoot(disk, "@").keep())
             install(system, "2", tmp_path)
             edited = ("etc/edited.conf", "var/lib/daemon/state", "home/new", *DATA)
             write(system, dict.fromkeys(edited, "after") | {"boot/initrd": "2"})
@@ -119,22 +119,22 @@ def test_packages_are_rolled_back_and_everything_else_stays(top, tmp_path):
     )
     stand_in("systemctl", f'echo "$*" >>{asked}')
     (tmp_path / "esp/grub").mkdir(parents=True)
-    write(Path("/"), old_system.take_over(root, ["1A2B-3C4D"]))
-    run(["sh", old_system.PROGRAM])
+    write(Path("/"), rollback.render_rollback_files(root, ["1A2B-3C4D"]))
+    run(["sh", rollback.PROGRAM])
     assert_rolled_back(system)
     assert (copy / "srv/disk").read_text() == "on a dataset"
     assert "next=back" in (tmp_path / "esp/grub/trial.env").read_text()
     assert asked.read_text().endswith("--force reboot\n")
-    (newer,) = (system / old_system.REPLACED.relative_to("/")).iterdir()
+    (newer,) = (system / rollback.REPLACED.relative_to("/")).iterdir()
     kept = ("usr/bin/daemon", "usr/share/added/file", "etc/untouched.conf", "etc/added.conf")
     assert read(newer) == dict.fromkeys((*kept, "boot/initrd"), "2")
     # The root boots with the same script and the marker.
-    for path in (CAME_BACK, old_system.PROGRAM, old_system.WANTED):
+    for path in (ROLLBACK_MARKER, rollback.PROGRAM, rollback.WANTED):
         assert os.path.lexists(system / path.relative_to("/"))
     run(["umount", copy / "srv"])
-    write(Path("/"), {CAME_BACK: ""})
-    run(["sh", old_system.PROGRAM])
-    assert not copy.exists() and not old_system.PROGRAM.exists()
+    write(Path("/"), {ROLLBACK_MARKER: ""})
+    run(["sh", rollback.PROGRAM])
+    assert not copy.exists() and not rollback.PROGRAM.exists()
     assert_rolled_back(system)
 
 
@@ -182,17 +182,17 @@ def test_a_full_disk_costs_only_files_that_can_be_installed_again(top, monkeypat
 def test_replaced_files_stay_for_a_week_and_old_kernels_go(tmp_path, monkeypatch):
     asked = Path("/var/lib/asked")
     kernels = [f"6.12.{number}+deb13-amd64" for number in (9, 43, 100, 122, 130)]
-    monkeypatch.setattr(work.installed.platform, "release", lambda: kernels[3])
-    monkeypatch.setattr(old_system, "root_of_node", lambda: None)
+    monkeypatch.setattr(operations.installed.platform, "release", lambda: kernels[3])
+    monkeypatch.setattr(rollback, "detect_root_volume", lambda: None)
     with own_folders(tmp_path):
         listed = "".join(f"installed linux-image-{version} 1\n" for version in kernels)
         stand_in("dpkg-query", f"printf '{listed}'")
         for program in ("apt-get", "systemctl"):
             stand_in(program, f'echo "$*" >>{asked}')
-        write(old_system.REPLACED, {"old/file": "", "young/file": ""})
-        os.utime(old_system.REPLACED / "old", (time.time() - old_system.WEEK - 60,) * 2)
-        work.forget()
-        assert [path.name for path in old_system.REPLACED.iterdir()] == ["young"]
+        write(rollback.REPLACED, {"old/file": "", "young/file": ""})
+        os.utime(rollback.REPLACED / "old", (time.time() - rollback.WEEK - 60,) * 2)
+        operations.delete_expired_rollback()
+        assert [path.name for path in rollback.REPLACED.iterdir()] == ["young"]
         assert (
             asked.read_text() == f"--yes purge linux-image-{kernels[1]} linux-image-{kernels[0]}\n"
         )

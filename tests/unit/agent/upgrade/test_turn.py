@@ -6,15 +6,22 @@ from datetime import date, timedelta
 
 import pytest
 
-from agent.upgrade.model import NODE, UPGRADE, Progress, Upgrade, goes_on, turn
-from agent.upgrade.order import ordered, updates_on
+from agent.upgrade.model import (
+    NODE,
+    UPGRADE,
+    UpgradePlan,
+    UpgradeProgress,
+    is_in_progress,
+    select_current_node,
+)
+from agent.upgrade.order import select_updating_node, sort_for_upgrade
 
 
 def texts(*steps: str, pause: bool = False) -> dict[str, str]:
     nodes = [f"node{number}" for number in range(1, len(steps) + 1)]
-    what = Upgrade(release="2", source="x", order=tuple(nodes), pause=pause)
+    what = UpgradePlan(release="2", source="x", order=tuple(nodes), pause=pause)
     told = {
-        NODE + node: Progress(step=step).model_dump_json()  # type: ignore[arg-type]
+        NODE + node: UpgradeProgress(step=step).model_dump_json()  # type: ignore[arg-type]
         for node, step in zip(nodes, steps, strict=True)
         if step != "waiting"
     }
@@ -34,28 +41,30 @@ def texts(*steps: str, pause: bool = False) -> dict[str, str]:
     ],
 )
 def test_one_after_the_other(steps: tuple[str, ...], who: str | None) -> None:
-    assert turn(texts(*steps)) == who
+    assert select_current_node(texts(*steps)) == who
 
 
 def test_another_release_may_follow_one_that_has_failed() -> None:
-    assert not goes_on(texts("done", "failed", "waiting"))
-    assert goes_on(texts("done", "fetching")) and goes_on(texts("returning", "done"))
+    assert not is_in_progress(texts("done", "failed", "waiting"))
+    assert is_in_progress(texts("done", "fetching")) and is_in_progress(texts("returning", "done"))
 
 
 def test_nobody_begins_in_a_pause() -> None:
-    assert turn(texts("waiting", "waiting", pause=True)) == "node1"
-    assert turn(texts("done", "waiting", pause=True)) is None
+    assert select_current_node(texts("waiting", "waiting", pause=True)) == "node1"
+    assert select_current_node(texts("done", "waiting", pause=True)) is None
     # Who has begun is not stopped.
-    assert turn(texts("done", "installing", pause=True)) == "node2"
-    assert turn({}) is None
+    assert select_current_node(texts("done", "installing", pause=True)) == "node2"
+    assert select_current_node({}) is None
 
 
 def test_the_leader_is_last_and_who_has_few_guests_first() -> None:
     guests = {"a": 5, "b": 0, "c": 1}
-    assert ordered({"a", "b", "c", "d"}, "b", guests) == ("d", "c", "a", "b")
+    assert sort_for_upgrade({"a", "b", "c", "d"}, "b", guests) == ("d", "c", "a", "b")
 
 
 def test_each_night_another_member_updates_itself() -> None:
     members = ["node3", "node1", "node2"]
-    nights = [updates_on(date(2026, 12, 23) + timedelta(each), members) for each in range(6)]
+    nights = [
+        select_updating_node(date(2026, 12, 23) + timedelta(each), members) for each in range(6)
+    ]
     assert sorted(nights[:3]) == sorted(members) and nights[:3] == nights[3:]

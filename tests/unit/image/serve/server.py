@@ -8,13 +8,13 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, TypeVar
 
-from image.serve import boot, kits, machines, reports, serving
-from image.serve.boot import Decision
-from image.serve.facts import Facts, posted_facts
+from image.serve import answer_access, boot, kits, machines, reports
+from image.serve.boot import BootDecision
+from image.serve.facts import MachineFacts, parse_identity
 from image.serve.load_site import LoadedSite
 from image.serve.machines import Machine
-from image.serve.news import read
 from image.serve.page import buttons
+from image.serve.report_parser import parse_report
 from image.serve.store import Store
 from tests.serve.simulated import identity, mac_of
 
@@ -32,16 +32,16 @@ class Server:
     def do(self, change: Callable[[sqlite3.Connection], T]) -> T:
         return self.store.change(change).result(30)
 
-    def boot(self, number: int, **changes: str) -> Decision:
-        facts = posted_facts(identity(number))
+    def boot(self, number: int, **changes: str) -> BootDecision:
+        facts = parse_identity(identity(number))
         serial, uuid = (changes.get(x, getattr(facts, x)) for x in ("serial", "uuid"))
-        known = Facts(facts.macs, serial, uuid)
-        return self.do(lambda db: boot.decide(db, self.loaded, known, "192.0.2.9"))
+        known = MachineFacts(facts.macs, serial, uuid)
+        return self.do(lambda db: boot.decide_boot(db, self.loaded, known, "192.0.2.9"))
 
     def answer(
         self,
         number: int,
-        decision: Decision,
+        decision: BootDecision,
         *nodes: str,
         said: Any = None,
         client: str = "192.0.2.9",
@@ -49,24 +49,28 @@ class Server:
         """None where it starts from its disk. nodes: on its disks, as in `identity`; said: another
         identity.
         """
-        facts = posted_facts(said or identity(number, *nodes))
+        facts = parse_identity(said or identity(number, *nodes))
         token = decision.answer_token.get_secret_value()
-        content = self.do(lambda db: serving.serve(db, self.loaded, facts, token, client, HOOK))
+        content = self.do(
+            lambda db: answer_access.serve_answer(db, self.loaded, facts, token, client, HOOK)
+        )
         return content and json.loads(content)
 
     def install(self, number: int, *nodes: str) -> Any:
         return self.answer(number, self.boot(number), *nodes)
 
     def report(self, answer: Any, document: object) -> None:
-        token, clusters = answer["webhook"]["token"], kits.clusters(self.loaded.site.groups)
-        self.do(lambda db: reports.apply(db, token, [read(document)], clusters))
+        token, clusters = answer["webhook"]["token"], kits.map_groups_to_clusters(
+            self.loaded.site.groups
+        )
+        self.do(lambda db: reports.apply_reports(db, token, [parse_report(document)], clusters))
 
     def machine(self, number: int) -> Machine:
-        (found,) = machines.owners(self.store.reader, [mac_of(number)])
+        (found,) = machines.find_by_macs(self.store.reader, [mac_of(number)])
         return found
 
     def press(self, machine: Machine, button: Any) -> None:
-        self.do(lambda db: buttons.press(db, button, [machine], "192.0.2.9"))
+        self.do(lambda db: buttons.apply_to_selected(db, button, [machine], "192.0.2.9"))
 
 
 Make = Callable[..., Server]

@@ -15,14 +15,14 @@ from typing import Any
 import pytest
 from starlette.testclient import TestClient
 
-from image.serve import machines, neighbours, web
-from image.serve.app import application
+from image.serve import address_probe, machines, web
+from image.serve.app import create_application
 from image.serve.load_site import load_site
-from image.serve.machine_api import Addresses, MachineApi
+from image.serve.machine_api import MachineApi, ServerUrls
 from image.serve.page import session
 from image.serve.page.session import COOKIE, Sessions
 from image.serve.page.views import Page
-from image.serve.reports import LOGS
+from image.serve.reports import MAXIMUM_LOGS
 from image.serve.store import Store
 from tests.serve.process import make_site, site_text
 from tests.serve.simulated import SimulatedMachine, identity, mac_of
@@ -44,9 +44,9 @@ def sessions(tmp_path_factory: pytest.TempPathFactory) -> Sessions:
 def client(tmp_path: Path, sessions: Sessions) -> Iterator[TestClient]:
     make_site(tmp_path, site_text(80, 443, "by-hand"), 0)
     loaded, store = load_site(tmp_path / "site.toml"), Store(tmp_path / "state.sqlite")
-    addresses = Addresses(HTTP, HTTPS, f"{HTTP}/netboot", FINGERPRINT)
+    addresses = ServerUrls(HTTP, HTTPS, f"{HTTP}/netboot", FINGERPRINT)
     api = MachineApi(store, loaded, addresses, tmp_path / "netboot")
-    app = application(api, *Page(store, sessions).routes())
+    app = create_application(api, *Page(store, sessions).routes())
     with TestClient(app, HTTPS, raise_server_exceptions=False, follow_redirects=False) as opened:
         yield opened
     store.close()
@@ -77,7 +77,7 @@ def test_an_address_at_which_somebody_answers_is_not_given(
     async def at_others(addresses: Collection[str], macs: Collection[str]) -> frozenset[str]:
         return frozenset(addresses) & {"10.0.0.10", "10.0.0.11"}
 
-    monkeypatch.setattr(neighbours, "at_others", at_others)
+    monkeypatch.setattr(address_probe, "addresses_in_use", at_others)
     machine = SimulatedMachine(1, HTTP)
     boots(machine, client)
     client.post(f"/machines/{shown(client)['id']}/approve", data={"token": token})
@@ -207,13 +207,13 @@ def test_logs_are_kept_and_the_newest_is_shown_first(client: TestClient, token: 
     client.post("/machines/1/approve", data={"token": token})
     boots(machine, client)
     headers = {"Authorization": f"Bearer {machine.parameters['slipway.events-token']}"}
-    for number in range(1, LOGS + 3):
+    for number in range(1, MAXIMUM_LOGS + 3):
         text = f"log <{number}>".encode() + b"\xff"
         assert client.post("/logs?source=agent", content=text, headers=headers).status_code == 204
-    assert shown(client)["logs"] == [f"/logs/{x}" for x in range(LOGS + 2, 2, -1)]
-    assert client.get(f"/logs/{LOGS + 2}").text == f"log <{LOGS + 2}>\ufffd"
+    assert shown(client)["logs"] == [f"/logs/{x}" for x in range(MAXIMUM_LOGS + 2, 2, -1)]
+    assert client.get(f"/logs/{MAXIMUM_LOGS + 2}").text == f"log <{MAXIMUM_LOGS + 2}>\ufffd"
     assert client.get("/logs/1").status_code == 404
-    assert f"slipway_logs_total {LOGS + 2}\n" in client.get("/metrics").text
+    assert f"slipway_logs_total {MAXIMUM_LOGS + 2}\n" in client.get("/metrics").text
 
 
 def test_guesses_count_at_whichever_door(client: TestClient) -> None:
@@ -262,7 +262,7 @@ def test_the_cookie_stays_with_the_browser_and_the_server(client: TestClient) ->
     given = client.post("/login", data={"password": PASSWORD}).headers["set-cookie"].lower()
     assert given.startswith("__host-slipway=")
     flags = {"secure", "httponly", "samesite=strict", "path=/"}
-    assert flags | {f"max-age={session.SECONDS}"} <= set(given.split("; "))
+    assert flags | {f"max-age={session.SESSION_SECONDS}"} <= set(given.split("; "))
     (token,) = set(re.findall(r'name="token" value="([^"]+)"', client.get("/").text))
     taken = client.post("/logout", data={"token": token}).headers["set-cookie"].lower()
     assert flags | {"max-age=0"} <= set(taken.split("; "))
@@ -465,7 +465,7 @@ def test_the_history_says_from_where_a_button_was_pressed(client, token: str, pa
     assert shown(client)["last"]["text"] == "approve was pressed, at 192.0.2.9"
 
 
-@pytest.mark.parametrize("error", [web.Ambiguous, web.AnswerProblem, web.StoreError])
+@pytest.mark.parametrize("error", [web.AmbiguousMatchError, web.AnswerRenderError, web.StoreError])
 def test_machines_are_told_to_ask_again_for_what_a_person_can_mend(error: type) -> None:
     assert web.STATUS[error] == 503
 

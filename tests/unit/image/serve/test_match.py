@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from image.serve import match
-from image.serve.facts import Facts
-from image.serve.match import Ambiguous, holds
+from image.serve.facts import MachineFacts
+from image.serve.match import AmbiguousMatchError, evaluate_match
 from image.serve.site import Match
 from tests.unit.image.serve.site import site
 
@@ -17,8 +17,8 @@ IDENTITY = {
     "disks": [{"model": "A"}, {"model": "B"}],
     "secure": True,
 }
-FACTS = Facts(("52:54:00:00:00:01", "52:54:00:00:00:02"), "S1", "uuid-1", IDENTITY)
-BOOT = Facts(("52:54:00:00:00:01",))
+FACTS = MachineFacts(("52:54:00:00:00:01", "52:54:00:00:00:02"), "S1", "uuid-1", IDENTITY)
+BOOT = MachineFacts(("52:54:00:00:00:01",))
 
 
 @pytest.mark.parametrize(
@@ -44,8 +44,8 @@ BOOT = Facts(("52:54:00:00:00:01",))
 )
 def test_conditions(wanted: dict[str, object], result: bool, at_boot: bool | None) -> None:
     table = Match.model_validate(wanted)
-    assert holds(table, FACTS) is result
-    assert holds(table, BOOT) is at_boot
+    assert evaluate_match(table, FACTS) is result
+    assert evaluate_match(table, BOOT) is at_boot
 
 
 GROUPS = """
@@ -64,7 +64,7 @@ match.serial = "S1"
 """
 
 
-def found(folder: Path, facts: Facts, groups: str = GROUPS) -> str:
+def found(folder: Path, facts: MachineFacts, groups: str = GROUPS) -> str:
     group = match.matching_tables(site(folder, groups).site, facts).group
     return group.name if group else ""
 
@@ -72,23 +72,23 @@ def found(folder: Path, facts: Facts, groups: str = GROUPS) -> str:
 def test_the_most_specific_wins(tmp_path: Path) -> None:
     assert found(tmp_path, BOOT) == "rack"
     assert found(tmp_path, FACTS) == "one"
-    other = Facts(("52:54:00:00:00:01",), "S2", "", IDENTITY)
+    other = MachineFacts(("52:54:00:00:00:01",), "S2", "", IDENTITY)
     assert found(tmp_path, other) == "dell"
-    assert found(tmp_path, Facts(("00:00:00:00:00:01",))) == "all"
+    assert found(tmp_path, MachineFacts(("00:00:00:00:00:01",))) == "all"
 
 
 def test_more_conditions_are_more_specific(tmp_path: Path) -> None:
     two = '[[groups]]\nname = "two"\nmatch = {mac = "52:*", serial = "S*"}\n'
     long = '[[groups]]\nname = "long"\nmatch.mac = "52:54:00:00:00:0*"\n'
-    assert found(tmp_path, Facts(BOOT.macs, "S1"), two + long) == "two"
+    assert found(tmp_path, MachineFacts(BOOT.macs, "S1"), two + long) == "two"
     pointers = """match.identity = {"/secure" = "true", "/dmi/a~1b" = "1"}"""
     more = f'[[groups]]\nname = "pointers"\n{pointers}\n'
-    assert found(tmp_path, Facts(BOOT.macs, "S2", "", IDENTITY), GROUPS + more) == "pointers"
+    assert found(tmp_path, MachineFacts(BOOT.macs, "S2", "", IDENTITY), GROUPS + more) == "pointers"
 
 
 def test_two_that_are_equal_are_an_error(tmp_path: Path) -> None:
     more = '[[groups]]\nname = "too"\nmatch.mac = "*:00:00:01"\n'
     equal = '[[groups]]\nname = "same"\nmatch.mac = "52:54:*"\n'
     assert found(tmp_path, BOOT, GROUPS + more) == "too"
-    with pytest.raises(Ambiguous, match="rack and same"):
+    with pytest.raises(AmbiguousMatchError, match="rack and same"):
         found(tmp_path, BOOT, GROUPS + equal)

@@ -10,9 +10,9 @@ import pytest
 from agent.core.errors import SlipwayError
 from agent.core.template import render
 from image.serve import netboot_scripts as scripts
-from image.serve.netboot_scripts import Tree
+from image.serve.netboot_scripts import NetbootTree
 
-TREE = Tree("http://192.0.2.1:8080/netboot", "ab" * 32)
+TREE = NetbootTree("http://192.0.2.1:8080/netboot", "ab" * 32)
 ANSWER = "slipway.answer=https://192.0.2.1:8443/answer?id=7&x=[::1]"
 
 
@@ -86,19 +86,19 @@ def test_only_plain_http_starts_a_machine(url: str, tmp_path: Path) -> None:
     with pytest.raises(SlipwayError, match="http://"):
         scripts.grub_first(url)
     with pytest.raises(SlipwayError, match="http://"):
-        scripts.tree_of(tmp_path, url)
+        scripts.read_netboot_tree(tmp_path, url)
 
 
 def test_the_tree_of_a_folder(tmp_path: Path) -> None:
     (tmp_path / "live").mkdir()
     (tmp_path / scripts.LIVE_SUMS).write_bytes(b"digests\n")
-    tree = scripts.tree_of(tmp_path, "http://192.0.2.1/netboot/")
-    assert tree == Tree("http://192.0.2.1/netboot", hashlib.sha256(b"digests\n").hexdigest())
+    tree = scripts.read_netboot_tree(tmp_path, "http://192.0.2.1/netboot/")
+    assert tree == NetbootTree("http://192.0.2.1/netboot", hashlib.sha256(b"digests\n").hexdigest())
 
 
 def test_linux_gets_one_serial_line() -> None:
     """It speaks on the first, whatever comes after that."""
-    tree = Tree("http://192.0.2.1", "0" * 64)
+    tree = NetbootTree("http://192.0.2.1", "0" * 64)
     for wanted, line in (((), "ttyS0"), (("console=ttyS1,57600",), "ttyS1")):
         serial = [word for word in tree.with_parameters(wanted) if "=ttyS" in word]
         assert [word.partition(",")[0] for word in serial] == [f"console={line}"]
@@ -123,7 +123,7 @@ def test_the_screen_is_the_main_console_unless_a_serial_one_is_chosen() -> None:
     def main_console(line: str) -> str:
         return [word for word in line.split() if word.startswith("console=")][-1]
 
-    tree = Tree("http://192.0.2.1", "0" * 64)
+    tree = NetbootTree("http://192.0.2.1", "0" * 64)
     assert main_console(" ".join(tree.parameters)) == "console=tty0"
     assert main_console(" ".join(tree.with_parameters(["console=ttyS0"]))) == "console=ttyS0"
     live = {"parameters": scripts.KERNEL_PARAMETERS, "serial": scripts.SERIAL_LINES}

@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
+from image.serve.answer_access import ApprovalPendingError
 from image.serve.page import buttons, overview
-from image.serve.serving import Waiting
 from tests.serve.process import ANSWER
 from tests.serve.simulated import event, identity
 from tests.unit.image.serve.server import Make, Server
@@ -57,7 +57,7 @@ def test_a_node_that_the_server_does_not_know_starts(make: Make, nodes: tuple[st
     assert ("sda" in machine.reason, "sdb" in machine.reason) == (bool(nodes[0]), len(nodes) == 2)
     # No name was given to it.
     assert server.install(2)["global"]["fqdn"] == "node1.example.org"
-    (asked,) = server.do(lambda db: buttons.questions(db, "retry", [machine]))
+    (asked,) = server.do(lambda db: buttons.list_confirmations(db, "retry", [machine]))
     assert (asked.label, "erased" in asked.text) == ("Install again", True)
     assert any("node" in disk for disk in asked.disks)
     server.press(machine, "retry")
@@ -74,7 +74,7 @@ def test_a_machine_that_may_not_install_starts_its_node(make: Make) -> None:
     """GRUB tells no serial number, so that the installer has to ask."""
     table = '[[machines]]\nname = "db"\nmatch.serial = "SIM00009"\n'
     server = make(table, approve="listed")
-    with pytest.raises(Waiting):
+    with pytest.raises(ApprovalPendingError):
         server.answer(1, server.boot(1, serial=""))
     assert server.answer(1, server.boot(1, serial=""), "a") is None
     assert server.boot(1).boot == "disk"
@@ -93,7 +93,7 @@ def test_a_node_that_needs_no_look(make: Make) -> None:
     server = make()
     server.install(1, "a")
     server.do(lambda db: db.execute("UPDATE machines SET changed_at = 1"))
-    (row,) = overview.rows(server.store.reader)
+    (row,) = overview.read_machine_rows(server.store.reader)
     assert (row.shown, row.silent, row.machine.percent) == ("installed", False, 70)
 
 
@@ -156,7 +156,7 @@ def test_what_was_asked_for_is_done(make: Make, told: tuple[str, ...], by: str) 
         if by == "a person" or tried:
             server.press(server.machine(1), "retry")
         else:
-            server.do(lambda db: buttons.act(db, "retry", server.machine(1), "192.0.2.9"))
+            server.do(lambda db: buttons.apply_button(db, "retry", server.machine(1), "192.0.2.9"))
         answer = server.install(1, "a")
         assert answer["wipe"] == "selected"
         # It ended before it had changed anything.

@@ -9,8 +9,8 @@ from types import SimpleNamespace
 import pytest
 
 from image.serve.page import overview, views
-from image.serve.page.listing import listing
-from image.serve.page.overview import Entry, Row, Stage, duration
+from image.serve.page.listing import list_machines
+from image.serve.page.overview import HistoryEntry, MachineRow, Stage, format_duration
 from tests.unit.image.serve.server import Make
 
 
@@ -28,14 +28,14 @@ from tests.unit.image.serve.server import Make
     ],
 )
 def test_times_in_words(seconds: float, words: str) -> None:
-    assert duration(seconds) == words
+    assert format_duration(seconds) == words
 
 
 def test_who_has_come_furthest_is_counted_first(make: Make) -> None:
     server = make()
     server.boot(1)
     server.install(2)
-    assert list(listing(server.store.reader, "", "", 0).counts) == ["installing", "approved"]
+    assert list(list_machines(server.store.reader, "", "", 0).counts) == ["installing", "approved"]
 
 
 def test_node9_comes_before_node10(make: Make) -> None:
@@ -73,7 +73,7 @@ def test_an_open_page_hears_of_each_change_and_that_the_line_lives(
 
 
 def test_a_time_of_the_history() -> None:
-    assert Entry(86400 + 3723, "seen", "").time == "1970-01-02 01:02:03"
+    assert HistoryEntry(86400 + 3723, "seen", "").time == "1970-01-02 01:02:03"
     assert Stage("installing", 61).text == "1 min 1 s"
 
 
@@ -92,7 +92,7 @@ def test_who_should_have_said_something(make: Make, monkeypatch, state, reason, 
     server.install(1)
     machine = replace(server.machine(1), state=state, reason=reason, changed_at=1000)
     monkeypatch.setattr(overview, "time", SimpleNamespace(time=lambda: 1000 + seconds))
-    row = Row(machine, (), Entry(1100, "log", ""), ())
+    row = MachineRow(machine, (), HistoryEntry(1100, "log", ""), ())
     assert row.silent is silent
     # It is sent again for its last news, and when it has become silent.
     assert [row.changed_since(then) for then in (1100, 1900, 1901)] == [True, True, False]
@@ -111,7 +111,11 @@ def test_who_should_have_said_something(make: Make, monkeypatch, state, reason, 
 )
 def test_the_time_of_each_stage(state: str, approved: float, stages) -> None:
     """The clock may have been set back."""
-    entries = [Entry(0, "seen", ""), Entry(approved, "approved", ""), Entry(10, state, "")]
+    entries = [
+        HistoryEntry(0, "seen", ""),
+        HistoryEntry(approved, "approved", ""),
+        HistoryEntry(10, state, ""),
+    ]
     found = overview._stages(SimpleNamespace(state=state), entries, 30)
     assert found == [Stage(*each) for each in stages]
 
@@ -119,7 +123,7 @@ def test_the_time_of_each_stage(state: str, approved: float, stages) -> None:
 def test_what_tells_a_machine_apart(make: Make) -> None:
     server = make()
     server.install(1)
-    (row,) = overview.rows(server.store.reader)
+    (row,) = overview.read_machine_rows(server.store.reader)
     assert row.details == f"{row.machine.macs[0]} SIM00001"
     assert row.fits("installing", f"NODE1 {row.machine.uuid}") and not row.fits("ready", "")
     assert ("retry", "Retry") in row.buttons

@@ -6,7 +6,7 @@ import sqlite3
 from ipaddress import ip_network
 from pathlib import Path
 
-from image.serve import numbers
+from image.serve import allocation
 from image.serve.store import Store
 from tests.unit.image.serve.server import Make
 from tests.unit.image.serve.site import site
@@ -59,7 +59,9 @@ def test_what_the_file_names_is_reserved(tmp_path: Path) -> None:
 
     def give(db: sqlite3.Connection) -> list[str]:
         pool = str(network)
-        return [numbers.address(db, pool, x, 1, found.reserved) for x in range(len(free))]
+        return [
+            allocation.allocate_address(db, pool, x, 1, found.reserved) for x in range(len(free))
+        ]
 
     assert sorted(store.change(give).result(30)) == sorted(free)
     store.close()

@@ -14,11 +14,11 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from image.__main__ import make_parser
-from image.serve import front, server
+from image.serve import daemons, server
 from image.serve.certificate import Certificate
-from image.serve.child import Child, as_user
+from image.serve.child_process import ChildProcess, setpriv_options
 from image.serve.load_site import load_site
-from image.serve.machine_api import Addresses
+from image.serve.machine_api import ServerUrls
 from image.serve.site import Dhcp
 from tests.serve.process import ANSWER, make_site, open_to_others
 
@@ -48,7 +48,7 @@ def loaded(folder: Path, lines: str):
 )
 def test_where_machines_find_it(tmp_path, lines, http, https, static) -> None:
     lines = f"http-port = 80\nhttps-port = 443\n{lines}" if "port" not in lines else lines
-    found = server.addresses_of(loaded(tmp_path, lines), Certificate(Path(), Path(), "ab"))
+    found = server.build_server_urls(loaded(tmp_path, lines), Certificate(Path(), Path(), "ab"))
     assert (found.http, found.https, found.static) == (f"http://{http}", f"https://{https}", static)
 
 
@@ -56,16 +56,22 @@ def test_without_netboot_files_it_says_how_to_get_them(tmp_path: Path) -> None:
     with pytest.raises(SlipwayError, match="gone: there is no such folder\n.*slipway build"):
         server.serve(loaded(tmp_path, 'address = "127.0.0.1"\nnetboot = "gone"'))
     with pytest.raises(SlipwayError, match="undionly.kpxe: cannot be read"):
-        front.fill_tftp(tmp_path / "run/tftp", tmp_path, "http://192.0.2.1")
+        daemons.fill_tftp(tmp_path / "run/tftp", tmp_path, "http://192.0.2.1")
 
 
 def test_a_state_has_one_server(tmp_path: Path) -> None:
     state = tmp_path / "new/state"
-    with server.locked(state), pytest.raises(SlipwayError, match="another server uses this state"):
-        with server.locked(state):
+    with (
+        server.lock_state_folder(state),
+        pytest.raises(SlipwayError, match="another server uses this state"),
+    ):
+        with server.lock_state_folder(state):
             pass
     assert S_IMODE(state.stat().st_mode) == 0o711
-    with pytest.raises(SlipwayError, match="cannot be written"), server.locked(state / "lock/x"):
+    with (
+        pytest.raises(SlipwayError, match="cannot be written"),
+        server.lock_state_folder(state / "lock/x"),
+    ):
         pass
 
 
@@ -74,7 +80,7 @@ def test_only_nginx_gets_at_the_socket(tmp_path: Path, mode: int, user: str) -> 
     """It is root only where it could not read the netboot files otherwise."""
     open_to_others(tmp_path)
     (tmp_path / "netboot").mkdir(mode)
-    with server.run_folder() as folder, server.listening(folder / "s", tmp_path / "netboot"):
+    with server.run_folder() as folder, server.listen_on_socket(folder / "s", tmp_path / "netboot"):
         assert S_IMODE(folder.stat().st_mode) == 0o711
         assert ((folder / "s").owner(), S_IMODE((folder / "s").stat().st_mode)) == (user, 0o600)
     assert not folder.exists()
@@ -82,7 +88,7 @@ def test_only_nginx_gets_at_the_socket(tmp_path: Path, mode: int, user: str) -> 
 
 def end_of(*argv: str, privileges=()) -> str:
     ended: Queue[SlipwayError] = Queue()
-    Child(argv, ended.put, privileges)
+    ChildProcess(argv, ended.put, privileges)
     return str(ended.get(timeout=600))
 
 
@@ -93,14 +99,14 @@ def test_a_child_that_ends_is_told_of() -> None:
 
 def test_a_child_has_its_privileges_alone() -> None:
     look = "id -un; id -Gn; grep -E 'CapEff|NoNewPrivs' /proc/self/status; false"
-    said = end_of("sh", "-c", look, privileges=as_user("dnsmasq", ("net_admin", "net_raw")))
+    said = end_of("sh", "-c", look, privileges=setpriv_options("dnsmasq", ("net_admin", "net_raw")))
     wanted = ["dnsmasq", "nogroup", "CapEff:", f"{1 << 12 | 1 << 13:016x}", "NoNewPrivs:", "1"]
     assert said.split()[2:] == wanted
 
 
 def test_nginx_says_why_it_does_not_start(tmp_path: Path) -> None:
     with pytest.raises(SlipwayError, match="nginx does not start\n.*unknown directive"):
-        front.start_nginx(tmp_path, "nonsense;", print)
+        daemons.start_nginx(tmp_path, "nonsense;", print)
 
 
 def test_another_user_begins_anew_below_sudo(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -121,13 +127,13 @@ def test_another_user_begins_anew_below_sudo(monkeypatch: pytest.MonkeyPatch) ->
 
 
 def test_dnsmasq_has_its_leases_at_the_next_start(tmp_path: Path, monkeypatch) -> None:
-    monkeypatch.setattr(front, "Child", lambda *_: None)
+    monkeypatch.setattr(daemons, "ChildProcess", lambda *_: None)
     make_site(tmp_path, "")
     dhcp = Dhcp(interface="eth0", network=IPv4Network("192.0.2.0/24"))
-    addresses = Addresses("http://192.0.2.1", "", "", "")
+    addresses = ServerUrls("http://192.0.2.1", "", "", "")
     for run in ("first", "second"):
         folders = (tmp_path / run, tmp_path / "leases", tmp_path / "netboot")
-        front.start_dnsmasq(dhcp, "192.0.2.1", addresses, folders, print)
+        daemons.start_dnsmasq(dhcp, "192.0.2.1", addresses, folders, print)
         assert f"{tmp_path}/leases/dnsmasq.leases" in (tmp_path / run / "dnsmasq.conf").read_text()
     given = {path.name for path in (tmp_path / "first/tftp").rglob("*") if path.is_file()}
     assert given == {"undionly.kpxe", "shimx64.efi", "grubx64.efi", "mmx64.efi", "grub.cfg"}
@@ -136,11 +142,11 @@ def test_dnsmasq_has_its_leases_at_the_next_start(tmp_path: Path, monkeypatch) -
 
 def test_a_file_that_firmware_needs_is_named(tmp_path: Path) -> None:
     with pytest.raises(SlipwayError, match="undionly.kpxe: cannot be read: No such file"):
-        front.fill_tftp(tmp_path / "tftp", tmp_path, "http://192.0.2.1")
+        daemons.fill_tftp(tmp_path / "tftp", tmp_path, "http://192.0.2.1")
 
 
 def test_nginx_listens_on_ipv6_where_the_kernel_has_it(tmp_path: Path, monkeypatch) -> None:
-    assert front.IPV6.is_file() == socket.has_dualstack_ipv6()
+    assert daemons.IPV6.is_file() == socket.has_dualstack_ipv6()
     for path, places in ((tmp_path, ("*", "[::]")), (tmp_path / "none", ("*",))):
-        monkeypatch.setattr(front, "IPV6", path)
-        assert front.listening_on("boot.example.org") == places
+        monkeypatch.setattr(daemons, "IPV6", path)
+        assert daemons.select_listen_addresses("boot.example.org") == places

@@ -56,7 +56,7 @@ def test_sessions_survive_a_restart_and_end_with_the_password(tmp_path: Path) ->
 
 def test_who_guesses_waits_longer_and_longer() -> None:
     now = [100.0]
-    guesses = session.Guesses(lambda: now[0])
+    guesses = session.LoginRateLimiter(lambda: now[0])
     assert [guesses.wait("a") for _ in range(6)] == [0, 0, 0, 0, 0, 1]
     assert guesses.wait("b") == 0
     now[0] += 1
@@ -72,13 +72,13 @@ def test_cookies(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for wrong in ("", "x", "..", cookie + "0", "9" + cookie, cookie.replace(".", "", 1), "\udcff"):
         assert not sessions.valid(wrong)
     assert sessions.form_token(cookie) != sessions.form_token(sessions.new())
-    monkeypatch.setattr(session, "SECONDS", -1)
+    monkeypatch.setattr(session, "SESSION_SECONDS", -1)
     assert not sessions.valid(sessions.new())
 
 
 def test_of_too_many_who_guess_the_oldest_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(session, "CLIENTS", 2)
-    guesses = session.Guesses(lambda: 100.0)
+    guesses = session.LoginRateLimiter(lambda: 100.0)
     for client in "aaaaabbbbbc":
         guesses.wait(client)
     assert (guesses.wait("b"), guesses.wait("a")) == (1, 0)

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from image.serve import front
+from image.serve import daemons
 from image.serve.load_site import SiteError, json_schema, load_site
-from image.serve.preview import preview, remarks
+from image.serve.preview import list_answer_errors, preview_answer
 from image.serve.server import netboot_folder
-from installer.answers.reference import reference_tables
+from installer.answers.reference import render_reference_tables
 from tests.places import TOP
 from tests.unit.image.serve.site import site
 
@@ -18,7 +18,7 @@ DOCUMENT = TOP / "docs/netboot.md"
 REFERENCE = TOP / "docs/site-reference.md"
 
 
-EVERYWHERE = ("*", "[::]") if front.IPV6.exists() else ("*",)
+EVERYWHERE = ("*", "[::]") if daemons.IPV6.exists() else ("*",)
 DHCP = '[dhcp]\ninterface = "e"\nnetwork = "192.0.2.0/24"\n'
 FULL = 'mode = "full"\nrange = ["192.0.2.9", "192.0.2.99"]\n'
 GROUP = '[[groups]]\nname = "g"\nmatch.mac = "*"\n'
@@ -132,19 +132,19 @@ def test_the_example_of_the_documentation(tmp_path: Path) -> None:
     example = DOCUMENT.read_text().partition("```toml\n")[2].partition("```")[0]
     (tmp_path / "site.toml").write_text(example)
     loaded = load_site(tmp_path / "site.toml")
-    rendered, _ = preview(loaded, tmp_path / "none", "db1")
+    rendered, _ = preview_answer(loaded, tmp_path / "none", "db1")
     assert rendered.answer.global_.fqdn == "db1.example.org"
 
 
 def test_remarks_about_single_machines(tmp_path: Path) -> None:
     more = '[[machines]]\nname = "m"\nmatch.serial = "1"\nanswer.wipe = "{{ nothing }}"\n'
-    said = list(remarks(site(tmp_path, more)))
+    said = list(list_answer_errors(site(tmp_path, more)))
     assert len(said) == 1 and "'nothing' is undefined" in said[0]
-    assert list(remarks(site(tmp_path))) == []
+    assert list(list_answer_errors(site(tmp_path))) == []
 
 
 def test_the_reference_is_up_to_date() -> None:
-    assert REFERENCE.read_text().endswith(f"\n\n{reference_tables(json_schema())}\n")
+    assert REFERENCE.read_text().endswith(f"\n\n{render_reference_tables(json_schema())}\n")
 
 
 @pytest.mark.parametrize(
@@ -157,7 +157,7 @@ def test_the_reference_is_up_to_date() -> None:
     ],
 )
 def test_where_the_server_listens(address: str, places: tuple[str, ...]) -> None:
-    assert front.listening_on(address) == places
+    assert daemons.select_listen_addresses(address) == places
 
 
 @pytest.mark.parametrize("kind", ["groups", "machines"])

@@ -13,25 +13,25 @@ from image.serve.states import (
     NEW,
     READY,
     STATES,
-    TABLE,
+    TRANSITIONS,
     Command,
     Input,
-    Refused,
+    MachineStatus,
     Report,
-    Standing,
-    commands,
-    next_standing,
+    TransitionRefusedError,
+    list_allowed_commands,
+    next_status,
 )
 
 INPUTS: tuple[Input, ...] = (*get_args(Command), *get_args(Report))
 
 
-def walk(inputs: list[Input]) -> list[tuple[Standing, Input, Standing]]:
+def walk(inputs: list[Input]) -> list[tuple[MachineStatus, Input, MachineStatus]]:
     steps, standing = [], NEW
     for what in inputs:
         try:
-            new = next_standing(standing, what)
-        except Refused:
+            new = next_status(standing, what)
+        except TransitionRefusedError:
             continue
         steps.append((standing, what, new))
         standing = new
@@ -69,28 +69,28 @@ def test_the_usual_way() -> None:
 
 
 def test_reports_are_never_refused() -> None:
-    for standing in {NEW, *TABLE.values()}:
+    for standing in {NEW, *TRANSITIONS.values()}:
         for report in get_args(Report):
-            next_standing(standing, report)
+            next_status(standing, report)
 
 
 @pytest.mark.parametrize("state", STATES)
 def test_commands_are_possible_or_refused(state: str) -> None:
-    standing = next(x for x in (NEW, *TABLE.values()) if x.state == state)
+    standing = next(x for x in (NEW, *TRANSITIONS.values()) if x.state == state)
     for command in COMMANDS:
-        if command in commands(standing.state):
-            assert next_standing(standing, command) != standing
+        if command in list_allowed_commands(standing.state):
+            assert next_status(standing, command) != standing
         else:
-            with pytest.raises(Refused, match=command):
-                next_standing(standing, command)
+            with pytest.raises(TransitionRefusedError, match=command):
+                next_status(standing, command)
 
 
 def test_a_success_after_a_restart_counts() -> None:
-    restarted = next_standing(next_standing(next_standing(NEW, "approve"), "answered"), "restarted")
+    restarted = next_status(next_status(next_status(NEW, "approve"), "answered"), "restarted")
     assert (restarted.state, restarted.boot) == ("failed", "disk")
-    assert next_standing(restarted, "ready") == READY
+    assert next_status(restarted, "ready") == READY
 
 
 def test_the_table_knows_no_other_states() -> None:
-    assert {state for state, _ in TABLE} <= set(STATES)
-    assert {standing.state for standing in TABLE.values()} <= set(STATES)
+    assert {state for state, _ in TRANSITIONS} <= set(STATES)
+    assert {standing.state for standing in TRANSITIONS.values()} <= set(STATES)

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from image.serve import numbers
-from image.serve.preview import preview
+from image.serve import allocation
+from image.serve.preview import preview_answer
 from image.serve.store import Store, StoreError
 from tests.places import DATA
 from tests.unit.image.serve.site import site
@@ -18,11 +18,11 @@ from tests.unit.image.serve.site import site
 
 def test_changes_are_there_after_opening_again(tmp_path: Path) -> None:
     store = Store(tmp_path / "state.sqlite")
-    assert store.change(lambda db: numbers.counter(db, "a", 1)).result(30) == 1
+    assert store.change(lambda db: allocation.allocate_number(db, "a", 1)).result(30) == 1
     store.close()
     store = Store(tmp_path / "state.sqlite")
-    assert store.change(lambda db: numbers.counter(db, "a", 1)).result(30) == 1
-    assert store.change(lambda db: numbers.counter(db, "a", 2)).result(30) == 2
+    assert store.change(lambda db: allocation.allocate_number(db, "a", 1)).result(30) == 1
+    assert store.change(lambda db: allocation.allocate_number(db, "a", 2)).result(30) == 2
     store.close()
     assert (tmp_path / "state.sqlite").stat().st_mode & 0o777 == 0o600
 
@@ -31,14 +31,14 @@ def test_one_that_fails_leaves_no_trace(tmp_path: Path) -> None:
     store = Store(tmp_path / "state.sqlite")
 
     def fails(db: sqlite3.Connection) -> None:
-        numbers.counter(db, "a", 1)
+        allocation.allocate_number(db, "a", 1)
         raise ValueError("no")
 
     # Held up, so that all three are in one transaction.
     gate = threading.Event()
     held = store.change(lambda db: gate.wait(30))
     failing = store.change(fails)
-    good = store.change(lambda db: numbers.counter(db, "a", 2))
+    good = store.change(lambda db: allocation.allocate_number(db, "a", 2))
     gate.set()
     assert held.result(30)
     with pytest.raises(ValueError):
@@ -96,7 +96,7 @@ def test_the_state_of_a_released_version_is_migrated(tmp_path: Path, version: in
             log = store.reader.execute("SELECT text, bytes FROM logs").fetchone()
             assert tuple(log) == ("Büro", 5)
             given = store.change(
-                lambda db: [numbers.address(db, "192.0.2.0/24", x) for x in (7, 8)]
+                lambda db: [allocation.allocate_address(db, "192.0.2.0/24", x) for x in (7, 8)]
             )
             assert given.result(30) == ["192.0.2.1", "192.0.2.2"]
 
@@ -106,7 +106,7 @@ def test_a_preview_reads_an_old_state_without_changing_it(tmp_path: Path, versio
     state = tmp_path / "what? #1 100%.sqlite"
     write_old_state(state, version)
     before = state.read_bytes()
-    rendered, _ = preview(site(tmp_path), state, "52:54:00:00:00:07")
+    rendered, _ = preview_answer(site(tmp_path), state, "52:54:00:00:00:07")
     assert "10.0.0.10/16" in rendered.shown and state.read_bytes() == before
 
 
@@ -130,7 +130,7 @@ def test_addresses(tmp_path: Path) -> None:
 
     def address(machine: int, network: str = "192.0.2.0/29") -> str:
         return store.change(
-            lambda db: numbers.address(db, network, machine, 3, {"192.0.2.4"})
+            lambda db: allocation.allocate_address(db, network, machine, 3, {"192.0.2.4"})
         ).result(30)
 
     assert [address(machine) for machine in (1, 2, 1, 3)] == [
@@ -139,7 +139,7 @@ def test_addresses(tmp_path: Path) -> None:
         "192.0.2.3",
         "192.0.2.6",
     ]
-    with pytest.raises(numbers.OutOfNumbers):
+    with pytest.raises(allocation.PoolExhaustedError):
         address(4)
     assert address(1, "2001:db8::/64") == "2001:db8::3"
     store.close()
@@ -149,17 +149,21 @@ def test_an_address_that_somebody_else_has_is_given_to_nobody(tmp_path: Path) ->
     store = Store(tmp_path / "state.sqlite")
 
     def address(machine: int) -> str:
-        return store.change(lambda db: numbers.address(db, "192.0.2.0/29", machine)).result(30)
+        return store.change(
+            lambda db: allocation.allocate_address(db, "192.0.2.0/29", machine)
+        ).result(30)
 
     def give_up(*found: str) -> None:
-        store.change(lambda db: numbers.give_up(db, found)).result(30)
+        store.change(lambda db: allocation.withdraw_addresses(db, found)).result(30)
 
     assert [address(machine) for machine in (1, 2)] == ["192.0.2.1", "192.0.2.2"]
     give_up("192.0.2.1")
     assert address(1) == "192.0.2.3"
     give_up("192.0.2.3", "192.0.2.2")
     assert [address(machine) for machine in (2, 3, 1)] == ["192.0.2.4", "192.0.2.5", "192.0.2.6"]
-    assert store.change(lambda db: numbers.addresses(db, 1)).result(30) == {"192.0.2.6"}
+    assert store.change(lambda db: allocation.list_allocated_addresses(db, 1)).result(30) == {
+        "192.0.2.6"
+    }
     store.close()
 
 
@@ -167,13 +171,15 @@ def test_the_smallest_networks(tmp_path: Path) -> None:
     store = Store(tmp_path / "state.sqlite")
 
     def address(machine: int, network: str, first: int = 1) -> str:
-        return store.change(lambda db: numbers.address(db, network, machine, first)).result(30)
+        return store.change(
+            lambda db: allocation.allocate_address(db, network, machine, first)
+        ).result(30)
 
     # Both ends of a line between two routers are hosts (RFC 3021).
     assert [address(machine, "192.0.2.0/31", 0) for machine in (1, 2)] == ["192.0.2.0", "192.0.2.1"]
     assert [address(machine, "192.0.2.8/30") for machine in (1, 2)] == ["192.0.2.9", "192.0.2.10"]
     for network in ("192.0.2.0/31", "192.0.2.8/30"):
-        with pytest.raises(numbers.OutOfNumbers):
+        with pytest.raises(allocation.PoolExhaustedError):
             address(3, network, 0 if network.endswith("31") else 1)
     store.close()
 
@@ -182,7 +188,9 @@ def test_a_counter_begins_where_it_is_told_and_ends(tmp_path: Path) -> None:
     store = Store(tmp_path / "state.sqlite")
 
     def count(machine: int, first: int) -> int:
-        return store.change(lambda db: numbers.counter(db, "a", machine, first)).result(30)
+        return store.change(lambda db: allocation.allocate_number(db, "a", machine, first)).result(
+            30
+        )
 
     assert [count(7, 0), count(1, 10), count(2, 10), count(3, 50), count(4, 1)] == [
         0,
@@ -192,7 +200,7 @@ def test_a_counter_begins_where_it_is_told_and_ends(tmp_path: Path) -> None:
         51,
     ]
     assert count(5, 2**31 - 1) == 2**31 - 1
-    with pytest.raises(numbers.OutOfNumbers):
+    with pytest.raises(allocation.PoolExhaustedError):
         count(6, 1)
     store.close()
 
@@ -208,7 +216,7 @@ def test_a_file_that_fails_loses_the_changes_that_wait_and_no_other(tmp_path: Pa
     held = store.change(hold)
     # What comes from now on is in the next transaction.
     assert running.wait(30)
-    lost = store.change(lambda db: numbers.counter(db, "a", 1))
+    lost = store.change(lambda db: allocation.allocate_number(db, "a", 1))
     # As sqlite says of a full disk.
     failing = store.change(lambda db: db.execute("SELECT * FROM nothing"))
     gate.set()
@@ -216,7 +224,7 @@ def test_a_file_that_fails_loses_the_changes_that_wait_and_no_other(tmp_path: Pa
     for change in (lost, failing):
         with pytest.raises(StoreError, match="cannot be written"):
             change.result(30)
-    assert store.change(lambda db: numbers.counter(db, "a", 2)).result(30) == 1
+    assert store.change(lambda db: allocation.allocate_number(db, "a", 2)).result(30) == 1
     store.close()
 
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from image.serve.templates import TemplateProblem, merge, placed, render_tree
-from installer.answers.allowed import Allowed
-from installer.answers.problems import Problem
+from image.serve.templates import TemplateProblem, locate_problems, merge_layers, render_tree
+from installer.answers.problems import KeyProblem
+from installer.answers.schema_index import SchemaIndex
 
 LAYERS = [
     (("answer",), {"a": {"kept": 1, "list": [1]}, "b": 1}),
@@ -27,28 +27,28 @@ LAYERS = [
     ],
 )
 def test_a_template_gives_what_its_key_wants(kinds: list[str], text: str, value: object) -> None:
-    allowed = Allowed({"properties": {"key": {"anyOf": [{"type": kind} for kind in kinds]}}})
-    assert render_tree(merge([((), {"key": text})]), {}, allowed) == {"key": value}
+    allowed = SchemaIndex({"properties": {"key": {"anyOf": [{"type": kind} for kind in kinds]}}})
+    assert render_tree(merge_layers([((), {"key": text})]), {}, allowed) == {"key": value}
 
 
 def test_later_tables_win_key_by_key() -> None:
-    made = render_tree(merge(LAYERS), {"gone": "here"}, Allowed({}))
+    made = render_tree(merge_layers(LAYERS), {"gone": "here"}, SchemaIndex({}))
     assert made == {"a": {"kept": 1, "list": [{"x": "here"}]}, "b": {"c": "<&>"}}
     with pytest.raises(TemplateProblem, match="'gone' is undefined") as raised:
-        render_tree(merge(LAYERS), {}, Allowed({}))
+        render_tree(merge_layers(LAYERS), {}, SchemaIndex({}))
     assert raised.value.problem.path == ("groups", 0, "a", "list", 0, "x")
 
 
 def test_a_problem_is_where_its_value_came_from() -> None:
     paths = [("a", "kept"), ("a", "list", 0, "x"), ("a", "missing"), ("b",)]
-    problems = [Problem(path, "is wrong") for path in paths]
+    problems = [KeyProblem(path, "is wrong") for path in paths]
     found = [
-        Problem(("answer", "a", "kept"), "is wrong"),
-        Problem(("groups", 0, "a", "list", 0, "x"), "is wrong"),
+        KeyProblem(("answer", "a", "kept"), "is wrong"),
+        KeyProblem(("groups", 0, "a", "list", 0, "x"), "is wrong"),
     ]
-    assert list(placed(problems, merge(LAYERS), None)) == found
-    assert list(placed(problems, merge(LAYERS), ("here",))) == [
+    assert list(locate_problems(problems, merge_layers(LAYERS), None)) == found
+    assert list(locate_problems(problems, merge_layers(LAYERS), ("here",))) == [
         *found,
-        Problem(("here",), "a.missing: is wrong"),
-        Problem(("here",), "b: is wrong"),
+        KeyProblem(("here",), "a.missing: is wrong"),
+        KeyProblem(("here",), "b: is wrong"),
     ]

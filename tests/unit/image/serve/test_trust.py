@@ -7,14 +7,14 @@ import datetime
 import pytest
 
 from agent.cluster import kit
-from agent.cluster.trust.token import Record, Token
+from agent.cluster.trust.token import JoinToken, TokenRecord
 from image.serve import boot, machines, reports
-from image.serve.answers import AnswerProblem
-from image.serve.facts import Facts, boot_facts
-from image.serve.news import read
-from image.serve.serving import Denied
+from image.serve.answer_access import RequestDeniedError
+from image.serve.answers import AnswerRenderError
+from image.serve.facts import MachineFacts, parse_boot_query
+from image.serve.report_parser import parse_report
 from tests.serve.simulated import identity, mac_of
-from tests.unit.image.serve.test_serving import CLUSTER
+from tests.unit.image.serve.test_answer_access import CLUSTER
 
 ELSEWHERE = "192.0.2.66"
 UUID = identity(1)["dmi"]["system"]["uuid"]
@@ -34,7 +34,7 @@ def history(server):
 def test_a_mac_address_alone_gets_no_tokens_and_disturbs_no_installation(make):
     server = make(CLUSTER)
     server.install(1)
-    for _ in range(boot.MOST_AGAIN + 1):
+    for _ in range(boot.MAXIMUM_RESTARTS + 1):
         decision = server.boot(1, serial="", uuid="")
         assert (decision.boot, decision.answer_token.get_secret_value()) == ("disk", "")
     assert (server.machine(1).state, server.machine(1).reason) == ("installing", boot.MAC_ALONE)
@@ -48,7 +48,7 @@ def test_an_answer_needs_the_recorded_numbers(make, missing, retry):
     server.install(1)
     if retry:
         server.press(server.machine(1), "retry")
-    with pytest.raises(Denied, match="lacks the serial number or UUID"):
+    with pytest.raises(RequestDeniedError, match="lacks the serial number or UUID"):
         server.answer(1, server.boot(1), said=without(1, *missing))
 
 
@@ -57,14 +57,14 @@ def test_an_invented_machine_cannot_take_over_an_approved_one(make):
     server.boot(1)
     said = without(2, "serial", "uuid")
     said["network_interfaces"].append({"link": "eno2", "mac": mac_of(1)})
-    with pytest.raises(Denied, match="lacks the serial number or UUID"):
+    with pytest.raises(RequestDeniedError, match="lacks the serial number or UUID"):
         server.answer(2, server.boot(2, serial="", uuid=""), said=said)
 
 
 def test_the_ca_key_is_not_repeated_to_another_address(make):
     server = make(CLUSTER)
     server.install(1)
-    with pytest.raises(Denied, match=f"now requested from {ELSEWHERE}"):
+    with pytest.raises(RequestDeniedError, match=f"now requested from {ELSEWHERE}"):
         server.answer(1, server.boot(1), client=ELSEWHERE)
     server.press(server.machine(1), "retry")
     assert server.answer(1, server.boot(1), client=ELSEWHERE)["cluster"]["authority"]
@@ -77,7 +77,7 @@ def test_another_address_needs_numbers_and_is_recorded(make):
     assert any(ELSEWHERE in text for text in history(server))
     decision, said = server.boot(2, serial="", uuid=""), without(2, "serial", "uuid")
     assert server.answer(2, decision, said=said) and server.answer(2, decision, said=said)
-    with pytest.raises(Denied, match=ELSEWHERE):
+    with pytest.raises(RequestDeniedError, match=ELSEWHERE):
         server.answer(2, decision, said=said, client=ELSEWHERE)
 
 
@@ -91,7 +91,9 @@ def test_both_byte_orders_are_one_uuid(make, listed):
 
 
 def test_a_placeholder_uuid_is_none_in_both_byte_orders():
-    assert not boot_facts({"mac": mac_of(1), "uuid": "00020003-0004-0005-0006-000700080009"}).uuid
+    assert not parse_boot_query(
+        {"mac": mac_of(1), "uuid": "00020003-0004-0005-0006-000700080009"}
+    ).uuid
 
 
 def test_passwords_in_urls_are_not_on_the_page(make):
@@ -103,18 +105,20 @@ def test_passwords_in_urls_are_not_on_the_page(make):
 
 def test_an_answer_that_validate_rejects_is_not_served(make):
     server = make('cluster = {mode = "join", token = "truncated"}\n')
-    with pytest.raises(AnswerProblem, match="token"):
+    with pytest.raises(AnswerRenderError, match="token"):
         server.install(1)
 
 
 def test_an_unapproved_machine_stores_no_logs_and_little_history(make):
     server = make('[[machines]]\nname = "a"\nmatch.serial = "X"\n', approve="listed")
-    decision = server.do(lambda db: boot.decide(db, server.loaded, Facts((mac_of(1),)), ""))
+    decision = server.do(
+        lambda db: boot.decide_boot(db, server.loaded, MachineFacts((mac_of(1),)), "")
+    )
     token = decision.events_token.get_secret_value()
-    with pytest.raises(Denied, match="approved"):
+    with pytest.raises(RequestDeniedError, match="approved"):
         server.do(lambda db: reports.add_log(db, token, "installer", "text"))
-    failures = [read({"event": "failure", "log": "text"})] * 50
-    server.do(lambda db: reports.apply(db, token, failures))
+    failures = [parse_report({"event": "failure", "log": "text"})] * 50
+    server.do(lambda db: reports.apply_reports(db, token, failures))
     assert not server.store.reader.execute("SELECT 1 FROM logs").fetchall()
     assert len(history(server)) == machines.UNAPPROVED_EVENTS
 
@@ -130,7 +134,7 @@ def test_the_logs_of_all_machines_share_a_budget(make, monkeypatch):
 def expire_kit(server):
     """Replace the parts that are left with those of a kit that is eight days old."""
     made = datetime.datetime.now(datetime.UTC) - datetime.timedelta(days=8)
-    old = kit.make("lab", ["node1", "node2"], {}, made)
+    old = kit.create_kit("lab", ["node1", "node2"], {}, made)
     rows = [(part.table(), node) for node, part in old.items()]
     update = "UPDATE kits SET answer = ? WHERE node = ? AND answer != ''"
     server.do(lambda db: db.executemany(update, rows))
@@ -143,9 +147,9 @@ def test_an_expired_kit_without_a_cluster_is_renewed(make, order):
     expire_kit(server)
     server.press(server.machine(1), "retry")
     parts = {number: server.install(number)["cluster"] for number in order}
-    token = Token.decode(parts[2]["token"])
+    token = JoinToken.decode(parts[2]["token"])
     assert token.expires > datetime.datetime.now().timestamp() + 6 * 86400
-    assert [Record.parse(text) for text in parts[1]["tokens"]] == [token.record()]
+    assert [TokenRecord.parse(text) for text in parts[1]["tokens"]] == [token.record()]
 
 
 @pytest.mark.parametrize("report", [{"stage": "ready"}, {"event": "success"}, {"event": "start"}])
@@ -153,10 +157,10 @@ def test_an_expired_kit_in_use_needs_a_token_of_a_member(make, report):
     server = make(CLUSTER)
     server.report(server.install(1), report)
     expire_kit(server)
-    with pytest.raises(AnswerProblem, match="have expired") as raised:
+    with pytest.raises(AnswerRenderError, match="have expired") as raised:
         server.install(2)
     assert "slipway token create --node node2" in raised.value.hint
     now = datetime.datetime.now(datetime.UTC)
-    token = kit.make("lab", ["node1", "node2"], {}, now)["node2"].token.encode()
+    token = kit.create_kit("lab", ["node1", "node2"], {}, now)["node2"].token.encode()
     table = f'[[machines]]\nname = "b"\nmatch.mac = "{mac_of(2)}"\nanswer.cluster.token = "{token}"'
     assert make(CLUSTER + table).install(2)["cluster"] == {"mode": "join", "token": token}

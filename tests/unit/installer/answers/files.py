@@ -6,7 +6,7 @@ import json
 from copy import deepcopy
 from typing import Any
 
-from installer.answers.load import Loaded, load_answer
+from installer.answers.load import LoadedAnswer, load_answer
 from installer.answers.problems import AnswerError
 
 MINIMAL_TOML = """\
@@ -54,7 +54,7 @@ def changed(path: str, value: object) -> dict[str, Any]:
     return data
 
 
-def load(data: object) -> Loaded:
+def load(data: object) -> LoadedAnswer:
     """Load data as a JSON answer file."""
     return load_answer(json.dumps(data).encode(), "answer.json", "json")
 

@@ -17,13 +17,13 @@ import dns.rcode
 import dns.resolver
 import dns.rrset
 
-from agent.core.command import run
-from installer.core.web import Patience
+from agent.core.process import run
+from installer.core.http_client import RetryPolicy
 
 Reply = Callable[[BaseHTTPRequestHandler], None]
 
 # Asks again at once, and outlasts the slowest machine that runs the tests.
-QUICK = Patience(total=600, attempt=300, first=0.001, longest=0.01)
+QUICK = RetryPolicy(total=600, attempt=300, first=0.001, longest=0.01)
 
 
 @dataclass

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from installer.__main__ import main
-from installer.answers.schema import json_schema
-from installer.inventory.model import Disk, Firmware, Inventory, NetworkInterface
+from installer.answers.schema import answer_json_schema
+from installer.inventory.model import Disk, FirmwareInfo, Inventory, NetworkInterface
 from tests.unit.installer.answers.files import MINIMAL, MINIMAL_TOML
 
 
@@ -40,7 +40,7 @@ def inventory(tmp_path: Path) -> Path:
     nic = NetworkInterface(name="eno1", mac="b4:2e:99:ac:ad:b4", udev={"ID_NET_DRIVER": "igb"})
     path = tmp_path / "inventory.json"
     whole = Inventory(
-        firmware=Firmware(mode="uefi"), memory_mib=4096, disks=disks, interfaces=(nic,)
+        firmware=FirmwareInfo(mode="uefi"), memory_mib=4096, disks=disks, interfaces=(nic,)
     )
     path.write_text(whole.model_dump_json())
     return path
@@ -94,7 +94,7 @@ def test_wrong_arguments(arguments: list[str], capsys: pytest.CaptureFixture[str
 
 def test_prints_the_schema(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["schema"]) == 0
-    assert json.loads(capsys.readouterr().out) == json_schema()
+    assert json.loads(capsys.readouterr().out) == answer_json_schema()
     assert main(["schema", "--markdown"]) == 0
     assert "### `[disk-setup.zfs]`\n" in capsys.readouterr().out
 

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from installer.answers.load import load_answer
 from installer.answers.problems import AnswerError
-from installer.answers.schema import json_schema
+from installer.answers.schema import answer_json_schema
 from tests.unit.installer.answers.files import MINIMAL, MINIMAL_TOML
 
 FORMATS: tuple[Literal["toml", "json"], ...] = ("toml", "json")
@@ -34,7 +34,7 @@ def all_keys(node: Any) -> set[str]:
     return set(node.get("properties", ())) | {x for v in node.values() for x in all_keys(v)}
 
 
-known_keys = st.deferred(lambda: st.sampled_from(sorted(all_keys(json_schema()))))
+known_keys = st.deferred(lambda: st.sampled_from(sorted(all_keys(answer_json_schema()))))
 texts = st.text(max_size=20) | st.sampled_from(["from-dhcp", "zfs", "raid1", "10.0.0.1/8", "sda"])
 keys = known_keys | st.text(max_size=8)
 data = st.recursive(

@@ -9,8 +9,8 @@ import unicodedata
 import pytest
 
 from installer.answers.load import load_answer
-from installer.answers.parse import MAXIMUM_BYTES, MAXIMUM_DEPTH
-from installer.answers.problems import SHOWN_PROBLEMS, AnswerError
+from installer.answers.parse import MAX_ANSWER_BYTES, MAX_NESTING_DEPTH
+from installer.answers.problems import MAX_SHOWN_PROBLEMS, AnswerError
 from tests.credentials import SSH_KEY
 from tests.unit.installer.answers.files import (
     MINIMAL,
@@ -188,7 +188,7 @@ def test_a_valid_answer_prints_no_secret() -> None:
 @pytest.mark.parametrize(
     ("content", "expected"),
     [
-        (b"#" * (MAXIMUM_BYTES + 1), "larger than 1024 KiB"),
+        (b"#" * (MAX_ANSWER_BYTES + 1), "larger than 1024 KiB"),
         (b"[global]\nname = '\xff'", "answer.toml:2:9: this is not UTF-8"),
         (b"a = " + b"[" * 100_000, "nested more than"),
         (b"a = " + b"[" * 200 + b"]" * 200, "nested more than"),
@@ -232,7 +232,7 @@ def test_what_no_json_answer_can_be_is_refused(content: bytes, expected: str) ->
 
 
 def test_tables_as_deep_as_the_limit_have_places() -> None:
-    key = ".".join(["a"] * (MAXIMUM_DEPTH - 1))
+    key = ".".join(["a"] * (MAX_NESTING_DEPTH - 1))
     (line,) = errors_of_text(f"{MINIMAL_TOML}\n[x]\n{key} = 1\n")
     assert line.startswith("answer.toml:16:1: x: is not a known key")
 
@@ -242,8 +242,8 @@ def test_many_errors_are_counted() -> None:
     with pytest.raises(AnswerError) as caught:
         load_answer(text.encode(), "answer.toml")
     assert caught.value.message == "the answer file has 1000 errors"
-    assert len(caught.value.lines) == SHOWN_PROBLEMS
-    assert str(caught.value).endswith(f"and {1000 - SHOWN_PROBLEMS} more")
+    assert len(caught.value.lines) == MAX_SHOWN_PROBLEMS
+    assert str(caught.value).endswith(f"and {1000 - MAX_SHOWN_PROBLEMS} more")
 
 
 def test_line_ends_and_byte_order_mark_of_windows_are_taken() -> None:

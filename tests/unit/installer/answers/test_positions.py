@@ -10,7 +10,7 @@ import tomlkit
 from hypothesis import given
 from hypothesis import strategies as st
 
-from installer.answers.positions import KeyPath, find_positions, line_and_column
+from installer.answers.positions import KeyPath, find_key_positions, offset_to_line_and_column
 
 TOML = '''\
 # comment = "no"
@@ -54,8 +54,8 @@ def paths(data: object, path: KeyPath = ()) -> Iterator[KeyPath]:
 
 
 def places(text: str) -> dict[KeyPath, tuple[int, int]]:
-    found = find_positions(text, "toml")
-    return {path: line_and_column(text, offset) for path, offset in found.places.items()}
+    found = find_key_positions(text, "toml")
+    return {path: offset_to_line_and_column(text, offset) for path, offset in found.places.items()}
 
 
 def test_finds_everything_in_toml() -> None:
@@ -93,7 +93,7 @@ values = st.recursive(
 @given(st.dictionaries(keys, values, max_size=4))
 def test_finds_everything_in_any_toml(data: dict[str, object]) -> None:
     text = tomlkit.dumps(data)
-    found = find_positions(text, "toml")
+    found = find_key_positions(text, "toml")
     assert set(found.places) == set(paths(tomllib.loads(text)))
     assert found.repeated == ()
 
@@ -101,7 +101,7 @@ def test_finds_everything_in_any_toml(data: dict[str, object]) -> None:
 @given(st.dictionaries(keys, values, max_size=4), st.sampled_from([None, 2]))
 def test_finds_everything_in_any_json(data: dict[str, object], indent: int | None) -> None:
     text = json.dumps(data, indent=indent)
-    found = find_positions(text, "json")
+    found = find_key_positions(text, "json")
     assert set(found.places) == set(paths(data))
     for path, offset in found.places.items():
         if isinstance(path[-1], str):

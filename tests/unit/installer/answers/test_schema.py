@@ -10,9 +10,9 @@ import jsonschema
 import pytest
 
 from installer.answers.load import load_answer
-from installer.answers.reference import reference_tables
-from installer.answers.schema import json_schema
-from installer.answers.table import kebab_case
+from installer.answers.reference import render_reference_tables
+from installer.answers.schema import answer_json_schema
+from installer.answers.table import to_kebab_case
 from tests.places import TOP
 from tests.unit.installer.answers import test_keys, test_own_tables
 from tests.unit.installer.answers.files import changed
@@ -23,7 +23,7 @@ REFERENCE = TOP / "docs/answer-reference.md"
 
 @cache
 def validator() -> jsonschema.Draft202012Validator:
-    return jsonschema.Draft202012Validator(json_schema())
+    return jsonschema.Draft202012Validator(answer_json_schema())
 
 
 def test_is_a_valid_schema() -> None:
@@ -66,7 +66,7 @@ def test_proposes_keys_in_kebab_case_only() -> None:
     tables = [schema, *schema["$defs"].values()]
     for table in tables:
         for key in table.get("properties", ()):
-            assert key == kebab_case(key)
+            assert key == to_kebab_case(key)
             assert table["additionalProperties"] is False
 
 
@@ -89,7 +89,7 @@ def test_secrets_are_marked() -> None:
 
 def test_the_reference_shows_the_schema() -> None:
     # When this fails, put the output of "python3 -m installer schema --markdown" there.
-    assert REFERENCE.read_text().endswith(f"\n\n{reference_tables()}\n")
+    assert REFERENCE.read_text().endswith(f"\n\n{render_reference_tables()}\n")
 
 
 def test_the_examples_of_the_page_are_valid() -> None:

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
 from agent.core.errors import SlipwayError
+from agent.core.process import run
 from installer.execute.accounts import set_password
-from installer.execute.files import write_identity
+from installer.execute.files import generate_node_identity
 
 PASSWORD = "a & b: 'c' \"d\" $(e) \\ `f` ü"
 
@@ -70,7 +70,7 @@ def test_identity_is_new_each_time(target: Path) -> None:
     (bus / "machine-id").write_text("0123456789abcdef0123456789abcdef\n")
     seen = set()
     for _ in range(2):
-        write_identity(target)
+        generate_node_identity(target)
         machine_id = (target / "etc/machine-id").read_text()
         assert re.fullmatch(r"[0-9a-f]{32}\n", machine_id)
         keys = sorted((target / "etc/ssh").glob("ssh_host_*_key"))

@@ -9,17 +9,17 @@ from typing import Any
 
 import pytest
 
-from agent.core.command import run
 from agent.core.errors import SlipwayError
+from agent.core.process import run
 from agent.node.config import FIRST_BOOT, WEBHOOK
-from installer.execute.executor import Installation
+from installer.execute.executor import PlanExecutor
 from installer.execute.files import NodeIdentity
-from installer.execute.target import unmount, unpack_image
+from installer.execute.target import unmount_target, unpack_image
 from installer.medium import FILE_NAMES, INITRD, KERNEL, NODE_IMAGE, TEMPLATE_IMAGE, Medium
 from installer.plan.model import InstallBootLoader
-from installer.plan.planner import LOG, secrets_of
+from installer.plan.planner import NODE_LOG_PATH, collect_secrets
 from installer.plan.storage_actions import StorageAction
-from installer.report.events import Event, Report
+from installer.report.events import Event, EventReporter
 from tests.credentials import HASH
 from tests.unit.installer.answers.files import MINIMAL
 from tests.unit.installer.plan.test_plan_files import KEY
@@ -110,11 +110,11 @@ def installed(
     actions = tuple(action for action in plan.actions if not isinstance(action, needs_disks))
     events: list[Event] = []
     reached: list[int] = []
-    installation = Installation(
+    installation = PlanExecutor(
         plan.model_copy(update={"actions": actions}),
         medium,
-        secrets_of(answer),
-        Report([events.append]),
+        collect_secrets(answer),
+        EventReporter([events.append]),
         log,
         target,
         PROGRAM,
@@ -154,7 +154,7 @@ def test_files_and_who_may_read_them(installed: Installed) -> None:
         ("/etc/hostname", 0o644, "node1"),
         (str(FIRST_BOOT), 0o700, "exit 0"),
         (str(WEBHOOK), 0o600, TOKEN),
-        (LOG, 0o640, "the log"),
+        (NODE_LOG_PATH, 0o640, "the log"),
     ):
         file = installed.disk / path.lstrip("/")
         for owned in (file, file.parent):
@@ -180,7 +180,7 @@ def test_the_node_tells_who_it_is(installed: Installed) -> None:
 
 def test_nothing_stays_mounted(installed: Installed) -> None:
     assert str(installed.target) not in Path("/proc/self/mounts").read_text()
-    unmount(installed.target)
+    unmount_target(installed.target)
 
 
 def test_what_people_are_told(installed: Installed) -> None:

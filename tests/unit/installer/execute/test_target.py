@@ -9,12 +9,12 @@ from typing import Any
 
 import pytest
 
-from agent.core.command import run
 from agent.core.errors import CommandFailed
-from installer.core.medium import Medium
+from agent.core.process import run
+from installer.core.medium import InstallationMedium
 from installer.execute.target import install_boot_loader, run_in_target
-from installer.plan.model import InstallBootLoader, KeepLog, RunInTarget, SetPassword
-from installer.plan.planner import make_plan, secrets_of
+from installer.plan.model import CopyLog, InstallBootLoader, RunInTarget, SetPassword
+from installer.plan.planner import collect_secrets, make_plan
 from tests.credentials import HASH, SSH_KEY
 from tests.unit.installer.answers.files import MINIMAL, load
 from tests.unit.installer.plan.network.machines import STATIC, nic
@@ -69,7 +69,7 @@ def test_folders_that_the_target_does_not_have_are_made(
     running = tmp_path_factory.mktemp("NetworkManager")
     (running / "resolv.conf").write_text("nameserver 192.0.2.1\n")
     folders = ("proc", str(running).lstrip("/"), "run/nothing-here")
-    monkeypatch.setattr("installer.execute.target.SYSTEM_FOLDERS", folders)
+    monkeypatch.setattr("installer.execute.target.CHROOT_BIND_MOUNTS", folders)
     run_in_target(("cp", f"{running}/resolv.conf", "/tmp/seen"), target)
     assert (target / "tmp/seen").read_text() == "nameserver 192.0.2.1\n"
     assert not (target / "run").exists()
@@ -97,7 +97,7 @@ def test_a_disk_starts_what_the_target_has_and_what_is_written_out(
         "installer.execute.target.add_firmware_entry", lambda _, stay_first: str(stay_first)
     )
     (action,) = (action for action in plan.actions if isinstance(action, InstallBootLoader))
-    medium = Medium(version="1", kernel_version="6.12.1", files={})
+    medium = InstallationMedium(version="1", kernel_version="6.12.1", files={})
     assert install_boot_loader(action, medium, tmp_path) == "False"
     from_network = medium.model_copy(update={"source": "http://192.0.2.1/netboot"})
     assert install_boot_loader(action, from_network, tmp_path) == "True"
@@ -139,10 +139,10 @@ def test_the_plan_of_a_system() -> None:
         "ann": ("user ann", False),
         "bob": ("user bob", True),
     }
-    assert set(secrets_of(answer)) == {secret for secret, _ in passwords.values()}
-    assert secrets_of(answer)["user ann"].get_secret_value() == "correct horse"
+    assert set(collect_secrets(answer)) == {secret for secret, _ in passwords.values()}
+    assert collect_secrets(answer)["user ann"].get_secret_value() == "correct horse"
     boot = next(action for action in plan.actions if action.kind == "install-boot-loader")
     assert boot.kernel_parameters[-2:] == ("iommu=pt", "quiet")
-    assert next(a for a in plan.actions if isinstance(a, KeepLog)).path.startswith("/var/log/")
+    assert next(a for a in plan.actions if isinstance(a, CopyLog)).path.startswith("/var/log/")
     text = plan.model_dump_json()
     assert "correct horse" not in text and "$y$" not in text

@@ -6,25 +6,25 @@ import json
 
 import pytest
 
-from installer.inventory.disks import disk_nodes, make_disk, partition_paths
-from installer.inventory.model import Content, Disk, VolumeGroup
-from installer.inventory.signatures import contents_from_udev, parse_pvs, parse_wipefs
-from installer.inventory.udev import parse_database
-from installer.plan.storage.partitions import system_partitions
+from installer.inventory.disks import list_partition_paths, make_disk, parse_lsblk_disks
+from installer.inventory.model import Disk, DiskSignature, ExistingVolumeGroup
+from installer.inventory.signatures import parse_pvs, parse_udev_signatures, parse_wipefs
+from installer.inventory.udev import parse_udev_database
+from installer.plan.storage.partitions import plan_system_partitions
 from tests.places import DATA
 from tests.unit.installer.plan.storage.machines import disk
 
 RECORDED = DATA / "inventory"
 DEVICES = {
     device.properties["DEVNAME"]: device
-    for device in parse_database((RECORDED / "udev.txt").read_text())
+    for device in parse_udev_database((RECORDED / "udev.txt").read_text())
     if "DEVNAME" in device.properties
 }
 
 
 @pytest.fixture
 def disks() -> dict[str, Disk]:
-    nodes = disk_nodes((RECORDED / "lsblk.json").read_text())
+    nodes = parse_lsblk_disks((RECORDED / "lsblk.json").read_text())
     return {node["name"]: make_disk(node, DEVICES, ()) for node in nodes}
 
 
@@ -38,7 +38,7 @@ def test_memory_and_boot_areas_are_no_disks() -> None:
     names = "zram0 ram0 mmcblk0boot0 fd0 nbd0 zd0 mmcblk0 cciss/c0d0".split()
     devices = [{"name": name, "type": "disk", "size": 2**30} for name in names]
     devices.append({"name": "sdz", "type": "disk", "size": 0})
-    nodes = disk_nodes(json.dumps({"blockdevices": devices}))
+    nodes = parse_lsblk_disks(json.dumps({"blockdevices": devices}))
     assert [node["name"] for node in nodes] == ["mmcblk0", "cciss/c0d0"]
 
 
@@ -98,7 +98,7 @@ def test_paths_to_one_disk_and_firmware_raid_are_in_use() -> None:
     # All that libblkid knows.
     kinds = "adaptec ddf hpt37x hpt45x isw jmicron lsi_mega nvidia promise_fasttrack silicon_medley"
     for kind in (*kinds.split(), "via"):
-        member = Content(device="/dev/sdx", kind=f"{kind}_raid_member")
+        member = DiskSignature(device="/dev/sdx", kind=f"{kind}_raid_member")
         assert "firmware RAID" in make_disk(_node("sdx"), {}, (member,)).in_use
 
 
@@ -119,7 +119,7 @@ def test_an_installation_that_was_cut_off_has_left_its_mark() -> None:
 
 def test_a_disk_with_a_node() -> None:
     """As the installer partitions it, finished or not."""
-    planned = system_partitions(disk("sdx"), "lvm", 32 * 2**20)
+    planned = plan_system_partitions(disk("sdx"), "lvm", 32 * 2**20)
     parts = [
         _node(f"sdx{part.number}", "part", partlabel=part.name, partuuid=f"id {part.number}")
         for part in planned
@@ -138,8 +138,10 @@ def test_a_disk_that_cannot_be_read_is_in_use() -> None:
 
 
 def test_signatures_of_a_disk_and_its_partitions() -> None:
-    node = next(n for n in disk_nodes((RECORDED / "lsblk.json").read_text()) if n["name"] == "sde")
-    paths = (node["path"], *partition_paths(node))
+    node = next(
+        n for n in parse_lsblk_disks((RECORDED / "lsblk.json").read_text()) if n["name"] == "sde"
+    )
+    paths = (node["path"], *list_partition_paths(node))
     contents = parse_wipefs(paths, (RECORDED / "wipefs-sde.json").read_text())
     assert [(item.device, item.kind, item.label) for item in contents] == [
         ("/dev/sde", "gpt", ""),
@@ -159,7 +161,7 @@ def test_without_root_udev_knows_the_contents() -> None:
     found = [
         content
         for path in ("/dev/sda", "/dev/sde", "/dev/sde1", "/dev/sdf1")
-        for content in contents_from_udev(path, DEVICES[path].properties)
+        for content in parse_udev_signatures(path, DEVICES[path].properties)
     ]
     assert [(item.device, item.kind, item.label) for item in found] == [
         ("/dev/sde", "gpt", ""),
@@ -170,7 +172,7 @@ def test_without_root_udev_knows_the_contents() -> None:
 
 def test_volume_groups() -> None:
     assert parse_pvs((RECORDED / "pvs.json").read_text()) == (
-        VolumeGroup(
+        ExistingVolumeGroup(
             name="slipway",
             uuid="uj2BKv-3JNC-eHQK-T0KE-tJxz-pMyT-HXpliX",
             devices=("/dev/sdf1", "/dev/vdb"),

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import json
 
-from installer.inventory.model import Lease
+from installer.inventory.model import DhcpLease
 from installer.inventory.network import parse_leases, read_interfaces
-from installer.inventory.udev import Device
+from installer.inventory.udev import UdevDevice
 
 FIRST, SECOND = "52:54:00:00:00:01", "52:54:00:00:00:02"
 PORT = {"master": "bond0", "address": SECOND, "linkinfo": {"info_slave_kind": "bond"}}
@@ -33,10 +33,10 @@ def leases_of(device, software="yes"):
 def test_addresses_are_traced_to_their_nic():
     address = {"address": "192.0.2.9/24"}
     bond = {"interface": "eno2", "bond_mode": "802.3ad", "bond_ports": ("eno2", "eno1"), **address}
-    assert leases_of("eno3", "no") == (Lease(interface="eno3", **address),)
-    assert leases_of("vlan30") == (Lease(interface="eno3", vlan=30, **address),)
-    assert leases_of("bond0") == (Lease(**bond),)
-    assert leases_of("bond0.30") == (Lease(vlan=30, **bond),)
+    assert leases_of("eno3", "no") == (DhcpLease(interface="eno3", **address),)
+    assert leases_of("vlan30") == (DhcpLease(interface="eno3", vlan=30, **address),)
+    assert leases_of("bond0") == (DhcpLease(**bond),)
+    assert leases_of("bond0.30") == (DhcpLease(vlan=30, **bond),)
     assert leases_of("br0") == ()
 
 
@@ -45,7 +45,9 @@ def test_a_port_of_a_bond_is_listed_with_its_own_mac_address(tmp_path):
     (folder / "bonding_slave").mkdir(parents=True)
     (folder / "address").write_text(f"{SECOND}\n")
     (folder / "bonding_slave/perm_hwaddr").write_text(f"{FIRST}\n")
-    device = Device("/devices/pci0/net/eno1", properties={"SUBSYSTEM": "net", "INTERFACE": "eno1"})
+    device = UdevDevice(
+        "/devices/pci0/net/eno1", properties={"SUBSYSTEM": "net", "INTERFACE": "eno1"}
+    )
     assert [link.mac for link in read_interfaces([device], tmp_path)] == [FIRST]
 
 

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from agent.alerts import settings
-from agent.alerts.settings import Settings
+from agent.alerts.settings import AlertSettings
 from installer.answers.alerts import Alerts
-from installer.plan.alerts import alerts_file, alerts_secret
+from installer.plan.alerts import build_alerts_secret, plan_alerts_file
 from tests.unit.installer.answers.files import MINIMAL, load
 
 ALL = {
@@ -26,7 +26,7 @@ ALL = {
 
 
 def test_the_installer_and_the_agent_have_the_same_settings() -> None:
-    assert list(Alerts.model_fields) == list(Settings.model_fields)
+    assert list(Alerts.model_fields) == list(AlertSettings.model_fields)
 
 
 @pytest.mark.parametrize(
@@ -43,16 +43,16 @@ def test_the_installer_and_the_agent_have_the_same_settings() -> None:
 )
 def test_the_node_reads_what_was_answered(given: dict[str, object], tmp_path: Path) -> None:
     table = load(MINIMAL | {"alerts": given}).answer.alerts
-    (action,) = alerts_file(table)
+    (action,) = plan_alerts_file(table)
     assert (action.kind, action.path) == ("write-secret", "/etc/slipway/alerts.json")
     path = tmp_path / "alerts.json"
-    path.write_text(alerts_secret(table)[action.secret].get_secret_value())
+    path.write_text(build_alerts_secret(table)[action.secret].get_secret_value())
     expected = {name.replace("-", "_"): value for name, value in given.items()}
     if "smarthost-fingerprint" in given:
         expected["smarthost_fingerprint"] = "ab" * 32
-    assert settings.load(path) == Settings.model_validate(expected)
+    assert settings.load(path) == AlertSettings.model_validate(expected)
 
 
 def test_without_a_table_there_is_no_file() -> None:
     assert load(MINIMAL).answer.alerts is None
-    assert (list(alerts_file(None)), alerts_secret(None)) == ([], {})
+    assert (list(plan_alerts_file(None)), build_alerts_secret(None)) == ([], {})

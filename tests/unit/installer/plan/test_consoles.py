@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from image.serve.netboot_scripts import KERNEL_PARAMETERS
-from installer.inventory.machine import console_exists, parse_consoles
+from installer.inventory.platform_info import console_exists, parse_consoles
 from installer.plan.model import InstallBootLoader
 from tests.unit.installer.answers.files import MINIMAL
 from tests.unit.installer.plan.test_planner import plan

@@ -14,8 +14,8 @@ from agent.core.errors import SlipwayError
 from agent.node.config import ClusterConfig, NodeConfig
 from agent.node.storage import LvmThin
 from installer.answers.schema import Answer
-from installer.plan.files import plan_files
-from installer.plan.keyboard import xkb_keyboard
+from installer.plan.files import plan_node_files
+from installer.plan.keyboard import to_xkb_keyboard
 from installer.plan.model import PlannedFile, StoragePlan
 from tests.credentials import HASH, SSH_KEY
 from tests.unit.installer.plan.network.machines import STATIC, plan, static
@@ -62,7 +62,7 @@ PLAIN = answer()
 def files(made: Answer, storage: StoragePlan = STORAGE) -> dict[str, PlannedFile]:
     return {
         file.path: file
-        for file in plan_files(made, plan(static()), storage, ClusterConfig(), PARAMETERS)
+        for file in plan_node_files(made, plan(static()), storage, ClusterConfig(), PARAMETERS)
     }
 
 
@@ -114,7 +114,7 @@ def test_node_configuration_is_what_the_agent_reads() -> None:
 
 @given(st.lists(st.text(st.characters(min_codepoint=0x21, max_codepoint=0x7E), min_size=1)))
 def test_any_kernel_parameter_reaches_the_configuration(parameters: list[str]) -> None:
-    made = plan_files(PLAIN, plan(static()), STORAGE, ClusterConfig(), tuple(parameters))
+    made = plan_node_files(PLAIN, plan(static()), STORAGE, ClusterConfig(), tuple(parameters))
     content = next(file.content for file in made if file.path == "/etc/slipway/node.toml")
     assert tomllib.loads(content)["boot"]["kernel_parameters"] == parameters
 
@@ -198,5 +198,5 @@ def test_every_keyboard_code_is_known_to_xkb() -> None:
     layouts = "be br ca ch de dk es fi fr gb hu is it jp lt mk nl no pl pt se si tr us".split()
     codes = Answer.model_json_schema()["$defs"]["Global"]["properties"]["keyboard"]["enum"]
     assert len(codes) == 25
-    used = {name for code in codes for name in xkb_keyboard(code).layout.split(",")}
+    used = {name for code in codes for name in to_xkb_keyboard(code).layout.split(",")}
     assert used == set(layouts)

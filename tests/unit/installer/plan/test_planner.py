@@ -10,28 +10,28 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from agent.node.config import WEBHOOK
-from installer.inventory.model import VolumeGroup
+from installer.inventory.model import ExistingVolumeGroup
 from installer.medium import NODE_IMAGE, ZFS_IMAGE
-from installer.plan.keyboard import SPECIAL
+from installer.plan.formatting import format_installation_plan
+from installer.plan.install_marker import derive_installation_id
+from installer.plan.keyboard import XKB_OVERRIDES
 from installer.plan.model import (
     AddUser,
+    InstallationPlan,
     InstallBootLoader,
-    Plan,
     SetPassword,
     UnpackImage,
     WriteFirstBoot,
     WriteSecret,
 )
-from installer.plan.planner import make_plan, secrets_of
-from installer.plan.show import plan_text
-from installer.plan.unfinished import installation_id
+from installer.plan.planner import collect_secrets, make_plan
 from tests.credentials import HASH, SSH_KEY
 from tests.unit.installer.answers.files import MINIMAL, REMOVED, changed, load
 from tests.unit.installer.plan.network.machines import STATIC, nic
 from tests.unit.installer.plan.storage.machines import disk, machine
 
 
-def plan(data: dict[str, Any], firmware: Any = "uefi", **inventory: Any) -> Plan:
+def plan(data: dict[str, Any], firmware: Any = "uefi", **inventory: Any) -> InstallationPlan:
     found = machine(disk("sda"), disk("sdb"), firmware=firmware)
     return make_plan(
         load(data | {"network": STATIC}).answer,
@@ -45,7 +45,7 @@ def test_the_password_of_root_as_it_was_given() -> None:
     for data, secret, is_hashed in ((MINIMAL, "correct horse", False), (hashed, HASH, True)):
         (action,) = (x for x in plan(data).actions if isinstance(x, SetPassword))
         assert (action.user, action.hashed) == ("root", is_hashed)
-        known = secrets_of(load(data).answer)
+        known = collect_secrets(load(data).answer)
         assert known[action.secret].get_secret_value() == secret
 
 
@@ -55,7 +55,7 @@ def test_the_agent_gets_the_webhook(fingerprint: dict[str, str]) -> None:
     made = plan(data)
     (action,) = (x for x in made.actions if isinstance(x, WriteSecret))
     assert action.path == str(WEBHOOK)
-    told = json.loads(secrets_of(load(data).answer)[action.secret].get_secret_value())
+    told = json.loads(collect_secrets(load(data).answer)[action.secret].get_secret_value())
     wanted = fingerprint.get("cert-fingerprint", "")
     assert told == {"url": "https://192.0.2.1/", "fingerprint": wanted, "token": "abc"}
     assert '"abc"' not in made.model_dump_json()
@@ -135,7 +135,7 @@ def test_the_passwords_of_other_accounts_as_they_were_given() -> None:
         {"name": "eve", "ssh-keys": [SSH_KEY]},
     ]
     data = MINIMAL | {"users": users}
-    actions, known = plan(data).actions, secrets_of(load(data).answer)
+    actions, known = plan(data).actions, collect_secrets(load(data).answer)
     added = [(x.name, x.full_name, x.groups) for x in actions if isinstance(x, AddUser)]
     assert added == [("ann", "Ann A", ("sudo",)), ("bob", "", ()), ("eve", "", ())]
     _, *given = (x for x in actions if isinstance(x, SetPassword))
@@ -188,7 +188,11 @@ def test_the_order_of_all_that_follows_the_storage() -> None:
 
 
 def test_old_storage_is_renamed_only_where_the_answer_allows_it() -> None:
-    old = {"volume_groups": (VolumeGroup(name="slipway", uuid="uj2BKv", devices=("/dev/sdb",)),)}
+    old = {
+        "volume_groups": (
+            ExistingVolumeGroup(name="slipway", uuid="uj2BKv", devices=("/dev/sdb",)),
+        )
+    }
     with pytest.raises(SlipwayError, match="rename-old-storage = true"):
         plan(MINIMAL, **old)
     actions = plan(MINIMAL | {"rename-old-storage": True}, **old).actions
@@ -206,16 +210,20 @@ def test_old_storage_is_renamed_only_where_the_answer_allows_it() -> None:
     ],
 )
 def test_what_may_change_between_two_tries_of_an_installation(more: Any, same: bool) -> None:
-    first, second = (installation_id(load(x).answer, machine()) for x in (MINIMAL, MINIMAL | more))
+    first, second = (
+        derive_installation_id(load(x).answer, machine()) for x in (MINIMAL, MINIMAL | more)
+    )
     assert (first == second) is same
 
 
 def test_who_confirms_reads_the_summary() -> None:
     made = plan(MINIMAL)
-    assert plan_text(made).splitlines()[1:3] == [f"  {x}" for x in made.summary.splitlines()]
+    assert format_installation_plan(made).splitlines()[1:3] == [
+        f"  {x}" for x in made.summary.splitlines()
+    ]
 
 
 def test_a_second_layout_of_the_keyboard_has_its_variant() -> None:
-    for each in SPECIAL.values():
+    for each in XKB_OVERRIDES.values():
         assert not each.variant or each.variant.count(",") == each.layout.count(",")
-    assert all(each.variant for each in SPECIAL.values() if "," in each.layout)
+    assert all(each.variant for each in XKB_OVERRIDES.values() if "," in each.layout)

@@ -10,8 +10,8 @@ import pytest
 
 from installer.answers.load import load_answer
 from installer.answers.problems import AnswerError
-from installer.inventory.model import Firmware, Inventory, NetworkInterface
-from installer.plan.model import InstallBootLoader, Plan
+from installer.inventory.model import FirmwareInfo, Inventory, NetworkInterface
+from installer.plan.model import InstallationPlan, InstallBootLoader
 from installer.plan.planner import make_plan
 from installer.plan.storage_actions import CreateLogicalVolume, CreateZpool
 from tests.credentials import HASH
@@ -48,7 +48,7 @@ def server() -> Inventory:
     """Two NICs, two NVMe disks and a SATA one, all blank."""
     names = (("enp1s0", "02:4d:53:09:00:00"), ("enp2s0", MAC))
     return Inventory(
-        firmware=Firmware(mode="uefi", secure_boot=False),
+        firmware=FirmwareInfo(mode="uefi", secure_boot=False),
         memory_mib=16384,
         cpu_virtualization=True,
         disks=tuple(
@@ -64,11 +64,11 @@ def server() -> Inventory:
     )
 
 
-def plan(text: str) -> Plan:
+def plan(text: str) -> InstallationPlan:
     return make_plan(load_answer(text.encode(), "answer.toml").answer, server())
 
 
-def content(plan_: Plan, ending: str) -> str:
+def content(plan_: InstallationPlan, ending: str) -> str:
     return next(file.content for file in plan_.files if file.path.endswith(ending))
 
 
@@ -128,7 +128,7 @@ def test_old_spellings_still_work_and_are_named() -> None:
     )
 
 
-def _fstab(made: Plan) -> list[str]:
+def _fstab(made: InstallationPlan) -> list[str]:
     return content(made, "/etc/fstab").splitlines()
 
 

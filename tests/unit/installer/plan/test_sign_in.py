@@ -9,10 +9,17 @@ import pytest
 
 from agent.core.template import TEMPLATES
 from installer.answers.schema import Answer
-from installer.plan.model import Plan, PlannedFile, RunInTarget, WriteSecret
-from installer.plan.planner import make_plan, secrets_of
-from installer.plan.show import action_text
-from installer.plan.sign_in import BIND, CA, SSHD, SSSD, SUDOERS, UNIT_LINK
+from installer.plan.formatting import format_action
+from installer.plan.model import InstallationPlan, PlannedFile, RunInTarget, WriteSecret
+from installer.plan.planner import collect_secrets, make_plan
+from installer.plan.sign_in import (
+    BIND_CONF_PATH,
+    CA_PATH,
+    SSHD_CONF_PATH,
+    SSSD_CONF_PATH,
+    SSSD_UNIT_LINK,
+    SUDOERS_PATH,
+)
 from tests.unit.installer.answers.files import MINIMAL, load
 from tests.unit.installer.plan.network.machines import STATIC, nic
 from tests.unit.installer.plan.storage.machines import disk, machine
@@ -30,7 +37,7 @@ DIRECTORY: dict[str, Any] = {
 BOUND = DIRECTORY | {"bind-dn": "cn=node,dc=example,dc=com", "bind-password": SECRET}
 
 
-def whole_plan(tables: dict[str, Any]) -> tuple[Plan, Answer]:
+def whole_plan(tables: dict[str, Any]) -> tuple[InstallationPlan, Answer]:
     """A plan, and the answer it is from. tables: beside those that an answer must have."""
     answer = load(MINIMAL | {"network": STATIC, **tables}).answer
     inventory = machine(disk("sda")).model_copy(update={"interfaces": (nic(1),)})
@@ -50,7 +57,7 @@ def planned(**table: Any) -> tuple[dict[str, PlannedFile], list[tuple[str, ...]]
 def sssd(**table: Any) -> dict[str, str]:
     """What sssd.conf says of the directory."""
     parser = ConfigParser(interpolation=None)
-    parser.read_string(planned(directory=DIRECTORY | table)[0][SSSD].content)
+    parser.read_string(planned(directory=DIRECTORY | table)[0][SSSD_CONF_PATH].content)
     return dict(parser["domain/directory"])
 
 
@@ -61,10 +68,10 @@ def test_who_asks_for_nothing_gets_nothing() -> None:
 def test_a_directory() -> None:
     files, commands = planned(directory=DIRECTORY)
     assert {path: file.mode for path, file in files.items() if file.content} == {
-        SSSD: "0600",
-        SUDOERS: "0440",
+        SSSD_CONF_PATH: "0600",
+        SUDOERS_PATH: "0440",
     }
-    assert files[UNIT_LINK].link_target.endswith("/sssd.service")
+    assert files[SSSD_UNIT_LINK].link_target.endswith("/sssd.service")
     assert commands == [("pam-auth-update", "--enable", "sss", "mkhomedir")]
     said = sssd()
     assert said["ldap_uri"] == "ldaps://a.example.com, ldap://b.example.com"
@@ -93,7 +100,7 @@ def test_kinds(kind: str, schema: str, mapped: bool) -> None:
 
 def test_roles_are_lines_of_sudo() -> None:
     files, _ = planned(directory=DIRECTORY)
-    assert files[SUDOERS].content.splitlines()[1:] == [
+    assert files[SUDOERS_PATH].content.splitlines()[1:] == [
         '"%watchers" ALL=(root) NOPASSWD: SLIPWAY_LOOK',
         '"%vm operators" ALL=(root) NOPASSWD: SLIPWAY_LOOK, SLIPWAY_OPERATE',
         '"%night shift" ALL=(root) NOPASSWD: SLIPWAY_LOOK, SLIPWAY_OPERATE',
@@ -105,25 +112,25 @@ def test_roles_are_lines_of_sudo() -> None:
 
 def test_authorities_of_its_own() -> None:
     files, _ = planned(directory=DIRECTORY | {"ca": PEM})
-    assert files[CA].content == PEM
-    assert f"\nldap_tls_cacert = {CA}\n" in files[SSSD].content
+    assert files[CA_PATH].content == PEM
+    assert f"\nldap_tls_cacert = {CA_PATH}\n" in files[SSSD_CONF_PATH].content
 
 
 def test_the_password_is_in_its_file_and_nowhere_else() -> None:
     plan, answer = whole_plan({"sign-in": {"directory": BOUND}})
     (action,) = (x for x in plan.actions if isinstance(x, WriteSecret))
-    assert action.path == BIND
+    assert action.path == BIND_CONF_PATH
     assert SECRET not in plan.model_dump_json()
-    assert not [x for x in plan.actions if SECRET in action_text(x)]
-    content = secrets_of(answer)[action.secret].get_secret_value()
+    assert not [x for x in plan.actions if SECRET in format_action(x)]
+    content = collect_secrets(answer)[action.secret].get_secret_value()
     assert content == f"[domain/directory]\nldap_default_authtok = {SECRET}\n"
     assert SECRET not in repr(answer)
 
 
 def test_a_second_factor() -> None:
     files, commands = planned(**{"second-factor": "totp"})
-    assert list(files) == [SSHD]
-    assert files[SSHD].content.splitlines()[1:] == [
+    assert list(files) == [SSHD_CONF_PATH]
+    assert files[SSHD_CONF_PATH].content.splitlines()[1:] == [
         "PasswordAuthentication no",
         "KbdInteractiveAuthentication yes",
     ]

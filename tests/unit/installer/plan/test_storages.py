@@ -10,15 +10,15 @@ from pydantic import TypeAdapter
 
 from agent.node.storage import Directory, Zfs
 from agent.storages import model, registry
-from installer.answers.storages import AnyStorage
+from installer.answers.storages import AnyStorageTable
 from installer.plan.storages import (
-    plan_storage_of,
-    storage_files,
-    storage_secret_files,
-    storage_secrets,
+    collect_storage_secrets,
+    plan_storage_files,
+    plan_storage_secret_files,
+    to_agent_storage,
 )
 
-ANSWER: TypeAdapter[AnyStorage] = TypeAdapter(AnyStorage)
+ANSWER: TypeAdapter[AnyStorageTable] = TypeAdapter(AnyStorageTable)
 AGENT: TypeAdapter[model.Storage] = TypeAdapter(model.Storage)
 TABLES: list[dict[str, Any]] = [
     {"type": "directory", "path": "/srv/disks"},
@@ -40,40 +40,40 @@ TABLES: list[dict[str, Any]] = [
 ]
 
 
-def parse(table: dict[str, Any]) -> AnyStorage:
+def parse(table: dict[str, Any]) -> AnyStorageTable:
     return ANSWER.validate_python({"name": "one", **table})
 
 
 @pytest.mark.parametrize("table", TABLES, ids=lambda table: str(table["type"]))
 def test_the_agent_reads_what_the_installer_writes(table: dict[str, Any]) -> None:
     storage = parse(table)
-    (file,) = storage_files([storage])
+    (file,) = plan_storage_files([storage])
     assert file.path == "/etc/slipway/storages/one.toml"
     assert "geheim" not in file.content
     read = AGENT.validate_python(tomllib.loads(file.content))
-    assert read == plan_storage_of(storage)
+    assert read == to_agent_storage(storage)
     assert read.kind == table["type"]
-    assert model.needs_secret(read) is bool(storage_secrets([storage]))
+    assert model.needs_secret(read) is bool(collect_storage_secrets([storage]))
 
 
 def test_secrets_are_beside_the_files() -> None:
     storages = [parse(table) for table in TABLES if "geheim" in table.values()]
-    assert {secret.get_secret_value() for secret in storage_secrets(storages).values()} == {
+    assert {secret.get_secret_value() for secret in collect_storage_secrets(storages).values()} == {
         "geheim"
     }
-    for action in storage_secret_files(storages):
+    for action in plan_storage_secret_files(storages):
         assert action.path == "/etc/slipway/storages/one.secret"
-        assert action.secret in storage_secrets(storages)
+        assert action.secret in collect_storage_secrets(storages)
 
 
 def test_local_storages_are_those_of_the_node() -> None:
-    kinds = [type(plan_storage_of(parse(table))) for table in TABLES[:4]]
+    kinds = [type(to_agent_storage(parse(table))) for table in TABLES[:4]]
     assert kinds == [Directory, model.Lvm, model.ThinPool, Zfs]
 
 
 def test_a_secret_lies_beside_the_storage_that_has_one() -> None:
     tables = [TABLES[4] | {"name": "open"}, TABLES[6] | {"name": "locked"}]
     storages = [ANSWER.validate_python(table) for table in tables]
-    (action,) = storage_secret_files(storages)
-    assert action.path == str(registry.secret_of("locked"))
-    assert storage_secrets(storages)[action.secret].get_secret_value() == "geheim"
+    (action,) = plan_storage_secret_files(storages)
+    assert action.path == str(registry.secret_path("locked"))
+    assert collect_storage_secrets(storages)[action.secret].get_secret_value() == "geheim"

@@ -18,11 +18,11 @@ from image.media import prepare
 from installer.__main__ import main
 from installer.core import clock
 from installer.plan import planner
-from installer.plan.planner import make_plan, secrets_of
-from installer.plan.readback import verify_file
-from installer.plan.validation import TokenExpired, validate_answer
-from installer.report.webhooks import secrets_in
-from installer.session.draft import document_of, masked
+from installer.plan.planner import collect_secrets, make_plan
+from installer.plan.readback import check_agent_can_parse
+from installer.plan.validation import TokenExpiredError, validate_answer
+from installer.report.webhooks import find_secrets
+from installer.session.draft import draft_from_answer, mask_draft_secrets
 from tests.unit.installer.answers.files import MINIMAL, errors_of, load
 from tests.unit.installer.plan.network.machines import STATIC, lease, nic
 from tests.unit.installer.plan.storage.machines import disk, machine
@@ -34,7 +34,7 @@ KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh
 
 
 def make_kit(addresses=ADDRESSES, age=timedelta()):
-    made = kit.make("lab", list(ADDRESSES), addresses, NOW - age)
+    made = kit.create_kit("lab", list(ADDRESSES), addresses, NOW - age)
     return {node: tomllib.loads(part.table())["cluster"] for node, part in made.items()}
 
 
@@ -78,12 +78,12 @@ REJECTED = {
 
 @pytest.mark.parametrize("reason", REJECTED)
 def test_validate_plan_and_prepare_reject_the_same(reason, tmp_path, capsys, monkeypatch):
-    monkeypatch.setattr(clock, "is_synchronized", lambda: True)
+    monkeypatch.setattr(clock, "is_clock_synchronized", lambda: True)
     path, inventory = tmp_path / "answer.toml", tmp_path / "inventory.json"
     path.write_text(tomlkit.dumps(REJECTED[reason]))
     inventory.write_text(SERVER.model_dump_json())
     with pytest.raises(SlipwayError, match=reason) as error:
-        prepare.prepare_files(prepare.Wanted(path))
+        prepare.prepare_files(prepare.PrepareOptions(path))
     assert SECOND["token"][:40] not in str(error.value)
     for argv in (["validate", path], ["plan", "--answer", path, "--inventory", inventory]):
         assert main(list(map(str, argv))) == 1
@@ -96,7 +96,7 @@ def test_each_table_of_a_kit_fits_its_node(node):
 
 
 def test_a_token_without_a_name_fits_every_node():
-    text = token.issue(["192.0.2.1:2226"], "0" * 64, 10**12 - 1).encode()
+    text = token.issue_token(["192.0.2.1:2226"], "0" * 64, 10**12 - 1).encode()
     assert validate_answer(answer_of("any", cluster={"mode": "join", "token": text}), NOW) == ()
 
 
@@ -112,7 +112,7 @@ def test_a_name_from_dhcp_is_compared_with_the_token_in_the_plan():
 
 def test_expiry_is_a_warning_without_a_synchronized_clock_and_does_not_affect_planning():
     answer = answer_of("node2", cluster=OLD_KIT["node2"])
-    with pytest.raises(TokenExpired):
+    with pytest.raises(TokenExpiredError):
         validate_answer(answer, NOW)
     (warning,) = validate_answer(answer, NOW, synchronized=False)
     assert "the join token expired at" in warning and "not synchronized" in warning
@@ -143,7 +143,7 @@ def test_characters_beyond_the_basic_plane_reach_the_agent():
     )
     files = files_of(answer)
     assert config.parse(files[str(config.PATH)]).templates.sources[0].url == path
-    assert registry.parse_file(files[str(registry.path_of("a"))]).path == Path(path)
+    assert registry.parse_file(files[str(registry.config_path("a"))]).path == Path(path)
 
 
 @pytest.mark.parametrize("storage", [[], [{"type": "directory", "name": "a", "path": "/a"}]])
@@ -165,13 +165,13 @@ def test_a_file_that_the_agent_cannot_read_stops_the_plan(storage, monkeypatch):
 )
 def test_an_unreadable_secret_file_is_reported_without_its_content(path, text):
     with pytest.raises(SlipwayError, match=f"could not read {path}") as error:
-        verify_file(str(path), text)
+        check_agent_can_parse(str(path), text)
     assert "hunter2" not in str(error.value)
 
 
 def test_secret_files_are_parsed_back_too(monkeypatch):
     seen = []
-    monkeypatch.setattr(planner, "verify_file", lambda path, text: seen.append(path))
+    monkeypatch.setattr(planner, "check_agent_can_parse", lambda path, text: seen.append(path))
     validate_answer(answer_of(alerts={}, webhook={"url": "https://example.org"}, cluster=FIRST))
     assert {str(config.ALERTS), str(config.WEBHOOK), str(config.CLUSTER_KIT)} <= set(seen)
 
@@ -187,16 +187,16 @@ def test_a_password_in_an_address_is_shown_nowhere_and_reaches_the_agent(tmp_pat
     shown = (
         make_plan(answer, SERVER).model_dump_json(),
         answer.model_dump_json(),
-        json.dumps(masked(document_of(answer))),
+        json.dumps(mask_draft_secrets(draft_from_answer(answer))),
         str(SlipwayError(url, where=url, hint=url)),
     )
     assert [text for text in shown if "ter2" in text] == []
-    assert "hun@ter2" in secrets_in(answer)
-    assert "templates.sources[0].url" in prepare.secret_keys(answer.model_dump(by_alias=True))
+    assert "hun@ter2" in find_secrets(answer)
+    assert "templates.sources[0].url" in prepare.find_secret_keys(answer.model_dump(by_alias=True))
     sources = config.parse(files_of(answer)[str(config.PATH)]).templates.sources
     logins = tmp_path / "logins.json"
     assert template_logins.add_logins(sources, logins)[0].url == "https://example.org/a@b"
-    logins.write_text(secrets_of(answer)["template logins"].get_secret_value())
+    logins.write_text(collect_secrets(answer)["template logins"].get_secret_value())
     assert template_logins.add_logins(sources, logins)[0].url == url
 
 
@@ -219,7 +219,7 @@ def test_a_truncated_ca_is_a_warning():
 @pytest.mark.parametrize("option", ["answer", "first_boot"])
 def test_prepare_does_not_read_an_endless_file(option):
     with pytest.raises(SlipwayError, match="larger than 1024 KiB|larger than 1 MiB"):
-        prepare.prepare_files(prepare.Wanted(**{option: Path("/dev/zero")}))
+        prepare.prepare_files(prepare.PrepareOptions(**{option: Path("/dev/zero")}))
 
 
 def test_the_installer_does_not_read_an_endless_file(capsys):

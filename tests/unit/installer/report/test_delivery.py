@@ -13,10 +13,10 @@ from pathlib import Path
 import pytest
 from pydantic import SecretStr
 
-from image.tryout.wait import until
-from installer.core.web import Patience
-from installer.core.web_server import Server
-from installer.report.delivery import Delivery
+from image.tryout.wait import wait_until
+from installer.core.http_client import RetryPolicy
+from installer.core.http_endpoint import HttpEndpoint
+from installer.report.delivery import DeliveryQueue
 from tests.unit.installer.answers.servers import (
     QUICK,
     AnswerServer,
@@ -45,11 +45,11 @@ def release() -> Iterator[threading.Event]:
     event.set()
 
 
-def plain(port: int, patience: Patience = ENDLESS) -> Delivery:
-    return Delivery("[webhook]", Server(f"http://127.0.0.1:{port}/hook"), patience)
+def plain(port: int, patience: RetryPolicy = ENDLESS) -> DeliveryQueue:
+    return DeliveryQueue("[webhook]", HttpEndpoint(f"http://127.0.0.1:{port}/hook"), patience)
 
 
-def refused(port: int) -> Delivery:
+def refused(port: int) -> DeliveryQueue:
     """A delivery to a port where nobody listens, after its first try."""
     tried = threading.Event()
     delivery = plain(port, replace(ENDLESS, sleep=lambda _seconds: tried.set()))
@@ -122,7 +122,9 @@ def test_a_slow_server_is_waited_for(release: threading.Event) -> None:
     with serving(stall(release)) as server:
         delivery = plain(server.port)
         delivery.send({"event": "success"})
-        until(lambda: server.asked or None, AMPLE, "the request", where="server", interval=0.01)
+        wait_until(
+            lambda: server.asked or None, AMPLE, "the request", where="server", interval=0.01
+        )
         assert delivery.close(0) != ""
         release.set()
         # The rest of the answer has come, and nothing had to be sent again.
@@ -153,7 +155,9 @@ def test_the_pinned_server_gets_the_token(certificate: tuple[Path, str]) -> None
     path, fingerprint = certificate
     with serving(reply(200), certificate=path) as server:
         url = f"https://127.0.0.1:{server.port}/hook"
-        delivery = Delivery("[webhook]", Server(url, fingerprint, SecretStr(SECRET)), ENDLESS)
+        delivery = DeliveryQueue(
+            "[webhook]", HttpEndpoint(url, fingerprint, SecretStr(SECRET)), ENDLESS
+        )
         delivery.send({"event": "success"})
         assert delivery.close(AMPLE) == ""
     assert [request.authorization for request in server.asked] == [f"Bearer {SECRET}"]
@@ -166,7 +170,9 @@ def test_another_server_gets_nothing(
     caplog.set_level(logging.DEBUG)
     with serving(reply(200), certificate=certificate[0]) as server:
         url = f"https://user:hunter2@127.0.0.1:{server.port}/hunter2?key=hunter2"
-        delivery = Delivery("[webhook]", Server(url, fingerprint, SecretStr(SECRET)), ENDLESS)
+        delivery = DeliveryQueue(
+            "[webhook]", HttpEndpoint(url, fingerprint, SecretStr(SECRET)), ENDLESS
+        )
         delivery.send({"event": "success"})
         problem = delivery.close(AMPLE)
     assert problem.startswith("[webhook]: the server's certificate is not trusted")

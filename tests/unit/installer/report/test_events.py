@@ -10,8 +10,8 @@ import pytest
 
 from agent.core.consoles import Consoles
 from agent.core.errors import SlipwayError
-from installer.report.events import Event, Report
-from installer.report.lines import ToConsoles, event_line, to_log
+from installer.report.events import Event, EventReporter
+from installer.report.text_listeners import ConsoleListener, format_event, log_event
 
 
 @pytest.fixture
@@ -20,22 +20,22 @@ def events() -> list[Event]:
 
 
 @pytest.fixture
-def report(events: list[Event]) -> Report:
-    return Report([events.append])
+def report(events: list[Event]) -> EventReporter:
+    return EventReporter([events.append])
 
 
-def test_a_step_tells_begin_progress_and_end(report: Report, events: list[Event]) -> None:
+def test_a_step_tells_begin_progress_and_end(report: EventReporter, events: list[Event]) -> None:
     with report.step("unpack") as progress:
         for done in range(0, 101):
             progress(done * 1_000_000, 100_000_000)
     phases = [event.phase for event in events]
     assert phases[0] == "start" and phases[-1] == "finish"
     assert phases.count("progress") == 11
-    assert event_line(events[-2]) == "unpack: 100 of 100 MB, 100 %"
-    assert event_line(events[-1]).startswith("unpack: done in ")
+    assert format_event(events[-2]) == "unpack: 100 of 100 MB, 100 %"
+    assert format_event(events[-1]).startswith("unpack: done in ")
 
 
-def test_steps_are_within_steps(report: Report, events: list[Event]) -> None:
+def test_steps_are_within_steps(report: EventReporter, events: list[Event]) -> None:
     with report.step("installation"):
         with report.step("unpack"):
             report.message("slow disk")
@@ -54,7 +54,7 @@ def test_steps_are_within_steps(report: Report, events: list[Event]) -> None:
     assert events[-1].seconds >= events[3].seconds + events[5].seconds > 0
 
 
-def test_a_failure_ends_every_step_around_it(report: Report, events: list[Event]) -> None:
+def test_a_failure_ends_every_step_around_it(report: EventReporter, events: list[Event]) -> None:
     with pytest.raises(SlipwayError):
         with report.step("installation"), report.step("unpack"):
             raise SlipwayError("no")
@@ -66,9 +66,9 @@ def test_a_failure_ends_every_step_around_it(report: Report, events: list[Event]
     ]
 
 
-def test_a_failure_says_where_and_what_to_do(report: Report, events: list[Event]) -> None:
+def test_a_failure_says_where_and_what_to_do(report: EventReporter, events: list[Event]) -> None:
     report.failure(SlipwayError("broken", where="/dev/sda", hint="replace it"))
-    assert event_line(events[0]) == "failed: /dev/sda: broken\n  replace it"
+    assert format_event(events[0]) == "failed: /dev/sda: broken\n  replace it"
 
 
 def test_a_listener_that_fails_keeps_nothing_up(
@@ -77,13 +77,13 @@ def test_a_listener_that_fails_keeps_nothing_up(
     def broken(event: Event) -> None:
         raise ValueError("no")
 
-    with Report([broken, events.append]).step("unpack"):
+    with EventReporter([broken, events.append]).step("unpack"):
         pass
     assert [event.phase for event in events] == ["start", "finish"]
     assert "an event listener failed" in caplog.text
 
 
-def test_the_json_form_is_the_whole_event(report: Report, events: list[Event]) -> None:
+def test_the_json_form_is_the_whole_event(report: EventReporter, events: list[Event]) -> None:
     with report.step("unpack"):
         pass
     assert Event.model_validate_json(events[1].model_dump_json()) == events[1]
@@ -91,7 +91,7 @@ def test_the_json_form_is_the_whole_event(report: Report, events: list[Event]) -
 
 def test_log_has_every_line(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.INFO)
-    report = Report([to_log])
+    report = EventReporter([log_event])
     with pytest.raises(SlipwayError), report.step("unpack"):
         raise SlipwayError("no")
     report.failure(SlipwayError("no"))
@@ -104,7 +104,7 @@ def test_consoles_show_what_is_new(tmp_path: Path) -> None:
     (tmp_path / "active").write_text("ttyS0\n")
     os.mkfifo(tmp_path / "ttyS0")
     reader = os.open(tmp_path / "ttyS0", os.O_RDONLY | os.O_NONBLOCK)
-    report = Report([ToConsoles(Consoles(tmp_path / "active", tmp_path))])
+    report = EventReporter([ConsoleListener(Consoles(tmp_path / "active", tmp_path))])
     with pytest.raises(SlipwayError), report.step("unpack"):
         report.message("slow disk")
         raise SlipwayError("no", hint="try again")
@@ -117,7 +117,7 @@ def test_consoles_show_what_is_new(tmp_path: Path) -> None:
 
 
 def test_a_slow_step_is_never_silent_for_long(
-    report: Report, events: list[Event], monkeypatch: pytest.MonkeyPatch
+    report: EventReporter, events: list[Event], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Ten hours for 36,000 parts: nothing but the time says that it goes on."""
     now = 0.0

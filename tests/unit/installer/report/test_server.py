@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from installer.report.events import Report
+from installer.report.events import EventReporter
 from installer.report.server import EventServer
 
 # More than the buffers of a unix socket hold (net.core.wmem_max is some hundred KiB).
@@ -51,7 +51,7 @@ def test_only_root_may_use_it(server: EventServer, path: Path) -> None:
 
 
 def test_every_client_gets_all_events(server: EventServer, path: Path) -> None:
-    report = Report([server])
+    report = EventReporter([server])
     with client(path) as early:
         with report.step("installation"):
             report.message("plan made")
@@ -72,7 +72,7 @@ def test_every_client_gets_all_events(server: EventServer, path: Path) -> None:
 
 
 def test_clients_that_do_not_read_hold_up_nobody(server: EventServer, path: Path) -> None:
-    report = Report([server])
+    report = EventReporter([server])
     with client(path) as silent, client(path) as gone:
         report.message("first")
         read(gone, 1)
@@ -88,7 +88,7 @@ def test_clients_that_do_not_read_hold_up_nobody(server: EventServer, path: Path
 
 
 def test_the_end_waits_for_those_who_read(server: EventServer, path: Path) -> None:
-    report = Report([server])
+    report = EventReporter([server])
     with client(path) as reading, reading.makefile() as stream:
         report.message("started")
         assert json.loads(next(stream))["text"] == "started"
@@ -98,7 +98,7 @@ def test_the_end_waits_for_those_who_read(server: EventServer, path: Path) -> No
 
 
 def test_the_end_does_not_wait_for_those_who_do_not(server: EventServer, path: Path) -> None:
-    report = Report([server])
+    report = EventReporter([server])
     with client(path) as silent:
         report.message("started")
         assert read(silent, 1)
@@ -114,6 +114,6 @@ def test_an_old_socket_is_replaced(path: Path) -> None:
     assert path.exists()
     second = EventServer(path)
     with client(path) as connection:
-        Report([second]).message("hello")
+        EventReporter([second]).message("hello")
         assert read(connection, 1)[0]["text"] == "hello"
     second.close()

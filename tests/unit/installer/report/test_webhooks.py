@@ -12,11 +12,11 @@ from typing import Any
 import pytest
 
 from agent.core.errors import SlipwayError
-from image.tryout.wait import until
-from installer.answers.identity import identity
+from image.tryout.wait import wait_until
+from installer.answers.host_identity import build_host_identity
 from installer.answers.schema import Answer
-from installer.report.events import Event, Report
-from installer.report.webhooks import LOG_BYTES, Webhooks, secrets_in, webhooks
+from installer.report.events import Event, EventReporter
+from installer.report.webhooks import MAX_LOG_BYTES, Webhooks, find_secrets, open_webhooks
 from tests.unit.installer.answers.files import MINIMAL, load
 from tests.unit.installer.answers.servers import AnswerServer, reply, serving
 from tests.unit.installer.plan.storage.machines import disk, machine
@@ -25,7 +25,7 @@ PASSWORD = MINIMAL["global"]["root-password"]
 USER_PASSWORD = "battery staple"
 TOKEN = "per-machine-token"
 NODE = {"$schema": {"version": "1.2"}, "fqdn": "node1.example.com"}
-MACHINE = identity(machine(disk("sda")))
+MACHINE = build_host_identity(machine(disk("sda")))
 AMPLE = 30.0
 
 
@@ -59,7 +59,9 @@ def told() -> list[Event]:
 
 def test_start_and_success_are_told(log_path: Path, told: list[Event]) -> None:
     with serving(reply(200)) as server:
-        with webhooks(answer(webhook=own(server)), identify, log_path, Report([told.append])) as w:
+        with open_webhooks(
+            answer(webhook=own(server)), identify, log_path, EventReporter([told.append])
+        ) as w:
             w.succeeded(lambda: NODE)
     start, success = sent(server)
     assert (start["event"], success["event"]) == ("start", "success")
@@ -73,10 +75,10 @@ def test_start_and_success_are_told(log_path: Path, told: list[Event]) -> None:
 
 
 def test_success_tells_of_the_node_on_the_disks(log_path: Path) -> None:
-    found = iter([MACHINE, identity(machine(disk("sda", node="a")))])
+    found = iter([MACHINE, build_host_identity(machine(disk("sda", node="a")))])
     with serving(reply(200)) as server:
-        with webhooks(
-            answer(webhook=own(server)), lambda: next(found), log_path, Report()
+        with open_webhooks(
+            answer(webhook=own(server)), lambda: next(found), log_path, EventReporter()
         ) as hooks:
             hooks.succeeded(lambda: NODE)
     nodes = [document["machine"]["disks"][0].get("node") for document in sent(server)]
@@ -86,7 +88,9 @@ def test_success_tells_of_the_node_on_the_disks(log_path: Path) -> None:
 def test_failure_is_told_with_its_log(log_path: Path) -> None:
     error = SlipwayError("is gone", where="/dev/sda", hint="look at the cable")
     with serving(reply(200)) as server:
-        with webhooks(answer(webhook=own(server)), identify, log_path, Report()) as hooks:
+        with open_webhooks(
+            answer(webhook=own(server)), identify, log_path, EventReporter()
+        ) as hooks:
             hooks.failed(error)
     assert [document["event"] for document in sent(server)] == ["start", "failure"]
     failure = sent(server)[1]
@@ -99,13 +103,13 @@ def test_failure_is_told_with_its_log(log_path: Path) -> None:
 
 
 def test_a_long_log_loses_its_beginning(log_path: Path) -> None:
-    log_path.write_text("begin" + "x" * LOG_BYTES + "end")
+    log_path.write_text("begin" + "x" * MAX_LOG_BYTES + "end")
     with serving(reply(200)) as server:
         hooks = Webhooks(answer(webhook=own(server)), identify, log_path)
         hooks.failed(SlipwayError("no"))
         assert list(hooks.close(AMPLE)) == []
     log = sent(server)[1]["log"]
-    assert len(log) == LOG_BYTES
+    assert len(log) == MAX_LOG_BYTES
     assert log.endswith("end")
 
 
@@ -120,7 +124,7 @@ def test_secrets_are_never_sent(
             users=[{"name": "anna", "password": USER_PASSWORD}],
             **{"post-installation-webhook": {**own(post), "auth-token": TOKEN}},
         )
-        with webhooks(made, identify, log_path, Report([told.append])) as hooks:
+        with open_webhooks(made, identify, log_path, EventReporter([told.append])) as hooks:
             hooks.failed(SlipwayError("chpasswd failed", hint=f"bad line: root:{PASSWORD}"))
     everything = json.dumps(sent(server)) + caplog.text + str(told)
     assert "bad line: root:***" in everything
@@ -137,14 +141,14 @@ def test_every_secret_of_an_answer_is_found() -> None:
         cluster={"mode": "join", "token": "join-token"},
         webhook={"url": "https://example.com", "token": "bearer"},
     )
-    assert set(secrets_in(made)) == {PASSWORD, "AQ==", "join-token", "bearer"}
+    assert set(find_secrets(made)) == {PASSWORD, "AQ==", "join-token", "bearer"}
 
 
 def test_the_post_installation_document_has_the_token(log_path: Path) -> None:
     with serving(reply(200)) as server:
         hook = {**own(server), "auth-token": TOKEN}
-        with webhooks(
-            answer(**{"post-installation-webhook": hook}), identify, log_path, Report()
+        with open_webhooks(
+            answer(**{"post-installation-webhook": hook}), identify, log_path, EventReporter()
         ) as hooks:
             hooks.succeeded(lambda: NODE)
     assert sent(server) == [NODE | {"token": TOKEN}]
@@ -157,7 +161,7 @@ def test_a_node_that_cannot_be_described_is_installed_nevertheless(log_path: Pat
 
     with serving(reply(200)) as server, serving(reply(200)) as post:
         made = answer(webhook=own(server), **{"post-installation-webhook": own(post)})
-        with webhooks(made, describe, log_path, Report()) as hooks:
+        with open_webhooks(made, describe, log_path, EventReporter()) as hooks:
             hooks.succeeded(describe)
     assert [document["event"] for document in sent(server)] == ["start", "success"]
     assert sent(server)[1]["node"] == {}
@@ -172,9 +176,11 @@ def test_servers_that_are_down_fail_nothing(log_path: Path, told: list[Event], c
         unused.bind(("127.0.0.1", 0))
         hook = {"url": f"http://127.0.0.1:{unused.getsockname()[1]}/hunter2"}
         made = answer(webhook=hook, **{"post-installation-webhook": hook})
-        with webhooks(made, identify, log_path, Report([told.append]), close_seconds=0) as hooks:
+        with open_webhooks(
+            made, identify, log_path, EventReporter([told.append]), close_seconds=0
+        ) as hooks:
             hooks.succeeded(lambda: NODE)
-            until(both_were_tried, 300, "a try of each", where="webhooks", interval=0.01)
+            wait_until(both_were_tried, 300, "a try of each", where="webhooks", interval=0.01)
     assert [event.text for event in told] == [
         "warning: [webhook]: Connection refused; delivery abandoned",
         "warning: [post-installation-webhook]: Connection refused; delivery abandoned",
@@ -185,6 +191,6 @@ def test_without_webhooks_nobody_is_asked(log_path: Path, told: list[Event]) -> 
     def describe() -> Mapping[str, object]:
         pytest.fail("nobody wants to know")
 
-    with webhooks(answer(), describe, log_path, Report([told.append])) as hooks:
+    with open_webhooks(answer(), describe, log_path, EventReporter([told.append])) as hooks:
         hooks.succeeded(describe)
     assert told == []

@@ -14,18 +14,18 @@ from installer.rescue import execute
 from installer.rescue.plan import (
     ActivateVolumes,
     AssembleArrays,
-    BindFolder,
-    Candidate,
+    BindMount,
     ImportPool,
     InstalledSystem,
-    MountRest,
+    MountOtherFilesystems,
     MountRoot,
-    candidates,
-    plan_inspection,
+    RootCandidate,
+    find_root_candidates,
     plan_mount,
-    plan_search,
+    plan_read_only_mount,
+    plan_storage_activation,
 )
-from installer.session.protocol import Leave, Rescue
+from installer.session.protocol import RescueCommand, ShutDown
 from tests.places import DATA
 from tests.unit.installer.hall import Hall
 from tests.unit.installer.plan.storage.machines import content, disk, machine
@@ -64,13 +64,13 @@ def found(*kinds: tuple[str, str]) -> Inventory:
     ],
 )
 def test_only_what_is_there_is_started(inventory: Inventory, planned: list[object]) -> None:
-    assert list(plan_search(inventory)) == planned
+    assert list(plan_storage_activation(inventory)) == planned
 
 
 def test_what_may_be_a_root() -> None:
-    made = list(candidates(ROWS, DATASETS, "/rescue"))
-    assert made[0] == Candidate("/dev/mapper/slipway-root", "ext4", "ext4, lvm", on_lvm=True)
-    assert made[-1] == Candidate("rpool/ROOT/node", "zfs", "zfs")
+    made = list(find_root_candidates(ROWS, DATASETS, "/rescue"))
+    assert made[0] == RootCandidate("/dev/mapper/slipway-root", "ext4", "ext4, lvm", on_lvm=True)
+    assert made[-1] == RootCandidate("rpool/ROOT/node", "zfs", "zfs")
     btrfs = [x.options for x in made if x.device == "/dev/sdb3"]
     assert ("subvol=@",) in btrfs and () in btrfs
     assert {x.device for x in made} == {"/dev/mapper/slipway-root", "/dev/sdb3", "rpool/ROOT/node"}
@@ -79,40 +79,43 @@ def test_what_may_be_a_root() -> None:
 def test_what_is_mounted_already_is_no_candidate() -> None:
     rows = json.loads((DATA / "util-linux/lsblk-rescue.json").read_text())["blockdevices"]
     # The other half of a btrfs that is mounted.
-    assert {x.device for x in candidates(rows, (), "/rescue")} == {"/dev/sdf3"}
+    assert {x.device for x in find_root_candidates(rows, (), "/rescue")} == {"/dev/sdf3"}
 
 
 def test_looking_is_read_only_and_mounting_is_not() -> None:
-    root = Candidate("/dev/sdb3", "btrfs", "btrfs, part", ("subvol=@",))
-    assert plan_inspection(root).options == ("subvol=@", "ro", "rescue=nologreplay")
+    root = RootCandidate("/dev/sdb3", "btrfs", "btrfs, part", ("subvol=@",))
+    assert plan_read_only_mount(root).options == ("subvol=@", "ro", "rescue=nologreplay")
     for kind, untouched in (("ext4", "noload"), ("xfs", "norecovery")):
-        assert plan_inspection(Candidate("/dev/sda3", kind, "")).options == ("ro", untouched)
+        assert plan_read_only_mount(RootCandidate("/dev/sda3", kind, "")).options == (
+            "ro",
+            untouched,
+        )
     mount, rest, *folders = plan_mount(root)
     assert mount == MountRoot(device="/dev/sdb3", filesystem="btrfs", options=("subvol=@",))
-    assert rest == MountRest(pool="")
-    assert folders == [BindFolder(folder=name) for name in ("dev", "proc", "sys", "run")]
-    zfs = list(plan_mount(Candidate("rpool/ROOT/node", "zfs", "zfs")))
-    assert MountRest(pool="rpool") in zfs
+    assert rest == MountOtherFilesystems(pool="")
+    assert folders == [BindMount(folder=name) for name in ("dev", "proc", "sys", "run")]
+    zfs = list(plan_mount(RootCandidate("rpool/ROOT/node", "zfs", "zfs")))
+    assert MountOtherFilesystems(pool="rpool") in zfs
     # Found in a pool that is imported read-only.
     assert zfs[0] == ImportPool(name="rpool", device="", writable=True)
     # As are logical volumes; only those of the chosen system's group are written to.
-    volumes, *_ = plan_mount(Candidate("/dev/mapper/slipway-root", "ext4", "", on_lvm=True))
+    volumes, *_ = plan_mount(RootCandidate("/dev/mapper/slipway-root", "ext4", "", on_lvm=True))
     assert volumes == ActivateVolumes(device="/dev/mapper/slipway-root")
 
 
 def test_an_installed_system_is_described(tmp_path: Path) -> None:
-    root = Candidate("/dev/sda3", "ext4", "ext4, part")
-    assert execute.describe(root, tmp_path) is None
+    root = RootCandidate("/dev/sda3", "ext4", "ext4, part")
+    assert execute.read_installed_system(root, tmp_path) is None
     for folder in ("etc/slipway", "usr/lib"):
         (tmp_path / folder).mkdir(parents=True)
     (tmp_path / "usr/lib/os-release").write_text('NAME=Debian\nPRETTY_NAME="Debian 13"\n')
     (tmp_path / "etc/hostname").write_text("node1\n")
-    system = execute.describe(root, tmp_path)
+    system = execute.read_installed_system(root, tmp_path)
     assert system == InstalledSystem(
         name="node1, Debian 13", device="/dev/sda3", storage="ext4, part", slipway=False
     )
     (tmp_path / "etc/slipway/node.toml").touch()
-    again = execute.describe(root, tmp_path)
+    again = execute.read_installed_system(root, tmp_path)
     assert again and again.slipway
 
 
@@ -120,7 +123,7 @@ def test_an_installed_system_is_described(tmp_path: Path) -> None:
 def hall(monkeypatch: pytest.MonkeyPatch) -> Hall:
     done: list[object] = []
     system = InstalledSystem(name="node1", device="/dev/sda3", storage="ext4, part", slipway=True)
-    candidate = Candidate("/dev/sda3", "ext4", "ext4, part")
+    candidate = RootCandidate("/dev/sda3", "ext4", "ext4, part")
     rows = [{"path": "/dev/sda3", "type": "part", "fstype": "ext4", "mountpoints": [None]}]
     for name, replacement in {
         "execute": done.append,
@@ -140,7 +143,7 @@ def hall(monkeypatch: pytest.MonkeyPatch) -> Hall:
 
 
 def ask(hall: Hall, action: str, **fields: object) -> str:
-    reply = hall.ask(Rescue.model_validate({"action": action, **fields}))
+    reply = hall.ask(RescueCommand.model_validate({"action": action, **fields}))
     return reply.error or str(reply.result.get("said", ""))
 
 
@@ -164,7 +167,7 @@ def test_a_search_that_fails_is_over(hall: Hall, monkeypatch: pytest.MonkeyPatch
     def broken() -> list[object]:
         raise SlipwayError("lsblk ended with status 1")
 
-    monkeypatch.setattr(execute, "block_devices", broken)
+    monkeypatch.setattr(execute, "list_block_devices", broken)
     assert "lsblk" in ask(hall, "find")
     assert not hall.session.state.busy
 
@@ -178,11 +181,11 @@ def test_a_restart_lets_go_first(hall: Hall, monkeypatch: pytest.MonkeyPatch, bu
 
     monkeypatch.setattr(execute, "release_disks", end)
     ask(hall, "find")
-    assert not hall.ask(Leave(mode="reboot")).error
+    assert not hall.ask(ShutDown(mode="reboot")).error
     assert hall.machine.done[-1] == "end"
-    assert hall.session.orders.get_nowait() == Leave(mode="reboot")
+    assert hall.session.orders.get_nowait() == ShutDown(mode="reboot")
 
 
 def test_the_id_of_the_host_that_a_pool_belongs_to() -> None:
-    assert execute.host_id((DATA / "zfs/label").read_text()) == 1645447489
-    assert execute.host_id("failed to unpack label 0\n") == 0
+    assert execute.parse_host_id((DATA / "zfs/label").read_text()) == 1645447489
+    assert execute.parse_host_id("failed to unpack label 0\n") == 0

@@ -7,8 +7,8 @@ from typing import Any
 
 from agent.core.errors import SlipwayError
 from installer.inventory.model import Inventory
-from installer.session.machine import Machine
-from installer.session.protocol import Access
+from installer.session.host import LiveHost
+from installer.session.protocol import SshCredentials
 from tests.credentials import HASH, SSH_KEY
 from tests.unit.installer.plan.network.machines import lease, nic
 from tests.unit.installer.plan.storage.machines import content, disk, machine
@@ -35,7 +35,7 @@ def inventory(**changes: Any) -> Inventory:
 
 
 @dataclass
-class FakeMachine(Machine):
+class FakeMachine(LiveHost):
     """done: what was asked for, in order; broken: what fails."""
 
     found: Inventory = field(default_factory=inventory)
@@ -62,9 +62,9 @@ class FakeMachine(Machine):
     def hash_password(self, password: str) -> str:
         return HASH
 
-    def open_ssh(self) -> Access:
+    def open_ssh(self) -> SshCredentials:
         self._note("ssh")
-        return Access(user="root", password="abcd efgh")
+        return SshCredentials(user="root", password="abcd efgh")
 
     def public_keys(self, source: str) -> list[str]:
         self._note(f"keys {source}")

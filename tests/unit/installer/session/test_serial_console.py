@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from installer.session.protocol import Attach, Set
+from installer.session.protocol import AttachFrontEnd, SetDraftValue
 from tests.unit.installer.hall import Hall
 from tests.unit.installer.plan.test_consoles import COM1, DEFAULT
 
@@ -12,8 +12,10 @@ from tests.unit.installer.plan.test_consoles import COM1, DEFAULT
 @pytest.mark.parametrize(("console", "expected"), [("ttyS0", [COM1]), ("tty1", None), ("", None)])
 def test_settings_entered_on_a_serial_console_request_it(hall: Hall, console, expected) -> None:
     hall.session.inventory = hall.session.inventory.model_copy(update={"consoles": DEFAULT})
-    hall.ask(Attach(name="ttyS0", console="ttyS0"), client=1)
-    hall.ask(Attach(name="user", console=console), client=2)
+    hall.ask(AttachFrontEnd(name="ttyS0", console="ttyS0"), client=1)
+    hall.ask(AttachFrontEnd(name="user", console=console), client=2)
     for country in ("at", "de"):
-        assert not hall.ask(Set(path=("global", "country"), value=country), client=2).error
+        assert not hall.ask(
+            SetDraftValue(path=("global", "country"), value=country), client=2
+        ).error
     assert hall.session.draft.get("system", {}).get("kernel-parameters") == expected

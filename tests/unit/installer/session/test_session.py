@@ -7,20 +7,25 @@ import json
 import pytest
 
 from installer.answers.load import load_answer
-from installer.session.defaults import first_draft
-from installer.session.draft import HIDDEN, check, document_of, with_value
+from installer.session.defaults import make_default_draft
+from installer.session.draft import (
+    SECRET_PLACEHOLDER,
+    draft_from_answer,
+    validate_draft,
+    with_value,
+)
 from installer.session.protocol import (
-    AnswerFile,
-    Attach,
-    Choose,
-    Failure,
+    AttachFrontEnd,
+    EditSettings,
+    ExportAnswerFile,
     ImportKeys,
-    Leave,
-    Retry,
+    InstallationFailure,
+    RetryInstallation,
     SendLog,
-    Set,
+    SetDraftValue,
     SetPassword,
-    Start,
+    ShutDown,
+    StartInstallation,
 )
 from tests.unit.installer.answers.files import MINIMAL, load
 from tests.unit.installer.hall import Hall
@@ -33,10 +38,10 @@ def password(hall: Hall) -> None:
     assert not hall.ask(SetPassword.model_validate({"password": PASSWORD})).error
 
 
-def start(hall: Hall, **changes: str) -> Start:
+def start(hall: Hall, **changes: str) -> StartInstallation:
     plan = hall.session.state.plan
     assert plan
-    return Start(**{"confirmation": "erase", "digest": plan.digest} | changes)
+    return StartInstallation(**{"confirmation": "erase", "digest": plan.digest} | changes)
 
 
 def test_a_first_draft_needs_only_a_password(hall: Hall) -> None:
@@ -55,7 +60,7 @@ def test_an_offer_is_of_disks_and_nics_that_a_node_can_keep() -> None:
     found = machine(stick, disk("sdb")).model_copy(
         update={"interfaces": (controller, nic(2, link_up=False), nic(3))}
     )
-    draft = first_draft(found)
+    draft = make_default_draft(found)
     assert draft["disk-setup"]["disk-list"] == ["/dev/disk/by-id/ata-QEMU_HARDDISK_SER-SDB"]
     assert draft["network"]["interface"] == "eno3"
 
@@ -63,12 +68,12 @@ def test_an_offer_is_of_disks_and_nics_that_a_node_can_keep() -> None:
 def test_secrets_are_not_told(hall: Hall) -> None:
     password(hall)
     assert hall.session.draft["global"]["root-password-hashed"] == HASH
-    assert hall.session.state.draft["global"]["root-password-hashed"] == HIDDEN
+    assert hall.session.state.draft["global"]["root-password-hashed"] == SECRET_PLACEHOLDER
     assert HASH not in hall.told["state"] and PASSWORD not in hall.told["state"]
 
 
 def test_a_wrong_value_stays_and_is_explained(hall: Hall) -> None:
-    hall.ask(Set(path=("network", "cidr"), value=["10.0.0"]))
+    hall.ask(SetDraftValue(path=("network", "cidr"), value=["10.0.0"]))
     problems = {problem.path[:2]: problem for problem in hall.session.state.problems}
     assert problems[("network", "cidr")].given
     assert "expected" in problems[("network", "cidr")].message
@@ -76,12 +81,12 @@ def test_a_wrong_value_stays_and_is_explained(hall: Hall) -> None:
 
 
 def test_the_last_write_wins_and_says_whom_it_replaced(hall: Hall) -> None:
-    hall.ask(Attach(name="ttyS0"), client=1)
-    hall.ask(Attach(name="tty1"), client=2)
+    hall.ask(AttachFrontEnd(name="ttyS0"), client=1)
+    hall.ask(AttachFrontEnd(name="tty1"), client=2)
     seen = hall.session.state.version
     path = ("global", "fqdn")
-    hall.ask(Set(path=path, value="one.example.com", version=seen + 1), client=1)
-    hall.ask(Set(path=path, value="two.example.com", version=seen), client=2)
+    hall.ask(SetDraftValue(path=path, value="one.example.com", version=seen + 1), client=1)
+    hall.ask(SetDraftValue(path=path, value="two.example.com", version=seen), client=2)
     changed = hall.session.state.changed
     assert changed and (changed.by, changed.over) == ("tty1", seen > 0)
     assert hall.session.draft["global"]["fqdn"] == "two.example.com"
@@ -94,7 +99,7 @@ def test_only_the_plan_that_was_read_is_started(hall: Hall, change: dict[str, st
     assert hall.ask(start(hall, **change)).error
     assert hall.session.orders.empty() and hall.session.state.stage == "choosing"
     assert not hall.ask(start(hall)).error
-    assert isinstance(hall.session.orders.get_nowait(), Start)
+    assert isinstance(hall.session.orders.get_nowait(), StartInstallation)
 
 
 def test_nothing_is_started_twice_or_changed_meanwhile(hall: Hall) -> None:
@@ -102,21 +107,21 @@ def test_nothing_is_started_twice_or_changed_meanwhile(hall: Hall) -> None:
     order = start(hall)
     assert not hall.ask(order).error
     assert hall.ask(order).error
-    assert hall.ask(Set(path=("global", "fqdn"), value="x.example.com")).error
-    assert hall.ask(Leave(mode="reboot")).error
-    assert hall.ask(Choose()).error
+    assert hall.ask(SetDraftValue(path=("global", "fqdn"), value="x.example.com")).error
+    assert hall.ask(ShutDown(mode="reboot")).error
+    assert hall.ask(EditSettings()).error
     assert hall.session.orders.qsize() == 1
 
 
 def test_after_a_failure(hall: Hall) -> None:
     password(hall)
-    assert hall.ask(Retry()).error
+    assert hall.ask(RetryInstallation()).error
     hall.ask(start(hall))
-    hall.session.fail(Failure(message="is gone", retry=True))
+    hall.session.fail(InstallationFailure(message="is gone", retry=True))
     assert hall.state()["stage"] == "failed"
-    assert not hall.ask(Retry(begin="beginning")).error
-    hall.session.fail(Failure(message="is gone"))
-    assert not hall.ask(Choose()).error
+    assert not hall.ask(RetryInstallation(begin="beginning")).error
+    hall.session.fail(InstallationFailure(message="is gone"))
+    assert not hall.ask(EditSettings()).error
     assert hall.state()["stage"] == "choosing" and hall.state()["failure"] is None
     assert hall.session.draft["global"]["root-password-hashed"] == HASH
 
@@ -125,7 +130,7 @@ def test_an_offer_follows_dhcp_until_somebody_changes_it(hall: Hall) -> None:
     hall.machine.found = inventory(leases=(lease(1, address="203.0.113.7/24"),))
     hall.session.probe()
     assert hall.session.draft["network"]["cidr"] == ["203.0.113.7/24"]
-    hall.ask(Set(path=("network", "cidr"), value=["203.0.113.9/24"]))
+    hall.ask(SetDraftValue(path=("network", "cidr"), value=["203.0.113.9/24"]))
     hall.machine.found = inventory()
     hall.session.probe()
     assert hall.session.draft["network"]["cidr"] == ["203.0.113.9/24"]
@@ -133,18 +138,18 @@ def test_an_offer_follows_dhcp_until_somebody_changes_it(hall: Hall) -> None:
 
 def test_the_answer_file_is_valid_and_carries_no_consent(hall: Hall) -> None:
     password(hall)
-    text = hall.ask(AnswerFile()).result["text"]
+    text = hall.ask(ExportAnswerFile()).result["text"]
     answer = load_answer(text.encode(), "saved").answer
     assert answer.wipe == "none"
     assert answer.disk_setup.disk_list == ("sda",)
     assert answer.global_.root_password_hashed
     assert answer.global_.root_password_hashed.get_secret_value() == HASH
-    hall.ask(AnswerFile(device="/dev/sdz1"))
+    hall.ask(ExportAnswerFile(device="/dev/sdz1"))
     assert hall.machine.done[-1] == "save answer.toml to /dev/sdz1"
 
 
 def test_keyboard_keys_and_log(hall: Hall) -> None:
-    hall.ask(Set(path=("global", "keyboard"), value="de"))
+    hall.ask(SetDraftValue(path=("global", "keyboard"), value="de"))
     assert hall.machine.done[-1] == "keyboard de"
     assert hall.ask(ImportKeys(source="gh:somebody")).result == {"keys": 1}
     assert len(hall.session.draft["global"]["root-ssh-keys"]) == 1
@@ -185,14 +190,14 @@ def test_a_defect_is_told_and_ends_nothing(hall: Hall, monkeypatch: pytest.Monke
 def test_nobody_ends_what_needs_nobody() -> None:
     hall = Hall()
     hall.session.update(stage="looking")
-    assert hall.ask(Leave(mode="reboot")).error
+    assert hall.ask(ShutDown(mode="reboot")).error
     assert hall.session.orders.empty() and hall.session.state.stage == "looking"
 
 
 def test_consoles_of_front_ends(hall: Hall) -> None:
-    hall.ask(Attach(name="ttyS0", console="ttyS0"), client=1)
+    hall.ask(AttachFrontEnd(name="ttyS0", console="ttyS0"), client=1)
     assert hall.session.consoles() == {"ttyS0"}
-    hall.ask(Attach(name="tty1", console="tty1"), client=2)
+    hall.ask(AttachFrontEnd(name="tty1", console="tty1"), client=2)
     assert hall.session.consoles() == {"ttyS0", "tty1", "tty0"}
     hall.session.gone(1)
     assert hall.session.consoles() == {"tty1", "tty0"}
@@ -200,7 +205,7 @@ def test_consoles_of_front_ends(hall: Hall) -> None:
 
 def test_a_draft_from_an_answer_is_that_answer() -> None:
     answer = load(MINIMAL).answer
-    again, problems = check(document_of(answer))
+    again, problems = validate_draft(draft_from_answer(answer))
     assert not problems and again == answer
 
 

@@ -11,10 +11,16 @@ import pytest
 
 from installer.rescue.plan import InstalledSystem
 from installer.session import rescue
-from installer.session.protocol import Failure, Leave, Rescue, SetPassword, Start
+from installer.session.protocol import (
+    InstallationFailure,
+    RescueCommand,
+    SetPassword,
+    ShutDown,
+    StartInstallation,
+)
 from installer.session.session import Session
-from installer.ui.page import Button, Go
-from installer.ui.pages import CHOICES
+from installer.ui.page import Button, GoToPage
+from installer.ui.pages import SETTINGS_PAGES
 from installer.ui.screen import Screen
 from tests.unit.installer.hall import Hall
 from tests.unit.installer.session.machines import PASSWORD
@@ -32,7 +38,7 @@ KEYS = (
 # Where keys are pressed, in turn, so many each; some lead elsewhere. Most often where a wrong one
 # would erase a disk.
 STAGES = ("installing", "failed", "installed", "rescue", "leaving")
-PLACES = (*CHOICES, "summary", "summary", *STAGES, "summary")
+PLACES = (*SETTINGS_PAGES, "summary", "summary", *STAGES, "summary")
 KEYS_EACH = 25
 FOUND = InstalledSystem(name="node1, Debian", device="/dev/sda3", storage="ext4, lvm", slipway=True)
 
@@ -64,12 +70,12 @@ class Monkey:
         """To a page of the choices, with a plan, or to what the session is at another time."""
         session = self.hall.session
         session.choose(self.draft)
-        if place in CHOICES:
+        if place in SETTINGS_PAGES:
             session.probe()
             self.hall.think()
-            self.dialogue.apply((Go(place),))
+            self.dialogue.apply((GoToPage(place),))
         elif place == "failed":
-            session.fail(Failure(message="broken", retry=self.random.random() < 0.5))
+            session.fail(InstallationFailure(message="broken", retry=self.random.random() < 0.5))
         elif place == "rescue":
             session.update(stage="rescue", systems=(FOUND,), found=True)
         else:
@@ -87,14 +93,16 @@ class Monkey:
 def monkey(hall: Hall, monkeypatch: pytest.MonkeyPatch) -> Monkey:
     """With a password, so that there is a plan that could be started."""
 
-    def look(session: Session, command: Rescue) -> dict[str, str]:
+    def look(session: Session, command: RescueCommand) -> dict[str, str]:
         mounted = FOUND.model_copy(update={"place": "/rescue" if command.action == "mount" else ""})
         session.update(stage="rescue", systems=(mounted,), found=True)
         return {"said": command.action}
 
     # The real one would look at this machine.
-    monkeypatch.setattr(rescue, "carry_out", look)
-    monkeypatch.setattr(rescue, "let_go", lambda session: session.update(systems=(), found=False))
+    monkeypatch.setattr(rescue, "execute_rescue_command", look)
+    monkeypatch.setattr(
+        rescue, "release_installed_system", lambda session: session.update(systems=(), found=False)
+    )
     assert not hall.ask(SetPassword.model_validate({"password": PASSWORD})).error
     assert hall.session.state.plan
     return Monkey(hall, int(os.environ.get("SLIPWAY_FUZZ_SEED", str(random.randrange(1 << 30)))))
@@ -117,7 +125,7 @@ def test_random_keys(monkey: Monkey, pytestconfig: pytest.Config) -> None:
         pages.add(monkey.dialogue.page().name)
         for order in monkey.orders():
             # The word has all its letters among the keys; typing it by chance is what is excluded.
-            assert not isinstance(order, Start), f"seed {seed}"
+            assert not isinstance(order, StartInstallation), f"seed {seed}"
         if pressed % KEYS_EACH == 0:
             find_the_way_out(monkey)
     if folder := os.environ.get("SLIPWAY_FIGURES"):
@@ -137,4 +145,4 @@ def find_the_way_out(monkey: Monkey) -> None:
     page = monkey.dialogue.page()
     assert page.name == "menu"
     presses = [x.press for x in page.fields if isinstance(x, Button)]
-    assert (Leave(mode="reboot"),) in presses
+    assert (ShutDown(mode="reboot"),) in presses

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from installer.session.protocol import Set, Stage, State
-from installer.ui.page import Go
+from installer.session.protocol import SessionStage, SessionState, SetDraftValue
+from installer.ui.page import GoToPage
 from installer.ui.screen import Screen
 from tests.unit.installer.hall import Hall
 
@@ -21,9 +21,9 @@ def drawn(screen: Screen) -> str:
 
 
 @pytest.mark.parametrize("stage", ["looking", "leaving"])
-def test_there_is_no_menu_before_and_after_the_session(hall: Hall, stage: Stage) -> None:
+def test_there_is_no_menu_before_and_after_the_session(hall: Hall, stage: SessionStage) -> None:
     person = hall.enter("tty1")
-    person.view = replace(person.view, state=State(stage=stage))
+    person.view = replace(person.view, state=SessionState(stage=stage))
     screen = Screen(person)
     assert "F10" not in drawn(screen)
     assert not screen.key("f10")
@@ -81,9 +81,9 @@ def test_a_list_is_searched_by_typing(hall: Hall) -> None:
 def test_a_join_token_can_arrive_one_character_at_a_time(hall):
     """On a serial console, the engine replies between the characters of a pasted token."""
     person = hall.enter("ttyS0")
-    hall.ask(Set(path=("cluster",), value={"mode": "join"}))
+    hall.ask(SetDraftValue(path=("cluster",), value={"mode": "join"}))
     screen = Screen(person)
-    screen.apply((Go("cluster"),))
+    screen.apply((GoToPage("cluster"),))
     screen.key("tab")
     for key in "a-long-token":
         drawn(screen)

@@ -11,13 +11,13 @@ from pathlib import Path
 import pytest
 
 from installer.inventory.model import Inventory
-from installer.plan.model import Plan
-from installer.report.events import INSTALLATION, Event, Report
+from installer.plan.model import InstallationPlan
+from installer.report.events import INSTALLATION_STEP, Event, EventReporter
 from installer.report.server import EventServer
 from installer.rescue.plan import InstalledSystem
 from installer.session.draft import Document
-from installer.session.outlook import Outlook, look_ahead, steps_of
-from installer.session.protocol import Start
+from installer.session.preview import InstallationPreview, make_progress_steps, preview_installation
+from installer.session.protocol import StartInstallation
 from installer.session.session import Session
 from tests.unit.installer.session.machines import PASSWORD, FakeMachine
 from tests.unit.installer.ui.terminals import LIMIT, Terminal, terminal
@@ -34,14 +34,14 @@ class Engine:
     """A session with its socket; report: to everybody who is connected."""
 
     session: Session
-    report: Report
+    report: EventReporter
     path: Path
 
-    def confirmed(self) -> Plan:
+    def confirmed(self) -> InstallationPlan:
         """What a person has started."""
-        assert isinstance(self.session.orders.get(timeout=LIMIT), Start)
+        assert isinstance(self.session.orders.get(timeout=LIMIT), StartInstallation)
         assert self.session.outlook.plan
-        self.session.update(steps=steps_of(self.session.outlook.plan))
+        self.session.update(steps=make_progress_steps(self.session.outlook.plan))
         return self.session.outlook.plan
 
 
@@ -59,7 +59,7 @@ def engine(tmp_path: Path) -> Iterator[Engine]:
     session.probe()
     session.choose()
     session.watch()
-    yield Engine(session, Report([servers[0]]), path)
+    yield Engine(session, EventReporter([servers[0]]), path)
     servers[0].close(seconds=0)
 
 
@@ -90,7 +90,7 @@ def test_an_installation_from_the_first_key_to_the_last(engine: Engine) -> None:
         confirm(person)
         plan = engine.confirmed()
         assert [disk.path for disk in plan.disks if disk.use == "system"] == ["/dev/sda"]
-        with engine.report.step(INSTALLATION):
+        with engine.report.step(INSTALLATION_STEP):
             with engine.report.step("unpack node.squashfs") as progress:
                 progress(40 * MIB, 100 * MIB)
                 person.wait_for("unpack node.squashfs")
@@ -147,7 +147,7 @@ def test_the_end_of_a_terminal_ends_nothing(engine: Engine) -> None:
         killed.process.kill()
         gone.process.wait()
         assert engine.session.state.stage == "installing"
-        with engine.report.step(INSTALLATION), engine.report.step("unpack node.squashfs"):
+        with engine.report.step(INSTALLATION_STEP), engine.report.step("unpack node.squashfs"):
             with terminal(engine.path) as late:
                 late.wait_for("unpack node.squashfs")
 
@@ -264,9 +264,9 @@ def test_the_next_page_comes_when_what_was_typed_is_checked(
     """F9 just after the last letter, on a machine that takes its time to think."""
     free = threading.Event()
 
-    def slowly(draft: Document, inventory: Inventory) -> Outlook:
+    def slowly(draft: Document, inventory: Inventory) -> InstallationPreview:
         free.wait(LIMIT)
-        return look_ahead(draft, inventory)
+        return preview_installation(draft, inventory)
 
     with terminal(engine.path) as person:
         to_summary(person)
@@ -276,7 +276,7 @@ def test_the_next_page_comes_when_what_was_typed_is_checked(
         person.go_to("Hostname (FQDN)")
         person.press(*["backspace"] * 30, "x")
         person.wait_for('"x" is given')
-        monkeypatch.setattr("installer.session.session.look_ahead", slowly)
+        monkeypatch.setattr("installer.session.session.preview_installation", slowly)
         person.press(".example.com", "f9")
         person.wait_until(lambda: "x.example.com" in str(engine.session.draft), "the name")
         person.settle(1)
@@ -311,7 +311,7 @@ def test_bytes_on_a_slow_line(engine: Engine, tmp_path: Path) -> None:
         person.wait_for("Installing")
         person.settle(0.5)
         before = person.received
-        path = (INSTALLATION, "unpack node.squashfs")
+        path = (INSTALLATION_STEP, "unpack node.squashfs")
         engine.report.listeners[0](Event(phase="start", path=path))
         person.wait_for("unpack")
         person.settle(0.5)

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
-from image.rootfs.live import compile_texts
-from installer.ui.text import LANGUAGES, _, set_language
+from agent.core.process import run
+from image.rootfs.live import compile_translations
+from installer.ui.i18n import LANGUAGES, _, set_language
 from tests.places import TOP
 from tests.unit.installer.hall import Hall
 
@@ -21,7 +21,7 @@ LOCALE = TOP / "installer" / "locale"
 def compiled(tmp_path: Path) -> Iterator[Path]:
     folder = tmp_path / "locale"
     run(["cp", "--recursive", LOCALE, folder])
-    compile_texts(folder)
+    compile_translations(folder)
     yield folder
     set_language("en")
 

@@ -11,24 +11,24 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from agent.cluster.enrolment import server
-from agent.cluster.enrolment.application import Endpoint
-from agent.cluster.enrolment.limits import RateLimit
-from agent.cluster.messages import Answer, Message
+from agent.cluster.enrolment.application import EnrolmentEndpoint
+from agent.cluster.enrolment.rate_limit import RateLimit
+from agent.cluster.enrolment_protocol import EnrolmentMessage, EnrolmentResponse
 from agent.cluster.trust import authority, identity
-from agent.cluster.trust.authority import Authority
-from agent.cluster.trust.folder import Folder
+from agent.cluster.trust.authority import CertificateAuthority
+from agent.cluster.trust.state_dir import ClusterStateDir
 
 # Only a failure takes so long.
 LIMIT = 300.0
-Ask = Callable[[Message], Awaitable[Answer]]
+Ask = Callable[[EnrolmentMessage], Awaitable[EnrolmentResponse]]
 
 
 @dataclass
 class Running:
     """authority: of the cluster; folder: of a node that may join; address: HOST:PORT."""
 
-    authority: Authority
-    folder: Folder
+    authority: CertificateAuthority
+    folder: ClusterStateDir
     address: str
     limit: RateLimit
 
@@ -41,20 +41,20 @@ def running(
     host: str = "127.0.0.1",
     now: datetime.datetime | None = None,
     limit: RateLimit | None = None,
-    other: Authority | None = None,
+    other: CertificateAuthority | None = None,
 ) -> Iterator[Running]:
     """now: when its certificate was made; other: the authority it shows instead of its own."""
     made_at = now or datetime.datetime.now(datetime.UTC)
-    own = Authority.create("lab", made_at)
-    files = Folder(folder / "member")
-    key = identity.own_key(files)
+    own = CertificateAuthority.create("lab", made_at)
+    files = ClusterStateDir(folder / "member")
+    key = identity.ensure_node_key(files)
     node = own.sign(key.public_key(), "node1", [host], made_at)
     shown = own.sign_server(key.public_key(), node)
-    files.write(files.serving, authority.pem(shown) + authority.key_pem(key))
-    files.write(files.authority, authority.pem(own.certificate))
+    files.write(files.serving, authority.to_pem(shown) + authority.key_pem(key))
+    files.write(files.authority, authority.to_pem(own.certificate))
     files.write(files.revoked, "")
     limits = RateLimit() if limit is None else limit
-    endpoint = Endpoint(authority.pem((other or own).certificate), ask, limits)
+    endpoint = EnrolmentEndpoint(authority.to_pem((other or own).certificate), ask, limits)
     context = server.tls_context(files.serving, files.serving, files.authority, files.revoked)
     [listening] = server.listen([host], 0)
     made = server.make_server(endpoint.application(), context)
@@ -63,14 +63,14 @@ def running(
     try:
         port = listening.getsockname()[1]
         place = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
-        yield Running(own, Folder(folder / "joiner"), place, limits)
+        yield Running(own, ClusterStateDir(folder / "joiner"), place, limits)
     finally:
         made.should_exit = True
         thread.join(LIMIT)
         listening.close()
 
 
-async def no_answer(_message: Message) -> Answer:
+async def no_answer(_message: EnrolmentMessage) -> EnrolmentResponse:
     """A member that must not be asked."""
     await asyncio.sleep(0)
     raise AssertionError("the member was asked")

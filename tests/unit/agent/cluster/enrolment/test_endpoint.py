@@ -22,9 +22,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 from starlette.testclient import TestClient
 
-from agent.cluster.enrolment import application, decide, server
-from agent.cluster.enrolment.limits import RateLimit
-from agent.cluster.messages import MAXIMUM_BYTES, Answer, DeviceCertificate, Message
+from agent.cluster.enrolment import admission, application, server
+from agent.cluster.enrolment.rate_limit import RateLimit
+from agent.cluster.enrolment_protocol import (
+    MAXIMUM_BYTES,
+    DeviceCertificateCommand,
+    EnrolmentMessage,
+    EnrolmentResponse,
+)
 from agent.cluster.trust import authority
 from agent.core.errors import SlipwayError
 from tests.unit.agent.cluster.enrolment.endpoint import LIMIT, Running, no_answer, running
@@ -78,7 +83,7 @@ GOOD = {
     "secret": "s" * 43,
     "node": "node2",
     "addresses": ["192.0.2.2"],
-    "request": authority.request(authority.new_key(), "node2"),
+    "request": authority.create_signing_request(authority.new_key(), "node2"),
 }
 JSON = st.recursive(
     st.none() | st.booleans() | st.integers() | st.floats() | st.text(),
@@ -186,14 +191,14 @@ def test_a_thousand_wrong_tokens_at_once(tmp_path: Path) -> None:
     at_once: set[int] = set()
     inside = 0
 
-    async def ask(_message: Message) -> Answer:
+    async def ask(_message: EnrolmentMessage) -> EnrolmentResponse:
         nonlocal asked, inside
         asked += 1
         inside += 1
         at_once.add(inside)
         await asyncio.sleep(0.01)
         inside -= 1
-        return decide.REFUSED
+        return admission.REFUSED
 
     body = json.dumps(GOOD).encode()
     answers: set[str] = set()
@@ -227,12 +232,12 @@ def test_a_thousand_wrong_tokens_at_once(tmp_path: Path) -> None:
 
 
 def test_pcs_on_this_machine_is_told_the_devices_certificates(tmp_path: Path) -> None:
-    asked: list[Message] = []
+    asked: list[EnrolmentMessage] = []
 
-    async def ask(message: Message) -> Answer:
+    async def ask(message: EnrolmentMessage) -> EnrolmentResponse:
         await asyncio.sleep(0)
         asked.append(message)
-        return Answer(certificate="PEM")
+        return EnrolmentResponse(certificate="PEM")
 
     def said(how: str, path: str, source: str) -> tuple[int, bytes]:
         host, _, port = endpoint.address.rpartition(":")
@@ -250,15 +255,20 @@ def test_pcs_on_this_machine_is_told_the_devices_certificates(tmp_path: Path) ->
         for how, path in application.PCS_ASKS:
             assert said(how, path, "127.0.0.1") == (200, base64.b64encode(b"PEM"))
             assert said(how, path, "127.0.0.2")[0] == 404
-    assert asked == [DeviceCertificate(which="authority"), DeviceCertificate(which="cluster")]
+    assert asked == [
+        DeviceCertificateCommand(which="authority"),
+        DeviceCertificateCommand(which="cluster"),
+    ]
 
 
 def test_connections_that_were_too_many_or_failed_leave_their_place(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ended = threading.Semaphore(0)
-    end = server.Server._end
-    monkeypatch.setattr(server.Server, "_end", lambda *given: (end(*given), ended.release()))
+    end = server.EnrolmentServer._end
+    monkeypatch.setattr(
+        server.EnrolmentServer, "_end", lambda *given: (end(*given), ended.release())
+    )
     with running(tmp_path, no_answer) as member:
         host, _, port = member.address.rpartition(":")
         held = [socket.create_connection((host, int(port))) for _ in range(server.PER_SOURCE + 1)]
@@ -270,10 +280,13 @@ def test_connections_that_were_too_many_or_failed_leave_their_place(
 
 
 def test_a_full_line_is_told_to_come_again() -> None:
-    async def all_at_once() -> list[Answer]:
-        queue, places = application.Queue(), application.WORKERS + application.WAITING
-        asked = (queue.run(asyncio.sleep(0, Answer())) for _ in range(places + 1))
-        return [*await asyncio.gather(*asked), await queue.run(asyncio.sleep(0, Answer()))]
+    async def all_at_once() -> list[EnrolmentResponse]:
+        queue, places = application.RequestQueue(), application.WORKERS + application.WAITING
+        asked = (queue.run(asyncio.sleep(0, EnrolmentResponse())) for _ in range(places + 1))
+        return [
+            *await asyncio.gather(*asked),
+            await queue.run(asyncio.sleep(0, EnrolmentResponse())),
+        ]
 
     *served, refused, later = asyncio.run(all_at_once())
     assert {answer.status for answer in (*served, later)} == {200}
@@ -286,11 +299,11 @@ def test_a_refusal_names_the_keys_that_are_wrong(member: Running) -> None:
 
 
 def test_an_answer_says_no_more_than_it_has_to(tmp_path: Path) -> None:
-    async def ask(message: Message) -> Answer:
+    async def ask(message: EnrolmentMessage) -> EnrolmentResponse:
         await asyncio.sleep(0)
         if message.node == "broken":
             raise SlipwayError("where its secrets are")
-        return Answer(status=409, error="no")
+        return EnrolmentResponse(status=409, error="no")
 
     with running(tmp_path, ask) as member:
         told = post(member, "/v1/enrol", json.dumps(GOOD).encode())
@@ -317,8 +330,8 @@ def said_at_every_door(limit: RateLimit) -> set[tuple[int, str | None, str]]:
         "/v1/ready": {"id": GOOD["id"], "pcsd_token": "t" * 64},
         "/v1/renew": {},
     }
-    inner = application.Endpoint("", no_answer, limit).application()
-    shown = authority.Authority.create("lab", datetime.now(UTC)).certificate
+    inner = application.EnrolmentEndpoint("", no_answer, limit).application()
+    shown = authority.CertificateAuthority.create("lab", datetime.now(UTC)).certificate
 
     async def as_tls_does(scope, receive, send) -> None:
         told = {application.PEER: shown.public_bytes(Encoding.DER), "client": ("127.0.0.1", 1)}

@@ -6,9 +6,9 @@ from ipaddress import ip_interface
 
 import pytest
 
-from agent.cluster.network.links import own_addresses, resolve
-from agent.core.command import run
-from agent.core.errors import Retry, WaitForOperator
+from agent.cluster.network.links import read_local_addresses, resolve_link_addresses
+from agent.core.errors import OperatorRequiredError, TransientError
+from agent.core.process import run
 from tests.unit.agent.own_node import own_network
 
 ADDRESSES = {
@@ -20,23 +20,23 @@ ADDRESSES = {
 
 def test_each_kind_of_place() -> None:
     places = ["vmbr0", "10.9.0.6", "2001:db8::/64"]
-    assert resolve(places, ADDRESSES) == ("192.0.2.5", "10.9.0.6", "2001:db8::5")
+    assert resolve_link_addresses(places, ADDRESSES) == ("192.0.2.5", "10.9.0.6", "2001:db8::5")
 
 
 @pytest.mark.parametrize("place", ["eno3", "eno4", "192.0.2.9", "198.51.100.0/24"])
 def test_an_address_that_is_not_there_may_come(place: str) -> None:
-    with pytest.raises(Retry, match=place):
-        resolve([place], ADDRESSES)
+    with pytest.raises(TransientError, match=place):
+        resolve_link_addresses([place], ADDRESSES)
 
 
 def test_several_addresses_in_a_network_need_a_person() -> None:
-    with pytest.raises(WaitForOperator, match="10.9.0.5, 10.9.0.6"):
-        resolve(["10.9.0.0/24"], ADDRESSES)
+    with pytest.raises(OperatorRequiredError, match="10.9.0.5, 10.9.0.6"):
+        resolve_link_addresses(["10.9.0.0/24"], ADDRESSES)
 
 
 def test_two_links_over_one_address() -> None:
-    with pytest.raises(WaitForOperator, match="the same"):
-        resolve(["vmbr0", "192.0.2.0/24"], ADDRESSES)
+    with pytest.raises(OperatorRequiredError, match="the same"):
+        resolve_link_addresses(["vmbr0", "192.0.2.0/24"], ADDRESSES)
 
 
 def test_addresses_at_which_others_reach_this_node() -> None:
@@ -44,7 +44,7 @@ def test_addresses_at_which_others_reach_this_node() -> None:
         for address in ("192.0.2.1/24", "169.254.0.1/16 scope link"):
             run(["ip", "address", "add", *address.split(), "dev", "lo"])
         run(["ip", "link", "set", "lo", "up"])
-        assert own_addresses()["lo"][0] == ip_interface("192.0.2.1/24")
+        assert read_local_addresses()["lo"][0] == ip_interface("192.0.2.1/24")
         assert not [
-            each for each in own_addresses()["lo"] if each.is_link_local or each.is_loopback
+            each for each in read_local_addresses()["lo"] if each.is_link_local or each.is_loopback
         ]

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from agent.cluster.pacemaker.ask import one_look
-from agent.cluster.pacemaker.cib import Cib, read, section
-from agent.core import command
+from agent.cluster.pacemaker.cib import Cib, read_configuration, read_section
+from agent.cluster.pacemaker.query import cached_queries
+from agent.core import process
 from agent.core.errors import CommandFailed
 
 EMPTY = """<cib crm_feature_set="3.20.1" validate-with="pacemaker-3.10" epoch="1" num_updates="1"
@@ -20,7 +20,7 @@ admin_epoch="0"><configuration><crm_config/><nodes/><resources/><constraints/></
 def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Cib:
     file = tmp_path / "cib.xml"
     file.write_text(EMPTY)
-    monkeypatch.setitem(command.ENVIRONMENT, "CIB_file", str(file))
+    monkeypatch.setitem(process.ENVIRONMENT, "CIB_file", str(file))
     return Cib()
 
 
@@ -39,21 +39,21 @@ def test_a_text_is_created_once_and_deleted_as_it_was_seen(cib: Cib) -> None:
 
 
 def test_a_cib_that_cannot_be_reached(cib: Cib, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(command.ENVIRONMENT, "CIB_file", "/nothing/here")
+    monkeypatch.setitem(process.ENVIRONMENT, "CIB_file", "/nothing/here")
     with pytest.raises(CommandFailed):
         cib.texts()
     with pytest.raises(CommandFailed):
         cib.replace("a", "b")
-    monkeypatch.setitem(command.ENVIRONMENT, "CIB_file", __file__)
+    monkeypatch.setitem(process.ENVIRONMENT, "CIB_file", __file__)
     with pytest.raises(CommandFailed):
         cib.delete("a")
 
 
 def test_one_look_finds_the_same_sections(cib: Cib) -> None:
     cib.replace("a", "b")
-    with one_look():
-        assert read().tag == "cib" and cib.texts() == {"a": "b"}
-        assert (section("tags").tag, len(section("tags"))) == ("tags", 0)
+    with cached_queries():
+        assert read_configuration().tag == "cib" and cib.texts() == {"a": "b"}
+        assert (read_section("tags").tag, len(read_section("tags"))) == ("tags", 0)
 
 
 @pytest.mark.parametrize("text", ["", "a&b", "<a>", "one\ntwo\t", "'", """it's "so" """, "ü😀"])

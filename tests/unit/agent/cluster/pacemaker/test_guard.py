@@ -12,8 +12,8 @@ import pytest
 from agent.cluster.pacemaker import guard
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.guard import NoQuorumError, OutcomeUnknownError, pcs_change
-from agent.core import command
-from agent.core.commands import perform
+from agent.core import process
+from agent.core.command_plan import run_plan
 from tests.places import TOP
 from tests.unit.agent.cluster.pacemaker.test_cib import EMPTY
 
@@ -55,7 +55,7 @@ def node(tmp_path, monkeypatch):
     """A quorate member in ring 20 that has the record `old`."""
     node = Node(tmp_path)
     (tmp_path / "cib.xml").write_text(EMPTY.replace("<cib ", '<cib have-quorum="1" '))
-    cibadmin = command.run(["which", "cibadmin"]).stdout.strip()
+    cibadmin = process.run(["which", "cibadmin"]).stdout.strip()
     node.install(
         "cibadmin",
         f'{cibadmin} "$@"; status=$?\n'
@@ -67,9 +67,9 @@ def node(tmp_path, monkeypatch):
     node.install("crm_node", "echo node1")
     node.install("crmadmin", "echo S_NOT_DC")
     node.set_membership(20)
-    monkeypatch.setitem(command.ENVIRONMENT, "CIB_file", str(tmp_path / "cib.xml"))
-    monkeypatch.setitem(command.ENVIRONMENT, "PATH", f"{tmp_path}:{command.ENVIRONMENT['PATH']}")
-    monkeypatch.setenv("PATH", command.ENVIRONMENT["PATH"])
+    monkeypatch.setitem(process.ENVIRONMENT, "CIB_file", str(tmp_path / "cib.xml"))
+    monkeypatch.setitem(process.ENVIRONMENT, "PATH", f"{tmp_path}:{process.ENVIRONMENT['PATH']}")
+    monkeypatch.setenv("PATH", process.ENVIRONMENT["PATH"])
     monkeypatch.setattr(guard, "JOIN_SECONDS", 0)
     Cib().replace("old", "1")
     return node
@@ -143,12 +143,12 @@ def test_the_majority_overtakes_a_node_that_raised_admin_epoch_for_the_previous_
 def test_a_planned_pcs_command_is_guarded(node):
     node.install("pcs", 'echo "$@" >>ran; [ ! -e next ] || mv next membership')
     plan = [pcs_change("resource", "disable", "vm-web")]
-    perform(plan)
+    run_plan(plan)
     node.during_next_write(24, quorate=False)
     with pytest.raises(OutcomeUnknownError):
-        perform(plan)
+        run_plan(plan)
     with pytest.raises(NoQuorumError):
-        perform(plan)
+        run_plan(plan)
     assert (node.folder / "ran").read_text() == "resource disable vm-web\n" * 2
 
 

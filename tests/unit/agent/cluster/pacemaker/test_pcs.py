@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from agent.cluster.pacemaker import pcs
-from agent.cluster.pacemaker.pcs import Pcsd, PcsFailed
+from agent.cluster.pacemaker.pcs import Pcsd, PcsError
 from agent.core import ports
 from tests.unit.agent.cluster import pcsd
 from tests.unit.agent.own_node import install, own_folders, stand_in
@@ -22,7 +22,7 @@ def test_a_question_that_is_never_answered_ends(
     with socket.socket(socket.AF_UNIX) as silent:
         silent.bind(str(path))
         silent.listen()
-        with pytest.raises(PcsFailed, match="pcsd does not answer: timed out"):
+        with pytest.raises(PcsError, match="pcsd does not answer: timed out"):
             Pcsd(path).members()
 
 
@@ -33,9 +33,7 @@ def test_a_cluster_grows_and_shrinks(tmp_path: Path) -> None:
         own.know_host("node1", "192.0.2.1", "first")
         assert server.places == {"node1": [{"addr": "192.0.2.1", "port": ports.PCSD}]}
         own.set_up("lab", "node1", ["192.0.2.1", "198.51.100.1"])
-        with pytest.raises(
-            PcsFailed, match="^cluster.add_nodes: Host 'node2' is not known to pcs$"
-        ):
+        with pytest.raises(PcsError, match="^cluster.add_nodes: Host 'node2' is not known to pcs$"):
             own.add_node("node2", ["192.0.2.2", "198.51.100.2"])
         own.know_host("node2", "192.0.2.2", "second")
         own.add_node("node2", ["192.0.2.2", "198.51.100.2"])
@@ -70,7 +68,7 @@ def test_a_cluster_grows_and_shrinks(tmp_path: Path) -> None:
 
 def test_a_pcsd_that_refuses(tmp_path: Path) -> None:
     with pcsd.serving(pcsd.Pcsd(tmp_path / "pcsd")):
-        with pytest.raises(PcsFailed, match="/elsewhere: pcsd answered 404"):
+        with pytest.raises(PcsError, match="/elsewhere: pcsd answered 404"):
             Pcsd(tmp_path / "pcsd")._post("/elsewhere", "", "text/plain")
 
 
@@ -83,12 +81,12 @@ def test_only_the_newest_token_opens_pcsd(tmp_path: Path) -> None:
         pcs.accept_token(old)
         pcs.accept_token(new)
         assert accepted.read_text().split() == [old, new]
-        pcs.accept_only(new)
+        pcs.accept_only_token(new)
         assert accepted.read_text().split() == [new]
 
 
 def test_without_pcsd(tmp_path: Path) -> None:
-    with pytest.raises(PcsFailed, match="pcsd does not answer"):
+    with pytest.raises(PcsError, match="pcsd does not answer"):
         Pcsd(tmp_path / "pcsd.socket").members()
 
 
@@ -109,10 +107,10 @@ def test_what_only_the_command_can_do(tmp_path: Path) -> None:
     with own_folders(tmp_path):
         # A token comes in a file: all users see arguments.
         stand_in("pcs", 'echo "$1 $2 $3 $4 $5" ${6:+$(base64 "$6")} | xargs >>/var/tmp/ran')
-        pcs.know_self("node1", "192.0.2.1", "abcd")
-        pcs.keep_guests_off("node1")
-        pcs.let_guests_in("node1")
-        pcs.destroy()
+        pcs.authenticate_local_pcs("node1", "192.0.2.1", "abcd")
+        pcs.standby_node("node1")
+        pcs.unstandby_node("node1")
+        pcs.destroy_local_cluster()
         pcs.send_configuration()
         pcs.renew_corosync_key()
         assert Path("/var/tmp/ran").read_text().splitlines() == [

@@ -7,13 +7,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from agent.cluster.pacemaker.quorum import (
-    Device,
+    DeviceAlgorithm,
     Votes,
-    may_fail,
-    needed,
-    recommended,
-    spared,
-    words,
+    count_required_nodes,
+    count_tie_breaker_bonus,
+    count_tolerated_failures,
+    format_failure_tolerance,
+    recommend_improvement,
 )
 
 
@@ -36,26 +36,30 @@ from agent.cluster.pacemaker.quorum import (
     ],
 )
 def test_how_many_may_fail(
-    nodes: int, online: int, device: Device, two_node: bool, may: int, more: int
+    nodes: int, online: int, device: DeviceAlgorithm, two_node: bool, may: int, more: int
 ) -> None:
     votes = Votes(nodes, online, device, tie_breaker=not two_node, two_node=two_node)
-    assert (may_fail(votes), spared(votes)) == (may, more)
+    assert (count_tolerated_failures(votes), count_tie_breaker_bonus(votes)) == (may, more)
 
 
 @pytest.mark.parametrize(
     ("nodes", "device", "may"),
     [(2, "ffsplit", 0), (3, "ffsplit", 0), (4, "ffsplit", 1), (5, "lms", 0), (5, "none", 2)],
 )
-def test_the_votes_of_a_silent_device_are_missed(nodes: int, device: Device, may: int) -> None:
-    assert may_fail(Votes(nodes, nodes, device, silent=True)) == may
+def test_the_votes_of_a_silent_device_are_missed(
+    nodes: int, device: DeviceAlgorithm, may: int
+) -> None:
+    assert count_tolerated_failures(Votes(nodes, nodes, device, silent=True)) == may
 
 
 @given(st.integers(1, 64), st.data(), st.sampled_from(["none", "ffsplit"]))
-def test_two_parts_never_both_have_quorum(nodes: int, data: st.DataObject, device: Device) -> None:
+def test_two_parts_never_both_have_quorum(
+    nodes: int, data: st.DataObject, device: DeviceAlgorithm
+) -> None:
     part = data.draw(st.integers(0, nodes))
     votes = Votes(nodes, nodes, device)
     # The device votes with one of two equal halves only; the tie breaker is no vote.
-    both = min(part, nodes - part) >= needed(votes)
+    both = min(part, nodes - part) >= count_required_nodes(votes)
     assert not both or (device == "ffsplit" and part * 2 == nodes)
 
 
@@ -72,11 +76,13 @@ def test_two_parts_never_both_have_quorum(nodes: int, data: st.DataObject, devic
     ],
 )
 def test_recommendations(votes: Votes, said: str) -> None:
-    assert bool(recommended(votes)) == bool(said)
-    assert said in recommended(votes)
+    assert bool(recommend_improvement(votes)) == bool(said)
+    assert said in recommend_improvement(votes)
 
 
 def test_words() -> None:
-    assert words(Votes(3, 3)) == "1 of the 3 online nodes may fail now"
-    assert words(Votes(3, 2)) == "none of the 2 online nodes may fail now"
-    assert words(Votes(4, 4)).endswith(", 2 if the one with the lowest id is not among them")
+    assert format_failure_tolerance(Votes(3, 3)) == "1 of the 3 online nodes may fail now"
+    assert format_failure_tolerance(Votes(3, 2)) == "none of the 2 online nodes may fail now"
+    assert format_failure_tolerance(Votes(4, 4)).endswith(
+        ", 2 if the one with the lowest id is not among them"
+    )

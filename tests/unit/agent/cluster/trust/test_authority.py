@@ -11,9 +11,9 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 from agent.cluster.trust import authority
-from agent.cluster.trust.authority import Authority, Revoked
-from agent.core.command import Result, run
+from agent.cluster.trust.authority import CertificateAuthority, RevokedCertificate
 from agent.core.errors import SlipwayError
+from agent.core.process import ProcessResult, run
 
 NOW = datetime.datetime.now(datetime.UTC)
 HOUR = datetime.timedelta(hours=1)
@@ -21,12 +21,14 @@ ADDRESSES = ("192.0.2.7", "2001:db8::7")
 
 
 @pytest.fixture(scope="module")
-def lab() -> Authority:
-    return Authority.create("lab", NOW)
+def lab() -> CertificateAuthority:
+    return CertificateAuthority.create("lab", NOW)
 
 
-def verify(folder: Path, lab: Authority, pem: str, *arguments: str, crl: str = "") -> Result:
-    (folder / "ca.pem").write_text(authority.pem(lab.certificate) + crl)
+def verify(
+    folder: Path, lab: CertificateAuthority, pem: str, *arguments: str, crl: str = ""
+) -> ProcessResult:
+    (folder / "ca.pem").write_text(authority.to_pem(lab.certificate) + crl)
     (folder / "node.pem").write_text(pem)
     paths: list[str | Path] = [
         "-x509_strict",
@@ -38,16 +40,16 @@ def verify(folder: Path, lab: Authority, pem: str, *arguments: str, crl: str = "
     return run(["openssl", "verify", *paths], check=False)
 
 
-def test_it_comes_back_from_its_text(lab: Authority) -> None:
-    again = Authority.load(lab.text())
+def test_it_comes_back_from_its_text(lab: CertificateAuthority) -> None:
+    again = CertificateAuthority.load(lab.text())
     assert again.fingerprint == lab.fingerprint
     assert again.key.private_numbers() == lab.key.private_numbers()
 
 
-def test_key_and_certificate_must_fit(lab: Authority) -> None:
-    other = Authority.create("lab", NOW)
+def test_key_and_certificate_must_fit(lab: CertificateAuthority) -> None:
+    other = CertificateAuthority.create("lab", NOW)
     with pytest.raises(SlipwayError, match="does not match"):
-        Authority.load(authority.pem(lab.certificate) + authority.key_pem(other.key))
+        CertificateAuthority.load(authority.to_pem(lab.certificate) + authority.key_pem(other.key))
 
 
 @pytest.mark.parametrize(
@@ -55,7 +57,7 @@ def test_key_and_certificate_must_fit(lab: Authority) -> None:
 )
 def test_a_damaged_text_is_refused(text: str) -> None:
     with pytest.raises(SlipwayError):
-        Authority.load(text)
+        CertificateAuthority.load(text)
 
 
 @pytest.mark.parametrize("purpose", ["sslserver", "sslclient"])
@@ -63,64 +65,71 @@ def test_a_damaged_text_is_refused(text: str) -> None:
     "name", [["-verify_hostname", "node7"], *(["-verify_ip", address] for address in ADDRESSES)]
 )
 def test_openssl_accepts_a_node(
-    lab: Authority, tmp_path: Path, purpose: str, name: list[str]
+    lab: CertificateAuthority, tmp_path: Path, purpose: str, name: list[str]
 ) -> None:
     made = lab.sign(authority.new_key().public_key(), "node7", ADDRESSES, NOW)
-    result = verify(tmp_path, lab, authority.pem(made), "-purpose", purpose, *name)
+    result = verify(tmp_path, lab, authority.to_pem(made), "-purpose", purpose, *name)
     assert result.status == 0, result.stderr
 
 
-def test_openssl_refuses_another_address(lab: Authority, tmp_path: Path) -> None:
+def test_openssl_refuses_another_address(lab: CertificateAuthority, tmp_path: Path) -> None:
     made = lab.sign(authority.new_key().public_key(), "node7", ADDRESSES, NOW)
-    assert verify(tmp_path, lab, authority.pem(made), "-verify_ip", "192.0.2.8").status != 0
+    assert verify(tmp_path, lab, authority.to_pem(made), "-verify_ip", "192.0.2.8").status != 0
 
 
-def test_openssl_refuses_what_is_revoked(lab: Authority, tmp_path: Path) -> None:
+def test_openssl_refuses_what_is_revoked(lab: CertificateAuthority, tmp_path: Path) -> None:
     gone, stays = (
         lab.sign(authority.new_key().public_key(), name, ADDRESSES, NOW) for name in ("a", "b")
     )
-    crl = lab.revocation_list([Revoked(gone.serial_number, NOW)], NOW)
-    refused = verify(tmp_path, lab, authority.pem(gone), "-crl_check", crl=crl)
+    crl = lab.revocation_list([RevokedCertificate(gone.serial_number, NOW)], NOW)
+    refused = verify(tmp_path, lab, authority.to_pem(gone), "-crl_check", crl=crl)
     assert "certificate revoked" in refused.stderr
-    assert verify(tmp_path, lab, authority.pem(stays), "-crl_check", crl=crl).status == 0
+    assert verify(tmp_path, lab, authority.to_pem(stays), "-crl_check", crl=crl).status == 0
 
 
-def test_the_revocation_list_never_runs_out(lab: Authority, tmp_path: Path) -> None:
+def test_the_revocation_list_never_runs_out(lab: CertificateAuthority, tmp_path: Path) -> None:
     years = NOW + datetime.timedelta(days=3000)
     made = lab.sign(authority.new_key().public_key(), "node7", ADDRESSES, years)
     at = ("-crl_check", "-attime", str(int(years.timestamp())))
     crl = lab.revocation_list([], NOW)
-    assert verify(tmp_path, lab, authority.pem(made), *at, crl=crl).status == 0
+    assert verify(tmp_path, lab, authority.to_pem(made), *at, crl=crl).status == 0
 
 
-def test_a_clock_that_is_slow_by_less_than_an_hour_does_not_matter(lab: Authority) -> None:
+def test_a_clock_that_is_slow_by_less_than_an_hour_does_not_matter(
+    lab: CertificateAuthority,
+) -> None:
     made = lab.sign(authority.new_key().public_key(), "node7", ADDRESSES, NOW)
     assert made.not_valid_before_utc <= NOW - HOUR + datetime.timedelta(seconds=1)
 
 
-def test_a_certificate_names_its_node(lab: Authority) -> None:
+def test_a_certificate_names_its_node(lab: CertificateAuthority) -> None:
     made = lab.sign(authority.new_key().public_key(), "node7", ADDRESSES, NOW)
     assert authority.node_name(made) == "node7"
     assert authority.node_addresses(made) == ADDRESSES
 
 
-def test_renewal_is_due_in_the_last_third(lab: Authority) -> None:
+def test_renewal_is_due_in_the_last_third(lab: CertificateAuthority) -> None:
     made = lab.sign(authority.new_key().public_key(), "node7", ADDRESSES, NOW)
-    assert not authority.renewal_due(made, NOW + authority.NODE_LIFETIME * 0.6)
-    assert authority.renewal_due(made, NOW + authority.NODE_LIFETIME * 0.7)
+    assert not authority.is_renewal_due(made, NOW + authority.NODE_LIFETIME * 0.6)
+    assert authority.is_renewal_due(made, NOW + authority.NODE_LIFETIME * 0.7)
 
 
 def test_a_request_proves_its_key() -> None:
     key = authority.new_key()
     digest = authority.key_digest(key.public_key())
-    assert authority.key_digest(authority.requested_key(authority.request(key, "node7"))) == digest
+    assert (
+        authority.key_digest(
+            authority.verify_signing_request(authority.create_signing_request(key, "node7"))
+        )
+        == digest
+    )
 
 
 def test_a_request_that_was_changed_is_refused() -> None:
-    lines = authority.request(authority.new_key(), "node7").splitlines()
+    lines = authority.create_signing_request(authority.new_key(), "node7").splitlines()
     lines[2] = lines[2][::-1]
     with pytest.raises(SlipwayError):
-        authority.requested_key("\n".join(lines))
+        authority.verify_signing_request("\n".join(lines))
 
 
 @pytest.mark.parametrize(
@@ -141,13 +150,13 @@ def test_a_damaged_list_of_revoked_certificates_is_no_empty_one() -> None:
 def uses(certificate: x509.Certificate) -> dict[str, str]:
     """What openssl says of each extension, by its name; that has a ! if it must be understood."""
     asked = "basicConstraints,keyUsage,extendedKeyUsage,subjectAltName"
-    said = run(["openssl", "x509", "-noout", "-ext", asked], input=authority.pem(certificate))
+    said = run(["openssl", "x509", "-noout", "-ext", asked], input=authority.to_pem(certificate))
     lines = [line.strip() for line in said.stdout.splitlines()]
     names = (x.removeprefix("X509v3 ").replace(": critical", "!").rstrip(":") for x in lines[::2])
     return dict(zip(names, lines[1::2], strict=True))
 
 
-def test_what_each_certificate_is_good_for(lab: Authority) -> None:
+def test_what_each_certificate_is_good_for(lab: CertificateAuthority) -> None:
     assert uses(lab.certificate) == {
         "Basic Constraints!": "CA:TRUE, pathlen:0",
         "Key Usage!": "Certificate Sign, CRL Sign",
@@ -175,16 +184,18 @@ def test_what_is_no_certificate_or_request_says_so() -> None:
     with pytest.raises(SlipwayError, match="the certificate cannot be read"):
         authority.load_certificate("damaged")
     with pytest.raises(SlipwayError, match="request cannot be read"):
-        authority.requested_key("damaged")
+        authority.verify_signing_request("damaged")
     with pytest.raises(SlipwayError, match="not signed by a P-256 key"):
-        authority.requested_key(authority.request(ec.generate_private_key(ec.SECP384R1()), "a"))
+        authority.verify_signing_request(
+            authority.create_signing_request(ec.generate_private_key(ec.SECP384R1()), "a")
+        )
 
 
 @pytest.mark.parametrize("fast", [8 * HOUR, datetime.timedelta(days=4000)])
 def test_what_a_fast_clock_has_signed_is_valid_or_renewed(tmp_path: Path, fast) -> None:
-    early = Authority.create("lab", NOW + fast)
+    early = CertificateAuthority.create("lab", NOW + fast)
     key = authority.new_key().public_key()
-    assert authority.renewal_due(early.sign(key, "node7", ADDRESSES, NOW + fast), NOW)
-    renewed = authority.pem(early.sign(key, "node7", ADDRESSES, NOW))
+    assert authority.is_renewal_due(early.sign(key, "node7", ADDRESSES, NOW + fast), NOW)
+    renewed = authority.to_pem(early.sign(key, "node7", ADDRESSES, NOW))
     crl = early.revocation_list([], NOW + fast)
     assert verify(tmp_path, early, renewed, "-crl_check", crl=crl).status == 0

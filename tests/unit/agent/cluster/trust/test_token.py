@@ -10,17 +10,17 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from agent.cluster.trust import token
-from agent.cluster.trust.token import Record, Token
+from agent.cluster.trust.token import JoinToken, TokenRecord
 from agent.core.errors import SlipwayError
 
 NOW = 1_800_000_000
-MADE = token.issue(["192.0.2.1:2226", "[2001:db8::1]:2226"], "ab" * 32, NOW + 60, "node2")
+MADE = token.issue_token(["192.0.2.1:2226", "[2001:db8::1]:2226"], "ab" * 32, NOW + 60, "node2")
 
 
 def test_a_token_is_one_word_and_comes_back() -> None:
     word = MADE.encode()
     assert not set(word) & set(" \n+/=")
-    assert Token.decode(f"  {word[:40]}\n{word[40:]}\n") == MADE
+    assert JoinToken.decode(f"  {word[:40]}\n{word[40:]}\n") == MADE
 
 
 def test_the_secret_is_not_shown() -> None:
@@ -30,7 +30,7 @@ def test_the_secret_is_not_shown() -> None:
 @given(st.text() | st.binary().map(lambda data: base64.urlsafe_b64encode(data).decode()))
 def test_any_other_text_is_refused(text: str) -> None:
     with pytest.raises(SlipwayError):
-        Token.decode(text)
+        JoinToken.decode(text)
 
 
 JSON = st.recursive(
@@ -45,30 +45,30 @@ def test_a_changed_field_gives_another_good_token_or_an_error(key: str, value: o
     fields = json.loads(MADE.model_dump_json(by_alias=True)) | {key: value}
     text = base64.urlsafe_b64encode(json.dumps(fields).encode()).decode().rstrip("=")
     try:
-        made = Token.decode(text)
+        made = JoinToken.decode(text)
     except SlipwayError as error:
         assert MADE.secret not in str(error)
     else:
-        assert Token.decode(made.encode()) == made
+        assert JoinToken.decode(made.encode()) == made
 
 
 def test_another_version_is_named() -> None:
     fields = json.loads(MADE.model_dump_json(by_alias=True)) | {"v": 2}
     with pytest.raises(SlipwayError, match="another version"):
-        Token.decode(base64.urlsafe_b64encode(json.dumps(fields).encode()).decode())
+        JoinToken.decode(base64.urlsafe_b64encode(json.dumps(fields).encode()).decode())
 
 
 @pytest.mark.parametrize("replace", [False, True])
 def test_a_record_comes_back_and_holds_no_secret(replace: bool) -> None:
     record = MADE.record(replace=replace)
-    assert Record.parse(str(record)) == record
+    assert TokenRecord.parse(str(record)) == record
     assert MADE.secret not in str(record)
 
 
 @given(st.text())
 def test_a_damaged_record_is_refused(text: str) -> None:
     with pytest.raises(SlipwayError):
-        Record.parse(text)
+        TokenRecord.parse(text)
 
 
 @pytest.mark.parametrize(
@@ -82,20 +82,20 @@ def test_a_damaged_record_is_refused(text: str) -> None:
     ids=["good", "other secret", "other node", "expired"],
 )
 def test_what_lets_a_node_in(secret: str, node: str, now: float, accepted: bool) -> None:
-    assert token.accepts(MADE.record(), secret, node, now) is accepted
+    assert token.is_secret_accepted(MADE.record(), secret, node, now) is accepted
 
 
 def test_a_token_without_a_name_is_for_any_node() -> None:
-    made = token.issue(["192.0.2.1:2226"], "ab" * 32, NOW + 60)
-    assert token.accepts(made.record(), made.secret, "node7", NOW)
+    made = token.issue_token(["192.0.2.1:2226"], "ab" * 32, NOW + 60)
+    assert token.is_secret_accepted(made.record(), made.secret, "node7", NOW)
 
 
 def test_an_unknown_token_lets_nobody_in() -> None:
-    assert not token.accepts(None, MADE.secret, "node2", NOW)
+    assert not token.is_secret_accepted(None, MADE.secret, "node2", NOW)
 
 
 def test_a_token_for_any_node_says_no_name() -> None:
-    word = token.issue(["192.0.2.1:2226"], "ab" * 32, NOW).encode()
+    word = token.issue_token(["192.0.2.1:2226"], "ab" * 32, NOW).encode()
     assert json.loads(base64.urlsafe_b64decode(word + "==")).keys() == {*"vske", "fp", "id"}
 
 
@@ -114,9 +114,9 @@ def test_a_token_for_any_node_says_no_name() -> None:
     ],
 )
 def test_what_a_token_may_say(key: str, good: list[object], bad: list[object]) -> None:
-    def decode(value: object) -> Token:
+    def decode(value: object) -> JoinToken:
         fields = json.loads(MADE.model_dump_json(by_alias=True)) | {key: value}
-        return Token.decode(base64.urlsafe_b64encode(json.dumps(fields).encode()).decode())
+        return JoinToken.decode(base64.urlsafe_b64encode(json.dumps(fields).encode()).decode())
 
     for value in good:
         assert json.loads(decode(value).model_dump_json(by_alias=True))[key] == value

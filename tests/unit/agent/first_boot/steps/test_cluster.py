@@ -10,16 +10,16 @@ from typing import Any
 
 import pytest
 
-from agent.cluster import kit, local, members, status
+from agent.cluster import kit, local_daemons, peer_config, status
 from agent.cluster.join import JoinRequest
 from agent.cluster.pacemaker import fencing
 from agent.cluster.pacemaker.fencing import Watchdog
-from agent.cluster.trust.folder import Folder
-from agent.core.errors import Retry, WaitForOperator
+from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.core.errors import OperatorRequiredError, TransientError
 from agent.core.obstacle import Obstacle
 from agent.first_boot.steps import cluster as module
 from agent.first_boot.steps.cluster import ClusterStep as Step
-from agent.node.config import Boot, ClusterConfig, NodeConfig
+from agent.node.config import BootConfig, ClusterConfig, NodeConfig
 from agent.node.storage import LvmThin
 
 NAMES = ("node1", "node2")
@@ -46,15 +46,17 @@ def done(monkeypatch: pytest.MonkeyPatch) -> list[Any]:
     """What was created and joined, in order."""
     calls: list[Any] = []
 
-    monkeypatch.setattr(module, "create", lambda new, *_: calls.append(new))
+    monkeypatch.setattr(module, "create_cluster", lambda new, *_: calls.append(new))
     monkeypatch.setattr(module, "join", lambda request, *_: calls.append(request))
-    monkeypatch.setattr(fencing, "prepare", lambda: Watchdog("x", hardware=True))
-    monkeypatch.setattr(members, "refresh", lambda _systemd: None)
-    monkeypatch.setattr(module, "own_addresses", lambda: {})
+    monkeypatch.setattr(fencing, "ensure_watchdog", lambda: Watchdog("x", hardware=True))
+    monkeypatch.setattr(peer_config, "refresh_peer_config", lambda _systemd: None)
+    monkeypatch.setattr(module, "read_local_addresses", lambda: {})
     monkeypatch.setattr(
-        module, "resolve", lambda places, _, ipv4_links: tuple(f"at {x}" for x in places)
+        module,
+        "resolve_link_addresses",
+        lambda places, _, ipv4_links: tuple(f"at {x}" for x in places),
     )
-    monkeypatch.setattr(local, "configured", lambda: True)
+    monkeypatch.setattr(local_daemons, "is_cluster_configured", lambda: True)
     return calls
 
 
@@ -62,20 +64,20 @@ def step(folder: Path, systemd: Systemd | None = None, **cluster: Any) -> Step:
     config = NodeConfig(
         fqdn="node2.example.org",
         storage=LvmThin(volume_group="slipway"),
-        boot=Boot(esps=(), kernel_parameters=()),
+        boot=BootConfig(esps=(), kernel_parameters=()),
         cluster=ClusterConfig(**cluster),
     )
     return Step(
         config,
         systemd or Systemd(),  # type: ignore[arg-type]
-        folder=Folder(folder / "cluster"),
+        folder=ClusterStateDir(folder / "cluster"),
         kit=folder / "kit",
         token=folder / "token",
     )
 
 
-def tables() -> dict[str, kit.Create | kit.Join]:
-    return kit.make("lab", NAMES, {}, datetime.datetime.now(datetime.UTC))
+def tables() -> dict[str, kit.CreateTable | kit.JoinTable]:
+    return kit.create_kit("lab", NAMES, {}, datetime.datetime.now(datetime.UTC))
 
 
 def test_a_node_that_stays_alone(tmp_path: Path, done: list[Any]) -> None:
@@ -87,7 +89,7 @@ def test_a_node_that_stays_alone(tmp_path: Path, done: list[Any]) -> None:
 
 def test_create_with_a_kit_and_ha(tmp_path: Path, done: list[Any]) -> None:
     first = tables()["node1"]
-    assert isinstance(first, kit.Create)
+    assert isinstance(first, kit.CreateTable)
     records = [str(record) for record in first.tokens]
     (tmp_path / "kit").write_text(json.dumps({"authority": first.authority, "tokens": records}))
     systemd = Systemd()
@@ -110,7 +112,7 @@ def test_create_without_a_kit_or_ha(tmp_path: Path, done: list[Any]) -> None:
 
 def test_join_with_the_token_of_the_answer(tmp_path: Path, done: list[Any]) -> None:
     second = tables()["node2"]
-    assert isinstance(second, kit.Join)
+    assert isinstance(second, kit.JoinTable)
     (tmp_path / "token").write_text(second.token.encode() + "\n")
     step(tmp_path, mode="join").act()
     (request,) = done
@@ -118,15 +120,15 @@ def test_join_with_the_token_of_the_answer(tmp_path: Path, done: list[Any]) -> N
 
 
 def test_a_join_without_its_token_needs_a_person(tmp_path: Path, done: list[Any]) -> None:
-    with pytest.raises(WaitForOperator, match="token is missing"):
+    with pytest.raises(OperatorRequiredError, match="token is missing"):
         step(tmp_path, mode="join").act()
     assert done == []
 
 
 def test_a_join_by_command_is_finished(tmp_path: Path, done: list[Any]) -> None:
     second = tables()["node2"]
-    assert isinstance(second, kit.Join)
-    folder = Folder(tmp_path / "cluster")
+    assert isinstance(second, kit.JoinTable)
+    folder = ClusterStateDir(tmp_path / "cluster")
     request = JoinRequest(token=second.token, node="node2", links=("192.0.2.2",))
     folder.write(folder.request, request.model_dump_json(by_alias=True))
     made = step(tmp_path)
@@ -137,7 +139,7 @@ def test_a_join_by_command_is_finished(tmp_path: Path, done: list[Any]) -> None:
 
 def test_a_member_of_an_earlier_version_serves_at_once(tmp_path: Path, done: list[Any]) -> None:
     """The enrolment does not start without the file, and the node is not ready without it."""
-    folder = Folder(tmp_path / "cluster")
+    folder = ClusterStateDir(tmp_path / "cluster")
     for path in (folder.member, folder.certificate, folder.key):
         folder.write(path, f"{path.name}\n")
     step(tmp_path, mode="join").act()
@@ -147,12 +149,12 @@ def test_a_member_of_an_earlier_version_serves_at_once(tmp_path: Path, done: lis
 def test_a_removed_node_needs_a_person(
     tmp_path: Path, done: list[Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    folder = Folder(tmp_path / "cluster")
+    folder = ClusterStateDir(tmp_path / "cluster")
     folder.write(folder.member, "node2")
-    monkeypatch.setattr(local, "configured", lambda: False)
+    monkeypatch.setattr(local_daemons, "is_cluster_configured", lambda: False)
     made = step(tmp_path, mode="join")
     for action in (made.observe, made.prove):
-        with pytest.raises(WaitForOperator, match="was removed"):
+        with pytest.raises(OperatorRequiredError, match="was removed"):
             action()
     assert done == []
 
@@ -160,13 +162,13 @@ def test_a_removed_node_needs_a_person(
 def test_a_member_that_others_do_not_see_says_why(
     tmp_path: Path, done: list[Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    folder = Folder(tmp_path / "cluster")
+    folder = ClusterStateDir(tmp_path / "cluster")
     folder.write(folder.member, "node2")
     state = SimpleNamespace(obstacle=Obstacle(what="no quorum, node1 is missing"))
-    monkeypatch.setattr(local, "takes_part", lambda _name: False)
-    monkeypatch.setattr(local, "ONLINE_SECONDS", 0.0)
+    monkeypatch.setattr(local_daemons, "is_online", lambda _name: False)
+    monkeypatch.setattr(local_daemons, "ONLINE_SECONDS", 0.0)
     monkeypatch.setattr(status, "read_cluster", lambda _name: (state, None))
     made = step(tmp_path, mode="join")
     assert any("inactive" in line for line in made.observe())
-    with pytest.raises(Retry, match="no quorum, node1 is missing"):
+    with pytest.raises(TransientError, match="no quorum, node1 is missing"):
         made.prove()

@@ -9,19 +9,19 @@ from pathlib import Path
 import pytest
 
 from agent.core import wait
-from agent.core.command import Result
-from agent.core.errors import CommandFailed, Retry, WaitForOperator
-from agent.first_boot.steps import all_steps, network, storage
-from agent.first_boot.steps.network import Network
-from agent.first_boot.steps.secrets import Secrets
-from agent.first_boot.steps.services import Services
+from agent.core.errors import CommandFailed, OperatorRequiredError, TransientError
+from agent.core.process import ProcessResult
+from agent.first_boot.steps import build_steps, network, storage
+from agent.first_boot.steps.network import NetworkStep
+from agent.first_boot.steps.secrets import SecretsStep
+from agent.first_boot.steps.services import ServicesStep
 from agent.first_boot.steps.storage import StorageStep, backing_store_exists
-from agent.first_boot.steps.time import Time
-from agent.node import cards, hypervisor, stack
-from agent.node.cards import Card, Slot
-from agent.node.config import Boot, NodeConfig
-from agent.node.disk.model import DiskSet, Member
-from agent.node.stack import Role, Stack, TcpProbe
+from agent.first_boot.steps.time import TimeStep
+from agent.node import hypervisor, nics, stack
+from agent.node.config import BootConfig, NodeConfig
+from agent.node.disk.model import ArrayMember, DiskArray
+from agent.node.nics import NicSlot, PhysicalNic
+from agent.node.stack import Role, SoftwareStack, TcpProbe
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 from agent.node.systemd import Systemd
 from agent.storages import data_pools, zvols
@@ -41,9 +41,9 @@ def test_the_order_of_steps() -> None:
     config = NodeConfig(
         fqdn="node1.example.org",
         storage=LvmThin(volume_group="pve"),
-        boot=Boot(esps=(), kernel_parameters=()),
+        boot=BootConfig(esps=(), kernel_parameters=()),
     )
-    steps = all_steps(config, stack.load(SHIPPED))
+    steps = build_steps(config, stack.load(SHIPPED))
     names = [
         "network",
         "time",
@@ -61,10 +61,10 @@ def test_the_order_of_steps() -> None:
 
 def test_network_waits_for_an_address_and_a_link(monkeypatch: pytest.MonkeyPatch) -> None:
     addresses, links, remembered = iter(["", "", "192.0.2.10"]), iter([False, True]), [True]
-    monkeypatch.setattr(network, "address_of", lambda _interface: next(addresses))
-    monkeypatch.setattr(cards, "connected", lambda _interface: next(links))
-    monkeypatch.setattr(cards, "remember", remembered.pop)
-    step = Network("vmbr0")
+    monkeypatch.setattr(network, "read_interface_address", lambda _interface: next(addresses))
+    monkeypatch.setattr(nics, "has_connected_nic", lambda _interface: next(links))
+    monkeypatch.setattr(nics, "record_slots", remembered.pop)
+    step = NetworkStep("vmbr0")
     assert step.observe() == ()
     assert step.prove() == ""
     assert [*addresses, *links, *remembered] == []
@@ -72,24 +72,24 @@ def test_network_waits_for_an_address_and_a_link(monkeypatch: pytest.MonkeyPatch
 
 def test_a_node_that_nobody_reaches_is_not_ready(monkeypatch: pytest.MonkeyPatch) -> None:
     """The bridge has its static address, and no port."""
-    free = Card("enp1s0", Slot(place="pci-0000:01:00.0 0", mac="52:54:00:00:00:01"))
+    free = PhysicalNic("enp1s0", NicSlot(place="pci-0000:01:00.0 0", mac="52:54:00:00:00:01"))
     monkeypatch.setattr(network, "WAIT_SECONDS", 0.0)
-    monkeypatch.setattr(network, "address_of", lambda _interface: "192.0.2.10")
-    monkeypatch.setattr(cards, "read", lambda: (free,))
-    with pytest.raises(Retry, match="no NIC is a port of vmbr0") as raised:
-        Network("vmbr0").prove()
+    monkeypatch.setattr(network, "read_interface_address", lambda _interface: "192.0.2.10")
+    monkeypatch.setattr(nics, "list_nics", lambda: (free,))
+    with pytest.raises(TransientError, match="no NIC is a port of vmbr0") as raised:
+        NetworkStep("vmbr0").prove()
     assert "ifname enp1s0 master vmbr0" in str(raised.value)
 
 
 def test_network_without_an_address(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(network, "WAIT_SECONDS", 0.0)
-    monkeypatch.setattr(network, "address_of", lambda _interface: "")
-    with pytest.raises(Retry, match="vmbr0 has no IP address"):
-        Network("vmbr0").prove()
+    monkeypatch.setattr(network, "read_interface_address", lambda _interface: "")
+    with pytest.raises(TransientError, match="vmbr0 has no IP address"):
+        NetworkStep("vmbr0").prove()
 
 
-def time_step(manager: Systemd, *, synchronized: bool, required: bool) -> Time:
-    return Time(manager, lambda: synchronized, required=required, wait_seconds=0.0)
+def time_step(manager: Systemd, *, synchronized: bool, required: bool) -> TimeStep:
+    return TimeStep(manager, lambda: synchronized, required=required, wait_seconds=0.0)
 
 
 def test_time_starts_chrony(machine: Machine, manager: Systemd) -> None:
@@ -105,7 +105,7 @@ def test_only_a_cluster_needs_a_synchronized_clock(machine: Machine, manager: Sy
     machine.systemd.fakes["chrony.service"] = FakeUnit("active")
     alone = time_step(manager, synchronized=False, required=False)
     assert alone.prove() == "the clock is not synchronized yet"
-    with pytest.raises(Retry, match="which a cluster requires"):
+    with pytest.raises(TransientError, match="which a cluster requires"):
         time_step(manager, synchronized=False, required=True).prove()
 
 
@@ -116,14 +116,15 @@ def server() -> Iterator[tuple[str, int]]:
         yield address
 
 
-def services(manager: Systemd, *probes: TcpProbe) -> Services:
+def services(manager: Systemd, *probes: TcpProbe) -> ServicesStep:
     roles = (
         Role(name="base", summary="", packages=(), units=("a.service",), probes=()),
         Role(name="web", summary="", packages=(), units=("b.socket",), probes=probes),
         Role(name="cluster", summary="", packages=(), units=(), probes=()),
     )
-    return Services(
-        Stack(name="s", summary="", suite="trixie", components=(), kernel="", roles=roles), manager
+    return ServicesStep(
+        SoftwareStack(name="s", summary="", suite="trixie", components=(), kernel="", roles=roles),
+        manager,
     )
 
 
@@ -142,7 +143,7 @@ def test_services_wait_for_their_units(machine: Machine, manager: Systemd) -> No
     machine.systemd.fakes = {"a.service": FakeUnit(starts_as="failed"), "b.socket": FakeUnit()}
     step = services(manager)
     step.act()
-    with pytest.raises(Retry, match="^a.service is failed"):
+    with pytest.raises(TransientError, match="^a.service is failed"):
         step.prove()
 
 
@@ -151,7 +152,7 @@ def test_services_name_the_role_that_does_not_answer(machine: Machine, manager: 
     with socket.create_server(("127.0.0.1", 0)) as closed:
         port = closed.getsockname()[1]
     step = services(manager, TcpProbe(kind="tcp", address="127.0.0.1", port=port))
-    with pytest.raises(Retry, match=f"^web: 127.0.0.1 port {port} does not respond"):
+    with pytest.raises(TransientError, match=f"^web: 127.0.0.1 port {port} does not respond"):
         step.prove()
 
 
@@ -160,8 +161,8 @@ class FakePools:
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.pools: dict[str, GuestStorage] = {}
-        monkeypatch.setattr(hypervisor, "pool_missing", self.missing)
-        monkeypatch.setattr(hypervisor, "register", self.pools.__setitem__)
+        monkeypatch.setattr(hypervisor, "list_pool_problems", self.missing)
+        monkeypatch.setattr(hypervisor, "register_pool", self.pools.__setitem__)
 
     def missing(self, name: str) -> tuple[str, ...]:
         return () if name in self.pools else (f"the pool {name} is not defined",)
@@ -170,7 +171,7 @@ class FakePools:
 def test_a_failed_redundancy_check_does_not_keep_the_node_from_being_ready(
     manager: Systemd, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(storage, "find_sets", lambda: [][0])
+    monkeypatch.setattr(storage, "list_arrays", lambda: [][0])
     assert "cannot be checked" in StorageStep(Directory(path=tmp_path), {}, manager).prove()
 
 
@@ -178,7 +179,7 @@ def test_storage_registers_with_libvirt_and_lxc(
     machine: Machine, manager: Systemd, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     pools = FakePools(monkeypatch)
-    monkeypatch.setattr(storage, "find_sets", lambda: ())
+    monkeypatch.setattr(storage, "list_arrays", lambda: ())
     machine.systemd.fakes["libvirtd.socket"] = FakeUnit(enabled="disabled")
     configuration = tmp_path / "lxc.conf"
     step = StorageStep(Directory(path=tmp_path), {}, manager, lxc_configuration=configuration)
@@ -202,16 +203,16 @@ def test_an_extra_pool_is_attached_and_registered(
     pools = FakePools(monkeypatch)
     imported: list[str] = []
 
-    def run(words: list[str], *, check: bool = True) -> Result:
+    def run(words: list[str], *, check: bool = True) -> ProcessResult:
         if words[:2] == ["zpool", "import"]:
             imported.append(words[2])
         known = words[0] == "zfs" or words[-1] in imported
-        return Result(tuple(words), 0 if known else 1, "", "")
+        return ProcessResult(tuple(words), 0 if known else 1, "", "")
 
     thin: list[str] = []
     monkeypatch.setattr(data_pools, "run", run)
     monkeypatch.setattr(storage, "run", run)
-    monkeypatch.setattr(storage, "find_sets", lambda: (mirror_without_a_disk(),))
+    monkeypatch.setattr(storage, "list_arrays", lambda: (mirror_without_a_disk(),))
     monkeypatch.setattr(zvols, "are_thin", thin.__contains__)
     monkeypatch.setattr(zvols, "make_thin", thin.append)
     machine.systemd.fakes["libvirtd.socket"] = FakeUnit("active")
@@ -233,18 +234,18 @@ def test_an_extra_pool_is_attached_and_registered(
     assert step.prove() == "zfs tank is degraded (1 of 2 disks)"
 
 
-def mirror_without_a_disk() -> DiskSet:
-    good = Member("1", "/dev/sda1", "/dev/sda", good=True)
-    return DiskSet("zfs", "tank", (good, Member("2", "/dev/sdb1", "", good=False)))
+def mirror_without_a_disk() -> DiskArray:
+    good = ArrayMember("1", "/dev/sda1", "/dev/sda", good=True)
+    return DiskArray("zfs", "tank", (good, ArrayMember("2", "/dev/sdb1", "", good=False)))
 
 
 def test_a_pool_whose_disks_are_gone_waits_for_a_person(monkeypatch: pytest.MonkeyPatch) -> None:
-    def run(words: list[str]) -> Result:
+    def run(words: list[str]) -> ProcessResult:
         raise CommandFailed(tuple(words), 1, "cannot import 'tank': no such pool available")
 
     monkeypatch.setattr(data_pools, "run", run)
-    with pytest.raises(WaitForOperator, match="no such pool available"):
-        data_pools.attach(Zfs(dataset="tank"))
+    with pytest.raises(OperatorRequiredError, match="no such pool available"):
+        data_pools.attach_pool(Zfs(dataset="tank"))
 
 
 @pytest.mark.parametrize(
@@ -267,7 +268,7 @@ def test_the_default_backing_store_of_lxc(
 
 
 def test_storage_that_is_gone_waits_for_a_person(tmp_path: Path) -> None:
-    with pytest.raises(WaitForOperator, match="missing") as caught:
+    with pytest.raises(OperatorRequiredError, match="missing") as caught:
         StorageStep(Directory(path=tmp_path / "gone"), {}, Systemd()).prove()
     assert "systemctl restart slipway-agent" in str(caught.value.hint)
 
@@ -306,9 +307,9 @@ def test_the_backing_store_is_looked_for(
 ) -> None:
     asked: list[list[str]] = []
 
-    def run(words: list[str], *, check: bool) -> Result:
+    def run(words: list[str], *, check: bool) -> ProcessResult:
         asked.append(words)
-        return Result(tuple(words), answer[0], answer[1], "")
+        return ProcessResult(tuple(words), answer[0], answer[1], "")
 
     monkeypatch.setattr(storage, "run", run)
     assert backing_store_exists(kind) is exists
@@ -319,7 +320,7 @@ def test_secrets_are_erased(tmp_path: Path) -> None:
     folder = tmp_path / "secrets"
     (folder / "deep").mkdir(parents=True)
     (folder / "deep" / "token").write_text("x")
-    step = Secrets(needs=("services",), folder=folder)
+    step = SecretsStep(needs=("services",), folder=folder)
     assert step.observe() == (f"{folder} still exists",)
     step.act()
     assert step.prove() == ""

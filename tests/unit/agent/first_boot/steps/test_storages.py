@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 
 from agent.__main__ import main
-from agent.cluster import local
-from agent.core.commands import Command
-from agent.core.errors import CommandFailed, WaitForOperator
-from agent.first_boot.steps.storages import UNIT, Storages
+from agent.cluster import local_daemons
+from agent.core.command_plan import Command
+from agent.core.errors import CommandFailed, OperatorRequiredError
+from agent.first_boot.steps.storages import RETRY_UNIT, StoragesStep
 from agent.node import hypervisor
 from agent.node.systemd import Systemd
-from agent.storages import reach, registry, use
+from agent.storages import operations, reachability, registry
 from agent.storages.model import Nfs
 
 NAS = Nfs(server="192.0.2.9", export="/guests")
@@ -29,24 +29,24 @@ class Node:
         self.answers, self.fails = False, False
         self.active: dict[str, bool] = {"local": True}
         self.guests = [
-            hypervisor.Guest("a", active=False, autostart=True, xml=ON_NAS),
-            hypervisor.Guest("b", active=False, autostart=False, xml=ON_NAS),
-            hypervisor.Guest("c", active=False, autostart=True, xml="<domain/>"),
+            hypervisor.DomainDefinition("a", active=False, autostart=True, xml=ON_NAS),
+            hypervisor.DomainDefinition("b", active=False, autostart=False, xml=ON_NAS),
+            hypervisor.DomainDefinition("c", active=False, autostart=True, xml="<domain/>"),
         ]
         self.ran: list[str] = []
         self.waiting: list[str] = []
         self.systemd = Systemd()
         monkeypatch.setattr(self.systemd, "bring_up", self.waiting.extend)
-        monkeypatch.setattr(local, "configured", lambda: False)
-        monkeypatch.setattr(hypervisor, "pools", lambda: dict(self.active))
-        monkeypatch.setattr(hypervisor, "guests", lambda: tuple(self.guests))
-        monkeypatch.setattr(reach, "_answers", lambda _host, _port: self.answers)
-        monkeypatch.setattr(use, "execute", self.execute)
+        monkeypatch.setattr(local_daemons, "is_cluster_configured", lambda: False)
+        monkeypatch.setattr(hypervisor, "read_pool_states", lambda: dict(self.active))
+        monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: tuple(self.guests))
+        monkeypatch.setattr(reachability, "_answers", lambda _host, _port: self.answers)
+        monkeypatch.setattr(operations, "run_or_print_plan", self.execute)
         for name in ("load", "save", "forget"):
             inside = partial(getattr(registry, name), folder=folder)
             monkeypatch.setattr(registry, name, inside)
         registry.save("nas", NAS, "")
-        self.step = Storages(self.systemd)
+        self.step = StoragesStep(self.systemd)
 
     def execute(self, commands: list[Command], *, explain: bool = False) -> None:
         for command in commands:
@@ -66,14 +66,14 @@ def test_ready_without_the_server(node: Node) -> None:
     assert node.step.observe() == ()
     note = node.step.prove()
     assert note == "the storage nas is not connected: no server of 192.0.2.9:/guests answers"
-    assert node.waiting == [UNIT]
+    assert node.waiting == [RETRY_UNIT]
     assert node.ran == []
 
 
 def test_taken_into_use_when_the_server_is_back(node: Node) -> None:
-    assert set(use.connect_all()) == {"nas"}
+    assert set(operations.connect_all()) == {"nas"}
     node.answers = True
-    assert use.connect_all() == {}
+    assert operations.connect_all() == {}
     assert "virsh pool-start nas" in node.ran
     assert [line for line in node.ran if line.startswith("virsh start")] == ["virsh start a"]
     assert node.step.prove() == ""
@@ -92,12 +92,12 @@ def test_a_server_that_refuses_keeps_nothing(node: Node) -> None:
     node.answers = node.fails = True
     node.step.act()
     assert "access denied by server" in node.step.prove()
-    assert node.waiting == [UNIT]
+    assert node.waiting == [RETRY_UNIT]
 
 
 def test_a_broken_file_waits_for_a_person(node: Node, tmp_path: Path) -> None:
     (tmp_path / "bad.toml").write_text("kind = 1\n")
-    with pytest.raises(WaitForOperator, match="bad.toml"):
+    with pytest.raises(OperatorRequiredError, match="bad.toml"):
         node.step.observe()
 
 

@@ -10,12 +10,17 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
 from agent.core.errors import SlipwayError
-from agent.guests.backup import model, work
-from agent.guests.containers import look, lxc
-from agent.guests.containers.guest import FIRST_ID
-from agent.guests.containers.model import FOLDER, Container, Network, Record
+from agent.core.process import run
+from agent.guests.backup import model, operations
+from agent.guests.containers import lxc, query
+from agent.guests.containers.model import (
+    LXC_DIR,
+    ContainerMetadata,
+    ContainerNetwork,
+    ContainerSpec,
+)
+from agent.guests.containers.rootfs import FIRST_ID
 from agent.node import config, hypervisor
 from agent.node.storage import Directory, LvmThin
 from tests.unit.agent.own_node import btrfs, install, own_folders
@@ -33,7 +38,7 @@ path = "{}"
 esps = []
 kernel_parameters = []
 """
-CONTAINER = Container("mail", Network("vmbr0", "00:16:3e:00:00:01"), 1 << 30, 1.5)
+CONTAINER = ContainerSpec("mail", ContainerNetwork("vmbr0", "00:16:3e:00:00:01"), 1 << 30, 1.5)
 
 
 @pytest.fixture(scope="module", params=["btrfs", "folders"])
@@ -54,16 +59,16 @@ def disks(
 @pytest.fixture
 def mail(disks: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     """The disk of a container, the only guest of its node."""
-    monkeypatch.setattr(hypervisor, "guests", lambda: ())
+    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: ())
     disk = disks / "container-mail"
     run(["btrfs", "subvolume", "create", disk])
     fill(disk)
-    folder = FOLDER / "mail"
+    folder = LXC_DIR / "mail"
     folder.mkdir()
-    record = Record(storage=Directory(path=disks), disk_bytes=1 << 30, template="debian")
+    record = ContainerMetadata(storage=Directory(path=disks), disk_bytes=1 << 30, template="debian")
     (folder / "slipway.json").write_text(record.model_dump_json())
-    rootfs = look.volumes(record.storage).rootfs("mail")
-    (folder / "config").write_text(lxc.configuration(CONTAINER, rootfs))
+    rootfs = query.read_volume_backend(record.storage).rootfs("mail")
+    (folder / "config").write_text(lxc.render_config(CONTAINER, rootfs))
     config.PATH.parent.mkdir(exist_ok=True)
     config.PATH.write_text(SETTINGS.format(disks))
     yield disk
@@ -100,7 +105,7 @@ def remove(disks: Path) -> None:
     found = [path for path in disks.glob("container-*") if path.is_dir()]
     if found:
         run(["btrfs", "subvolume", "delete", *found])
-    shutil.rmtree(FOLDER / "mail", ignore_errors=True)
+    shutil.rmtree(LXC_DIR / "mail", ignore_errors=True)
     for name in ("passwd", "group"):
         path = Path("/etc", name)
         path.write_text(path.read_text().replace(str(SOMEBODY), "4343"))
@@ -126,22 +131,22 @@ def files(folder: Path) -> list[tuple[object, ...]]:
 
 def leftovers(disks: Path) -> list[Path]:
     """What a backup needs only for itself."""
-    return [*disks.glob("container-*_backup"), *FOLDER.glob("*_backup")]
+    return [*disks.glob("container-*_backup"), *LXC_DIR.glob("*_backup")]
 
 
 def test_a_lost_container_comes_back_with_all_that_belongs_to_its_files(
     mail: Path, disks: Path, tmp_path: Path
 ) -> None:
     before = files(mail)
-    configuration, record = ((FOLDER / "mail" / n).read_text() for n in ("config", "slipway.json"))
-    assert work.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    configuration, record = ((LXC_DIR / "mail" / n).read_text() for n in ("config", "slipway.json"))
+    assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
     assert files(mail) == before and leftovers(disks) == []
     remove(disks)
-    work.restore("mail", tmp_path, None, "mail", show=False)
+    operations.restore_guest("mail", tmp_path, None, "mail", show=False)
     assert files(mail) == before
-    assert (FOLDER / "mail/config").read_text() == configuration
-    assert Record.model_validate_json((FOLDER / "mail/slipway.json").read_text()) == (
-        Record.model_validate_json(record)
+    assert (LXC_DIR / "mail/config").read_text() == configuration
+    assert ContainerMetadata.model_validate_json((LXC_DIR / "mail/slipway.json").read_text()) == (
+        ContainerMetadata.model_validate_json(record)
     )
 
 
@@ -151,28 +156,28 @@ def test_a_container_comes_back_to_another_kind_of_storage(
 ) -> None:
     """It was on LVM; this node has its guests elsewhere."""
     before = files(mail)
-    assert work.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
     remove(disks)
     (path,) = tmp_path.glob("container/mail/*/slipway.json")
-    record = Record.model_validate_json(path.read_text())
+    record = ContainerMetadata.model_validate_json(path.read_text())
     old = LvmThin(volume_group="guests", thin_pool="data")
     path.write_text(record.model_copy(update={"storage": old}).model_dump_json())
     with config.PATH.open("a") as settings:
         settings.write(f'[data_pools.fast]\nkind = "directory"\npath = "{disks}"\n')
-    work.restore("mail", tmp_path, None, "mail", asked, show=False)
+    operations.restore_guest("mail", tmp_path, None, "mail", asked, show=False)
     assert files(mail) == before
-    assert look.see("mail").record.storage == Directory(path=disks)
+    assert query.read_container("mail").record.storage == Directory(path=disks)
 
 
 def test_what_an_interrupted_backup_left_goes(mail: Path, disks: Path, tmp_path: Path) -> None:
     run(["btrfs", "subvolume", "snapshot", mail, disks / "container-mail_backup"])
-    (FOLDER / "mail_backup").mkdir()
+    (LXC_DIR / "mail_backup").mkdir()
     place = tmp_path / "container/mail"
     (place / f"{TIMES[0]}.{socket.gethostname()}.partial").mkdir(parents=True)
     # Another node with a guest of this name writes to the same place now.
     other = place / f"{TIMES[0]}.another.partial"
     other.mkdir()
-    assert work.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
     (made,) = set(place.iterdir()) - {other}
     assert made.name > TIMES[0] and not made.name.endswith(".partial")
     assert leftovers(disks) == []
@@ -186,8 +191,8 @@ def test_as_many_backups_stay_as_were_asked_for(
     for folder in (tmp_path / "container/mail", *others):
         for time in TIMES:
             (folder / time).mkdir(parents=True)
-            shutil.copy(FOLDER / "mail/config", folder / time)
-    assert work.run_backups(["mail"], tmp_path, keep, show=False) == ()
+            shutil.copy(LXC_DIR / "mail/config", folder / time)
+    assert operations.run_backups(["mail"], tmp_path, keep, show=False) == ()
     kept = sorted(path.name for path in (tmp_path / "container/mail").iterdir())
     assert kept[:-1] == list(TIMES[3 - stay :]) and kept[-1] > TIMES[-1]
     for folder in others:
@@ -197,8 +202,8 @@ def test_as_many_backups_stay_as_were_asked_for(
 def test_a_failed_backup_removes_no_other(mail: Path, disks: Path, tmp_path: Path) -> None:
     folder = tmp_path / "container/mail"
     (folder / TIMES[0]).mkdir(parents=True)
-    (FOLDER / "mail/config").unlink()
-    (problem, unknown) = work.run_backups(["mail", "web"], tmp_path, 1, show=False)
+    (LXC_DIR / "mail/config").unlink()
+    (problem, unknown) = operations.run_backups(["mail", "web"], tmp_path, 1, show=False)
     assert problem.startswith("mail: ") and "config" in problem
     assert unknown == "web: there is no guest web"
     assert [path.name for path in folder.iterdir()] == [TIMES[0]]
@@ -206,28 +211,28 @@ def test_a_failed_backup_removes_no_other(mail: Path, disks: Path, tmp_path: Pat
 
 
 def test_nothing_is_restored_over_a_container(mail: Path, tmp_path: Path) -> None:
-    assert work.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
     (mail / "letter").write_text("newer than the backup")
     before = files(mail)
     with pytest.raises(SlipwayError, match="a guest named mail already exists"):
-        work.restore("mail", tmp_path, None, "mail", show=False)
+        operations.restore_guest("mail", tmp_path, None, "mail", show=False)
     # A container that others made.
-    (FOLDER / "mail/slipway.json").unlink()
+    (LXC_DIR / "mail/slipway.json").unlink()
     with pytest.raises(SlipwayError, match="the container's directory already exists"):
-        work.restore("mail", tmp_path, None, "mail", show=False)
+        operations.restore_guest("mail", tmp_path, None, "mail", show=False)
     # Only the disk is left, as where it was replicated to.
-    shutil.rmtree(FOLDER / "mail")
+    shutil.rmtree(LXC_DIR / "mail")
     with pytest.raises(SlipwayError):
-        work.restore("mail", tmp_path, None, "mail", show=False)
+        operations.restore_guest("mail", tmp_path, None, "mail", show=False)
     assert files(mail) == before
-    assert not (FOLDER / "mail").exists()
+    assert not (LXC_DIR / "mail").exists()
 
 
 def test_a_backup_that_others_changed_makes_nobody_root(
     mail: Path, disks: Path, tmp_path: Path
 ) -> None:
     """Whoever can write to the share may choose what is in the container, and nothing else."""
-    assert work.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
     remove(disks)
     (backup,) = tmp_path.glob("container/mail/*")
     forged = tmp_path / "forged"
@@ -243,8 +248,8 @@ def test_a_backup_that_others_changed_makes_nobody_root(
     (backup / "config").write_text("\n".join([text, hook, root, *more, "lxc.net.2.type = phys"]))
     record = (backup / "slipway.json").read_text()
     (backup / "slipway.json").write_text(record.replace(str(disks), "/etc"))
-    work.restore("mail", tmp_path, None, "mail", show=False)
-    made = (FOLDER / "mail/config").read_text()
+    operations.restore_guest("mail", tmp_path, None, "mail", show=False)
+    made = (LXC_DIR / "mail/config").read_text()
     assert hook not in made and root not in made and "phys" not in made
     assert all(line in made for line in more)
     owners = {path.lstat().st_uid for path in (mail, *mail.rglob("*"))}
@@ -252,24 +257,24 @@ def test_a_backup_that_others_changed_makes_nobody_root(
 
 
 def test_a_container_keeps_its_name(mail: Path, tmp_path: Path) -> None:
-    assert work.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
     with pytest.raises(SlipwayError, match="--as is not supported for containers"):
-        work.restore("mail", tmp_path, None, "post", show=False)
+        operations.restore_guest("mail", tmp_path, None, "post", show=False)
 
 
 def test_what_would_be_done_is_only_told(
     mail: Path, disks: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """In a cluster the others are told of the guest that has come back."""
-    assert work.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
     before = sorted(tmp_path.rglob("*"))
-    assert work.run_backups(["mail"], tmp_path, 0, show=True) == ()
+    assert operations.run_backups(["mail"], tmp_path, 0, show=True) == ()
     assert "tar --create" in capsys.readouterr().out and sorted(tmp_path.rglob("*")) == before
     remove(disks)
     with pytest.MonkeyPatch.context() as patched:
-        patched.setattr(work.own, "taken", dict)
-        patched.setattr(work.local, "configured", lambda: True)
-        work.restore("mail", tmp_path, None, "mail", show=True)
+        patched.setattr(operations.local_guests, "list_used_names", dict)
+        patched.setattr(operations.local_daemons, "is_cluster_configured", lambda: True)
+        operations.restore_guest("mail", tmp_path, None, "mail", show=True)
     assert capsys.readouterr().out.endswith("\nsystemctl start slipway-guests.service || true\n")
     assert not mail.exists()
 
@@ -278,18 +283,18 @@ def test_a_backup_reads_only_the_backups_of_its_guest(mail, tmp_path, monkeypatc
     (tmp_path / "container/web" / TIMES[0]).mkdir(parents=True)
     read = []
     monkeypatch.setattr(model, "_owner", lambda _, folder: read.append(folder.parent.name) or "")
-    assert work.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
     assert set(read) == {"mail"}
 
 
 def test_every_line_that_a_restore_leaves_out_is_listed() -> None:
     lines = ("lxc.hook.pre-start = /bin/true", "lxc.environment = A=b", "lxc.sysctl.a/b-c = 1")
-    assert lxc.restored("\n".join(lines), "mail", "dir:/srv")[1] == lines
+    assert lxc.make_restored_config("\n".join(lines), "mail", "dir:/srv")[1] == lines
 
 
 def test_a_backup_names_the_mounts_that_it_lacks(mail, tmp_path, capsys) -> None:
-    with (FOLDER / "mail/config").open("a") as configuration:
+    with (LXC_DIR / "mail/config").open("a") as configuration:
         configuration.write("lxc.mount.entry = /srv/spool var/mail none bind 0 0\n")
-    assert work.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
     warning = "warning: mail: not in the backup: mount /var/mail (/srv/spool)\n"
     assert capsys.readouterr().err == warning

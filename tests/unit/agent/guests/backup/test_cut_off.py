@@ -12,10 +12,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from agent.core import command
-from agent.core.command import sh
+from agent.core import process
 from agent.core.errors import SlipwayError
-from agent.guests.backup import own, work
+from agent.core.process import sh
+from agent.guests.backup import local_guests, operations
 from tests.accidents.actions import CUTS, FAILURES, Incident
 
 XML = """<domain type='qemu'><name>web</name><uuid>1</uuid><devices>
@@ -44,9 +44,11 @@ class Node:
             (backup / name).write_text(text)
         (self.images / "mail-vda.qcow2").write_text("mail")
         self.machines, self.said = {"mail"}, {}
-        monkeypatch.setattr(command, "sh", self)
-        monkeypatch.setattr(own, "taken", lambda: dict.fromkeys(self.machines, "vm"))
-        monkeypatch.setattr(work, "_images", lambda: self.images)
+        monkeypatch.setattr(process, "sh", self)
+        monkeypatch.setattr(
+            local_guests, "list_used_names", lambda: dict.fromkeys(self.machines, "vm")
+        )
+        monkeypatch.setattr(operations, "_images", lambda: self.images)
 
     def __getattr__(self, name):
         return getattr(sh, name)
@@ -98,7 +100,7 @@ class Node:
         return False
 
     def restore(self):
-        work.restore("web", self.place, None, "web", show=False)
+        operations.restore_guest("web", self.place, None, "web", show=False)
 
     def disks(self):
         """What they say, by their names."""

@@ -20,7 +20,7 @@ DOMAIN = """
 def test_a_machine_under_another_name_is_another_one() -> None:
     places = {"vda": Path("/images/new-vda.qcow2"), "vdb": Path("/images/new-vdb.qcow2")}
     xml = definition.restored(DOMAIN, "new", places)
-    assert definition.disks_of(xml) == {"vda": "qcow2", "vdb": "qcow2"}
+    assert definition.list_disk_formats(xml) == {"vda": "qcow2", "vdb": "qcow2"}
     for place in places.values():
         assert f'<source file="{place}" />' in xml
     for part in ("3b6f", "mac", "x.fd", "raw", "block", "backingStore", "/dev/zvol"):

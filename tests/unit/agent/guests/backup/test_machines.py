@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
 from agent.core.errors import SlipwayError
-from agent.guests.backup import definition, own, plan, vms, work
-from agent.guests.backup.model import backups_in
+from agent.core.process import run
+from agent.guests.backup import definition, local_guests, operations, plan, vms
+from agent.guests.backup.model import list_all_backups
 from agent.guests.definitions.model import Claim
 from agent.node import config
 from tests.unit.agent.own_node import define, libvirt, own_folders
@@ -63,8 +63,8 @@ def lost(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
         device = run(["losetup", "--find", "--show", DISKS["vdd"][1]]).stdout.strip()
         define("web", DEVICES + DEVICE.format(device))
         kinds = set(re.findall("<disk type='([a-z]+)'", run(["virsh", "dumpxml", "web"]).stdout))
-        assert kinds == set(definition.SAVED)
-        problems = work.run_backups(["web"], place, 1, show=False)
+        assert kinds == set(definition.SUPPORTED_DISK_TYPES)
+        problems = operations.run_backups(["web"], place, 1, show=False)
         run(["losetup", "--detach", device])
         assert problems == ()
         run(["virsh", "undefine", "web"])
@@ -93,7 +93,7 @@ def clean(lost: Path) -> Iterator[None]:
 
 def images() -> list[Path]:
     """All but the folder for backups that go on."""
-    return [path for path in IMAGES.iterdir() if path != plan.SCRATCH]
+    return [path for path in IMAGES.iterdir() if path != plan.SCRATCH_DIR]
 
 
 def machines() -> list[str]:
@@ -101,7 +101,7 @@ def machines() -> list[str]:
 
 
 def test_a_lost_machine_comes_back_with_all_its_disks(lost: Path) -> None:
-    work.restore("web", lost, None, "web", show=False)
+    operations.restore_guest("web", lost, None, "web", show=False)
     assert machines() == ["web"]
     listed = run(["virsh", "domblklist", "web"]).stdout
     for target in DISKS:
@@ -114,7 +114,7 @@ def test_a_lost_machine_comes_back_with_all_its_disks(lost: Path) -> None:
 
 def test_disks_come_back_to_the_storage_that_is_asked_for(lost: Path) -> None:
     tank = DISKS["vdb"][1].parent
-    work.restore("web", lost, None, "web", "tank", show=False)
+    operations.restore_guest("web", lost, None, "web", "tank", show=False)
     listed = run(["virsh", "domblklist", "web"]).stdout
     for target in DISKS:
         disk = tank / f"web-{target}.qcow2"
@@ -127,8 +127,8 @@ def test_disks_come_back_to_the_storage_that_is_asked_for(lost: Path) -> None:
 def test_disks_come_back_as_volumes(lost: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The pool's volumes are files here, as the machine has no volume group; libvirt makes them."""
     tank = DISKS["vdb"][1].parent
-    monkeypatch.setattr(work, "_pool", lambda _: (tank, True))
-    work.restore("web", lost, None, "web", "tank", show=False)
+    monkeypatch.setattr(operations, "_pool", lambda _: (tank, True))
+    operations.restore_guest("web", lost, None, "web", "tank", show=False)
     for target in DISKS:
         disk = tank / f"web-{target}"
         run(["qemu-img", "compare", "-f", "raw", "-F", "raw", disk, lost / target])
@@ -153,31 +153,35 @@ def test_a_machine_under_ha_that_is_off_is_backed_up_from_its_copy(
     run(["virsh", "undefine", "db"])
     copy = tmp_path / "vm-db.xml"
     copy.write_text(xml)
-    monkeypatch.setattr(own, "copy_of", lambda _: copy)
-    monkeypatch.setattr(own, "_claims", lambda: {"vm-db": Claim(socket.gethostname(), ("1" * 64,))})
-    assert "db" in work.guests()
-    assert work.run_backups(["db"], tmp_path, 1, show=False) == ()
+    monkeypatch.setattr(local_guests, "definition_copy_path", lambda _: copy)
+    monkeypatch.setattr(
+        local_guests, "_claims", lambda: {"vm-db": Claim(socket.gethostname(), ("1" * 64,))}
+    )
+    assert "db" in operations.list_guests_to_back_up()
+    assert operations.run_backups(["db"], tmp_path, 1, show=False) == ()
     disk.unlink()
     raw.unlink()
-    monkeypatch.setattr(own, "_claims", dict)
-    work.restore("db", tmp_path, None, "db", show=False)
+    monkeypatch.setattr(local_guests, "_claims", dict)
+    operations.restore_guest("db", tmp_path, None, "db", show=False)
     for target in ("vda", "vdb"):
         new = IMAGES / f"db-{target}.qcow2"
         run(["qemu-img", "compare", "-f", "qcow2", "-F", "raw", new, tmp_path / "db"])
-    (backup,) = backups_in(tmp_path)
-    assert vms._read_size(backup, "vda", plan.IMAGE) == (tmp_path / "db").stat().st_size
+    (backup,) = list_all_backups(tmp_path)
+    assert (
+        vms._read_size(backup, "vda", plan.QCOW2_IMAGE_FORMAT) == (tmp_path / "db").stat().st_size
+    )
 
 
 def test_a_machine_that_is_there_is_not_restored_over(lost: Path) -> None:
     define("web")
     with pytest.raises(SlipwayError, match="a guest named web already exists"):
-        work.restore("web", lost, None, "web", show=False)
+        operations.restore_guest("web", lost, None, "web", show=False)
     # Only its disk is left, under the name that a restored one would get.
     run(["virsh", "undefine", "web"])
     left = IMAGES / "web-vdb.qcow2"
     left.write_text("the only copy")
     with pytest.raises(SlipwayError, match="these files already exist: .*/web-vdb.qcow2"):
-        work.restore("web", lost, None, "web", show=False)
+        operations.restore_guest("web", lost, None, "web", show=False)
     assert left.read_text() == "the only copy"
     assert machines() == []
 
@@ -186,7 +190,7 @@ def test_a_disk_that_would_be_left_out_is_told(tmp_path: Path) -> None:
     far = """<disk type='network' device='disk'><driver name='qemu' type='raw'/>
     <source protocol='rbd' name='pool/web'/><target dev='vdd'/></disk>"""
     define("web", DEVICES + far)
-    (problem,) = work.run_backups(["web"], tmp_path, 1, show=False)
+    (problem,) = operations.run_backups(["web"], tmp_path, 1, show=False)
     assert "the disk vdd cannot be backed up" in problem
     assert list(tmp_path.iterdir()) == []
 
@@ -194,7 +198,7 @@ def test_a_disk_that_would_be_left_out_is_told(tmp_path: Path) -> None:
 def test_a_failed_backup_leaves_nothing(tmp_path: Path) -> None:
     # Its disks are gone.
     define("web", DEVICES)
-    (problem,) = work.run_backups(["web"], tmp_path, 1, show=False)
+    (problem,) = operations.run_backups(["web"], tmp_path, 1, show=False)
     assert problem.startswith("web: ") and "virtnbdbackup" in problem
     assert list((tmp_path / "vm/web").iterdir()) == []
 
@@ -209,11 +213,11 @@ def test_firmware_finds_its_variables_again(tmp_path: Path) -> None:
     raw = f"""<disk type='file' device='disk'><driver name='qemu' type='raw'/>
     <source file='{disk}'/><target dev='vda'/></disk>"""
     define("efi", raw, f"{LOADER}<nvram>{variables}</nvram>")
-    assert work.run_backups(["efi"], tmp_path, 1, show=False) == ()
+    assert operations.run_backups(["efi"], tmp_path, 1, show=False) == ()
     run(["virsh", "undefine", "efi", "--nvram"])
     assert not variables.exists()
     disk.unlink()
-    work.restore("efi", tmp_path, None, "efi", show=False)
+    operations.restore_guest("efi", tmp_path, None, "efi", show=False)
     assert variables.read_text() == "boot this"
     run(["virsh", "undefine", "efi", "--nvram"])
     run(["umount", tmp_path])

@@ -9,19 +9,19 @@ import pytest
 
 from agent.guests.backup import plan
 from agent.guests.backup.model import Backup
-from agent.guests.containers.model import Record
-from agent.guests.containers.plan import Seen
-from agent.guests.containers.volumes import volumes_of
+from agent.guests.containers.model import ContainerMetadata
+from agent.guests.containers.plan import ContainerState
+from agent.guests.containers.volumes import make_volume_backend
 from agent.node.storage import LvmThin, Zfs
 
 TIME = "20261119T010000Z"
 STORAGE = LvmThin(volume_group="slipway", thin_pool="data")
-RECORD = Record(storage=STORAGE, disk_bytes=1 << 30, template="debian")
+RECORD = ContainerMetadata(storage=STORAGE, disk_bytes=1 << 30, template="debian")
 
 
 def test_a_container_is_archived_from_a_snapshot() -> None:
-    seen = Seen("mail", RECORD, "", "RUNNING")
-    commands = plan.backup_container(Path("/b"), seen, volumes_of(STORAGE), TIME)
+    seen = ContainerState("mail", RECORD, "", "RUNNING")
+    commands = plan.plan_container_backup(Path("/b"), seen, make_volume_backend(STORAGE), TIME)
     programs = [each.argv[0] for each in commands]
     at = programs.index("tar")
     assert (
@@ -35,16 +35,18 @@ def test_a_container_is_archived_from_a_snapshot() -> None:
 
 def test_zfs_takes_the_name_of_the_copy() -> None:
     storage = Zfs(dataset="rpool/data")
-    seen = Seen("mail", Record(storage=storage, disk_bytes=1, template="debian"), "", "RUNNING")
-    commands = plan.backup_container(Path("/b"), seen, volumes_of(storage), TIME)
+    seen = ContainerState(
+        "mail", ContainerMetadata(storage=storage, disk_bytes=1, template="debian"), "", "RUNNING"
+    )
+    commands = plan.plan_container_backup(Path("/b"), seen, make_volume_backend(storage), TIME)
     clone = next(each.argv[-1] for each in commands if each.argv[:2] == ("zfs", "clone"))
     assert re.fullmatch(r"[A-Za-z0-9_.:/-]+", clone)
 
 
 def test_the_copy_of_an_interrupted_backup_goes_first() -> None:
-    seen = Seen("mail", RECORD, "", "RUNNING")
-    volumes = volumes_of(STORAGE)
-    commands = plan.backup_container(Path("/b"), seen, volumes, TIME, leftover=True)
+    seen = ContainerState("mail", RECORD, "", "RUNNING")
+    volumes = make_volume_backend(STORAGE)
+    commands = plan.plan_container_backup(Path("/b"), seen, volumes, TIME, leftover=True)
     programs = [each.argv[0] for each in commands]
     at = programs.index("lvremove")
     assert at < programs.index("lvcreate")
@@ -55,15 +57,15 @@ def test_the_copy_of_an_interrupted_backup_goes_first() -> None:
 def test_a_backup_is_on_disk_before_it_is_complete() -> None:
     """Older ones go after that, and the power may fail."""
     for commands in (
-        plan.backup_vm(Path("/b"), "web", TIME),
-        plan.backup_off_vm(Path("/b"), "web", TIME, "<domain/>", {}),
+        plan.plan_vm_backup(Path("/b"), "web", TIME),
+        plan.plan_offline_vm_backup(Path("/b"), "web", TIME, "<domain/>", {}),
     ):
         last, end = commands[-2:]
         assert last.argv == ("sync", "--file-system", end.argv[-2]) and end.argv[0] == "mv"
 
 
 def test_a_machine_that_has_started_meanwhile_has_no_backup_from_its_files() -> None:
-    *_, end = plan.backup_off_vm(Path("/b"), "web", TIME, "<domain/>", {})
+    *_, end = plan.plan_offline_vm_backup(Path("/b"), "web", TIME, "<domain/>", {})
     (proof,) = end.proofs
     assert (proof.argv, proof.otherwise) == (
         ("virsh", "domid", "web"),
@@ -74,7 +76,7 @@ def test_a_machine_that_has_started_meanwhile_has_no_backup_from_its_files() -> 
 def test_a_restore_that_fails_keeps_the_variables_of_the_firmware() -> None:
     """They may be older than the restore."""
     backup = Backup("vm", "web", TIME, Path("/b"))
-    commands = plan.restore_vm(backup, "web", "<domain/>", {}, Path("/images"))
+    commands = plan.plan_vm_restore(backup, "web", "<domain/>", {}, Path("/images"))
     (defined,) = (each for each in commands if "define" in each.argv)
     # The machine is back, whatever becomes of the folder that was worked in.
     assert commands[-1].argv[0] == "rm" and commands[-1].may_fail
@@ -82,20 +84,24 @@ def test_a_restore_that_fails_keeps_the_variables_of_the_firmware() -> None:
 
 
 def test_a_backup_is_made_where_no_holes_can_be() -> None:
-    commands = plan.backup_vm(Path("/b"), "web", TIME, ["vda"])
+    commands = plan.plan_vm_backup(Path("/b"), "web", TIME, ["vda"])
     assert [each.argv[:2] for each in commands if each.may_fail] == [("fallocate", "--dig-holes")]
 
 
 @pytest.mark.parametrize("raw", [[], ["vda"]])
 def test_only_a_backup_without_raw_disks_is_compressed(raw: list[str]) -> None:
-    (made,) = (x for x in plan.backup_vm(Path("/b"), "web", TIME, raw) if "--domain" in x.argv)
+    (made,) = (x for x in plan.plan_vm_backup(Path("/b"), "web", TIME, raw) if "--domain" in x.argv)
     assert ("--compress" in made.argv) == (not raw)
 
 
 @pytest.mark.parametrize("variables", ["", "/nvram/web.fd"])
 def test_the_variables_of_a_machine_that_is_off_are_kept_if_it_has_any(variables: str) -> None:
     xml = f"<domain><os><nvram>{variables}</nvram></os></domain>"
-    copies = [x for x in plan.backup_off_vm(Path("/b"), "web", TIME, xml, {}) if x.argv[0] == "cp"]
+    copies = [
+        x
+        for x in plan.plan_offline_vm_backup(Path("/b"), "web", TIME, xml, {})
+        if x.argv[0] == "cp"
+    ]
     assert [(x.argv[1], x.may_fail) for x in copies] == ([(variables, True)] if variables else [])
 
 
@@ -103,6 +109,6 @@ def test_a_container_gets_the_configuration_that_it_is_given_or_that_of_its_back
     tmp_path,
 ) -> None:
     (tmp_path / "config").write_text("lxc.start.order = 77\n")
-    asked = (Backup("container", "web", TIME, tmp_path), RECORD, volumes_of(STORAGE))
-    assert plan.restore_container(*asked, "given")[-1].input == "given"
-    assert "lxc.start.order = 77" in plan.restore_container(*asked)[-1].input
+    asked = (Backup("container", "web", TIME, tmp_path), RECORD, make_volume_backend(STORAGE))
+    assert plan.plan_container_restore(*asked, "given")[-1].input == "given"
+    assert "lxc.start.order = 77" in plan.plan_container_restore(*asked)[-1].input

@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 
 from agent.guest_model import restore
-from agent.guest_model.parts import Kind
+from agent.guest_model.parts import PartKind
 from agent.guest_model.vm import Vm
-from agent.guests.backup import definition, own, plan, vms
+from agent.guests.backup import definition, local_guests, plan, vms
 from agent.guests.backup.model import Backup
 from agent.guests.containers import lxc
-from agent.guests.containers.model import Network
+from agent.guests.containers.model import ContainerNetwork
 from agent.node import hypervisor
 from tests.unit.agent.guest_model.samples import CONTAINER, VMS, vm_with
 
@@ -20,10 +20,10 @@ TIME = "20260301T030000Z"
 IMAGES = Path("/restored")
 # For each VM: the disks in its backup, and the kinds of part that are not.
 EXPECTED = {
-    "cloud-image": (["vda"], {Kind.MEDIA}),
+    "cloud-image": (["vda"], {PartKind.MEDIA}),
     "linked-clone": (["vda"], set()),
     "lun": (["vda", "sda"], set()),
-    "passthrough": (["vda"], {Kind.HOST_DEVICE, Kind.SHARED_DIRECTORY}),
+    "passthrough": (["vda"], {PartKind.HOST_DEVICE, PartKind.SHARED_DIRECTORY}),
     "several-disks": (["vda", "vdb", "vdc"], set()),
     "windows11": (["sda"], set()),
 }
@@ -48,10 +48,10 @@ def test_a_backup_has_every_disk_and_names_what_it_lacks(name, monkeypatch, caps
 @pytest.mark.parametrize("name", VMS)
 def test_a_restored_vm_uses_only_its_own_files(name, renamed, tmp_path, monkeypatch, capsys):
     old, (disks, lacking) = VMS[name], EXPECTED[name]
-    monkeypatch.setattr(own, "list_vms", lambda: (old,))
+    monkeypatch.setattr(local_guests, "list_vms", lambda: (old,))
     (tmp_path / "vmconfig.copy.xml").write_text(old.xml)
     for disk in disks:
-        plan.data_of(tmp_path, disk).write_bytes(bytes(512))
+        plan.disk_data_path(tmp_path, disk).write_bytes(bytes(512))
     backup, new_name = Backup("vm", name, TIME, tmp_path), "copy" if renamed else name
     commands = vms.plan_restore(backup, new_name, IMAGES, IMAGES, show=False)
     (new,) = (Vm(each.input) for each in commands if "define" in each.argv)
@@ -63,7 +63,7 @@ def test_a_restored_vm_uses_only_its_own_files(name, renamed, tmp_path, monkeypa
     assert not new.parts_of(*lacking) and all(str(x) in warnings for x in old.parts_of(*lacking))
     assert (old.uuid in new.xml) == ("<mac " in new.xml) == (not renamed)
     assert "<genid>" not in new.xml
-    assert len(new.parts_of(Kind.GENERATION_ID)) == len(old.parts_of(Kind.GENERATION_ID))
+    assert len(new.parts_of(PartKind.GENERATION_ID)) == len(old.parts_of(PartKind.GENERATION_ID))
 
 
 def test_a_restore_has_the_drives_that_the_vm_was_running_with():
@@ -72,19 +72,21 @@ def test_a_restore_has_the_drives_that_the_vm_was_running_with():
 
     stored = vm_with(disk("vda") + disk("vdb"), "<title>next start</title>")
     merged = restore.with_running_drives(stored, vm_with(disk("vda") + disk("vdc")))
-    sources = {each: definition.describe_disk(IMAGES / each) for each in ("vda", "vdc")}
-    new, omitted = definition.adapt(merged, "web", "", sources, {})
+    sources = {each: definition.make_disk_source(IMAGES / each) for each in ("vda", "vdc")}
+    new, omitted = definition.make_restored_definition(merged, "web", "", sources, {})
     assert {part.name: part.source for part in new.parts} == sources and "next start" in new.xml
     assert [part.name for part in omitted] == ["vdb"]
 
 
 def test_a_restored_container_has_no_mounts_and_names_them():
-    text, left = lxc.restored(CONTAINER.text, "mounts", "dir:/new")
+    text, left = lxc.make_restored_config(CONTAINER.text, "mounts", "dir:/new")
     assert "lxc.mount.entry" not in text and sum("lxc.mount.entry" in line for line in left) == 4
 
 
 def test_a_clone_keeps_mounts_but_no_mac_address_or_log_file():
     more = "lxc.net.1.hwaddr = 52:54:00:12:34:08\nlxc.log.file = /var/log/mounts\n"
-    text = lxc.cloned(CONTAINER.text + more, "copy", "dir:/new", Network("", "00:16:3e:00:00:09"))
+    text = lxc.make_clone_config(
+        CONTAINER.text + more, "copy", "dir:/new", ContainerNetwork("", "00:16:3e:00:00:09")
+    )
     assert text.count("lxc.mount.entry") == 4
     assert "52:54:00" not in text and "00:16:3e:00:00:09" in text and "lxc.log" not in text

@@ -11,15 +11,15 @@ from pathlib import Path
 import pytest
 
 from agent.__main__ import main, make_parser
-from agent.cluster.pacemaker import configuration
+from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
-from agent.core.command import run
-from agent.core.commands import perform
+from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
-from agent.guests.backup import schedule, status, work
-from agent.guests.backup.schedule import Schedule
-from agent.overview.model import Answer, Part
-from agent.overview.problems.node import of_node
+from agent.core.process import run
+from agent.guests.backup import operations, schedule, status
+from agent.guests.backup.schedule import BackupSchedule
+from agent.overview.model import NodeReport, ReportSection
+from agent.overview.problems.node import evaluate_node
 from tests.accidents.actions import CUTS, Incident
 from tests.places import TOP
 from tests.unit.agent.cluster.shared import Memory
@@ -37,7 +37,7 @@ def node(tmp_path: Path) -> Iterator[None]:
 
 def begin(calendar: str, *guests: str, keep: int = 7) -> list[str]:
     """Begin or change the schedule `nightly`; gives what its service runs."""
-    perform(schedule.add("nightly", guests, "/srv/backups", keep, calendar))
+    run_plan(schedule.plan_add_schedule("nightly", guests, "/srv/backups", keep, calendar))
     lines = (UNITS / "slipway-backup-nightly.service").read_text().splitlines()
     return next(shlex.split(line) for line in lines if line.startswith("ExecStart="))
 
@@ -66,16 +66,18 @@ def test_a_backup_that_fails_is_a_problem_until_one_works(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def dangers() -> list[str]:
-        answer = Answer(parts={"backups": Part(value=status.read().model_dump())})
-        return [each.what for each in of_node("node1", answer, "") if each.level == "danger"]
+        answer = NodeReport(
+            parts={"backups": ReportSection(value=status.read_backup_status().model_dump())}
+        )
+        return [each.what for each in evaluate_node("node1", answer, "") if each.level == "danger"]
 
     def back_up(*words: str, failed: tuple[str, ...] = ()) -> None:
-        monkeypatch.setattr(work, "run_backups", lambda *_words, **_options: failed)
+        monkeypatch.setattr(operations, "run_backups", lambda *_words, **_options: failed)
         main(["backup", "run", *words])
 
-    monkeypatch.setattr(work, "guests", lambda: {"web": "vm", "db": "vm"})
+    monkeypatch.setattr(operations, "list_guests_to_back_up", lambda: {"web": "vm", "db": "vm"})
     place = tmp_path / "nas"
-    perform(schedule.add("nightly", (), str(place), 7, "daily"))
+    run_plan(schedule.plan_add_schedule("nightly", (), str(place), 7, "daily"))
     back_up("--all", "--to", "/mistyped")
     assert dangers() == []
     back_up("--all", "--to", str(place))
@@ -92,7 +94,7 @@ def test_a_backup_that_fails_is_a_problem_until_one_works(
 def test_an_ended_schedule_leaves_nothing() -> None:
     before = sorted(UNITS.rglob("*"))
     begin("daily")
-    perform(schedule.remove("nightly"))
+    run_plan(schedule.plan_remove_schedule("nightly"))
     assert sorted(UNITS.rglob("*")) == before and list(ACTIVE.iterdir()) == []
     assert not list(Path("/etc/systemd/loaded").glob("slipway-backup-*"))
 
@@ -106,7 +108,7 @@ def test_a_schedule_whose_end_was_cut_off_can_be_ended(how: str) -> None:
         incident = Incident(number, how)
         for end in (incident.meet, lambda function: function()):
             with suppress(SlipwayError, KeyboardInterrupt):
-                end(lambda: perform(schedule.remove("nightly")))
+                end(lambda: run_plan(schedule.plan_remove_schedule("nightly")))
         assert sorted(UNITS.rglob("*")) == before and list(ACTIVE.iterdir()) == []
         number, happened = number + 1, incident.happened
     assert number > 3
@@ -124,32 +126,34 @@ def test_a_schedule_whose_end_was_cut_off_can_be_ended(how: str) -> None:
 )
 def test_what_a_unit_would_read_otherwise(name: str, guests: list[str], place: str) -> None:
     with pytest.raises(SlipwayError):
-        schedule.add(name, guests, place, 7, "daily")
+        schedule.plan_add_schedule(name, guests, place, 7, "daily")
 
 
 def test_a_schedule_that_is_not_there() -> None:
     with pytest.raises(SlipwayError, match="no schedule never"):
-        schedule.remove("never")
+        schedule.plan_remove_schedule("never")
 
 
 def test_every_member_has_the_schedules_of_its_cluster() -> None:
     """A schedule that was made on this node before the cluster stays."""
     begin("daily", "web")
     shared = Memory()
-    made = Schedule(3, "nas", ("db",), "Sat 03:00")
-    schedule.tell("weekly", made, show=False, shared=shared)
-    schedule.tell("all", Schedule(7, "nas", (), "daily"), show=False, shared=shared)
-    schedule.refresh(shared.texts())
+    made = BackupSchedule(3, "nas", ("db",), "Sat 03:00")
+    schedule.publish_schedule("weekly", made, show=False, shared=shared)
+    schedule.publish_schedule(
+        "all", BackupSchedule(7, "nas", (), "daily"), show=False, shared=shared
+    )
+    schedule.reconcile_units(shared.texts())
     assert "OnCalendar=Sat 03:00\n" in (ACTIVE / "slipway-backup-weekly.timer").read_text()
-    assert set(schedule.of_node()) == {"nightly", "weekly", "all"}
-    assert schedule.of_node()["weekly"] == made
+    assert set(schedule.list_local_schedules()) == {"nightly", "weekly", "all"}
+    assert schedule.list_local_schedules()["weekly"] == made
     service = (UNITS / "slipway-backup-all.service").read_text()
     words = next(line.split()[1:] for line in service.splitlines() if line.startswith("ExecStart"))
     options = make_parser("backup").parse_args(words)
     assert options.all and options.here
     shared.delete("schedule-weekly")
-    schedule.refresh(shared.texts())
-    assert set(schedule.of_node()) == {"nightly", "all"}
+    schedule.reconcile_units(shared.texts())
+    assert set(schedule.list_local_schedules()) == {"nightly", "all"}
 
 
 def test_times_are_systemds() -> None:
@@ -160,25 +164,27 @@ def test_times_are_systemds() -> None:
 
 def test_a_schedule_of_the_cluster_ends_for_all_and_is_begun_once() -> None:
     """A timer that starts anew would forget when it is due."""
-    shared, made = Memory(), Schedule(3, "nas", (), "daily")
-    configuration.PATH.touch()
-    schedule.tell("all", made, show=True, shared=shared)
+    shared, made = Memory(), BackupSchedule(3, "nas", (), "daily")
+    corosync_conf.PATH.touch()
+    schedule.publish_schedule("all", made, show=True, shared=shared)
     assert not shared.texts()
-    schedule.tell("all", made, show=False, shared=shared)
-    schedule.refresh(shared.texts())
+    schedule.publish_schedule("all", made, show=False, shared=shared)
+    schedule.reconcile_units(shared.texts())
     (ACTIVE / "slipway-backup-all.timer").unlink()
-    schedule.refresh(shared.texts())
+    schedule.reconcile_units(shared.texts())
     assert not list(ACTIVE.iterdir())
-    schedule.forget("all", show=True, shared=shared)
+    schedule.delete_cluster_schedule("all", show=True, shared=shared)
     assert shared.texts()
-    schedule.forget("all", show=False, shared=shared)
+    schedule.delete_cluster_schedule("all", show=False, shared=shared)
     assert not shared.texts()
 
 
 def test_no_member_is_told_of_a_schedule_that_none_can_have() -> None:
     shared = Memory()
     with pytest.raises(SlipwayError, match="invalid schedule name: 'a b'"):
-        schedule.tell("a b", Schedule(3, "nas", (), "daily"), show=False, shared=shared)
+        schedule.publish_schedule(
+            "a b", BackupSchedule(3, "nas", (), "daily"), show=False, shared=shared
+        )
     assert not shared.texts()
 
 
@@ -186,8 +192,8 @@ def test_units_of_the_clusters_schedule_stay_when_its_timer_does_not_start() -> 
     """It does at the next start of the node."""
     stand_in("systemctl", '[ "$1" != restart ]')
     with pytest.raises(SlipwayError, match="systemctl"):
-        schedule.refresh({"schedule-all": "3|nas||daily"})
-    assert schedule.of_node() == {"all": Schedule(3, "nas", (), "daily")}
+        schedule.reconcile_units({"schedule-all": "3|nas||daily"})
+    assert schedule.list_local_schedules() == {"all": BackupSchedule(3, "nas", (), "daily")}
 
 
 @pytest.mark.parametrize("calendar", ["--help", "1970-01-01", "*-02-30", "daily\n"])
@@ -200,7 +206,7 @@ def test_a_schedule_that_would_never_run_is_rejected(calendar: str) -> None:
 def records(monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
     """The records of the cluster that this node is a member of."""
     shared = Memory()
-    configuration.PATH.touch()
+    corosync_conf.PATH.touch()
     for method in ("texts", "replace", "delete"):
         monkeypatch.setattr(Cib, method, staticmethod(getattr(shared, method)))
     return shared.kept
@@ -218,8 +224,8 @@ def test_a_rejected_schedule_is_not_stored(records, tmp_path: Path, folder, gues
 def test_an_invalid_record_is_skipped_and_can_be_removed(records, caplog, record: str) -> None:
     """Earlier releases stored such records."""
     records.update({"schedule-bad": record, "schedule-good": "3|nas||daily"})
-    schedule.refresh(records)
-    assert set(schedule.of_node()) == {"good"}
+    schedule.reconcile_units(records)
+    assert set(schedule.list_local_schedules()) == {"good"}
     assert "slipway backup schedule bad --remove" in caplog.text
     assert main(["backup", "schedule", "bad", "--remove"]) == 0
     assert set(records) == {"schedule-good"}

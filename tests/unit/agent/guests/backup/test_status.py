@@ -8,15 +8,15 @@ from pathlib import Path
 import pytest
 
 from agent.guests.backup import status
-from agent.guests.backup.model import Backup, name_of
-from agent.guests.backup.schedule import Schedule
+from agent.guests.backup.model import Backup, make_backup_name
+from agent.guests.backup.schedule import BackupSchedule
 
 NOW = datetime(2026, 3, 1, 12, tzinfo=UTC)
 DAY = 86400.0
 
 
 def made(guest: str, days: float) -> Backup:
-    return Backup("vm", guest, name_of(NOW - timedelta(days=days)), Path("/b"))
+    return Backup("vm", guest, make_backup_name(NOW - timedelta(days=days)), Path("/b"))
 
 
 @pytest.mark.parametrize(
@@ -24,18 +24,20 @@ def made(guest: str, days: float) -> Backup:
     [(0.5, 43200, False), (1.9, 164160, False), (2.1, 181440, True), (3.1, 267840, True)],
 )
 def test_a_guest_may_miss_one_turn(days: float, age: int, late: bool) -> None:
-    known = {"nightly": Schedule(7, "nas", (), "daily")}
+    known = {"nightly": BackupSchedule(7, "nas", (), "daily")}
     found = {"nas": (made("web", 9), made("web", days), made("mail", 0))}
-    (row,) = status.compose({"web": "vm"}, known, found, {}, {"nightly": DAY}, NOW, {}).guests
+    (row,) = status.build_backup_status(
+        {"web": "vm"}, known, found, {}, {"nightly": DAY}, NOW, {}
+    ).guests
     assert (row.guest, row.kind, row.schedules) == ("web", "machine", ("nightly",))
     assert (row.age, row.late, row.very_late) == (age, late, days > 3)
 
 
 def test_guests_that_nobody_backs_up_are_told() -> None:
-    known = {"mail": Schedule(7, "nas", ("mail",), "daily")}
+    known = {"mail": BackupSchedule(7, "nas", ("mail",), "daily")}
     own = {"web": "vm", "mail": "container"}
     errors = {"nas": "the storage is not mounted"}
-    found = status.compose(own, known, {}, errors, {"mail": DAY}, NOW, {})
+    found = status.build_backup_status(own, known, {}, errors, {"mail": DAY}, NOW, {})
     mail, web = found.guests
     assert web.schedules == () and not web.late
     assert (
@@ -52,10 +54,10 @@ def test_the_longest_pause_of_a_week_counts() -> None:
 
 
 def test_late_is_who_has_missed_more_than_a_turn_and_no_backup_is_of_tomorrow() -> None:
-    known = {"nightly": Schedule(7, "nas", (), "daily")}
+    known = {"nightly": BackupSchedule(7, "nas", (), "daily")}
     found = {"nas": (made("db", -1), made("mail", 3), made("web", 2))}
     own = dict.fromkeys(("db", "mail", "web"), "vm")
-    rows = status.compose(own, known, found, {}, {"nightly": DAY}, NOW, {}).guests
+    rows = status.build_backup_status(own, known, found, {}, {"nightly": DAY}, NOW, {}).guests
     assert [(row.age / DAY, row.late, row.very_late) for row in rows] == [
         (0, False, False),
         (3, True, False),
@@ -64,11 +66,16 @@ def test_late_is_who_has_missed_more_than_a_turn_and_no_backup_is_of_tomorrow() 
 
 
 def test_ages_are_those_in_the_places_of_the_schedules(tmp_path: Path, monkeypatch) -> None:
-    (tmp_path / "vm/web" / name_of(datetime.now(UTC) - timedelta(days=9))).mkdir(parents=True)
-    known = {"a": Schedule(7, str(tmp_path), (), "daily"), "b": Schedule(7, "/gone", (), "weekly")}
-    monkeypatch.setattr(status.work, "guests", lambda: {"web": "vm"})
-    monkeypatch.setattr(status.schedule, "of_node", lambda: known)
-    (row,) = status.read().guests
+    (tmp_path / "vm/web" / make_backup_name(datetime.now(UTC) - timedelta(days=9))).mkdir(
+        parents=True
+    )
+    known = {
+        "a": BackupSchedule(7, str(tmp_path), (), "daily"),
+        "b": BackupSchedule(7, "/gone", (), "weekly"),
+    }
+    monkeypatch.setattr(status.operations, "list_guests_to_back_up", lambda: {"web": "vm"})
+    monkeypatch.setattr(status.schedule, "list_local_schedules", lambda: known)
+    (row,) = status.read_backup_status().guests
     assert (row.age // DAY, row.very_late) == (9, True)
     assert row.error == "/gone: the backup directory does not exist"
 

@@ -12,14 +12,14 @@ from dataclasses import replace
 import pytest
 
 from agent.__main__ import main
-from agent.core.command import run
-from agent.core.commands import perform
+from agent.core.command_plan import run_plan
 from agent.core.errors import CommandFailed
-from agent.guests.backup import plan, work
-from agent.guests.containers import guest, look, lxc
-from agent.guests.containers.guest import FIRST_ID
-from agent.guests.containers.model import FOLDER, Record
-from agent.guests.containers.plan import create
+from agent.core.process import run
+from agent.guests.backup import operations, plan
+from agent.guests.containers import lxc, query, rootfs
+from agent.guests.containers.model import LXC_DIR, ContainerMetadata
+from agent.guests.containers.plan import plan_create
+from agent.guests.containers.rootfs import FIRST_ID
 from agent.node import config, hypervisor
 from agent.node.storage import Directory
 from tests.unit.agent.guests.backup.test_containers import CONTAINER, SETTINGS
@@ -33,7 +33,7 @@ SEEDS = range(int(os.environ.get("SLIPWAY_TREES", "3")))
 def disks(tmp_path_factory):
     """A btrfs that a container's root can reach, as on a node."""
     with own_folders(tmp_path_factory.mktemp("node")):
-        place = FOLDER.with_name("disks")
+        place = LXC_DIR.with_name("disks")
         place.mkdir()
         with btrfs(place):
             config.PATH.parent.mkdir(exist_ok=True)
@@ -44,14 +44,14 @@ def disks(tmp_path_factory):
 @pytest.fixture
 def root(disks, monkeypatch):
     """The empty root file system of the container `mail`."""
-    monkeypatch.setattr(hypervisor, "guests", lambda: ())
-    monkeypatch.setattr(look, "check_bridge", lambda _: None)
-    record = Record(storage=Directory(path=disks), disk_bytes=1 << 30, template="debian")
-    volumes = look.volumes(record.storage)
+    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: ())
+    monkeypatch.setattr(query, "check_bridge", lambda _: None)
+    record = ContainerMetadata(storage=Directory(path=disks), disk_bytes=1 << 30, template="debian")
+    volumes = query.read_volume_backend(record.storage)
     run(["btrfs", "subvolume", "create", volumes.path("mail")])
-    (FOLDER / "mail").mkdir()
-    (FOLDER / "mail/slipway.json").write_text(record.model_dump_json())
-    (FOLDER / "mail/config").write_text(lxc.configuration(CONTAINER, volumes.rootfs("mail")))
+    (LXC_DIR / "mail").mkdir()
+    (LXC_DIR / "mail/slipway.json").write_text(record.model_dump_json())
+    (LXC_DIR / "mail/config").write_text(lxc.render_config(CONTAINER, volumes.rootfs("mail")))
     yield volumes.path("mail")
     remove_containers(disks)
 
@@ -59,16 +59,16 @@ def root(disks, monkeypatch):
 def remove_containers(disks):
     for disk in disks.glob("container-*"):
         run(["btrfs", "subvolume", "delete", disk])
-        shutil.rmtree(FOLDER / disk.name.removeprefix("container-"))
+        shutil.rmtree(LXC_DIR / disk.name.removeprefix("container-"))
 
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_backup_and_restore_preserve_a_tree(root, tmp_path, capsys, seed):
     draw_tree(root, seed)
     before = describe_tree(root)
-    assert work.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
     remove_containers(root.parent)
-    work.restore("mail", tmp_path, None, "mail", show=False)
+    operations.restore_guest("mail", tmp_path, None, "mail", show=False)
     assert describe_tree(root) == before
     assert capsys.readouterr().err == ""
 
@@ -107,8 +107,8 @@ def test_holes_larger_than_the_disk_are_restored_to_ext4(tmp_path):
         (old / "lastlog").touch()
         os.truncate(old / "lastlog", 200 << 20)
         draw_tree(old, "ext4")
-        run(["tar", "--create", *plan.TAR, "--file", archive, "--directory", old, "."])
-        perform(guest.restore(archive, new))
+        run(["tar", "--create", *plan.TAR_OPTIONS, "--file", archive, "--directory", old, "."])
+        run_plan(rootfs.plan_extract_backup(archive, new))
         before, after = describe_tree(old), describe_tree(new)
     for name in ("lost+found", "lastlog"):
         before[name]["owner"] = (FIRST_ID + 65535, FIRST_ID + 65535)
@@ -126,7 +126,7 @@ def test_an_imported_root_file_system_keeps_its_files_and_acls(root, capsys):
     os.setxattr(source / "home/dev/notes", "user.mark", b"read")
     run(["setfacl", "--modify", "user:4242:rw", source / "home/dev/notes"])
     run(["tar", "--create", "--acls", "--xattrs", "--file", archive, "--directory", source, "."])
-    perform(guest.unpack(archive, root))
+    run_plan(rootfs.plan_extract_template(archive, root))
     acl = run(["getfacl", "--numeric", root / "home/dev/notes"]).stdout
     assert f"user:{FIRST_ID + 4242}:rw-" in acl and "group::---" in acl
     assert os.getxattr(root / "home/dev/notes", "user.mark") == b"read"
@@ -137,14 +137,14 @@ def test_an_imported_root_file_system_keeps_its_files_and_acls(root, capsys):
     os.chown(source / "foreign", 70_000, 0)
     run(["tar", "--create", "--file", archive, "--directory", source, "srv", "foreign"])
     with pytest.raises(CommandFailed, match="Cannot change ownership"):
-        perform(guest.unpack(archive, root))
+        run_plan(rootfs.plan_extract_template(archive, root))
 
 
 def test_backup_and_clone_name_the_subvolumes_that_they_lack(root, tmp_path, capsys):
     os.chown(root, FIRST_ID, FIRST_ID)
     run(["btrfs", "subvolume", "create", root / "machines"])
     try:
-        assert work.run_backups(["mail"], tmp_path, 1, show=False) == ()
+        assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
         assert main(["container", "clone", "mail", "post"]) == 0
     finally:
         run(["btrfs", "subvolume", "delete", root / "machines"])
@@ -172,9 +172,9 @@ def test_an_archive_cannot_change_a_neighbouring_container(root, tmp_path, kind)
             archive.addfile(member)
     run(["zstd", tmp_path / "root.tar"])
     run(["btrfs", "subvolume", "create", new])
-    (FOLDER / "new").mkdir()
+    (LXC_DIR / "new").mkdir()
     with pytest.raises(CommandFailed):
-        perform(guest.restore(tmp_path / "root.tar.zst", new))
+        run_plan(rootfs.plan_extract_backup(tmp_path / "root.tar.zst", new))
     assert describe_tree(root) == before
 
 
@@ -186,7 +186,7 @@ def test_symlinks_do_not_redirect_the_host_name_to_another_container(
 ):
     other = root.with_name("container-other")
     run(["btrfs", "subvolume", "create", other])
-    (FOLDER / "other").mkdir()
+    (LXC_DIR / "other").mkdir()
     (other / "etc/network").mkdir(parents=True)
     (other / "etc/hostname").write_text("other\n")
     (root / link).parent.mkdir(exist_ok=True)
@@ -199,9 +199,9 @@ def test_symlinks_do_not_redirect_the_host_name_to_another_container(
     else:
         template = root.with_name("linked.tar")
         run(["tar", "--create", "--owner=0", "--group=0", "-f", template, "-C", root, "."])
-        record = look.see("mail").record
-        volumes = look.volumes(record.storage)
-        perform(create(replace(CONTAINER, name="post"), record, volumes, template))
+        record = query.read_container("mail").record
+        volumes = query.read_volume_backend(record.storage)
+        run_plan(plan_create(replace(CONTAINER, name="post"), record, volumes, template))
     assert describe_tree(other) == before
     # The file is where the new container will look for it.
     inside = os.path.normpath(f"/{os.readlink(new / 'etc')}") if link == "etc" else "/etc"
@@ -214,6 +214,8 @@ def test_symlinks_do_not_redirect_the_host_name_to_another_container(
 def test_a_clone_uses_the_given_bridge_or_that_of_its_source(root, options, bridge):
     os.chown(root, FIRST_ID, FIRST_ID)
     source = replace(CONTAINER, network=replace(CONTAINER.network, bridge="vmbr7"))
-    (FOLDER / "mail/config").write_text(lxc.configuration(source, f"dir:{root}"))
+    (LXC_DIR / "mail/config").write_text(lxc.render_config(source, f"dir:{root}"))
     assert main(["container", "clone", "mail", "post", *options]) == 0
-    assert lxc.values((FOLDER / "post/config").read_text())["lxc.net.0.link"] == (bridge,)
+    assert lxc.parse_config_values((LXC_DIR / "post/config").read_text())["lxc.net.0.link"] == (
+        bridge,
+    )

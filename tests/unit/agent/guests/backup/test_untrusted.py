@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
 from agent.core.errors import SlipwayError
-from agent.guests.backup import folder, work
-from agent.guests.backup.folder import UnsafeBackup
+from agent.core.process import run
+from agent.guests.backup import files, operations
+from agent.guests.backup.files import UnsafeBackupError
 from tests.unit.agent.guests.backup.test_vm_parts import (  # noqa: F401
     DISK,
     IMAGES,
@@ -58,12 +58,12 @@ def made(tmp_path):
 
 
 def restore(made):
-    work.restore("web", made.parents[2], None, "web", show=False)
+    operations.restore_guest("web", made.parents[2], None, "web", show=False)
 
 
 @pytest.mark.parametrize("legacy", [False, True])
 def test_a_definition_gives_no_access_to_the_node(made, capsys, legacy):
-    for name in ("vmconfig.copy.xml", folder.STORED_DEFINITION):
+    for name in ("vmconfig.copy.xml", files.STORED_DEFINITION):
         text = (made / name).read_text().replace("</devices>", DEVICES)
         text = text.replace("/var/lib/libvirt/qemu/nvram/web.fd", str(OUTSIDE))
         text = text.replace("</os>", "<kernel>/etc/outside.kernel</kernel></os>")
@@ -92,7 +92,7 @@ def test_a_stream_cannot_choose_the_file_that_is_created(made, change):
     end = 40 + int(data[22:38], 16)
     header = json.dumps(json.loads(data[40:end]) | change).encode()
     stream.write_bytes(b"meta %016x %016x\r\n" % (0, len(header)) + header + data[end:])
-    with pytest.raises(UnsafeBackup, match="its header"):
+    with pytest.raises(UnsafeBackupError, match="its header"):
         restore(made)
 
 
@@ -101,7 +101,7 @@ def test_an_image_cannot_name_another_file(made, tmp_path, option):
     other = tmp_path / "other"
     other.write_bytes(bytes(512))
     run(["qemu-img", "create", "-f", "qcow2", "-o", f"{option}={other}", made / "vda.qcow2", "1M"])
-    with pytest.raises(UnsafeBackup, match="backing file or an external data file"):
+    with pytest.raises(UnsafeBackupError, match="backing file or an external data file"):
         restore(made)
 
 
@@ -111,12 +111,12 @@ def test_only_regular_files_are_read(tmp_path, name, create):
     made = tmp_path / "vm/web/20260301T030000Z"
     made.mkdir(parents=True)
     create(made / name)
-    with pytest.raises(UnsafeBackup, match="not a regular file"):
+    with pytest.raises(UnsafeBackupError, match="not a regular file"):
         restore(made)
 
 
 def test_the_firmware_archive_cannot_choose_its_files(made):
-    with tarfile.open(made / folder.FIRMWARE_STATE, "w") as archive:
+    with tarfile.open(made / files.FIRMWARE_STATE, "w") as archive:
         archive.addfile(tarfile.TarInfo(f"../../../../..{OUTSIDE}"), io.BytesIO())
     with pytest.raises(SlipwayError, match="unexpected member"):
         restore(made)
@@ -135,5 +135,5 @@ def test_a_backup_follows_no_link_out_of_its_target(tmp_path):
     other.mkdir()
     (tmp_path / "place/vm").mkdir(parents=True)
     (tmp_path / "place/vm/web").symlink_to(other)
-    (problem,) = work.run_backups(["web"], tmp_path / "place", 1, show=False)
+    (problem,) = operations.run_backups(["web"], tmp_path / "place", 1, show=False)
     assert "a symbolic link leads out" in problem and list(other.iterdir()) == []

@@ -10,14 +10,15 @@ from types import SimpleNamespace
 
 import pytest
 
-from agent.cluster.pacemaker import configuration
-from agent.core.command import run
+from agent.cluster.pacemaker import corosync_conf
 from agent.core.errors import SlipwayError
+from agent.core.process import run
 from agent.guest_model import firmware
-from agent.guest_model.parts import Kind
+from agent.guest_model.parts import PartKind
 from agent.guest_model.vm import Vm
-from agent.guests.backup import folder, own, virtnbd, work
-from agent.guests.definitions.model import Claim, copy_of
+from agent.guests.backup import files as backup_files
+from agent.guests.backup import local_guests, operations, virtnbd
+from agent.guests.definitions.model import Claim, definition_copy_path
 from agent.node import config, hypervisor
 from tests.unit.agent.guests.backup.test_machines import IMAGES, LOADER, SETTINGS, images
 from tests.unit.agent.own_node import PROGRAMS, define, libvirt, own_folders, stand_in
@@ -47,7 +48,7 @@ def system_disk(node):
 
 
 def lose_node():
-    for each in hypervisor.guests():
+    for each in hypervisor.list_domain_definitions():
         run(["virsh", "undefine", each.name, "--nvram", "--tpm"])
     for path in images():
         path.unlink()
@@ -63,14 +64,14 @@ def define_windows():
 
 
 def back_up(name, place):
-    assert work.run_backups([name], place, 1, show=False) == ()
+    assert operations.run_backups([name], place, 1, show=False) == ()
     (made,) = place.glob(f"vm/{name}/*")
     return made
 
 
 def make_legacy(made):
     """Leave what 0.1.0 and 0.2.0 saved."""
-    for name in (folder.STORED_DEFINITION, folder.FIRMWARE_STATE):
+    for name in (backup_files.STORED_DEFINITION, backup_files.FIRMWARE_STATE):
         (made / name).unlink()
 
 
@@ -78,15 +79,15 @@ def test_a_vm_keeps_its_firmware_state_password_and_autostart(tmp_path, capsys):
     define_windows()
     run(["virsh", "autostart", "win"])
     uuid, made = read_vm("win").uuid, back_up("win", tmp_path)
-    assert work.run_backups(["win"], tmp_path, 1, show=True) == ()
+    assert operations.run_backups(["win"], tmp_path, 1, show=True) == ()
     lose_node()
-    work.restore("win", tmp_path, None, "win", show=True)
-    work.restore("win", tmp_path, None, "win", show=False)
+    operations.restore_guest("win", tmp_path, None, "win", show=True)
+    operations.restore_guest("win", tmp_path, None, "win", show=False)
     vm = read_vm("win")
     assert firmware.read_state(vm) == STATE and vm.uuid == uuid
     assert "passwd='hunter22'" in vm.xml and "listen='0.0.0.0'" in vm.xml
-    assert [each.autostart for each in hypervisor.guests()] == [True]
-    files = (made, made / folder.FIRMWARE_STATE, *firmware.state_files(vm).values())
+    assert [each.autostart for each in hypervisor.list_domain_definitions()] == [True]
+    files = (made, made / backup_files.FIRMWARE_STATE, *firmware.state_files(vm).values())
     assert not any(path.stat().st_mode & 0o077 for path in files if path.exists())
     printed = capsys.readouterr()
     assert printed.err == "" and "swtpm" in printed.out
@@ -99,10 +100,10 @@ def test_a_copy_gets_the_saved_state_and_the_original_keeps_its_own(tmp_path):
     back_up("win", tmp_path)
     newer = dict.fromkeys(STATE, b"newer")
     firmware.write_state(read_vm("win"), newer)
-    work.restore("win", tmp_path, None, "copy", show=False)
+    operations.restore_guest("win", tmp_path, None, "copy", show=False)
     assert firmware.read_state(read_vm("copy")) == STATE
     assert firmware.read_state(read_vm("win")) == newer
-    assert [each.name for each in hypervisor.guests() if each.autostart] == ["win"]
+    assert [each.name for each in hypervisor.list_domain_definitions() if each.autostart] == ["win"]
 
 
 def test_state_that_a_removed_vm_left_is_replaced_unless_the_restore_fails(tmp_path):
@@ -111,13 +112,13 @@ def test_state_that_a_removed_vm_left_is_replaced_unless_the_restore_fails(tmp_p
     newer = dict.fromkeys(STATE, b"newer")
     firmware.write_state(vm, newer)
     run(["virsh", "undefine", "win", "--keep-nvram", "--keep-tpm"])
-    stored = made / folder.STORED_DEFINITION
+    stored = made / backup_files.STORED_DEFINITION
     stored.write_text(vm.xml.replace("tpm-crb", "no-such-model"))
     with pytest.raises(SlipwayError, match="virsh"):
-        work.restore("win", tmp_path, None, "win", show=False)
+        operations.restore_guest("win", tmp_path, None, "win", show=False)
     assert firmware.read_state(vm) == newer
     stored.write_text(vm.xml)
-    work.restore("win", tmp_path, None, "win", show=False)
+    operations.restore_guest("win", tmp_path, None, "win", show=False)
     assert firmware.read_state(vm) == STATE
 
 
@@ -126,7 +127,7 @@ def test_the_state_of_a_renamed_vm_is_not_overwritten(tmp_path):
     back_up("win", tmp_path)
     run(["virsh", "domrename", "win", "renamed"])
     with pytest.raises(SlipwayError, match="the VM renamed has the same UUID"):
-        work.restore("win", tmp_path, None, "win", show=False)
+        operations.restore_guest("win", tmp_path, None, "win", show=False)
 
 
 @pytest.mark.parametrize("name", ["win", "copy"])
@@ -134,7 +135,7 @@ def test_a_backup_of_an_earlier_release_restores_what_it_has(tmp_path, capsys, n
     define_windows()
     make_legacy(back_up("win", tmp_path))
     lose_node()
-    work.restore("win", tmp_path, None, name, show=False)
+    operations.restore_guest("win", tmp_path, None, name, show=False)
     assert firmware.read_state(read_vm(name)) == {firmware.VARIABLES: b"boot entries"}
     assert "0.0.0.0" not in read_vm(name).xml
     warnings = capsys.readouterr().err
@@ -146,7 +147,7 @@ def test_a_uefi_vm_that_never_started_is_restored_and_the_tools_warning_shown(tm
     back_up("new", tmp_path)
     assert capsys.readouterr().err.startswith("warning: new: Failed to copy [/var/lib/libvirt/")
     lose_node()
-    work.restore("new", tmp_path, None, "new", show=False)
+    operations.restore_guest("new", tmp_path, None, "new", show=False)
     assert "has no UEFI variables" in capsys.readouterr().err and read_vm("new").name == "new"
 
 
@@ -160,7 +161,7 @@ def test_a_backup_without_one_of_its_disks_has_failed(tmp_path):
     define("web", DISK)
     stand_in("virtnbdbackup", "exit 0")
     try:
-        (problem,) = work.run_backups(["web"], tmp_path, 1, show=False)
+        (problem,) = operations.run_backups(["web"], tmp_path, 1, show=False)
     finally:
         (PROGRAMS / "virtnbdbackup").unlink()
     assert "vda was not saved" in problem and list(tmp_path.glob("vm/web/*")) == []
@@ -175,9 +176,11 @@ def test_small_media_and_boot_files_are_restored_and_large_media_ejected(tmp_pat
     define("cloud", DISK + drives, f"<kernel>{kernel}</kernel>")
     back_up("cloud", tmp_path)
     lose_node()
-    work.restore("cloud", tmp_path, None, "cloud", show=False)
+    operations.restore_guest("cloud", tmp_path, None, "cloud", show=False)
     vm = read_vm("cloud")
-    files = {part.name: part.source.path for part in vm.parts_of(Kind.MEDIA, Kind.HOST_FILE)}
+    files = {
+        part.name: part.source.path for part in vm.parts_of(PartKind.MEDIA, PartKind.HOST_FILE)
+    }
     contents = {name: Path(path).read_text() for name, path in files.items()}
     assert contents == {"sda": "seed.iso", "kernel": "vmlinuz"} and "dev='sdb'" in vm.xml
     assert capsys.readouterr().err.splitlines() == [
@@ -198,7 +201,7 @@ def test_a_lun_is_restored_as_a_disk_of_its_own(tmp_path):
     finally:
         run(["losetup", "--detach", device])
     run(["cmp", made / "sda.copy.data", data])
-    work.restore("db", tmp_path, None, "copy", show=False)
+    operations.restore_guest("db", tmp_path, None, "copy", show=False)
     assert device not in read_vm("copy").xml
     run(["qemu-img", "compare", "-f", "qcow2", "-F", "raw", IMAGES / "copy-sda.qcow2", data])
 
@@ -207,18 +210,20 @@ def test_a_lun_is_restored_as_a_disk_of_its_own(tmp_path):
 def stopped_under_ha(monkeypatch, tmp_path):
     """Only the cluster knows the VM `win`. Pacemaker's answers are files in the returned folder."""
     define_windows()
-    copy_of("vm-win").parent.mkdir(parents=True, exist_ok=True)
-    copy_of("vm-win").write_text(read_vm("win").xml)
+    definition_copy_path("vm-win").parent.mkdir(parents=True, exist_ok=True)
+    definition_copy_path("vm-win").write_text(read_vm("win").xml)
     run(["virsh", "undefine", "win", "--keep-nvram", "--keep-tpm"])
-    monkeypatch.setattr(own, "_claims", lambda: {"vm-win": Claim(socket.gethostname(), ("1",))})
+    monkeypatch.setattr(
+        local_guests, "_claims", lambda: {"vm-win": Claim(socket.gethostname(), ("1",))}
+    )
     (tmp_path / "crm_mon").write_text('<r><resource id="vm-win" active="false"/></r>')
     (tmp_path / "cibadmin").write_text("<status/>")
     for name in ("crm_mon", "cibadmin"):
         stand_in(name, f"cat {tmp_path / name}")
-    configuration.PATH.touch()
+    corosync_conf.PATH.touch()
     yield tmp_path
-    configuration.PATH.unlink(missing_ok=True)
-    copy_of("vm-win").unlink()
+    corosync_conf.PATH.unlink(missing_ok=True)
+    definition_copy_path("vm-win").unlink()
     shutil.rmtree(firmware.TPM_FOLDER, ignore_errors=True)
     for name in ("crm_mon", "cibadmin", "qemu-img"):
         (PROGRAMS / name).unlink(missing_ok=True)
@@ -226,8 +231,8 @@ def stopped_under_ha(monkeypatch, tmp_path):
 
 def test_a_stopped_ha_vm_keeps_its_firmware_state(stopped_under_ha, tmp_path):
     back_up("win", tmp_path)
-    configuration.PATH.unlink()
-    work.restore("win", tmp_path, None, "copy", show=False)
+    corosync_conf.PATH.unlink()
+    operations.restore_guest("win", tmp_path, None, "copy", show=False)
     assert firmware.read_state(read_vm("copy")) == STATE
 
 
@@ -244,5 +249,5 @@ def test_a_stopped_ha_vm_keeps_its_firmware_state(stopped_under_ha, tmp_path):
 def test_a_stopped_ha_vm_that_starts_meanwhile_gets_no_backup(stopped_under_ha, tmp_path, event):
     older = back_up("win", tmp_path)
     stand_in("qemu-img", f'/usr/bin/qemu-img "$@" && cd {tmp_path} && {event}')
-    (problem,) = work.run_backups(["win"], tmp_path, 1, show=False)
+    (problem,) = operations.run_backups(["win"], tmp_path, 1, show=False)
     assert "win has started" in problem and list(older.parent.iterdir()) == [older]

@@ -8,7 +8,7 @@ import random
 import stat
 import struct
 
-from agent.guests.containers.guest import FIRST_ID
+from agent.guests.containers.rootfs import FIRST_ID
 
 NAMES = (
     *(b"dev", b"dev", b"proc", b"tmp", b"sys", b"run", b"home", b".hidden", b"-rf", b"*", b"a b"),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from agent.core.command import run
+from agent.core.process import run
 from agent.guests.containers.lvm import LvmVolumes
 from agent.node.storage import LvmThin
 

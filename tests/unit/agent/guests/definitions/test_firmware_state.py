@@ -13,11 +13,11 @@ from agent.core.errors import SlipwayError
 from agent.guest_model import firmware
 from agent.guest_model.vm import Vm
 from agent.guests.definitions import (
+    archive,
     bundles,
     firmware_sharing,
     firmware_state,
-    history,
-    look,
+    query,
     running,
 )
 from agent.guests.definitions.firmware_state import FirmwareState
@@ -33,7 +33,7 @@ class Cluster:
     def __init__(self, folder, monkeypatch):
         self.folder, self.monkeypatch, self.cib = folder, monkeypatch, Memory()
         self.online = {"a", "b", "c"}
-        monkeypatch.setattr(firmware_sharing.csync2, "send", self.send)
+        monkeypatch.setattr(firmware_sharing.csync2, "send_files", self.send)
         monkeypatch.setattr(firmware_state.registry, "load", lambda: STORAGES)
 
     def send(self, _own, files, nodes):
@@ -50,8 +50,8 @@ class Cluster:
             (bundles, "COPIES"),
             (firmware_state, "LOCKS"),
             (running, "RECORDED"),
-            (history, "FOLDER"),
-            (look, "NOTED"),
+            (archive, "FOLDER"),
+            (query, "NOTED"),
         ):
             self.monkeypatch.setattr(module, constant, self.folder / name / constant)
         return Node(self, name)
@@ -76,13 +76,13 @@ class Node:
         return state[TPM].decode()
 
     def record(self, *, runs=True):
-        announced = firmware_sharing.announced(self.cluster.cib.texts(), KEY)
+        announced = firmware_sharing.parse_announced_version(self.cluster.cib.texts(), KEY)
         self.state.save_running(announced, lambda: runs)
         return self
 
     def exchange(self, managed=(KEY,)):
         others = sorted(self.cluster.online - {self.name})
-        firmware_sharing.exchange(self.name, others, managed, self.cluster.cib)
+        firmware_sharing.exchange_bundles(self.name, others, managed, self.cluster.cib)
         return self
 
     def start(self):
@@ -104,7 +104,7 @@ def nodes(fresh):
 def test_the_node_that_takes_over_has_the_state(nodes):
     nodes["b"].write("left from long ago")
     assert nodes["b"].start().read() == "secret one"
-    (kept,) = history.FOLDER.iterdir()
+    (kept,) = archive.ARCHIVE_DIR.iterdir()
     assert firmware.unpack(kept.read_bytes())[TPM] == b"left from long ago"
 
 
@@ -112,7 +112,7 @@ def test_the_state_is_for_root_alone_and_not_in_the_cib(nodes):
     files = [path for path in nodes.folder.rglob("*") if path.is_file() and path.stat().st_size]
     assert {path.stat().st_mode & 0o777 for path in files} == {0o600}
     (version,) = nodes.cib.texts().values()
-    assert str(bundles.Version.parse(version)) == version
+    assert str(bundles.BundleVersion.parse(version)) == version
 
 
 @pytest.mark.parametrize("clock", [0, 2 * 10**18])
@@ -164,10 +164,10 @@ def test_a_vm_that_ran_during_the_upgrade_keeps_its_tpm_at_its_first_stop(fresh,
     node = fresh["a"].write("BitLocker")
     copy = fresh.folder / "copy.xml"
     copy.write_text(VM.xml)
-    monkeypatch.setattr(running, "copy_of", lambda _key: copy)
-    monkeypatch.setattr(history, "set_aside", lambda _path: None)
-    look.NOTED.mkdir()
-    (look.NOTED / KEY).touch()
+    monkeypatch.setattr(running, "definition_copy_path", lambda _key: copy)
+    monkeypatch.setattr(archive, "archive_definition", lambda _path: None)
+    query.HA_MARKER_DIR.mkdir()
+    (query.HA_MARKER_DIR / KEY).touch()
     running.record_stop(Vm(VM.xml.replace("windows11.qcow2", "overlay")), "a")
     # libvirt does this after its hook, to a VM that was started without persistent_state.
     shutil.rmtree(firmware.TPM_FOLDER)
@@ -178,16 +178,18 @@ def test_a_vm_that_ran_during_the_upgrade_keeps_its_tpm_at_its_first_stop(fresh,
 def test_a_failed_start_leaves_the_copy_from_a_lost_old_node_current(fresh, monkeypatch):
     copy = fresh.folder / "copy.xml"
     copy.write_text(VM.xml)
-    monkeypatch.setattr(running, "copy_of", lambda _key: copy)
-    monkeypatch.setattr(history, "set_aside", lambda _path: None)
+    monkeypatch.setattr(running, "definition_copy_path", lambda _key: copy)
+    monkeypatch.setattr(archive, "archive_definition", lambda _path: None)
     # libvirt also calls its release hook after a start that failed.
     running.record_stop(VM, fresh["b"].name)
     assert VM.with_persistent_tpm() != VM and copy.read_text() == VM.xml
 
 
 def test_restored_state_outranks_bundles_from_an_earlier_time_under_ha(nodes):
-    nodes["c"].write("restored").state.begin(firmware_sharing.announced(nodes.cib.texts(), KEY))
-    firmware_sharing.publish(KEY, "c", ["a", "b"], nodes.cib)
+    nodes["c"].write("restored").state.begin(
+        firmware_sharing.parse_announced_version(nodes.cib.texts(), KEY)
+    )
+    firmware_sharing.publish_bundle(KEY, "c", ["a", "b"], nodes.cib)
     assert nodes["a"].start().read() == "restored"
 
 

@@ -13,60 +13,60 @@ from hypothesis import strategies as st
 from agent.cluster.network import csync2
 from agent.cluster.network.csync2 import COPIES
 from agent.core.errors import SlipwayError
-from agent.guests.definitions import look, report
+from agent.guests.definitions import query, report
 from agent.guests.definitions.model import (
     Claim,
-    Kind,
+    GuestKind,
     check_name,
-    claim_name,
-    claim_names,
-    claims,
-    copy_of,
-    digest,
-    guest,
-    key,
-    title,
+    definition_copy_path,
+    format_claim_name,
+    format_guest_key,
+    hash_definition,
+    make_guest_key,
+    parse_claims,
+    parse_guest_key,
+    select_claim_names,
 )
 from agent.guests.definitions.plan import DefinitionsState
-from installer.plan.storage.btrfs import GUESTS
+from installer.plan.storage.btrfs import GUESTS_DIR
 
 NAMES = st.text(st.characters(exclude_categories=["Cs"], exclude_characters="/\0"), min_size=1)
 
 
 @given(st.sampled_from(["vm", "container"]), NAMES)
-def test_every_name_has_a_key_of_its_own(kind: Kind, name: str) -> None:
-    made = key(kind, name)
-    assert guest(made) == (kind, name)
+def test_every_name_has_a_key_of_its_own(kind: GuestKind, name: str) -> None:
+    made = make_guest_key(kind, name)
+    assert parse_guest_key(made) == (kind, name)
     # It is an XML ID and a file name, and splits from its generation.
     assert re.fullmatch(r"[A-Za-z][A-Za-z0-9._-]*", made) and "__" not in made
-    claim = Claim("node1", (digest(name),), 7)
-    assert claims({claim_name(made, 7): str(claim)}) == {made: claim}
+    claim = Claim("node1", (hash_definition(name),), 7)
+    assert parse_claims({format_claim_name(made, 7): str(claim)}) == {made: claim}
 
 
 def test_common_names_stay_readable() -> None:
-    assert key("vm", "web-1.example") == "vm-web-1.example"
-    assert key("vm", "my web") == "vm-my_20web"
-    assert title("container-mail") == "container mail"
-    assert copy_of("container-mail", Path("/x")) == Path("/x/container-mail.conf")
+    assert make_guest_key("vm", "web-1.example") == "vm-web-1.example"
+    assert make_guest_key("vm", "my web") == "vm-my_20web"
+    assert format_guest_key("container-mail") == "container mail"
+    assert definition_copy_path("container-mail", Path("/x")) == Path("/x/container-mail.conf")
 
 
 def test_the_highest_generation_counts_and_damaged_texts_do_not() -> None:
     one, two = Claim("node1", ("1" * 64,), 9), Claim("node2", ("2" * 64, "3" * 64), 10)
-    texts = {claim_name("vm-web", each.generation): str(each) for each in (two, one)}
+    texts = {format_claim_name("vm-web", each.generation): str(each) for each in (two, one)}
     texts |= {"guest-vm-web__11": "rubbish", "guest-vm-mail": str(one), "rotation": "3"}
-    assert claims(texts) == {"vm-web": two} and claims(texts)["vm-web"].generation == 10
-    assert claim_names(texts, "vm-web", below=10) == ("guest-vm-web__9",)
-    assert len(claim_names(texts, "vm-web")) == 3
+    assert parse_claims(texts) == {"vm-web": two} and parse_claims(texts)["vm-web"].generation == 10
+    assert select_claim_names(texts, "vm-web", below=10) == ("guest-vm-web__9",)
+    assert len(select_claim_names(texts, "vm-web")) == 3
 
 
 DOMAIN = "<domain type='kvm'><name>web</name><uuid>{}</uuid><memory>{}</memory></domain>"
 
 
 def test_the_same_machine_is_known_by_its_uuid() -> None:
-    assert look.same_machine(DOMAIN.format("a", 1), DOMAIN.format("a", 2))
-    assert not look.same_machine(DOMAIN.format("a", 1), DOMAIN.format("b", 1))
-    assert look.same_machine("lxc.uts.name = a", "lxc.uts.name = a")
-    assert not look.same_machine("lxc.uts.name = a", "lxc.uts.name = b")
+    assert query.is_same_vm(DOMAIN.format("a", 1), DOMAIN.format("a", 2))
+    assert not query.is_same_vm(DOMAIN.format("a", 1), DOMAIN.format("b", 1))
+    assert query.is_same_vm("lxc.uts.name = a", "lxc.uts.name = a")
+    assert not query.is_same_vm("lxc.uts.name = a", "lxc.uts.name = b")
 
 
 def test_definitions_copies_and_what_starts_with_the_node(tmp_path: Path) -> None:
@@ -79,20 +79,20 @@ def test_definitions_copies_and_what_starts_with_the_node(tmp_path: Path) -> Non
     (lxc / "mail/config").write_text("lxc.uts.name = mail\nlxc.start.auto = 1\n")
     (copies / "vm-db.v2.xml").write_text("copy")
     (copies / ".vm-db.v2.xml.new").write_text("half")
-    found = look.definitions(libvirt, lxc)
+    found = query.read_local_definitions(libvirt, lxc)
     assert found.keys() == {"vm-my_20web", "container-mail"}
     assert found["vm-my_20web"] == "machine"
-    assert look.copies(copies) == {"vm-db.v2": digest("copy")}
-    assert look.starting_with_the_node(libvirt, lxc) == found.keys()
+    assert query.read_copy_digests(copies) == {"vm-db.v2": hash_definition("copy")}
+    assert query.list_autostart_guests(libvirt, lxc) == found.keys()
 
 
 def test_copies_lie_apart_from_disks() -> None:
     """Copies are for root only; QEMU has to reach the disks of a node on btrfs."""
-    assert COPIES != Path(GUESTS) and Path(GUESTS) not in COPIES.parents
+    assert COPIES != Path(GUESTS_DIR) and Path(GUESTS_DIR) not in COPIES.parents
 
 
 def test_csync2_sends_to_real_names_and_receives_from_names_behind_the_tunnel() -> None:
-    texts = csync2.configurations(["node2", "node1"], "node1")
+    texts = csync2.render_configurations(["node2", "node1"], "node1")
     sending, receiving = texts.values()
     assert "    host node1.tunnel;\n    host node2;\n" in sending
     assert "    host node1.tunnel;\n    host node2.tunnel;\n" in receiving
@@ -100,8 +100,8 @@ def test_csync2_sends_to_real_names_and_receives_from_names_behind_the_tunnel() 
 
 
 def test_csync2_has_a_key_that_follows_corosyncs() -> None:
-    assert csync2.secret(b"one") != csync2.secret(b"two")
-    assert len(csync2.secret(b"one")) == 64 and "one" not in csync2.secret(b"one")
+    assert csync2.derive_key(b"one") != csync2.derive_key(b"two")
+    assert len(csync2.derive_key(b"one")) == 64 and "one" not in csync2.derive_key(b"one")
 
 
 @pytest.mark.parametrize(
@@ -117,9 +117,9 @@ def test_csync2_has_a_key_that_follows_corosyncs() -> None:
 )
 def test_what_a_person_is_told(state: DefinitionsState, said: str) -> None:
     state = replace(state, claims={"vm-web": Claim("node1", ("1" * 64,))})
-    found = report.compose(state)
+    found = report.build_definitions_report(state)
     assert found.known == 1
-    assert any(said in line for line in report.lines(found))
+    assert any(said in line for line in report.format_definitions_report(found))
 
 
 @pytest.mark.parametrize("name", ["", "../etc", "-a", "a b", "a/b", "a%i"])

@@ -9,7 +9,7 @@ import pytest
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.guests.definitions import owner
 from agent.guests.definitions.model import Claim
-from agent.guests.definitions.start import say
+from agent.guests.definitions.start_guard import write_claim
 from tests.unit.agent.cluster.shared import Memory
 
 KEY = "container-mail"
@@ -17,24 +17,24 @@ KEY = "container-mail"
 
 @pytest.fixture
 def cib(monkeypatch):
-    monkeypatch.setattr(owner.local, "configured", lambda: True)
+    monkeypatch.setattr(owner.local_daemons, "is_cluster_configured", lambda: True)
     return Memory()
 
 
 def belongs_to(cib, node):
-    say(cib, KEY, Claim(node, ("1" * 64,)))
+    write_claim(cib, KEY, Claim(node, ("1" * 64,)))
 
 
 def test_the_replica_of_another_members_guest_stays(cib):
     belongs_to(cib, "another")
     with pytest.raises(SlipwayError, match="container mail is on another: .* its replica"):
-        owner.check_own("container", "mail", cib)
+        owner.check_owned_locally("container", "mail", cib)
 
 
 def test_a_guest_of_this_node_or_of_nobody(cib):
-    owner.check_own("container", "mail", cib)
+    owner.check_owned_locally("container", "mail", cib)
     belongs_to(cib, socket.gethostname())
-    owner.check_own("container", "mail", cib)
+    owner.check_owned_locally("container", "mail", cib)
 
 
 def test_a_cluster_that_does_not_answer_is_no_answer(cib, monkeypatch):
@@ -43,6 +43,6 @@ def test_a_cluster_that_does_not_answer_is_no_answer(cib, monkeypatch):
 
     monkeypatch.setattr(cib, "texts", texts)
     with pytest.raises(SlipwayError, match="cannot determine which node owns"):
-        owner.check_own("container", "mail", cib)
-    monkeypatch.setattr(owner.local, "configured", lambda: False)
-    owner.check_own("container", "mail", cib)
+        owner.check_owned_locally("container", "mail", cib)
+    monkeypatch.setattr(owner.local_daemons, "is_cluster_configured", lambda: False)
+    owner.check_owned_locally("container", "mail", cib)

@@ -8,10 +8,16 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from agent.core.errors import Retry
+from agent.core.errors import TransientError
 from agent.guests.definitions import plan as module
-from agent.guests.definitions.model import Claim, claims
-from agent.guests.definitions.plan import Clear, Copy, Say, Send, plan
+from agent.guests.definitions.model import Claim, parse_claims
+from agent.guests.definitions.plan import (
+    CopyDefinition,
+    DeleteLeftover,
+    SendCopies,
+    WriteClaim,
+    plan_sync,
+)
 from tests.unit.agent.guests.definitions.world import WEB, World, digest
 
 ONE, TWO, THREE = digest("1"), digest("2"), digest("3")
@@ -27,7 +33,7 @@ def world() -> World:
 
 
 def claim(world: World) -> Claim:
-    return claims(world.cib.texts())[WEB]
+    return parse_claims(world.cib.texts())[WEB]
 
 
 def test_a_new_guest_reaches_every_member(world: World) -> None:
@@ -38,11 +44,11 @@ def test_a_new_guest_reaches_every_member(world: World) -> None:
 
 def test_a_change_is_announced_sent_and_declared_in_this_order(world: World) -> None:
     world.nodes["node1"].definitions[WEB] = TWO
-    assert plan(world.state("node1")) == (
-        Say(WEB, Claim("node1", (ONE, TWO))),
-        Copy(WEB, TWO),
-        Send((WEB,), ("node2", "node3")),
-        Say(WEB, Claim("node1", (TWO,))),
+    assert plan_sync(world.state("node1")) == (
+        WriteClaim(WEB, Claim("node1", (ONE, TWO))),
+        CopyDefinition(WEB, TWO),
+        SendCopies((WEB,), ("node2", "node3")),
+        WriteClaim(WEB, Claim("node1", (TWO,))),
     )
 
 
@@ -56,7 +62,7 @@ def test_while_a_definition_changes_every_copy_stays_good(steps: list[tuple[str,
         world.nodes["node1"].definitions[WEB] = digest(text)
         for done in range(count):
             before = world.startable()
-            for action in plan(world.state("node1"))[:1]:
+            for action in plan_sync(world.state("node1"))[:1]:
                 world.do("node1", action)
             assert world.startable() >= before, done
     world.settle()
@@ -78,7 +84,7 @@ def test_a_member_that_was_off_asks_and_gets_current_copies(world: World) -> Non
 def test_nobody_asks_for_what_a_member_that_is_off_has(world: World) -> None:
     world.nodes["node3"].copies.clear()
     world.nodes["node1"].online = False
-    assert plan(world.state("node3")) == ()
+    assert plan_sync(world.state("node3")) == ()
     assert world.stale() == {"node3": (WEB,)}
 
 
@@ -144,7 +150,7 @@ def test_a_node_that_was_installed_anew_forgets_nothing(world: World) -> None:
     world.nodes["node1"].copies.clear()
     world.settle()
     assert world.nodes["node2"].copies == {WEB: ONE}
-    assert module.missing(world.state("node1")) == (WEB,)
+    assert module.find_missing_definitions(world.state("node1")) == (WEB,)
     world.nodes["node1"].definitions[WEB] = TWO
     world.settle()
     assert claim(world).digests == (TWO,) and not world.stale()
@@ -152,8 +158,8 @@ def test_a_node_that_was_installed_anew_forgets_nothing(world: World) -> None:
 
 def test_a_name_that_belongs_to_another_is_left_alone(world: World) -> None:
     world.nodes["node2"].definitions[WEB] = TWO
-    assert plan(world.state("node2")) == ()
-    assert module.conflicts(world.state("node2")) == (WEB,)
+    assert plan_sync(world.state("node2")) == ()
+    assert module.find_ownership_conflicts(world.state("node2")) == (WEB,)
 
 
 def test_a_guest_belongs_to_the_node_that_it_moved_to(world: World) -> None:
@@ -162,7 +168,7 @@ def test_a_guest_belongs_to_the_node_that_it_moved_to(world: World) -> None:
     world.settle()
     assert claim(world) == Claim("node2", (TWO,)) and not world.stale()
     # What is left on the old one is not its business any more.
-    assert module.conflicts(world.state("node1")) == (WEB,)
+    assert module.find_ownership_conflicts(world.state("node1")) == (WEB,)
 
 
 def test_a_guest_belongs_to_the_node_where_pacemaker_has_started_it(world: World) -> None:
@@ -180,7 +186,7 @@ def test_a_guest_belongs_to_the_node_where_pacemaker_has_started_it(world: World
 
 def test_a_file_that_libvirt_has_left_goes(world: World) -> None:
     world.nodes["node3"].left.add(WEB)
-    assert plan(world.state("node3")) == (Clear(WEB),)
+    assert plan_sync(world.state("node3")) == (DeleteLeftover(WEB),)
     world.settle()
     assert not world.nodes["node3"].left
 
@@ -189,12 +195,12 @@ def test_another_guest_of_the_same_name_takes_nothing(world: World) -> None:
     other = world.nodes["node2"]
     other.definitions[WEB], other.active = TWO, {WEB}
     state = world.state("node2")
-    assert plan(replace(state, same=frozenset())) == ()
+    assert plan_sync(replace(state, same=frozenset())) == ()
 
 
 def test_a_guest_of_a_removed_member_is_defined_on_another(world: World) -> None:
     del world.nodes["node1"]
-    assert plan(world.state("node2")) == ()
+    assert plan_sync(world.state("node2")) == ()
     world.nodes["node2"].definitions[WEB] = ONE
     world.settle()
     assert claim(world) == Claim("node2", (ONE,))
@@ -210,7 +216,7 @@ def test_a_guest_that_could_not_start_with_the_node_is_started(world: World) -> 
 def test_two_that_take_a_guest_at_once(world: World) -> None:
     """One is told that it was too late."""
     after = Claim("node2", (ONE,), claim(world).generation + 1)
-    world.do("node2", Say(WEB, after))
-    with pytest.raises(Retry, match="another member"):
-        world.do("node3", Say(WEB, Claim("node3", (ONE,), after.generation)))
+    world.do("node2", WriteClaim(WEB, after))
+    with pytest.raises(TransientError, match="another member"):
+        world.do("node3", WriteClaim(WEB, Claim("node3", (ONE,), after.generation)))
     assert claim(world).node == "node2"

@@ -4,8 +4,8 @@ import libvirt
 import pytest
 
 from agent.core.files import write_atomically
-from agent.guests.definitions import look, running
-from agent.guests.definitions.model import Claim, copy_of
+from agent.guests.definitions import query, running
+from agent.guests.definitions.model import Claim, definition_copy_path
 from agent.guests.definitions.plan import DefinitionsState
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.guest_model.samples import VMS
@@ -38,23 +38,23 @@ def test_the_copy_gets_the_overlay_of_an_external_snapshot(monkeypatch):
     connect = libvirt.open
     monkeypatch.setattr(libvirt, "open", lambda _uri: connect("test:///default"))
     domain = connect("test:///default").createXML(DOMAIN.format("/nas/db.overlay"))
-    write_atomically(copy_of("vm-db"), DOMAIN.format("/nas/db.qcow2"))
+    write_atomically(definition_copy_path("vm-db"), DOMAIN.format("/nas/db.qcow2"))
     try:
-        assert running.record_all(state("vm-db", runs=True), Memory())
-        assert not running.record_all(state("vm-db", runs=True), Memory())
+        assert running.record_managed_vms(state("vm-db", runs=True), Memory())
+        assert not running.record_managed_vms(state("vm-db", runs=True), Memory())
     finally:
         domain.destroy()
-    assert "/nas/db.overlay" in copy_of("vm-db").read_text()
-    assert (running.RECORDED / "vm-db").read_text() == "/run/libvirt/qemu/db.xml\n"
+    assert "/nas/db.overlay" in definition_copy_path("vm-db").read_text()
+    assert (running.WATCH_LIST_DIR / "vm-db").read_text() == "/run/libvirt/qemu/db.xml\n"
 
 
 @pytest.mark.parametrize(("owner", "changed"), [("node1", True), ("node2", False)])
 def test_the_owner_makes_a_copy_of_an_earlier_release_keep_its_tpm(owner, changed):
-    write_atomically(copy_of("vm-windows11"), VMS["windows11"].xml)
-    assert running.record_all(state("vm-windows11", owner, runs=False), Memory()) is changed
-    assert ("persistent_state" in copy_of("vm-windows11").read_text()) is changed
+    write_atomically(definition_copy_path("vm-windows11"), VMS["windows11"].xml)
+    assert running.record_managed_vms(state("vm-windows11", owner, runs=False), Memory()) is changed
+    assert ("persistent_state" in definition_copy_path("vm-windows11").read_text()) is changed
 
 
 def test_a_shared_definition_keeps_its_tpm(tmp_path):
-    write_atomically(look.LIBVIRT / "windows11.xml", VMS["windows11"].xml)
-    assert 'persistent_state="yes"' in look.definitions()["vm-windows11"]
+    write_atomically(query.LIBVIRT_DEFINITIONS_DIR / "windows11.xml", VMS["windows11"].xml)
+    assert 'persistent_state="yes"' in query.read_local_definitions()["vm-windows11"]

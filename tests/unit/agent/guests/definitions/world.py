@@ -4,24 +4,29 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from agent.guests.definitions.model import WANTED, claim_names, claims, wanting
-from agent.guests.definitions.plan import (
-    Action,
-    Clear,
-    Copy,
-    DefinitionsState,
-    Forget,
-    HandBack,
-    Note,
-    Say,
-    Send,
-    Start,
-    Want,
-    Withdraw,
-    plan,
-    stale,
+from agent.guests.definitions.model import (
+    COPY_REQUEST_PREFIX,
+    parse_claims,
+    parse_copy_requests,
+    select_claim_names,
 )
-from agent.guests.definitions.start import say
+from agent.guests.definitions.plan import (
+    CopyDefinition,
+    DefineFromCopy,
+    DefinitionsState,
+    DeleteClaim,
+    DeleteCopy,
+    DeleteLeftover,
+    RequestCopies,
+    SendCopies,
+    SetHaMarker,
+    StartGuest,
+    SyncAction,
+    WriteClaim,
+    find_stale_copies,
+    plan_sync,
+)
+from agent.guests.definitions.start_guard import write_claim
 from tests.unit.agent.cluster.shared import Memory
 
 WEB = "vm-web"
@@ -64,12 +69,12 @@ class World:
             online=frozenset(other for other, each in self.nodes.items() if each.online),
             definitions=dict(node.definitions),
             copies=dict(node.copies),
-            claims=claims(self.cib.texts()),
+            claims=parse_claims(self.cib.texts()),
             same=frozenset(node.definitions.keys() & node.copies.keys()),
             active=frozenset(node.active),
             running=frozenset(node.active),
             managed=frozenset(node.managed),
-            wanting=wanting(self.cib.texts()),
+            wanting=parse_copy_requests(self.cib.texts()),
             refused=frozenset(node.refused),
             left=frozenset(node.left),
             noted=frozenset(node.noted),
@@ -77,39 +82,39 @@ class World:
 
     def run(self, name: str, at_most: int = 1000) -> int:
         """Do what is planned for a member, or only the first actions; gives how many."""
-        actions = plan(self.state(name))[:at_most]
+        actions = plan_sync(self.state(name))[:at_most]
         for action in actions:
             self.do(name, action)
         return len(actions)
 
-    def do(self, name: str, action: Action) -> None:
+    def do(self, name: str, action: SyncAction) -> None:
         """One action of a member."""
         node = self.nodes[name]
         match action:
-            case Say(guest=guest, claim=claim):
-                say(self.cib, guest, claim)
-            case Copy(guest=guest):
+            case WriteClaim(guest=guest, claim=claim):
+                write_claim(self.cib, guest, claim)
+            case CopyDefinition(guest=guest):
                 node.copies[guest] = node.definitions[guest]
-            case Send(guests=guests, nodes=receivers):
+            case SendCopies(guests=guests, nodes=receivers):
                 for receiver in receivers:
                     assert self.nodes[receiver].online
                     self.nodes[receiver].copies |= {each: node.copies[each] for each in guests}
-            case Withdraw(guest=guest):
-                for text in claim_names(self.cib.texts(), guest):
+            case DeleteClaim(guest=guest):
+                for text in select_claim_names(self.cib.texts(), guest):
                     self.cib.delete(text)
-            case Forget(guest=guest):
+            case DeleteCopy(guest=guest):
                 del node.copies[guest]
-            case Want(wanted=wanted):
+            case RequestCopies(wanted=wanted):
                 change = self.cib.replace if wanted else lambda text, _: self.cib.delete(text)
-                change(WANTED + name, "yes")
-            case Start(guest=guest):
+                change(COPY_REQUEST_PREFIX + name, "yes")
+            case StartGuest(guest=guest):
                 node.active.add(guest)
                 node.refused.discard(guest)
-            case Note(guest=guest, managed=managed):
+            case SetHaMarker(guest=guest, managed=managed):
                 (node.noted.add if managed else node.noted.discard)(guest)
-            case HandBack(guest=guest):
+            case DefineFromCopy(guest=guest):
                 node.definitions[guest] = node.copies[guest]
-            case Clear(guest=guest):
+            case DeleteLeftover(guest=guest):
                 node.left.discard(guest)
 
     def settle(self) -> None:
@@ -124,11 +129,11 @@ class World:
         return {
             (name, guest)
             for name, node in self.nodes.items()
-            for guest, claim in claims(self.cib.texts()).items()
+            for guest, claim in parse_claims(self.cib.texts()).items()
             if node.copies.get(guest) in claim.digests
         }
 
     def stale(self) -> dict[str, tuple[str, ...]]:
         """Stale copies by member."""
-        found = {name: stale(self.state(name)) for name in self.nodes}
+        found = {name: find_stale_copies(self.state(name)) for name in self.nodes}
         return {name: guests for name, guests in found.items() if guests}

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import Result, run
+from agent.core.process import ProcessResult, run
 from agent.core.template import TEMPLATES
 
 AGENT = TEMPLATES / "package/usr/lib/slipway/guest-agent"
@@ -35,7 +35,7 @@ def root(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def ask(root: Path, action: str, **more: str) -> Result:
+def ask(root: Path, action: str, **more: str) -> ProcessResult:
     environment = {
         "OCF_ROOT": str(root),
         "PATH": f"{root}/bin:/usr/bin:/bin",

@@ -6,15 +6,21 @@ from __future__ import annotations
 
 import pytest
 
-from agent.core.command import Result
-from agent.core.commands import perform
+from agent.core.command_plan import run_plan
 from agent.core.errors import CommandFailed, SlipwayError
+from agent.core.process import ProcessResult
 from agent.guests.definitions.model import Claim
-from agent.guests.ha.model import Resource
-from agent.guests.ha.plan import ORPHANS, Candidate, HaSituation, add, remove
+from agent.guests.ha.model import HaResource
+from agent.guests.ha.plan import (
+    STOP_ORPHANS_PROPERTY,
+    HaCandidate,
+    HaSituation,
+    plan_ha_add,
+    plan_ha_remove,
+)
 from tests.accidents.actions import CUTS, FAILURES, Incident
 
-OWN = Resource("vm-web", None, "started", failback=False, local=False)
+OWN = HaResource("vm-web", None, "started", failback=False, local=False)
 
 
 class Node:
@@ -29,20 +35,22 @@ class Node:
         return HaSituation("node1", frozenset({"node1"}), resources=resources)
 
     def add(self):
-        candidate = Candidate("vm-web", Claim("node1", ("1" * 64,)), defined=self.defined)
-        perform(add(candidate, None, self.situation(), failback=False), self.run)
+        candidate = HaCandidate("vm-web", Claim("node1", ("1" * 64,)), defined=self.defined)
+        run_plan(plan_ha_add(candidate, None, self.situation(), failback=False), self.run)
 
     def remove(self):
-        removal = remove("vm-web", self.situation(), node="node1", copied=True)
-        perform(removal.begin, self.run)
-        perform(removal.finish, self.run, undo=False)
+        removal = plan_ha_remove("vm-web", self.situation(), node="node1", copied=True)
+        run_plan(removal.begin, self.run)
+        run_plan(removal.finish, self.run, undo=False)
 
     def run(self, argv, *, check=True, **_options):
         match [str(word) for word in argv]:
             case ["install" | "cp" | "rm", *_]:
                 pass
             case ["cibadmin", "--query", *_]:
-                return Result(tuple(argv), int(not self.under_ha), '<primitive id="vm-web"/>', "")
+                return ProcessResult(
+                    tuple(argv), int(not self.under_ha), '<primitive id="vm-web"/>', ""
+                )
             case ["pcs", "cluster", "cib", _]:
                 self.wanted = self.under_ha
             case ["pcs", "-f", _, "resource", "create", "vm-web", *_]:
@@ -52,13 +60,13 @@ class Node:
             case ["pcs", "cluster", "cib-push", *_]:
                 self.under_ha = self.remembered = self.wanted
             case ["pcs", "property", "set", setting]:
-                self.orphans = setting == f"{ORPHANS}="
+                self.orphans = setting == f"{STOP_ORPHANS_PROPERTY}="
             case ["pcs", "resource", "delete", *_] if self.under_ha:
                 self.under_ha = False
             case ["crm_resource", "--refresh", *_]:
                 self.remembered = self.under_ha
             case ["test", "-e", _]:
-                return Result(tuple(argv), int(not self.defined), "", "")
+                return ProcessResult(tuple(argv), int(not self.defined), "", "")
             case ["virsh", "define", _]:
                 self.defined = True
             case ["virsh", "undefine", "web", *_] if self.defined:
@@ -66,7 +74,7 @@ class Node:
             case _ if check:
                 raise CommandFailed(tuple(argv), 1, "no")
         self.runs &= self.under_ha or not (self.remembered and self.orphans)
-        return Result(tuple(argv), 0, "", "")
+        return ProcessResult(tuple(argv), 0, "", "")
 
 
 @pytest.mark.parametrize("how", [*FAILURES, *CUTS])

@@ -6,7 +6,14 @@ import json
 from copy import deepcopy
 from xml.etree import ElementTree
 
-from agent.guests.ha.model import Group, Listed, Resource, groups, resources, shown
+from agent.guests.ha.model import (
+    HaGroup,
+    HaOverview,
+    HaResource,
+    build_ha_status,
+    parse_ha_groups,
+    parse_ha_resources,
+)
 from tests.places import DATA
 
 # Made by what `slipway ha group set` and `slipway ha add` run, and started in crm_simulate.
@@ -16,24 +23,27 @@ CIB, MONITOR = (
 
 
 def test_groups_are_attributes_of_nodes() -> None:
-    assert groups(CIB) == {
-        "nas": Group(name="nas", nodes={"node1": 10}, restricted=True),
-        "prod": Group(name="prod", nodes={"node1": 300, "node2": 200}, restricted=False),
+    assert parse_ha_groups(CIB) == {
+        "nas": HaGroup(name="nas", nodes={"node1": 10}, restricted=True),
+        "prod": HaGroup(name="prod", nodes={"node1": 300, "node2": 200}, restricted=False),
     }
 
 
 def test_guests_are_resources_with_a_copy() -> None:
-    assert resources(CIB) == {
-        "container-db": Resource("container-db", None, "started", failback=False, local=True),
-        "vm-B_C3_BCro_201": Resource(
+    assert parse_ha_resources(CIB) == {
+        "container-db": HaResource("container-db", None, "started", failback=False, local=True),
+        "vm-B_C3_BCro_201": HaResource(
             "vm-B_C3_BCro_201", "nas", "stopped", failback=False, local=False
         ),
-        "vm-web": Resource("vm-web", "prod", "started", failback=True, local=True),
+        "vm-web": HaResource("vm-web", "prod", "started", failback=True, local=True),
     }
 
 
 def test_what_pacemaker_does_with_them() -> None:
-    found = {guest.name: (guest.state, guest.node) for guest in shown(resources(CIB), MONITOR)}
+    found = {
+        guest.name: (guest.state, guest.node)
+        for guest in build_ha_status(parse_ha_resources(CIB), MONITOR)
+    }
     assert found == {
         "db": ("failed", "node2"),
         "Büro 1": ("stopped", None),
@@ -43,15 +53,15 @@ def test_what_pacemaker_does_with_them() -> None:
     next(each for each in moving.iter("resource") if each.get("id") == "vm-web").set(
         "pending", "Migrating"
     )
-    assert shown(resources(CIB), moving)[-1].state == "migrating"
+    assert build_ha_status(parse_ha_resources(CIB), moving)[-1].state == "migrating"
 
 
 def test_the_list_as_json() -> None:
-    listed = Listed(
+    listed = HaOverview(
         enabled=False,
         why_off="no fencing",
-        guests=shown(resources(CIB), MONITOR),
-        groups=tuple(groups(CIB).values()),
+        guests=build_ha_status(parse_ha_resources(CIB), MONITOR),
+        groups=tuple(parse_ha_groups(CIB).values()),
     )
     found = json.loads(listed.model_dump_json())
     assert found["enabled"] is False and found["why_off"] == "no fencing"

@@ -6,34 +6,41 @@ from dataclasses import replace
 
 import pytest
 
-from agent.core.commands import explain
+from agent.core.command_plan import format_plan
 from agent.core.errors import SlipwayError
 from agent.guests.definitions.model import Claim
-from agent.guests.ha.model import Group, Resource
-from agent.guests.ha.plan import Candidate, HaSituation, add, remove, remove_group, set_group
+from agent.guests.ha.model import HaGroup, HaResource
+from agent.guests.ha.plan import (
+    HaCandidate,
+    HaSituation,
+    plan_ha_add,
+    plan_ha_remove,
+    plan_remove_group,
+    plan_set_group,
+)
 
 ONE, TWO = "1" * 64, "2" * 64
-PROD = Group(name="prod", nodes={"node1": 300, "node3": 200}, restricted=False)
-ONLY = Group(name="only", nodes={"node1": 300, "node3": 200}, restricted=True)
+PROD = HaGroup(name="prod", nodes={"node1": 300, "node3": 200}, restricted=False)
+ONLY = HaGroup(name="only", nodes={"node1": 300, "node3": 200}, restricted=True)
 HERE = HaSituation(
     "node1",
     frozenset({"node1", "node2", "node3"}),
     groups={"prod": PROD, "only": ONLY},
     disks={"vm-web": frozenset({"node1"})},
 )
-WEB = Candidate("vm-web", Claim("node1", (ONE,)))
+WEB = HaCandidate("vm-web", Claim("node1", (ONE,)))
 LOCAL = replace(WEB, local=("vda (/dev/zvol/rpool/guests/web)",), copied=("vda",))
-UNDER_HA = Resource("vm-web", "prod", "started", failback=False, local=False)
+UNDER_HA = HaResource("vm-web", "prod", "started", failback=False, local=False)
 
 
-def refusal(candidate: Candidate, situation: HaSituation, group: str | None = None) -> str:
+def refusal(candidate: HaCandidate, situation: HaSituation, group: str | None = None) -> str:
     with pytest.raises(SlipwayError) as error:
-        add(candidate, group, situation, failback=False)
+        plan_ha_add(candidate, group, situation, failback=False)
     return str(error.value)
 
 
 def test_a_machine_gets_a_resource_and_its_definition_is_the_copy() -> None:
-    said = explain(add(WEB, None, HERE, failback=False))
+    said = format_plan(plan_ha_add(WEB, None, HERE, failback=False))
     create = next(line for line in said.splitlines() if "resource create" in line)
     assert "vm-web ocf:slipway:VirtualDomain" in create
     assert "config=/var/lib/slipway/definitions/vm-web.xml" in create
@@ -50,7 +57,7 @@ def test_a_machine_gets_a_resource_and_its_definition_is_the_copy() -> None:
 
 
 def test_a_group_is_one_rule_and_failback_is_asked_for() -> None:
-    said = explain(add(WEB, "prod", HERE, failback=True))
+    said = format_plan(plan_ha_add(WEB, "prod", HERE, failback=True))
     rules = [line for line in said.splitlines() if "constraint location" in line]
     assert len(rules) == 1
     assert "score-attribute=slipway-group-prod 'defined slipway-group-prod'" in rules[0]
@@ -58,21 +65,25 @@ def test_a_group_is_one_rule_and_failback_is_asked_for() -> None:
 
 
 def test_all_changes_of_the_cib_are_one() -> None:
-    words = [each.argv for each in add(WEB, "only", HERE, failback=False) if each.argv[0] == "pcs"]
+    words = [
+        each.argv
+        for each in plan_ha_add(WEB, "only", HERE, failback=False)
+        if each.argv[0] == "pcs"
+    ]
     assert [each[1] for each in words] == ["cluster", "-f", "-f", "-f", "-f", "cluster"]
     assert "score=-INFINITY" in words[4] and words[4][-1] == "not_defined slipway-only-only"
 
 
 def test_a_moment_without_quorum_stops_no_guest_unless_somebody_wants_it() -> None:
-    said = explain(add(WEB, None, HERE, failback=False))
+    said = format_plan(plan_ha_add(WEB, None, HERE, failback=False))
     assert " property set no-quorum-policy=freeze migration-limit=2\n" in said
     decided = replace(HERE, properties={"no-quorum-policy": "stop", "migration-limit": "9"})
-    assert "property" not in explain(add(WEB, None, decided, failback=False))
+    assert "property" not in format_plan(plan_ha_add(WEB, None, decided, failback=False))
 
 
 def test_a_container_is_started_with_patience() -> None:
-    candidate = Candidate("container-db", Claim("node1", (ONE,)))
-    said = explain(add(candidate, None, HERE, failback=False))
+    candidate = HaCandidate("container-db", Claim("node1", (ONE,)))
+    said = format_plan(plan_ha_add(candidate, None, HERE, failback=False))
     assert "ocf:slipway:lxc config=/var/lib/slipway/definitions/container-db.conf" in said
     assert "op start timeout=180s" in said and "undefine" not in said
 
@@ -106,7 +117,7 @@ def test_what_ties_a_machine_to_its_node() -> None:
 def test_groups_must_exist_and_failback_needs_one() -> None:
     assert "there is no group test" in refusal(WEB, HERE, "test")
     with pytest.raises(SlipwayError, match="--failback requires an HA group"):
-        add(WEB, None, HERE, failback=True)
+        plan_ha_add(WEB, None, HERE, failback=True)
 
 
 def test_local_disks_need_replicas_wherever_the_guest_may_start() -> None:
@@ -116,21 +127,21 @@ def test_local_disks_need_replicas_wherever_the_guest_may_start() -> None:
     assert "no replica on node3" in refusal(LOCAL, HERE, "only")
     some = replace(HERE, disks={"vm-web": frozenset({"node1", "node3"})})
     assert "no replica on node2" in refusal(LOCAL, some, "prod")
-    said = explain(add(LOCAL, "only", some, failback=False))
+    said = format_plan(plan_ha_add(LOCAL, "only", some, failback=False))
     assert "'migrate_options=--p2p --unsafe --copy-storage-all --migrate-disks vda'" in said
     assert "migrateuri=tcp://%n" in said
 
 
 def test_a_guest_leaves_ha_and_goes_on() -> None:
     there = replace(HERE, resources={"vm-web": UNDER_HA})
-    done = remove("vm-web", there, node="node1", copied=True)
-    assert explain(done.begin).splitlines() == [
+    done = plan_ha_remove("vm-web", there, node="node1", copied=True)
+    assert format_plan(done.begin).splitlines() == [
         "virsh define /var/lib/slipway/definitions/vm-web.xml",
         "pcs property set stop-orphan-resources=false",
         "pcs resource delete --force vm-web",
     ]
     assert done.begin[1].undo == ("pcs", "property", "set", "stop-orphan-resources=")
-    assert explain(done.finish).splitlines() == [
+    assert format_plan(done.finish).splitlines() == [
         "crm_resource --refresh --resource vm-web",
         "pcs property set stop-orphan-resources=",
     ]
@@ -144,14 +155,14 @@ def test_what_is_not_taken_out_of_ha() -> None:
         (there, None, False, "has no copy"),
     ):
         with pytest.raises(SlipwayError, match=words):
-            remove("vm-web", situation, node=node, copied=copied)
+            plan_ha_remove("vm-web", situation, node=node, copied=copied)
 
 
 def test_a_group_is_an_attribute_of_its_nodes() -> None:
-    said = explain(set_group(PROD, replace(HERE, groups={})))
+    said = format_plan(plan_set_group(PROD, replace(HERE, groups={})))
     assert "node attribute node1 slipway-group-prod=300" in said
     changed = PROD.model_copy(update={"nodes": {"node2": 100}})
-    lines = explain(set_group(changed, HERE)).splitlines()[3:-2]
+    lines = format_plan(plan_set_group(changed, HERE)).splitlines()[3:-2]
     assert [line.partition("attribute ")[2] for line in lines] == [
         "node1 slipway-group-prod=",
         "node3 slipway-group-prod=",
@@ -171,16 +182,16 @@ def test_a_group_is_an_attribute_of_its_nodes() -> None:
 )
 def test_groups_that_cannot_work(change: dict[str, object], words: str) -> None:
     with pytest.raises(SlipwayError, match=words):
-        set_group(PROD.model_copy(update=change), HERE)
+        plan_set_group(PROD.model_copy(update=change), HERE)
 
 
 def test_a_group_with_guests_stays_what_it_is() -> None:
     used = replace(HERE, resources={"vm-web": UNDER_HA})
     with pytest.raises(SlipwayError, match="cannot become restricted while it has guests"):
-        set_group(PROD.model_copy(update={"restricted": True}), used)
+        plan_set_group(PROD.model_copy(update={"restricted": True}), used)
     with pytest.raises(SlipwayError, match="the group prod has guests: web"):
-        remove_group("prod", used)
-    set_group(PROD.model_copy(update={"nodes": {"node1": 1}}), used)
+        plan_remove_group("prod", used)
+    plan_set_group(PROD.model_copy(update={"nodes": {"node1": 1}}), used)
 
 
 def test_a_group_does_not_get_a_node_without_the_replica_of_its_guest() -> None:
@@ -191,12 +202,12 @@ def test_a_group_does_not_get_a_node_without_the_replica_of_its_guest() -> None:
     for own in ("node1", "node2"):
         asked = replace(used, own=own)
         with pytest.raises(SlipwayError, match="no replica on node2"):
-            set_group(ONLY.model_copy(update={"nodes": {"node1": 1, "node2": 2}}), asked)
-        set_group(ONLY, asked)
+            plan_set_group(ONLY.model_copy(update={"nodes": {"node1": 1, "node2": 2}}), asked)
+        plan_set_group(ONLY, asked)
 
 
 def test_a_group_without_guests_goes() -> None:
-    said = explain(remove_group("only", HERE))
+    said = format_plan(plan_remove_group("only", HERE))
     assert "node1 slipway-only-only=\n" in said and "node3 slipway-only-only=\n" in said
     with pytest.raises(SlipwayError, match="there is no group test"):
-        remove_group("test", HERE)
+        plan_remove_group("test", HERE)

@@ -2,12 +2,12 @@
 
 import pytest
 
-from agent.core.command import Result
-from agent.core.commands import perform
-from agent.core.proofs import NotProven
+from agent.core.command_plan import run_plan
+from agent.core.preconditions import PreconditionError
+from agent.core.process import ProcessResult
 from agent.guests.definitions.model import Claim
-from agent.guests.ha.model import Group
-from agent.guests.ha.plan import Candidate, HaSituation, add, set_group
+from agent.guests.ha.model import HaGroup
+from agent.guests.ha.plan import HaCandidate, HaSituation, plan_ha_add, plan_set_group
 
 SITUATION = HaSituation("node1", frozenset({"node1"}))
 
@@ -33,15 +33,15 @@ class Pcs:
             case "rm", _, *files:
                 self.files = {name: cib for name, cib in self.files.items() if name not in files}
             case "cibadmin", *_:
-                return Result(argv, 0, " ".join(f'id="{name}"' for name in self.cib), "")
+                return ProcessResult(argv, 0, " ".join(f'id="{name}"' for name in self.cib), "")
             case "virsh", "undefine", name, *_:
                 self.undefined.add(name)
-        return Result(argv, 0, "", "")
+        return ProcessResult(argv, 0, "", "")
 
 
 def add_vm(name, pcs):
-    candidate = Candidate(f"vm-{name}", Claim("node1", ("1" * 64,)))
-    perform(add(candidate, None, SITUATION, failback=False), pcs.run)
+    candidate = HaCandidate(f"vm-{name}", Claim("node1", ("1" * 64,)))
+    run_plan(plan_ha_add(candidate, None, SITUATION, failback=False), pcs.run)
 
 
 def test_two_guests_are_added_at_once():
@@ -52,12 +52,15 @@ def test_two_guests_are_added_at_once():
 
 def test_a_group_and_a_guest_are_added_at_once():
     pcs = Pcs(lambda pcs: add_vm("db", pcs))
-    perform(set_group(Group(name="prod", nodes={"node1": 1}, restricted=False), SITUATION), pcs.run)
+    run_plan(
+        plan_set_group(HaGroup(name="prod", nodes={"node1": 1}, restricted=False), SITUATION),
+        pcs.run,
+    )
     assert pcs.cib == {"node1", "vm-db"}
 
 
 def test_a_vm_keeps_its_definition_when_the_push_changed_nothing():
     pcs = Pcs(lambda pcs: [cib.clear() for cib in pcs.files.values()])
-    with pytest.raises(NotProven, match="Pacemaker has no resource vm-web"):
+    with pytest.raises(PreconditionError, match="Pacemaker has no resource vm-web"):
         add_vm("web", pcs)
     assert not pcs.undefined

@@ -10,8 +10,8 @@ import pytest
 from agent.cluster.network.csync2 import COPIES
 from agent.core.errors import SlipwayError
 from agent.core.wait import wait_until
-from agent.guests.definitions.model import claims, digest
-from agent.guests.definitions.replicas import Outcome, outcome_name
+from agent.guests.definitions.model import hash_definition, parse_claims
+from agent.guests.definitions.replication_records import ReplicationOutcome, format_outcome_name
 from agent.guests.maintenance import containers
 from tests.unit.agent.cluster.shared import Memory
 
@@ -25,13 +25,13 @@ class Members(Memory):
         super().__init__()
         self.path, self.own = path, "node1"
         self.awake = True
-        super().replace(f"guest-{KEY}__1", f"node1:{digest(TEXT)}")
+        super().replace(f"guest-{KEY}__1", f"node1:{hash_definition(TEXT)}")
 
     def replace(self, name: str, text: str) -> None:
         super().replace(name, text)
-        if name.startswith(containers.ARRIVING) and self.awake:
+        if name.startswith(containers.ARRIVING_PREFIX) and self.awake:
             self.own = "node2"
-            containers.take("node2", self, self.path / "node2/stopped")
+            containers.accept_containers("node2", self, self.path / "node2/stopped")
             self.own = "node1"
 
     def folder(self, name: str) -> Path:
@@ -51,7 +51,7 @@ def members(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Members:
 
     def finish(key: str, shared: Memory) -> None:
         assert (stopped / key).exists()
-        shared.replace(outcome_name(key, "node2"), str(Outcome("node1", 1 << 40)))
+        shared.replace(format_outcome_name(key, "node2"), str(ReplicationOutcome("node1", 1 << 40)))
         raise SlipwayError("mail: not replicated to node3: it is off")
 
     def shut_down(_seconds: float, ran: Path, only: set[str]) -> None:
@@ -61,48 +61,48 @@ def members(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Members:
     def wait(condition: Callable[[], bool], _seconds: float, what: str, pause: float) -> None:
         wait_until(condition, 0, what, pause)
 
-    monkeypatch.setattr(containers, "folder_of", made.folder)
-    monkeypatch.setattr(containers, "copy_of", lambda _key: copy)
-    monkeypatch.setattr(containers, "finish", finish)
+    monkeypatch.setattr(containers, "container_dir", made.folder)
+    monkeypatch.setattr(containers, "definition_copy_path", lambda _key: copy)
+    monkeypatch.setattr(containers, "run_final_replication", finish)
     monkeypatch.setattr(containers, "wait_until", wait)
-    monkeypatch.setattr(containers.shutdown, "running", lambda: {KEY})
-    monkeypatch.setattr(containers.shutdown, "limit", lambda: 9)
-    monkeypatch.setattr(containers.shutdown, "shut_down", shut_down)
+    monkeypatch.setattr(containers.shutdown, "list_running_guests", lambda: {KEY})
+    monkeypatch.setattr(containers.shutdown, "read_shutdown_timeout", lambda: 9)
+    monkeypatch.setattr(containers.shutdown, "shut_down_local_guests", shut_down)
     return made
 
 
 def test_the_other_member_has_all_of_it(members: Members, tmp_path: Path) -> None:
-    containers.send(KEY, "node2", members, tmp_path / "node1/stopped")
-    assert claims(members.texts())[KEY].node == "node2"
+    containers.send_container(KEY, "node2", members, tmp_path / "node1/stopped")
+    assert parse_claims(members.texts())[KEY].node == "node2"
     there = tmp_path / "node2"
     assert (there / "mail/config").read_text() == TEXT
     assert (there / "mail/slipway.json").read_text() == RECORD
     assert (there / "stopped" / KEY).exists()
     assert [path for path in (tmp_path / "node1").rglob("*") if path.is_file()] == []
-    assert not containers.arrivals(members.texts(), "node2")
+    assert not containers.parse_arrivals(members.texts(), "node2")
 
 
 def test_what_comes_to_a_node_and_is_gone_keeps_nobody_waiting(
     members: Members, tmp_path: Path
 ) -> None:
     Memory.replace(members, "arriving-container-gone", "node2:start:")
-    containers.take("node2", members, tmp_path / "stopped")
-    assert not containers.arrivals(members.texts(), "node2")
+    containers.accept_containers("node2", members, tmp_path / "stopped")
+    assert not containers.parse_arrivals(members.texts(), "node2")
 
 
 def test_it_stays_when_nobody_takes_it(members: Members, tmp_path: Path) -> None:
     members.awake = False
     with pytest.raises(SlipwayError, match="still waiting for node2 to take container mail"):
-        containers.send(KEY, "node2", members, tmp_path / "node1/stopped")
-    assert claims(members.texts())[KEY].node == "node1"
-    assert not containers.arrivals(members.texts(), "node2")
+        containers.send_container(KEY, "node2", members, tmp_path / "node1/stopped")
+    assert parse_claims(members.texts())[KEY].node == "node1"
+    assert not containers.parse_arrivals(members.texts(), "node2")
     assert (tmp_path / "node1/stopped" / KEY).exists() and members.folder("mail/config").exists()
 
 
 def test_it_stays_when_its_last_copy_does_not_arrive(
     members: Members, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(containers, "finish", lambda *_: None)
+    monkeypatch.setattr(containers, "run_final_replication", lambda *_: None)
     with pytest.raises(SlipwayError, match="the final replication to node2 failed"):
-        containers.send(KEY, "node2", members, tmp_path / "node1/stopped")
+        containers.send_container(KEY, "node2", members, tmp_path / "node1/stopped")
     assert members.folder("mail/config").exists()

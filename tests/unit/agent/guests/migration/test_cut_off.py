@@ -10,19 +10,19 @@ from dataclasses import dataclass, field, replace
 
 import pytest
 
-from agent.cluster.network.libvirt import uri
-from agent.cluster.pacemaker.monitor import NodeState
-from agent.core.command import Result
+from agent.cluster.network.libvirt import member_uri
+from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.core.errors import CommandFailed, SlipwayError
+from agent.core.process import ProcessResult
 from agent.guests.definitions.model import Claim
-from agent.guests.migration import work
-from agent.guests.migration.plan import MigrationMembers, Moving, Target
+from agent.guests.migration import operations
+from agent.guests.migration.plan import MigratingGuest, MigrationMembers, MigrationTarget
 from agent.node.hypervisor import Volume
-from agent.storages.disks import Disk
+from agent.storages.disks import VmDisk
 from tests.accidents.actions import CUTS, FAILURES, Incident
 from tests.accidents.chance import SEED
 
-DISK = Disk("vda", "/var/lib/libvirt/images/web", shared=False)
+DISK = VmDisk("vda", "/var/lib/libvirt/images/web", shared=False)
 MEMBERS = frozenset({"node1", "node2"})
 CLUSTER = MigrationMembers(
     "node1", MEMBERS, {name: NodeState(name, True, False, False, False) for name in MEMBERS}
@@ -53,27 +53,27 @@ class Both:
             ("look_at", self.look_at),
             ("check_unneeded", self.check_unneeded),
         ):
-            monkeypatch.setattr(work, name, stand_in)
-        monkeypatch.setattr(work.hypervisor, "active", lambda at: self.running(at))
+            monkeypatch.setattr(operations, name, stand_in)
+        monkeypatch.setattr(operations.hypervisor, "list_active_vms", lambda at: self.running(at))
 
     def check_unneeded(self, _disk, *, but):
         if self.twin:
             raise SlipwayError("it is in use by these guests: vm twin")
 
     def running(self, at):
-        node = next(node for name, node in self.nodes.items() if uri(name) == at)
+        node = next(node for name, node in self.nodes.items() if member_uri(name) == at)
         return {name: True for name, runs in node.guests.items() if runs}
 
     def moving(self, _name):
         volume = Volume("local", "web", 1 << 30, "raw")
         runs = self.nodes[self.own].guests.get("web", False)
         claim = Claim(self.owner, ("1" * 64,))
-        return Moving("vm-web", claim, runs=runs, disks=(DISK,), volumes={"vda": volume})
+        return MigratingGuest("vm-web", claim, runs=runs, disks=(DISK,), volumes={"vda": volume})
 
     def look_at(self, name):
         node = self.nodes[name]
         volumes = frozenset(f"local/{volume}" for volume in node.volumes)
-        return Target(frozenset({"local"}), volumes, frozenset(node.guests))
+        return MigrationTarget(frozenset({"local"}), volumes, frozenset(node.guests))
 
     def run(self, argv, *, check=True, **_options):
         here, there = self.nodes[self.own], self.nodes[self.other]
@@ -96,11 +96,11 @@ class Both:
             case _:
                 if check:
                     raise CommandFailed(tuple(argv), 1, "no")
-                return Result(tuple(argv), 1, "", "")
-        return Result(tuple(argv), 0, "", "")
+                return ProcessResult(tuple(argv), 1, "", "")
+        return ProcessResult(tuple(argv), 0, "", "")
 
     def migrate(self):
-        work.migrate("web", self.other, self.own, show=False)
+        operations.migrate("web", self.other, self.own, show=False)
 
     def settle(self):
         """The members know again where it runs, and a person goes there, who has removed what an
@@ -180,8 +180,8 @@ def test_a_migration_that_does_not_converge_is_cancelled(monkeypatch):
             raise CommandFailed(argv, 1, "operation aborted")
         return both.run(argv, **options)
 
-    monkeypatch.setattr(work, "run", run)
-    monkeypatch.setattr(work, "time_limit", lambda _moving: 0.01)
+    monkeypatch.setattr(operations, "run", run)
+    monkeypatch.setattr(operations, "compute_migration_timeout", lambda _moving: 0.01)
     with pytest.raises(SlipwayError, match="was cancelled"):
-        work.migrate("web", "node2", "node1", show=False)
+        operations.migrate("web", "node2", "node1", show=False)
     assert both.nodes["node1"].guests["web"] and "web" not in both.nodes["node2"].volumes

@@ -6,14 +6,20 @@ from dataclasses import replace
 
 import pytest
 
-from agent.cluster.pacemaker.monitor import NodeState
-from agent.core.commands import explain
+from agent.cluster.pacemaker.crm_mon import NodeState
+from agent.core.command_plan import format_plan
 from agent.core.errors import SlipwayError
 from agent.guests.definitions.model import Claim
-from agent.guests.ha.model import Group, Resource
-from agent.guests.migration.plan import MigrationMembers, Moving, Target, check, plan
+from agent.guests.ha.model import HaGroup, HaResource
+from agent.guests.migration.plan import (
+    MigratingGuest,
+    MigrationMembers,
+    MigrationTarget,
+    check_migration,
+    plan_migration,
+)
 from agent.node.hypervisor import Volume
-from agent.storages.disks import Disk
+from agent.storages.disks import VmDisk
 
 
 def node(
@@ -37,42 +43,44 @@ HERE = MigrationMembers(
         "node4": node("node4", online=False),
     },
 )
-SHARED = Disk("vda", "/var/lib/slipway/storages/nas/web.qcow2", shared=True)
-LOCAL = Disk("vdb", "/var/lib/libvirt/images/data.qcow2", shared=False)
-WEB = Moving("vm-web", Claim("node1", ("1" * 64,)), disks=(SHARED,))
+SHARED = VmDisk("vda", "/var/lib/slipway/storages/nas/web.qcow2", shared=True)
+LOCAL = VmDisk("vdb", "/var/lib/libvirt/images/data.qcow2", shared=False)
+WEB = MigratingGuest("vm-web", Claim("node1", ("1" * 64,)), disks=(SHARED,))
 BOTH = replace(
     WEB, disks=(SHARED, LOCAL), volumes={"vdb": Volume("local", "data.qcow2", 1 << 30, "qcow2")}
 )
-READY = Target(pools=frozenset({"local"}))
-UNDER_HA = replace(WEB, resource=Resource("vm-web", None, "started", False, False), state="started")
-PROD = Group(name="prod", nodes={"node1": 300, "node2": 200}, restricted=True)
+READY = MigrationTarget(pools=frozenset({"local"}))
+UNDER_HA = replace(
+    WEB, resource=HaResource("vm-web", None, "started", False, False), state="started"
+)
+PROD = HaGroup(name="prod", nodes={"node1": 300, "node2": 200}, restricted=True)
 
 
-def refusal(moving: Moving, node: str = "node2", target: Target = READY) -> str:
+def refusal(moving: MigratingGuest, node: str = "node2", target: MigrationTarget = READY) -> str:
     with pytest.raises(SlipwayError) as error:
-        plan(moving, node, HERE, target)
+        plan_migration(moving, node, HERE, target)
     return str(error.value)
 
 
 def test_a_machine_on_shared_storage_moves_through_libvirts_own_connection() -> None:
-    move = plan(WEB, "node2", HERE, Target())
-    assert explain(move.begin) == (
+    move = plan_migration(WEB, "node2", HERE, MigrationTarget())
+    assert format_plan(move.begin) == (
         "virsh migrate --live --auto-converge --p2p --unsafe --tunnelled --persistent web "
         "qemu+tls://node2/system"
     )
-    assert explain(move.finish).splitlines() == [
+    assert format_plan(move.finish).splitlines() == [
         "slipway guest give vm web node2",
         "virsh undefine web --keep-nvram --keep-tpm",
     ]
 
 
 def test_a_machine_that_starts_with_its_node_goes_on_to() -> None:
-    move = plan(replace(WEB, autostart=True), "node2", HERE, Target())
-    assert "virsh --connect qemu+tls://node2/system autostart web" in explain(move.finish)
+    move = plan_migration(replace(WEB, autostart=True), "node2", HERE, MigrationTarget())
+    assert "virsh --connect qemu+tls://node2/system autostart web" in format_plan(move.finish)
 
 
 def test_local_disks_are_copied_and_no_others() -> None:
-    move = plan(BOTH, "node2", HERE, READY)
+    move = plan_migration(BOTH, "node2", HERE, READY)
     create, migrate = move.begin
     assert str(create) == (
         "virsh --connect qemu+tls://node2/system vol-create-as --pool local --name data.qcow2 "
@@ -86,14 +94,16 @@ def test_local_disks_are_copied_and_no_others() -> None:
 
 def test_replicas_are_written_over_and_stay_behind() -> None:
     keeps = replace(BOTH, keeps=frozenset({"node1", "node2"}))
-    move = plan(keeps, "node2", HERE, replace(READY, volumes=frozenset({"local/data.qcow2"})))
+    move = plan_migration(
+        keeps, "node2", HERE, replace(READY, volumes=frozenset({"local/data.qcow2"}))
+    )
     assert len(move.begin) == 1
     assert move.forget == ()
 
 
 def test_a_machine_that_is_off_moves_without_local_disks() -> None:
-    move = plan(replace(WEB, runs=False), "node2", HERE, Target())
-    assert "virsh migrate --offline --persistent web" in explain(move.begin)
+    move = plan_migration(replace(WEB, runs=False), "node2", HERE, MigrationTarget())
+    assert "virsh migrate --offline --persistent web" in format_plan(move.begin)
     assert "web is stopped, and these disks" in refusal(replace(BOTH, runs=False))
 
 
@@ -115,7 +125,7 @@ def test_nodes_that_take_nothing(where: str, words: str) -> None:
 def test_a_node_that_does_not_take_part_fully(seen: NodeState) -> None:
     cluster = replace(HERE, nodes={"node2": seen})
     with pytest.raises(SlipwayError, match="node2 is offline"):
-        check(WEB, "node2", cluster)
+        check_migration(WEB, "node2", cluster)
 
 
 def test_guests_that_do_not_move() -> None:
@@ -127,7 +137,7 @@ def test_guests_that_do_not_move() -> None:
 
 
 def test_what_the_other_node_lacks_or_has() -> None:
-    assert "node2 has no storage local" in refusal(BOTH, target=Target())
+    assert "node2 has no storage local" in refusal(BOTH, target=MigrationTarget())
     taken = replace(READY, volumes=frozenset({"local/data.qcow2"}))
     assert "node2 has a disk data.qcow2 in local already" in refusal(BOTH, target=taken)
     assert "in no pool of libvirt" in refusal(replace(BOTH, volumes={}))
@@ -138,21 +148,21 @@ def test_what_the_other_node_lacks_or_has() -> None:
 
 def test_a_guest_under_ha_moves_through_pacemaker_from_anywhere() -> None:
     moving = replace(UNDER_HA, claim=Claim("node3", ("1" * 64,)))
-    move = plan(moving, "node2", HERE, Target())
-    assert explain(move.begin) == "pcs resource move vm-web node2 --wait=3600"
+    move = plan_migration(moving, "node2", HERE, MigrationTarget())
+    assert format_plan(move.begin) == "pcs resource move vm-web node2 --wait=3600"
     assert move.finish == ()
 
 
 def test_ha_refuses_what_pacemaker_would_undo() -> None:
-    failback = Resource("vm-web", "prod", "started", failback=True, local=False)
+    failback = HaResource("vm-web", "prod", "started", failback=True, local=False)
     moving = replace(UNDER_HA, resource=failback, group=PROD)
     assert "would fail back at once: its group prod prefers node1" in refusal(moving)
     more = replace(HERE, nodes=HERE.nodes | {"node4": node("node4")})
-    group = Group(name="prod", nodes={"node1": 100, "node2": 200}, restricted=False)
+    group = HaGroup(name="prod", nodes={"node1": 100, "node2": 200}, restricted=False)
     with pytest.raises(SlipwayError, match="prefers node2, node1"):
-        plan(replace(moving, group=group), "node4", more, Target())
+        plan_migration(replace(moving, group=group), "node4", more, MigrationTarget())
     stays = replace(moving, resource=replace(failback, failback=False))
-    plan(stays, "node2", HERE, Target())
+    plan_migration(stays, "node2", HERE, MigrationTarget())
     other = PROD.model_copy(update={"nodes": {"node1": 1}})
     assert "is restricted to its group prod" in refusal(replace(stays, group=other))
     assert "vm web is failed" in refusal(replace(UNDER_HA, state="failed"))
@@ -160,6 +170,6 @@ def test_ha_refuses_what_pacemaker_would_undo() -> None:
 
 
 def test_ha_with_local_disks_needs_a_replica_there() -> None:
-    local = replace(UNDER_HA, resource=Resource("vm-web", None, "started", False, local=True))
+    local = replace(UNDER_HA, resource=HaResource("vm-web", None, "started", False, local=True))
     assert "has local disks and no replica on node2" in refusal(local)
-    plan(replace(local, keeps=frozenset({"node2"})), "node2", HERE, Target())
+    plan_migration(replace(local, keeps=frozenset({"node2"})), "node2", HERE, MigrationTarget())

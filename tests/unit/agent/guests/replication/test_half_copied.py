@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
+from agent.core.process import run
 from agent.core.template import TEMPLATES
 from tests.unit.agent.own_node import install, own_folders, stand_in
 

@@ -10,21 +10,21 @@ from pathlib import Path
 import pytest
 
 from agent.__main__ import dispatch
-from agent.core.command import ENVIRONMENT, run
 from agent.core.errors import SlipwayError
+from agent.core.process import ENVIRONMENT, run
 from agent.core.template import TEMPLATES
-from agent.guests.containers import look as containers
+from agent.guests.containers import query as containers
 from agent.guests.containers.zfs import ZfsVolumes
-from agent.guests.definitions import start
-from agent.guests.definitions.replicas import replicas
-from agent.guests.ha import look as ha
+from agent.guests.definitions import start_guard
+from agent.guests.definitions.replication_records import parse_replica_nodes
 from agent.guests.ha import plan as ha_plan
-from agent.guests.replication import plan, work
-from agent.guests.replication.align import find_instant
-from agent.guests.replication.aside import SeenDataset
+from agent.guests.ha import query as ha
+from agent.guests.replication import operations, plan
+from agent.guests.replication.align import find_common_snapshot
+from agent.guests.replication.diverged_disks import DatasetState
 from agent.node.storage import Zfs
 from tests.places import DATA
-from tests.unit.agent.guests.replication.test_work import GUARD, HERE, MACHINE, THERE, cib
+from tests.unit.agent.guests.replication.test_operations import GUARD, HERE, MACHINE, THERE, cib
 from tests.unit.agent.own_node import PROGRAMS, stand_in
 
 __all__ = ["cib"]
@@ -45,7 +45,7 @@ def add_second_disk():
 
 @pytest.fixture
 def job(cib):
-    work.add("web", ["node2"], 900, show=False)
+    operations.add_job("web", ["node2"], 900, show=False)
     return cib
 
 
@@ -63,7 +63,7 @@ def list_snapshots(place):
 
 
 def replicate():
-    work.run_job("web", show=False)
+    operations.run_job("web", show=False)
 
 
 def test_both_disks_are_from_one_instant_also_after_a_failure_between_them(job, monkeypatch):
@@ -88,7 +88,7 @@ def test_both_disks_are_from_one_instant_also_after_a_failure_between_them(job, 
 
 
 def seen(*names, written=0):
-    return SeenDataset(tuple((name, "1") for name in names), written)
+    return DatasetState(tuple((name, "1") for name in names), written)
 
 
 ONE, TWO, OLD = "syncoid_a_1.instant", "syncoid_a_2.instant", "syncoid_a_b_2026-01-01:00:00:00"
@@ -105,11 +105,11 @@ ONE, TWO, OLD = "syncoid_a_1.instant", "syncoid_a_2.instant", "syncoid_a_b_2026-
     ],
 )
 def test_only_an_instant_that_loses_nothing_else_is_chosen(first, second, instant):
-    assert find_instant({"a": first, "b": second}) == instant
+    assert find_common_snapshot({"a": first, "b": second}) == instant
 
 
 def test_the_hook_aligns_once_and_never_after_a_migration(cib):
-    marker, calls = start.FROM_REPLICA / "vm-web", Path("/etc/calls")
+    marker, calls = start_guard.FROM_REPLICA_DIR / "vm-web", Path("/etc/calls")
     marker.parent.mkdir(parents=True)
     stand_in("slipway", f'echo "$*" >> {calls}')
     for actions in (("restore", "restore"), ("begin", "restore")):
@@ -122,7 +122,7 @@ def test_the_hook_aligns_once_and_never_after_a_migration(cib):
 def test_a_replica_of_the_last_release_continues_past_its_guard(job):
     add_second_disk()
     shutil.copy(OLD_GUARD, GUARD)
-    for each in plan.send(work.disks("web"), "node2"):
+    for each in plan.plan_send(operations.read_guest_disks("web"), "node2"):
         run([word.replace("--no-sync-snap", "--identifier=node2") for word in each.argv])
     stand_in("syncoid", f'{SYNCOID} "$@" | tee -a /etc/said')
     write("second")
@@ -130,7 +130,7 @@ def test_a_replica_of_the_last_release_continues_past_its_guard(job):
     assert read_replica() == ["second", "second"]
     assert Path("/etc/said").read_text().count("Sending incremental") == 2
     (only,) = list_snapshots(THERE)
-    assert list_snapshots(HERE) == {only} and only.endswith(plan.INSTANT)
+    assert list_snapshots(HERE) == {only} and only.endswith(plan.ATOMIC_SNAPSHOT_SUFFIX)
 
 
 def test_removed_snapshots_leave_the_replica_and_names_can_be_used_again(job):
@@ -167,7 +167,7 @@ def test_a_replicated_container_can_be_rolled_back(cib):
     for label in ("before", ONE):
         (disk / "data").write_text(label)
         run(["zfs", "snapshot", f"tank/container-mail@{label}"])
-    assert containers.snapshots("mail", storage) == ("before",)
+    assert containers.list_snapshots("mail", storage) == ("before",)
     for each in ZfsVolumes(storage).rollback("mail", "before", (), 0):
         run(each.argv)
     assert (disk / "data").read_text() == "before"
@@ -188,11 +188,11 @@ def test_a_syncoid_that_succeeds_without_sending_is_a_failure(job, cause):
 def test_a_final_replication_that_is_killed_is_listed_as_failed(job, monkeypatch):
     replicate()
     with monkeypatch.context() as patched, pytest.raises(SystemExit):
-        patched.setattr(work, "transfer", lambda *_: sys.exit())
-        work.finish("vm-web")
-    assert work.listed().jobs[0].error == work.UNFINISHED
-    work.finish("vm-web")
-    assert work.listed().jobs[0].error == ""
+        patched.setattr(operations, "update_replica", lambda *_: sys.exit())
+        operations.run_final_replication("vm-web")
+    assert operations.read_replication_status().jobs[0].error == operations.UNFINISHED_MESSAGE
+    operations.run_final_replication("vm-web")
+    assert operations.read_replication_status().jobs[0].error == ""
 
 
 def test_no_replica_is_complete_after_a_disk_was_added(job):
@@ -200,28 +200,28 @@ def test_no_replica_is_complete_after_a_disk_was_added(job):
     add_second_disk()
     job.replace("maintenance-node2", "empty:5:return:")
     replicate()
-    assert replicas(job.texts()) == {"vm-web": set()}
+    assert parse_replica_nodes(job.texts()) == {"vm-web": set()}
 
 
 @pytest.mark.parametrize("owner", ["node1", "node2"])
 def test_only_a_start_from_a_replica_is_marked_for_the_hook(job, monkeypatch, owner):
     job.replace("guest-vm-web__2", f"{owner}:{'1' * 64}")
-    monkeypatch.setattr(start.local, "configured", lambda: True)
-    monkeypatch.setattr(start, "has_quorum", lambda _: True)
-    monkeypatch.setattr(start.look, "managed", lambda: {"vm-web"})
-    monkeypatch.setattr(start, "check", lambda _: None)
-    start.may_start("vm", "web")
-    assert (start.FROM_REPLICA / "vm-web").exists() == (owner == "node2")
+    monkeypatch.setattr(start_guard.local_daemons, "is_cluster_configured", lambda: True)
+    monkeypatch.setattr(start_guard, "has_quorum", lambda _: True)
+    monkeypatch.setattr(start_guard.query, "list_ha_guests", lambda: {"vm-web"})
+    monkeypatch.setattr(start_guard, "check_takeover", lambda _: None)
+    start_guard.authorize_start("vm", "web")
+    assert (start_guard.FROM_REPLICA_DIR / "vm-web").exists() == (owner == "node2")
 
 
 def test_ha_needs_a_successful_replica_of_todays_disks(job, monkeypatch):
     monkeypatch.setattr(ha.hypervisor, "read_definition", lambda _: "")
-    monkeypatch.setattr(ha.hypervisor, "ties", lambda _: ())
+    monkeypatch.setattr(ha.hypervisor, "list_node_local_state", lambda _: ())
 
     def add():
         pair = frozenset({"node1", "node2"})
-        situation = replace(ha.ha_situation("node1"), members=pair, why_off="")
-        return ha_plan.add(ha.candidate("web"), None, situation, failback=False)
+        situation = replace(ha.read_ha_situation("node1"), members=pair, why_off="")
+        return ha_plan.plan_ha_add(ha.read_ha_candidate("web"), None, situation, failback=False)
 
     job.replace("disks-vm-web", "node1:tank/web")
     job.replace("replicated-vm-web__node2", "node1:1000:4096:")

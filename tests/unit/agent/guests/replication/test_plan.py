@@ -6,44 +6,46 @@ from dataclasses import replace
 
 import pytest
 
-from agent.core.command import run
-from agent.core.commands import explain
+from agent.core.command_plan import format_plan
 from agent.core.errors import SlipwayError
+from agent.core.process import run
 from agent.guests.definitions.model import Claim
-from agent.guests.definitions.replicas import Job
+from agent.guests.definitions.replication_records import ReplicationJob
 from agent.guests.replication import plan
-from agent.guests.replication.plan import Disks, Place, ReplicationMembers
-from agent.storages.disks import Disk, disks_of
+from agent.guests.replication.plan import GuestDisks, HaPlacement, ReplicationMembers
+from agent.storages.disks import VmDisk, list_vm_disks
 from tests.unit.agent.guest_model.samples import CONTAINER, STORAGES, VMS
 
 OWN = Claim("node1", ("1" * 64,))
-WEB = Disks("vm-web", OWN, ("rpool/guests/web", "rpool/guests/data"))
+WEB = GuestDisks("vm-web", OWN, ("rpool/guests/web", "rpool/guests/data"))
 HERE = ReplicationMembers("node1", frozenset({"node1", "node2", "node3"}))
-JOB = Job(900, ("node1", "node2", "node3"))
+JOB = ReplicationJob(900, ("node1", "node2", "node3"))
 
 
-def refusal(what: Disks, *nodes: str, every: int = 900, cluster: ReplicationMembers = HERE) -> str:
+def refusal(
+    what: GuestDisks, *nodes: str, every: int = 900, cluster: ReplicationMembers = HERE
+) -> str:
     with pytest.raises(SlipwayError) as error:
-        plan.job(what, nodes, every, cluster)
+        plan.plan_job(what, nodes, every, cluster)
     return str(error.value)
 
 
 def test_a_job_names_all_members_that_keep_the_disks() -> None:
-    job = plan.job(WEB, ("node3", "node2", "node1"), 900, HERE)
+    job = plan.plan_job(WEB, ("node3", "node2", "node1"), 900, HERE)
     assert job == JOB and str(job) == "900:node1,node2,node3"
     assert job.targets("node1") == ("node2", "node3")
     assert job.targets("node2") == ("node1", "node3")
 
 
 def test_disks_that_cannot_be_replicated() -> None:
-    found = plan.disks(
+    found = plan.classify_vm_disks(
         "vm-web",
         OWN,
         (
-            Disk("vda", "/dev/zvol/rpool/guests/web", shared=False, dataset="rpool/guests/web"),
-            Disk("vdb", "/var/lib/libvirt/images/web.qcow2", shared=False),
-            Disk("vdc", "/var/lib/slipway/storages/nas/x.qcow2", shared=True),
-            Disk("sda", "/srv/debian.iso", shared=False, disk=False),
+            VmDisk("vda", "/dev/zvol/rpool/guests/web", shared=False, dataset="rpool/guests/web"),
+            VmDisk("vdb", "/var/lib/libvirt/images/web.qcow2", shared=False),
+            VmDisk("vdc", "/var/lib/slipway/storages/nas/x.qcow2", shared=True),
+            VmDisk("sda", "/srv/debian.iso", shared=False, disk=False),
         ),
     )
     assert found.datasets == ("rpool/guests/web",)
@@ -67,7 +69,7 @@ def test_jobs_that_cannot_work() -> None:
 def test_what_ha_needs_stays() -> None:
     needing = replace(HERE, jobs={"vm-web": JOB}, needed={"vm-web": frozenset({"node1", "node3"})})
     assert "may start on node3 from a replica" in refusal(WEB, "node2", cluster=needing)
-    plan.job(WEB, ("node3",), 900, needing)
+    plan.plan_job(WEB, ("node3",), 900, needing)
     with pytest.raises(SlipwayError, match="is HA-managed and may start on node3"):
         plan.check_removal("vm-web", needing)
 
@@ -84,18 +86,23 @@ def test_only_jobs_that_there_are_run_and_end() -> None:
 
 
 @pytest.mark.parametrize(
-    "place", [Place("node1", "migrating"), Place("node2", "started"), Place("node1", "failed")]
+    "place",
+    [
+        HaPlacement("node1", "migrating"),
+        HaPlacement("node2", "started"),
+        HaPlacement("node1", "failed"),
+    ],
 )
-def test_a_guest_that_moves_is_not_replicated(place: Place) -> None:
+def test_a_guest_that_moves_is_not_replicated(place: HaPlacement) -> None:
     known = replace(HERE, jobs={"vm-web": JOB})
     with pytest.raises(SlipwayError, match=f"is {place.state} on {place.node}"):
         plan.check_run(WEB, known, place)
-    for fine in (Place("node1", "started"), Place(None, "stopped")):
+    for fine in (HaPlacement("node1", "started"), HaPlacement(None, "stopped")):
         assert plan.check_run(WEB, known, fine) == JOB
 
 
 def test_syncoid_knows_the_server_and_its_own_snapshots() -> None:
-    snapshot, *said = explain(plan.copy(WEB, "node2")).splitlines()
+    snapshot, *said = format_plan(plan.plan_replication(WEB, "node2")).splitlines()
     assert snapshot.split()[2:] == [
         f"{dataset}@syncoid_node2_node1_THIS-RUN.instant" for dataset in WEB.datasets
     ]
@@ -117,30 +124,30 @@ RESUMED = "Resuming interrupted zfs send/receive from a/x to root@node2:a/x (~ 2
 
 
 def test_what_syncoid_says_it_sends() -> None:
-    assert plan.sent(FULL) == 4096
-    assert plan.sent(RESUMED + INCREMENTAL) == 7 * (1 << 19)
-    assert plan.sent("INFO: no snapshots on source newer") == 0
+    assert plan.parse_sent_bytes(FULL) == 4096
+    assert plan.parse_sent_bytes(RESUMED + INCREMENTAL) == 7 * (1 << 19)
+    assert plan.parse_sent_bytes("INFO: no snapshots on source newer") == 0
 
 
 def test_timers_are_with_the_member_that_has_the_guest() -> None:
-    known = {"vm-web": JOB, "vm-mail": Job(60, ("node1", "node2"))}
+    known = {"vm-web": JOB, "vm-mail": ReplicationJob(60, ("node1", "node2"))}
     claims = {"vm-web": OWN, "vm-mail": Claim("node2", ("2" * 64,))}
-    units = plan.units(known, claims, "node1")
+    units = plan.render_units(known, claims, "node1")
     assert set(units) == {"slipway-replicate-vm-web.service", "slipway-replicate-vm-web.timer"}
     assert "OnUnitActiveSec=900" in units["slipway-replicate-vm-web.timer"]
     assert "slipway replicate run web\n" in units["slipway-replicate-vm-web.service"]
-    assert plan.units(known, claims, "node3") == {}
+    assert plan.render_units(known, claims, "node3") == {}
 
 
 def test_timers_come_change_and_go() -> None:
-    units = plan.units({"vm-web": JOB}, {"vm-web": OWN}, "node1")
-    assert plan.bring_units(units, units) == ()
-    said = explain(plan.bring_units({}, units))
+    units = plan.render_units({"vm-web": JOB}, {"vm-web": OWN}, "node1")
+    assert plan.plan_unit_changes(units, units) == ()
+    said = format_plan(plan.plan_unit_changes({}, units))
     assert said.endswith(
         "systemctl daemon-reload\nsystemctl enable slipway-replicate-vm-web.timer\n"
         "systemctl restart slipway-replicate-vm-web.timer"
     )
-    said = explain(plan.bring_units(units, {}))
+    said = format_plan(plan.plan_unit_changes(units, {}))
     assert said.startswith("systemctl disable --now slipway-replicate-vm-web.timer\nrm ")
 
 
@@ -148,24 +155,26 @@ def test_the_reason_is_what_a_program_said_not_syncoids_pipe() -> None:
     said = f"""{RESUMED}{INCREMENTAL}tank/web is in use on node1
 CRITICAL ERROR:  zfs send 'tank/web' | ssh root@node1 ' zfs receive' failed: 32256 at line 889.
 """
-    assert plan.reason(said) == "tank/web is in use on node1"
-    assert plan.reason("CRITICAL ERROR: no snapshot\n") == "CRITICAL ERROR: no snapshot"
+    assert plan.parse_failure_reason(said) == "tank/web is in use on node1"
+    assert (
+        plan.parse_failure_reason("CRITICAL ERROR: no snapshot\n") == "CRITICAL ERROR: no snapshot"
+    )
 
 
 def test_ssh_asks_nobody_trusts_no_stranger_and_shows_one_key() -> None:
-    options = [word for word in plan.on_target("node2", "true").argv if "=" in word]
+    options = [word for word in plan.make_ssh_command("node2", "true").argv if "=" in word]
     said = run(["ssh", "-G", *(f"-o{each}" for each in options), "node2"]).stdout.splitlines()
     assert {"batchmode yes", "stricthostkeychecking true", "identitiesonly yes"} <= set(said)
 
 
 def test_a_reason_in_syncoids_own_words_is_one_line() -> None:
-    assert plan.reason("WARN: a\nCRITICAL ERROR: b\n") == "WARN: a CRITICAL ERROR: b"
+    assert plan.parse_failure_reason("WARN: a\nCRITICAL ERROR: b\n") == "WARN: a CRITICAL ERROR: b"
 
 
 def test_a_vm_with_disks_in_two_pools_is_paused_for_its_snapshots():
     what = replace(WEB, datasets=("fast/a", "slow/b", "fast/c"))
-    commands = plan.take_snapshots(what, "now", pause=True)
-    assert explain(commands).splitlines() == [
+    commands = plan.plan_snapshots(what, "now", pause=True)
+    assert format_plan(commands).splitlines() == [
         "virsh suspend --domain web",
         "zfs snapshot fast/a@now fast/c@now",
         "zfs snapshot slow/b@now",
@@ -189,18 +198,18 @@ EXPECTED = {
 @pytest.mark.parametrize("name", [*VMS, "mounts"])
 def test_realistic_guests(name):
     refused, omitted = EXPECTED[name]
-    what = plan.judge_parts(WEB, VMS.get(name, CONTAINER).parts, STORAGES)
+    what = plan.add_unreplicated_parts(WEB, VMS.get(name, CONTAINER).parts, STORAGES)
     assert omitted in "; ".join(what.omitted) and len(what.refused) == bool(refused)
     cluster = plan.ReplicationMembers("node1", frozenset({"node1", "node2"}))
     if refused:
         with pytest.raises(SlipwayError, match=f"only this node has these parts: {refused}"):
-            plan.job(what, ["node2"], 900, cluster)
+            plan.plan_job(what, ["node2"], 900, cluster)
         # A job of an earlier version continues, and can be changed.
         cluster = replace(cluster, jobs={what.key: JOB})
-    assert plan.job(what, ["node2"], 900, cluster).nodes == ("node1", "node2")
+    assert plan.plan_job(what, ["node2"], 900, cluster).nodes == ("node1", "node2")
 
 
 def test_disks_by_path_and_by_pool_get_one_snapshot():
-    what = plan.disks("vm-web", OWN, disks_of(VMS["several-disks"].xml, STORAGES))
-    (command,) = plan.take_snapshots(what, "now")
+    what = plan.classify_vm_disks("vm-web", OWN, list_vm_disks(VMS["several-disks"].xml, STORAGES))
+    (command,) = plan.plan_snapshots(what, "now")
     assert command.argv[2:] == tuple(f"rpool/data/several-disks-{n}@now" for n in (0, 1))

@@ -7,7 +7,11 @@ from types import SimpleNamespace
 
 from agent.core import wait
 from agent.guests.replication import snapshots
-from agent.guests.replication.snapshots import left, superseded, unneeded
+from agent.guests.replication.snapshots import (
+    prunable_replica_snapshots,
+    prunable_source_snapshots,
+    superseded_source_snapshots,
+)
 from agent.released import replication as released
 from tests.unit.fake_time import FakeTime
 
@@ -22,24 +26,24 @@ HERE = (
 
 
 def test_each_target_needs_its_newest() -> None:
-    assert left(HERE, ("node2", "node3")) == HERE[3:]
+    assert prunable_source_snapshots(HERE, ("node2", "node3")) == HERE[3:]
 
 
 def test_while_a_target_is_missing_the_others_keep_their_oldest_and_newest() -> None:
     here = ("syncoid_node2_3", "syncoid_node2_2", "syncoid_node3_1", "syncoid_node2_1")
-    assert superseded(here, ["node2"]) == ("syncoid_node2_2",)
+    assert superseded_source_snapshots(here, ["node2"]) == ("syncoid_node2_2",)
 
 
 def test_only_replication_snapshots_are_removed_by_name() -> None:
     there = (*HERE, "made-at-the-replica", "syncoid_node3_node1_2026-12-20:12:00:00-GMT00:00")
-    assert unneeded(there, HERE) == there[-1:]
+    assert prunable_replica_snapshots(there, HERE) == there[-1:]
 
 
 def test_a_run_waits_for_a_second_that_no_snapshot_is_named_after(monkeypatch) -> None:
     time = FakeTime()
     taken = f"syncoid_node2_node1_{datetime.fromtimestamp(time.now):%Y-%m-%d:%H:%M:%S}-GMT00:00"
     monkeypatch.setattr(wait, "time", time)
-    monkeypatch.setattr(released, "snapshots_of", lambda _: ((taken, "1"),))
+    monkeypatch.setattr(released, "list_snapshots", lambda _: ((taken, "1"),))
     clock = SimpleNamespace(now=lambda: datetime.fromtimestamp(time.now))
     monkeypatch.setattr(released, "datetime", clock)
     for _ in range(2):
@@ -55,7 +59,7 @@ def test_many_go_in_several_commands(monkeypatch) -> None:
         return SimpleNamespace(stdout="".join(f"tank/web@{x}\tguid\t1\t-\n" for x in names))
 
     monkeypatch.setattr(snapshots, "run", target)
-    monkeypatch.setattr(snapshots, "snapshots_of", lambda _: ())
+    monkeypatch.setattr(snapshots, "list_snapshots", lambda _: ())
     snapshots.prune("tank/web", ["node2"], ["node2"])
     commands = [line.split("; ") for line in asked[1:]]
     assert list(map(len, commands)) == [100, 100, 1]

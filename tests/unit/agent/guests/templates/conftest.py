@@ -10,14 +10,14 @@ from pathlib import Path
 
 import pytest
 
-from agent.guests.templates.fetch import Fetcher
-from agent.guests.templates.store import Store
-from agent.guests.templates.web import Patience
+from agent.guests.templates.download import DownloadRetryPolicy
+from agent.guests.templates.fetch import TemplateFetcher
+from agent.guests.templates.store import TemplateStore
 from agent.node.config import TemplateSource
 from tests.unit.agent.guests.templates.server import Files, serving
 from tests.unit.installer.answers.servers import make_certificate
 
-QUICK = Patience(tries=2, pause=0.01)
+QUICK = DownloadRetryPolicy(tries=2, pause=0.01)
 
 
 @pytest.fixture(scope="session")
@@ -41,13 +41,13 @@ def source(server: Files, certificate: Path) -> TemplateSource:
 
 
 @pytest.fixture
-def store(tmp_path: Path) -> Store:
-    return Store(tmp_path / "store")
+def store(tmp_path: Path) -> TemplateStore:
+    return TemplateStore(tmp_path / "store")
 
 
 @pytest.fixture
-def fetcher(store: Store, source: TemplateSource) -> Fetcher:
-    return Fetcher(store, [source], patience=QUICK)
+def fetcher(store: TemplateStore, source: TemplateSource) -> TemplateFetcher:
+    return TemplateFetcher(store, [source], patience=QUICK)
 
 
 Offer = Callable[[str, bytes], bytes]
@@ -72,7 +72,7 @@ def offer(server: Files) -> Offer:
     return put
 
 
-def files_of(store: Store) -> set[str]:
+def files_of(store: TemplateStore) -> set[str]:
     """Every file of the store that is not a lock, an index or hidden."""
     found = set()
     for folder, _, names in os.walk(store.folder):

@@ -7,10 +7,10 @@ import pytest
 
 from agent.core.template import TEMPLATES
 from agent.guests.templates import aplinfo, simplestreams, sources
-from agent.guests.templates.catalogue import TemplateError, find
-from agent.guests.templates.fetch import Fetcher
-from agent.guests.templates.store import FOLDER
-from agent.guests.templates.web import Web
+from agent.guests.templates.catalogue import TemplateError, find_template
+from agent.guests.templates.download import HttpClient
+from agent.guests.templates.fetch import TemplateFetcher
+from agent.guests.templates.store import STORE_DIR
 from tests.unit.agent.guests.templates.conftest import QUICK
 from tests.unit.agent.guests.templates.test_sources import images, streams
 
@@ -37,7 +37,7 @@ def stanza(package, version, system, **changed):
 
 
 def parse(*stanzas):
-    return aplinfo.templates("\n".join(stanzas).encode(), "https://example.org/aplinfo.dat")
+    return aplinfo.parse_templates("\n".join(stanzas).encode(), "https://example.org/aplinfo.dat")
 
 
 @pytest.mark.parametrize("order", [1, -1])
@@ -54,7 +54,7 @@ def test_a_name_gives_its_release_or_the_newest(order):
         "debian/13": "13.10-1",
         "debian-13-standard/13.9-1": "13.9-1",
     }
-    assert {name: find(found, name).version for name in expected} == expected
+    assert {name: find_template(found, name).version for name in expected} == expected
 
 
 @pytest.mark.parametrize(
@@ -81,7 +81,7 @@ def test_a_digest_is_never_a_path(streams, server, store, tmp_path, relative):
     digest = "../../outside" if relative else str(outside)
     server.content["streams/v1/images.json"] = images(sha256=digest)
     with pytest.raises(TemplateError):
-        Fetcher(store, [streams], patience=QUICK).fetch("debian/13")
+        TemplateFetcher(store, [streams], patience=QUICK).fetch("debian/13")
     assert outside.read_text() == "precious"
     with pytest.raises(TemplateError, match="invalid template digest"), store.partial(digest):
         pass
@@ -94,20 +94,22 @@ def test_names_and_versions_have_no_control_characters():
     (product,) = document["products"].values()
     product["aliases"] = "debian/\x1b]0;title\x07,../debian"
     product["versions"]["3\x1b[2J\u202e"] = product["versions"]["20251101_05:24"]
-    (found,) = simplestreams.templates(json.dumps(document).encode(), "https://example.org", "x")
+    (found,) = simplestreams.parse_templates(
+        json.dumps(document).encode(), "https://example.org", "x"
+    )
     assert (found.names, found.version) == (("debian/trixie/amd64",), r"3\x1b[2J\u202e")
 
 
 def test_an_index_has_a_limited_number_of_lists(streams, server):
     entry = {"datatype": "image-downloads", "path": "streams/v1/images.json"}
-    index = dict.fromkeys(range(sources.PRODUCT_LISTS + 1), entry)
+    index = dict.fromkeys(range(sources.MAX_PRODUCT_LISTS + 1), entry)
     server.content["streams/v1/index.json"] = json.dumps({"index": index}).encode()
     with pytest.raises(TemplateError, match="more than 16 image lists"):
-        sources.catalogue(streams, Web(streams.ca))
+        sources.read_catalogue(streams, HttpClient(streams.ca))
 
 
 def test_the_service_writes_only_to_the_store():
     unit = configparser.ConfigParser()
     unit.read(TEMPLATES / "package/usr/lib/systemd/system/slipway-templates.service")
     service = unit["Service"]
-    assert (service["ProtectSystem"], service["ReadWritePaths"]) == ("strict", str(FOLDER))
+    assert (service["ProtectSystem"], service["ReadWritePaths"]) == ("strict", str(STORE_DIR))

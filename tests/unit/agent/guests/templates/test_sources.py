@@ -11,12 +11,12 @@ from typing import Any
 
 import pytest
 
-from agent.guests.templates import aplinfo, simplestreams, sums
-from agent.guests.templates.catalogue import TemplateError, find
-from agent.guests.templates.fetch import Fetcher
-from agent.guests.templates.sources import catalogue
-from agent.guests.templates.store import Store
-from agent.guests.templates.web import Web
+from agent.guests.templates import aplinfo, sha256sums, simplestreams
+from agent.guests.templates.catalogue import TemplateError, find_template
+from agent.guests.templates.download import HttpClient
+from agent.guests.templates.fetch import TemplateFetcher
+from agent.guests.templates.sources import read_catalogue
+from agent.guests.templates.store import TemplateStore
 from agent.node.config import TemplateSource
 from tests.places import DATA
 from tests.unit.agent.guests.templates.conftest import QUICK
@@ -69,50 +69,53 @@ def streams(server: Files, certificate: Path) -> TemplateSource:
     return TemplateSource(name="lxc", kind="simplestreams", url=f"{server.address}/", ca=ca)
 
 
-def test_simplestreams(streams: TemplateSource, store: Store) -> None:
-    (template,) = catalogue(streams, Web(streams.ca))
+def test_simplestreams(streams: TemplateSource, store: TemplateStore) -> None:
+    (template,) = read_catalogue(streams, HttpClient(streams.ca))
     assert template.names[0] == "debian/13/amd64"
     assert "debian/trixie/default/amd64" in template.names
     assert (template.version, template.size_bytes) == ("20251101_05:24", len(ROOT))
-    fetched = Fetcher(store, [streams], patience=QUICK).fetch("debian/trixie")
+    fetched = TemplateFetcher(store, [streams], patience=QUICK).fetch("debian/trixie")
     assert fetched.path.read_bytes() == ROOT
     assert fetched.path.name == "amd64.tar.xz"
 
 
 @pytest.mark.parametrize("difference", [-1, 1])
 def test_simplestreams_with_a_wrong_size(
-    streams: TemplateSource, server: Files, store: Store, difference: int
+    streams: TemplateSource, server: Files, store: TemplateStore, difference: int
 ) -> None:
     server.content["streams/v1/images.json"] = images(size=len(ROOT) + difference)
     with pytest.raises(TemplateError, match="cannot be fetched") as caught:
-        Fetcher(store, [streams], patience=QUICK).fetch("debian/13")
+        TemplateFetcher(store, [streams], patience=QUICK).fetch("debian/13")
     assert "bytes, the catalogue says" in str(caught.value)
     assert store.entries() == ()
 
 
 def test_simplestreams_know_that_a_file_is_cut_without_its_length(
-    streams: TemplateSource, server: Files, store: Store
+    streams: TemplateSource, server: Files, store: TemplateStore
 ) -> None:
     server.lengths = False
     server.cut_every = len(ROOT) // 2
-    assert Fetcher(store, [streams], patience=QUICK).fetch("debian/13").path.read_bytes() == ROOT
+    assert (
+        TemplateFetcher(store, [streams], patience=QUICK).fetch("debian/13").path.read_bytes()
+        == ROOT
+    )
 
 
 def test_simplestreams_needs_a_trusted_server(streams: TemplateSource) -> None:
     with pytest.raises(TemplateError, match="failed after|cannot be fetched"):
-        catalogue(streams, Web(patience=QUICK))
+        read_catalogue(streams, HttpClient(patience=QUICK))
 
 
 @pytest.mark.parametrize("document", [b"", b"{}", b"<html>", b'{"index": {"a": 1}}'])
 def test_what_is_no_index(streams: TemplateSource, server: Files, document: bytes) -> None:
     server.content["streams/v1/index.json"] = document
     with pytest.raises(TemplateError, match="invalid simplestreams index"):
-        catalogue(streams, Web(streams.ca))
+        read_catalogue(streams, HttpClient(streams.ca))
 
 
 def test_images_without_a_root_archive() -> None:
-    assert simplestreams.templates(images(ftype="squashfs"), "https://x", "x") == ()
-    assert simplestreams.templates(images(path="root.zip"), "https://x", "x") == ()
+    assert simplestreams.parse_templates(images(ftype="squashfs"), "https://x", "x") == ()
+    assert simplestreams.parse_templates(images(path="root.zip"), "https://x", "x") == ()
 
 
 # Signed once with two keys that nobody has any more.
@@ -137,22 +140,24 @@ def appliances() -> Iterator[tuple[Files, TemplateSource]]:
         yield files, TemplateSource(name="apl", kind="aplinfo", url=url, keyring=OWN_KEY)
 
 
-def test_aplinfo(appliances: tuple[Files, TemplateSource], store: Store) -> None:
+def test_aplinfo(appliances: tuple[Files, TemplateSource], store: TemplateStore) -> None:
     _, source = appliances
-    (template,) = catalogue(source, Web())
+    (template,) = read_catalogue(source, HttpClient())
     assert template.names == (
         "debian-13-standard/amd64",
         "debian-13-standard/13.1-2/amd64",
         "debian/13/amd64",
     )
-    assert Fetcher(store, [source]).fetch("debian/13").path.read_bytes() == ROOT
+    assert TemplateFetcher(store, [source]).fetch("debian/13").path.read_bytes() == ROOT
 
 
-def test_aplinfo_with_a_wrong_file(appliances: tuple[Files, TemplateSource], store: Store) -> None:
+def test_aplinfo_with_a_wrong_file(
+    appliances: tuple[Files, TemplateSource], store: TemplateStore
+) -> None:
     files, source = appliances
     files.content["images/system/debian-13-standard_13.1-2_amd64.tar.zst"] = ROOT[::-1]
     with pytest.raises(TemplateError, match="cannot be fetched") as caught:
-        Fetcher(store, [source], patience=QUICK).fetch("debian/13")
+        TemplateFetcher(store, [source], patience=QUICK).fetch("debian/13")
     assert "the file's sha512 is" in str(caught.value)
 
 
@@ -162,7 +167,7 @@ def test_somebody_elses_signature(
     files, source = appliances
     files.content["images/aplinfo.dat.asc"] = signature("aplinfo.dat", "other")
     with pytest.raises(TemplateError, match="signature verification failed"):
-        catalogue(source, Web())
+        read_catalogue(source, HttpClient())
 
 
 def test_a_replaced_index_is_refused(appliances: tuple[Files, TemplateSource]) -> None:
@@ -170,17 +175,17 @@ def test_a_replaced_index_is_refused(appliances: tuple[Files, TemplateSource]) -
     changed = APLINFO.replace(b"13.1-2", b"13.1-3")
     files.content["images/aplinfo.dat.gz"] = gzip.compress(changed)
     with pytest.raises(TemplateError, match="signature verification failed"):
-        catalogue(source, Web())
+        read_catalogue(source, HttpClient())
 
 
 def test_an_index_that_would_fill_the_memory() -> None:
     with pytest.raises(TemplateError, match="larger than 1000 bytes"):
-        aplinfo.plain_text(gzip.compress(bytes(100_000)), 1000, "x")
+        aplinfo.decompress_index(gzip.compress(bytes(100_000)), 1000, "x")
     with pytest.raises(TemplateError, match="cannot be unpacked"):
-        aplinfo.plain_text(gzip.compress(b"x")[:-5], 1000, "x")
+        aplinfo.decompress_index(gzip.compress(b"x")[:-5], 1000, "x")
 
 
-def test_a_signed_folder_without_tls(store: Store) -> None:
+def test_a_signed_folder_without_tls(store: TemplateStore) -> None:
     with serving() as files:
         files.content["t/SHA256SUMS"] = (RECORDED / "SHA256SUMS").read_bytes()
         files.content["t/SHA256SUMS.asc"] = signature("SHA256SUMS", "own")
@@ -188,17 +193,17 @@ def test_a_signed_folder_without_tls(store: Store) -> None:
         own = TemplateSource(
             name="own", kind="directory", url=f"{files.address}/t/", keyring=OWN_KEY
         )
-        assert Fetcher(store, [own]).fetch("debian/13").path.read_bytes() == ROOT
+        assert TemplateFetcher(store, [own]).fetch("debian/13").path.read_bytes() == ROOT
         other = own.model_copy(update={"keyring": OTHER_KEY})
         with pytest.raises(TemplateError, match="signature verification failed"):
-            catalogue(other, Web())
+            read_catalogue(other, HttpClient())
 
 
 @pytest.mark.parametrize("kind", ["simplestreams", "directory", "aplinfo"])
 def test_nothing_is_believed_without_a_proof(kind: Any) -> None:
     source = TemplateSource(name="own", kind=kind, url="http://localhost:1/")
     with pytest.raises(TemplateError, match="cannot be authenticated|no keyring"):
-        catalogue(source, Web(patience=QUICK))
+        read_catalogue(source, HttpClient(patience=QUICK))
 
 
 def test_sums_that_lead_out_of_the_folder() -> None:
@@ -213,15 +218,19 @@ def test_sums_that_lead_out_of_the_folder() -> None:
             "a.txt",
         )
     )
-    assert sums.parse(lines, "x") == {"ok/x.tar": DIGEST}
+    assert sha256sums.parse(lines, "x") == {"ok/x.tar": DIGEST}
     with pytest.raises(TemplateError, match="invalid line in SHA256SUMS"):
-        sums.parse("<html>\n", "x")
+        sha256sums.parse("<html>\n", "x")
 
 
 def test_names() -> None:
-    templates = sums.templates(f"{DIGEST}  debian/13/amd64.tar.zst\n", "/srv")
-    assert find(templates, "debian/13") == find(templates, "debian/13/amd64") == templates[0]
-    assert find(templates, "debian/1") is None
+    templates = sha256sums.parse_templates(f"{DIGEST}  debian/13/amd64.tar.zst\n", "/srv")
+    assert (
+        find_template(templates, "debian/13")
+        == find_template(templates, "debian/13/amd64")
+        == templates[0]
+    )
+    assert find_template(templates, "debian/1") is None
     for name in ("", "../x", "/x", "a//b", ".x", "a b", "x" * 300):
         with pytest.raises(TemplateError, match="invalid template name"):
-            find(templates, name)
+            find_template(templates, name)

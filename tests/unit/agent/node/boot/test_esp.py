@@ -15,12 +15,12 @@ from agent.node.boot.esp import (
     GRUB_MODULES,
     Esp,
     add_firmware_entry,
-    apply,
+    apply_esp_changes,
     boot_sector_is_current,
-    differences,
+    plan_esp_changes,
     update_esp,
 )
-from agent.node.boot.layout import GRUB, KEY_MANAGER, SHIM, Copy, esp_files
+from agent.node.boot.layout import GRUB, KEY_MANAGER, SHIM, CopyFile, esp_files
 
 
 def make_root(root: Path, kernels: list[str]) -> None:
@@ -36,9 +36,9 @@ def make_root(root: Path, kernels: list[str]) -> None:
 
 def sync(esp: Path, root: Path, kernels: list[str]) -> int:
     wanted = esp_files(kernels, ["root=x"], "1A2B-3C4D")
-    actions = differences(wanted, esp, root)
-    apply(actions, esp, root)
-    assert differences(wanted, esp, root) == []
+    actions = plan_esp_changes(wanted, esp, root)
+    apply_esp_changes(actions, esp, root)
+    assert plan_esp_changes(wanted, esp, root) == []
     return len(actions)
 
 
@@ -71,8 +71,8 @@ def test_there_is_a_kernel_to_start_wherever_the_power_fails(tmp_path: Path) -> 
         esp = tmp_path / f"{number}"
         esp.mkdir()
         sync(esp, root, ["1"])
-        actions = differences(wanted, esp, root)
-        apply(actions[:number], esp, root)
+        actions = plan_esp_changes(wanted, esp, root)
+        apply_esp_changes(actions[:number], esp, root)
         named = re.findall(
             r"/linux/\S+/(?:vmlinuz|initrd.img)", (esp / "grub/grub.cfg").read_text()
         )
@@ -99,7 +99,7 @@ def test_a_failed_copy_leaves_the_old_file(tmp_path: Path) -> None:
     (root / "boot/vmlinuz-1").unlink()
     kernel = next(f for f in esp_files(["1"], [], "1A2B-3C4D") if f.path == "linux/1/vmlinuz")
     with pytest.raises(SlipwayError, match="cannot be written"):
-        apply([Copy(kernel)], esp, root)
+        apply_esp_changes([CopyFile(kernel)], esp, root)
     assert (esp / "linux/1/vmlinuz").read_text() == "content of boot/vmlinuz-1"
     assert not (esp / "linux/1/vmlinuz.new").exists()
 
@@ -140,7 +140,7 @@ def test_a_boot_sector_is_written_anew_where_that_is_asked_for(
         place.mkdir(parents=True)
         (place / "normal.mod").write_text("the same")
     make_root(root, ["1"])
-    monkeypatch.setattr("agent.node.boot.esp.mounted", lambda _esp: nullcontext(folder))
+    monkeypatch.setattr("agent.node.boot.esp.mount_esp", lambda _esp: nullcontext(folder))
     monkeypatch.setattr(
         "agent.node.boot.esp.install_boot_sector", lambda esp, *_where: written.append(esp.disk)
     )

@@ -9,10 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import Result
+from agent.core.process import ProcessResult
 from agent.node.boot import esp as executor
 from agent.node.boot.esp import Esp, add_firmware_entry
-from agent.node.boot.firmware import boot_entries, current_first, outdated
+from agent.node.boot.firmware import (
+    order_current_first,
+    parse_boot_entries,
+    select_outdated_entries,
+)
 from tests.places import DATA
 
 LISTED = (DATA / "efibootmgr/listed").read_text()
@@ -23,21 +27,28 @@ CREATE += ["--label", "Slipway", "--loader", r"\EFI\slipway\shimx64.efi"]
 
 
 def test_entries_of_this_esp_and_of_esps_that_are_gone_are_outdated() -> None:
-    entries = boot_entries(LISTED)
-    assert outdated(entries, {OLD: "/dev/sdb2", NEW: "/dev/sda2"}, "/dev/sda2") == ["0001", "000A"]
-    assert outdated(entries, {OLD: "/dev/sdb2"}, "/dev/sdb2") == ["0001", "0002", "000A"]
+    entries = parse_boot_entries(LISTED)
+    assert select_outdated_entries(entries, {OLD: "/dev/sdb2", NEW: "/dev/sda2"}, "/dev/sda2") == [
+        "0001",
+        "000A",
+    ]
+    assert select_outdated_entries(entries, {OLD: "/dev/sdb2"}, "/dev/sdb2") == [
+        "0001",
+        "0002",
+        "000A",
+    ]
 
 
 def test_what_the_machine_came_from_is_first_again() -> None:
-    entries = boot_entries(LISTED)
-    assert current_first(entries) == ("0003", "0002", "0001", "0000", "000A")
-    assert current_first(replace(entries, order=())) == ("0003",)
+    entries = parse_boot_entries(LISTED)
+    assert order_current_first(entries) == ("0003", "0002", "0001", "0000", "000A")
+    assert order_current_first(replace(entries, order=())) == ("0003",)
 
 
 @pytest.mark.parametrize("gone", ["BootCurrent: 0003\n", "Boot0003* UEFI"])
 def test_without_its_entry_the_order_stays(gone: str) -> None:
-    entries = boot_entries(LISTED.replace(gone, ""))
-    assert current_first(entries) == entries.order
+    entries = parse_boot_entries(LISTED.replace(gone, ""))
+    assert order_current_first(entries) == entries.order
 
 
 @pytest.mark.parametrize("stay_first", [False, True])
@@ -46,10 +57,10 @@ def test_an_entry_takes_the_place_of_older_ones(
 ) -> None:
     asked: list[list[str]] = []
 
-    def efibootmgr(argv: list[str]) -> Result:
+    def efibootmgr(argv: list[str]) -> ProcessResult:
         if argv[1:]:
             asked.append(argv[2:])
-        return Result(tuple(argv), 0, "" if argv[1:] else LISTED, "")
+        return ProcessResult(tuple(argv), 0, "" if argv[1:] else LISTED, "")
 
     monkeypatch.setattr(executor, "run", efibootmgr)
     monkeypatch.setattr(executor, "PARTITIONS", tmp_path)

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from agent.core.command import Result, run
 from agent.core.errors import SlipwayError
+from agent.core.process import ProcessResult, run
 from agent.node.boot import kernels
-from agent.node.boot.kernels import installed_kernels, newest_first, startable_kernels
+from agent.node.boot.kernels import installed_kernels, list_bootable_kernels, newest_first
 
 ZFS_ROOT = ["root=ZFS=rpool/ROOT/slipway", "ro"]
 
@@ -25,13 +25,13 @@ def make_boot(root: Path, *names: str) -> None:
 def list_initrds(monkeypatch: pytest.MonkeyPatch, with_zfs: set[str]) -> None:
     """Stands in for lsinitramfs."""
 
-    def fake(argv: list[str | Path], **options: Any) -> Result:
+    def fake(argv: list[str | Path], **options: Any) -> ProcessResult:
         if argv[0] != "lsinitramfs":
             return run(argv, **options)
         version = Path(argv[1]).name.removeprefix("initrd.img-")
         module = "zfs.ko.xz" if version in with_zfs else "zlua.ko"
         listing = f"usr\nusr/lib/modules/{version}/updates/dkms/{module}\nusr/sbin\n"
-        return Result(("lsinitramfs",), 0, listing, "")
+        return ProcessResult(("lsinitramfs",), 0, listing, "")
 
     monkeypatch.setattr(kernels, "run", fake)
 
@@ -59,7 +59,7 @@ def test_the_last_kernel_stays_on_the_esp(tmp_path: Path) -> None:
     (tmp_path / "boot/initrd.img-1").write_text("")
     for parameters in (["root=UUID=x"], ZFS_ROOT):
         with pytest.raises(SlipwayError, match="no kernel with an initrd; nothing was changed"):
-            startable_kernels(tmp_path, parameters)
+            list_bootable_kernels(tmp_path, parameters)
 
 
 def test_a_kernel_that_cannot_mount_the_root_is_left_out(
@@ -67,13 +67,13 @@ def test_a_kernel_that_cannot_mount_the_root_is_left_out(
 ) -> None:
     make_boot(tmp_path, "vmlinuz-1", "initrd.img-1", "vmlinuz-2", "initrd.img-2")
     list_initrds(monkeypatch, {"1"})
-    assert startable_kernels(tmp_path, ZFS_ROOT) == ["1"]
-    assert startable_kernels(tmp_path, ["root=UUID=x"]) == ["2", "1"]
+    assert list_bootable_kernels(tmp_path, ZFS_ROOT) == ["1"]
+    assert list_bootable_kernels(tmp_path, ["root=UUID=x"]) == ["2", "1"]
     with_pool = ["root=UUID=x", "spl.spl_hostid=0x1"]
-    assert startable_kernels(tmp_path, with_pool) == ["2", "1"]
+    assert list_bootable_kernels(tmp_path, with_pool) == ["2", "1"]
     (tmp_path / "usr/lib/modules/1/updates").mkdir(parents=True)
     (tmp_path / "usr/lib/modules/1/updates/zfs.ko.xz").touch()
-    assert startable_kernels(tmp_path, with_pool) == ["1"]
+    assert list_bootable_kernels(tmp_path, with_pool) == ["1"]
     list_initrds(monkeypatch, set())
     with pytest.raises(SlipwayError, match="no kernel has an initrd with ZFS"):
-        startable_kernels(tmp_path, ZFS_ROOT)
+        list_bootable_kernels(tmp_path, ZFS_ROOT)

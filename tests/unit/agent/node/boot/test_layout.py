@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from agent.node.boot.layout import (
-    Copy,
+    CopyFile,
+    DeleteFile,
     EspFile,
-    Remove,
     esp_files,
-    serial_lines,
+    parse_serial_consoles,
     sync_actions,
 )
 
@@ -58,7 +58,7 @@ def test_nothing_starts_before_all_that_it_needs_is_there() -> None:
     ],
 )
 def test_grub_speaks_on_the_kernels_serial_lines(console: str, lines: dict[int, int]) -> None:
-    assert serial_lines(["ro", console]) == lines
+    assert parse_serial_consoles(["ro", console]) == lines
     menu = by_path(esp_files(["6.1"], ["ro", console], "1A2B-3C4D"))["grub/grub.cfg"].text
     for number, speed in lines.items():
         assert f"if serial --unit={number} --speed={speed}; then" in menu
@@ -95,9 +95,9 @@ def test_sync_copies_first_and_removes_last_and_only_what_is_ours() -> None:
         "grub/i386-pc/normal.mod": False,
     }
     assert sync_actions(wanted, same) == [
-        Copy(wanted[0]),
-        Copy(wanted[1]),
-        Remove("linux/1/vmlinuz"),
+        CopyFile(wanted[0]),
+        CopyFile(wanted[1]),
+        DeleteFile("linux/1/vmlinuz"),
     ]
 
 

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import Result, run
 from agent.core.errors import CommandFailed, SlipwayError
+from agent.core.process import ProcessResult, run
 from agent.node import config
 from agent.node.boot.partition import BIOS_BOOT_TYPE, ESP_TYPE
-from agent.node.disk import clear, devices, execute, progress
+from agent.node.disk import devices, execute, progress, wipe
 from agent.node.disk.execute import (
     record_esps,
     replace_member,
@@ -18,8 +18,8 @@ from agent.node.disk.execute import (
     table_script,
     write_table,
 )
-from agent.node.disk.look import slots_of
-from agent.node.disk.model import DiskSet, Member, Slot, WriteTable
+from agent.node.disk.model import ArrayMember, DiskArray, PartitionEntry, WriteTable
+from agent.node.disk.query import read_partition_table
 
 NODE = """fqdn = "node1.example.org"
 
@@ -53,15 +53,15 @@ def test_a_configuration_of_another_form_is_not_changed(tmp_path: Path) -> None:
 def test_sfdisk_makes_the_same_table_on_another_disk(tmp_path: Path) -> None:
     """The first partition begins before the first mebibyte."""
     slots = (
-        Slot(1, 34, 2014, BIOS_BOOT_TYPE, "bios-boot"),
-        Slot(2, 2048, 131072, ESP_TYPE, "esp"),
-        Slot(5, 133120, 40000, "6a898cc3-1dd2-11b2-99a6-080020736631", 'the "rest", ö'),
+        PartitionEntry(1, 34, 2014, BIOS_BOOT_TYPE, "bios-boot"),
+        PartitionEntry(2, 2048, 131072, ESP_TYPE, "esp"),
+        PartitionEntry(5, 133120, 40000, "6a898cc3-1dd2-11b2-99a6-080020736631", 'the "rest", ö'),
     )
     disk = tmp_path / "disk"
     with disk.open("wb") as file:
         file.truncate(100 << 20)
     run(["sfdisk", "--quiet", disk], input=table_script(slots))
-    assert slots_of(str(disk)) == slots
+    assert read_partition_table(str(disk)) == slots
 
 
 def test_old_labels_are_cleared_where_the_new_partitions_come(
@@ -69,13 +69,13 @@ def test_old_labels_are_cleared_where_the_new_partitions_come(
 ) -> None:
     done: list[str] = []
 
-    def run(argv: list[str], **_: object) -> Result:
+    def run(argv: list[str], **_: object) -> ProcessResult:
         done.append(" ".join(argv))
-        return Result(tuple(argv), 0, str(64 * 2**20), "")
+        return ProcessResult(tuple(argv), 0, str(64 * 2**20), "")
 
-    for module in (execute, clear, devices):
+    for module in (execute, wipe, devices):
         monkeypatch.setattr(module, "run", run)
-    slots = (Slot(1, 8192, 131072, "t", "data"),)
+    slots = (PartitionEntry(1, 8192, 131072, "t", "data"),)
     write_table(WriteTable("/dev/sdc", slots, ("/dev/sdc9",), 512))
     zeroed = [
         tuple(int(word.partition("=")[2]) // 2**20 for word in line.split()[2:4])
@@ -98,34 +98,34 @@ def test_the_stable_name_can_be_read(tmp_path: Path) -> None:
 
 
 def test_a_copy_of_btrfs_that_fails(monkeypatch: pytest.MonkeyPatch) -> None:
-    def run(argv: list[str]) -> Result:
+    def run(argv: list[str]) -> ProcessResult:
         raise CommandFailed(tuple(argv), 1, "target device smaller than source device")
 
     monkeypatch.setattr(execute, "run", run)
-    monkeypatch.setattr(progress, "btrfs", lambda place: 0.0)
+    monkeypatch.setattr(progress, "read_btrfs_progress", lambda place: 0.0)
     with pytest.raises(CommandFailed, match="smaller than source"):
-        replace_member(DiskSet("btrfs", "/", (), "raid1"), OLD, "/dev/sdc3")
+        replace_member(DiskArray("btrfs", "/", (), "raid1"), OLD, "/dev/sdc3")
 
 
-GONE = Member("22", "", "", good=False)
-OLD = Member("22", "/dev/sdb3", "/dev/sdb", good=True)
+GONE = ArrayMember("22", "", "", good=False)
+OLD = ArrayMember("22", "/dev/sdb3", "/dev/sdb", good=True)
 
 
 @pytest.mark.parametrize(
     ("group", "member", "commands"),
     [
         (
-            DiskSet("zfs", "rpool", ()),
+            DiskArray("zfs", "rpool", ()),
             GONE,
             ["zpool replace rpool 22 /dev/sdc3", "zpool wait -t replace rpool"],
         ),
         (
-            DiskSet("md", "/dev/md127", ()),
+            DiskArray("md", "/dev/md127", ()),
             GONE,
             ["mdadm --manage /dev/md127 --add /dev/sdc3"],
         ),
         (
-            DiskSet("md", "/dev/md127", ()),
+            DiskArray("md", "/dev/md127", ()),
             OLD,
             [
                 "mdadm --manage /dev/md127 --add /dev/sdc3",
@@ -135,7 +135,7 @@ OLD = Member("22", "/dev/sdb3", "/dev/sdb", good=True)
             ],
         ),
         (
-            DiskSet("btrfs", "/", (), "raid1"),
+            DiskArray("btrfs", "/", (), "raid1"),
             GONE,
             [
                 "btrfs replace start -B -f 22 /dev/sdc3 /",
@@ -144,22 +144,22 @@ OLD = Member("22", "/dev/sdb3", "/dev/sdb", good=True)
             ],
         ),
         (
-            DiskSet("btrfs", "/", (), "single"),
+            DiskArray("btrfs", "/", (), "single"),
             OLD,
             ["btrfs replace start -B -f /dev/sdb3 /dev/sdc3 /"],
         ),
     ],
 )
 def test_a_member_is_replaced(
-    group: DiskSet, member: Member, commands: list[str], monkeypatch: pytest.MonkeyPatch
+    group: DiskArray, member: ArrayMember, commands: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     done: list[str] = []
 
-    def run(argv: list[str], **_: object) -> Result:
+    def run(argv: list[str], **_: object) -> ProcessResult:
         done.append(" ".join(argv))
-        return Result(tuple(argv), 0, "", "")
+        return ProcessResult(tuple(argv), 0, "", "")
 
     monkeypatch.setattr(execute, "run", run)
-    monkeypatch.setattr(progress, "follow", lambda percent: None)
+    monkeypatch.setattr(progress, "print_progress", lambda percent: None)
     replace_member(group, member, "/dev/sdc3")
     assert done == commands

@@ -9,27 +9,27 @@ import pytest
 from agent.core.errors import SlipwayError
 from agent.node.boot.partition import ESP_TYPE
 from agent.node.disk.model import (
+    ArrayMember,
     Disk,
-    DiskSet,
+    DiskArray,
     MakeBootable,
     MakeEsp,
-    Member,
+    PartitionEntry,
     RecordEsps,
     ReplaceMember,
-    Slot,
     WriteTable,
 )
-from agent.node.disk.plan import check_new, find_place, peer_of, plan_replace
+from agent.node.disk.plan import check_new_disk, find_member, plan_replace, select_peer_disk
 
-A = Member("11", "/dev/disk/by-id/ata-A-part3", "/dev/sda", good=True)
-B = Member("12", "/dev/disk/by-id/ata-B-part3", "/dev/sdb", good=True)
-GONE = Member("12", "/dev/disk/by-id/ata-B-part3", "", good=False)
-ROOT = DiskSet("zfs", "rpool", (A, B))
-DEGRADED = DiskSet("zfs", "rpool", (A, GONE))
+A = ArrayMember("11", "/dev/disk/by-id/ata-A-part3", "/dev/sda", good=True)
+B = ArrayMember("12", "/dev/disk/by-id/ata-B-part3", "/dev/sdb", good=True)
+GONE = ArrayMember("12", "/dev/disk/by-id/ata-B-part3", "", good=False)
+ROOT = DiskArray("zfs", "rpool", (A, B))
+DEGRADED = DiskArray("zfs", "rpool", (A, GONE))
 SLOTS = (
-    Slot(1, 34, 2014, "21686148-6449-6e6f-744e-656564454649", "bios-boot"),
-    Slot(2, 2048, 1048576, ESP_TYPE, "esp"),
-    Slot(3, 1050624, 8000000, "6a898cc3-1dd2-11b2-99a6-080020736631", "system"),
+    PartitionEntry(1, 34, 2014, "21686148-6449-6e6f-744e-656564454649", "bios-boot"),
+    PartitionEntry(2, 2048, 1048576, ESP_TYPE, "esp"),
+    PartitionEntry(3, 1050624, 8000000, "6a898cc3-1dd2-11b2-99a6-080020736631", "system"),
 )
 NEW = Disk("/dev/nvme0n1", 9050657, 512)
 PEER = Disk("/dev/sda", 9050657, 512)
@@ -38,11 +38,11 @@ PEER = Disk("/dev/sda", 9050657, 512)
 @pytest.mark.parametrize("old", ["missing", "ata-B", "/dev/disk/by-id/ata-B", "/dev/sdc"])
 def test_a_disk_that_is_gone_is_found(old: str) -> None:
     """/dev/sdc is the new disk, in the slot of the old one."""
-    assert find_place(old, "/dev/sdc", [DEGRADED]) == (DEGRADED, GONE)
+    assert find_member(old, "/dev/sdc", [DEGRADED]) == (DEGRADED, GONE)
 
 
 def test_a_disk_that_is_there_is_found() -> None:
-    assert find_place("/dev/sdb", "/dev/sdc", [ROOT]) == (ROOT, B)
+    assert find_member("/dev/sdb", "/dev/sdc", [ROOT]) == (ROOT, B)
 
 
 @pytest.mark.parametrize(
@@ -54,38 +54,38 @@ def test_a_disk_that_is_there_is_found() -> None:
         ("/dev/sda", [DEGRADED], "the disk works, and another of rpool is missing"),
         (
             "missing",
-            [DEGRADED, DiskSet("md", "/dev/md127", (Member("", "", "", False),))],
+            [DEGRADED, DiskArray("md", "/dev/md127", (ArrayMember("", "", "", False),))],
             "more than one disk is missing",
         ),
         (
             "missing",
-            [DiskSet("zfs", "rpool", (A, GONE, replace(GONE, path="/dev/disk/by-id/ata-C")))],
+            [DiskArray("zfs", "rpool", (A, GONE, replace(GONE, path="/dev/disk/by-id/ata-C")))],
             "more than one disk is missing",
         ),
     ],
 )
-def test_what_is_no_place(old: str, sets: list[DiskSet], message: str) -> None:
+def test_what_is_no_place(old: str, sets: list[DiskArray], message: str) -> None:
     with pytest.raises(SlipwayError, match=message):
-        find_place(old, "/dev/sdc", sets)
+        find_member(old, "/dev/sdc", sets)
 
 
 def test_a_failing_disk_may_go_while_another_is_missing() -> None:
     failing = replace(A, good=False)
-    group = DiskSet("zfs", "rpool", (failing, B, GONE))
-    assert find_place("/dev/sda", "/dev/sdc", [group]) == (group, failing)
+    group = DiskArray("zfs", "rpool", (failing, B, GONE))
+    assert find_member("/dev/sda", "/dev/sdc", [group]) == (group, failing)
 
 
 def test_places_of_an_array_without_names_are_all_the_same() -> None:
-    nobody = Member("", "", "", good=False)
-    group = DiskSet("md", "/dev/md127", (A, nobody, nobody))
-    assert find_place("missing", "/dev/sdc", [group]) == (group, nobody)
+    nobody = ArrayMember("", "", "", good=False)
+    group = DiskArray("md", "/dev/md127", (A, nobody, nobody))
+    assert find_member("missing", "/dev/sdc", [group]) == (group, nobody)
 
 
 def test_the_peer_is_another_disk_where_there_is_one() -> None:
-    assert peer_of(ROOT, A) == "/dev/sdb"
-    assert peer_of(DiskSet("zfs", "rpool", (A,)), A) == "/dev/sda"
+    assert select_peer_disk(ROOT, A) == "/dev/sdb"
+    assert select_peer_disk(DiskArray("zfs", "rpool", (A,)), A) == "/dev/sda"
     with pytest.raises(SlipwayError, match="no disk is left"):
-        peer_of(DiskSet("zfs", "rpool", (GONE,)), GONE)
+        select_peer_disk(DiskArray("zfs", "rpool", (GONE,)), GONE)
 
 
 @pytest.mark.parametrize(
@@ -98,16 +98,16 @@ def test_the_peer_is_another_disk_where_there_is_one() -> None:
     ],
 )
 def test_disks_that_are_refused(change: dict[str, object], message: str) -> None:
-    check_new(NEW, PEER, SLOTS, wipe=False)
+    check_new_disk(NEW, PEER, SLOTS, wipe=False)
     with pytest.raises(SlipwayError, match=message):
-        check_new(replace(NEW, **change), PEER, SLOTS, wipe=False)  # type: ignore[arg-type]
+        check_new_disk(replace(NEW, **change), PEER, SLOTS, wipe=False)  # type: ignore[arg-type]
 
 
 def test_consent_covers_data_and_nothing_else() -> None:
     full = replace(NEW, contents=("gpt on /dev/nvme0n1",))
-    check_new(full, PEER, SLOTS, wipe=True)
+    check_new_disk(full, PEER, SLOTS, wipe=True)
     with pytest.raises(SlipwayError, match="in use"):
-        check_new(replace(full, used_by=("/srv",)), PEER, SLOTS, wipe=True)
+        check_new_disk(replace(full, used_by=("/srv",)), PEER, SLOTS, wipe=True)
 
 
 def test_a_root_disk_is_made_bootable_before_data_is_copied() -> None:
@@ -125,7 +125,7 @@ def test_a_root_disk_is_made_bootable_before_data_is_copied() -> None:
 
 
 def test_a_disk_of_an_extra_pool_gets_no_boot_loader() -> None:
-    data = (Slot(1, 2048, 8000000, SLOTS[2].type, "data"),)
+    data = (PartitionEntry(1, 2048, 8000000, SLOTS[2].type, "data"),)
     actions = plan_replace((ROOT, B), NEW, data, ("AAAA-0001",), "", "CCCC-0003")
     assert actions == (
         WriteTable("/dev/nvme0n1", data, (), 512),
@@ -141,17 +141,17 @@ def test_a_second_try_forgets_the_first() -> None:
 
 
 def test_a_log_disk_is_partitioned_like_another_log_disk() -> None:
-    log, gone = Member("21", "/dev/sdl1", "/dev/sdl", True, "logs"), replace(GONE, role="logs")
-    spare = Member("31", "/dev/sds1", "", False, "spares")
-    pool = DiskSet("zfs", "tank", (A, log, gone, spare))
-    assert find_place("missing", "/dev/sdc", [pool]) == (pool, gone)
-    assert peer_of(pool, gone) == "/dev/sdl"
+    log, gone = ArrayMember("21", "/dev/sdl1", "/dev/sdl", True, "logs"), replace(GONE, role="logs")
+    spare = ArrayMember("31", "/dev/sds1", "", False, "spares")
+    pool = DiskArray("zfs", "tank", (A, log, gone, spare))
+    assert find_member("missing", "/dev/sdc", [pool]) == (pool, gone)
+    assert select_peer_disk(pool, gone) == "/dev/sdl"
     with pytest.raises(SlipwayError, match="zpool replace tank 12"):
-        peer_of(DiskSet("zfs", "tank", (A, gone)), gone)
+        select_peer_disk(DiskArray("zfs", "tank", (A, gone)), gone)
 
 
 def test_a_missing_cache_disk_is_left_to_zpool_and_blocks_no_replacement() -> None:
-    pool = DiskSet("zfs", "tank", (A, B, Member("31", "/dev/sds1", "", False, "l2cache")))
-    assert find_place("/dev/sdb", "/dev/sdc", [pool]) == (pool, B)
+    pool = DiskArray("zfs", "tank", (A, B, ArrayMember("31", "/dev/sds1", "", False, "l2cache")))
+    assert find_member("/dev/sdb", "/dev/sdc", [pool]) == (pool, B)
     with pytest.raises(SlipwayError, match="zpool remove tank 31; zpool add tank cache /dev/sdc"):
-        find_place("missing", "/dev/sdc", [pool])
+        find_member("missing", "/dev/sdc", [pool])

@@ -9,7 +9,7 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from agent.node.disk import progress
-from agent.node.disk.progress import btrfs_percent, follow, md, zfs_percent
+from agent.node.disk.progress import btrfs_percent, print_progress, read_md_progress, zfs_percent
 from tests.places import DATA
 
 
@@ -48,7 +48,7 @@ def test_md(tmp_path: Path, state: str, completed: str, percent: float) -> None:
     member.mkdir(parents=True)
     (member / "state").write_text(f"{state}\n")
     (tmp_path / "md127/md/sync_completed").write_text(f"{completed}\n")
-    assert md("/dev/md127", "/dev/vdc3", tmp_path) == percent
+    assert read_md_progress("/dev/md127", "/dev/vdc3", tmp_path) == percent
 
 
 def test_a_new_member_that_fails(tmp_path: Path) -> None:
@@ -56,7 +56,7 @@ def test_a_new_member_that_fails(tmp_path: Path) -> None:
     member.mkdir(parents=True)
     (member / "state").write_text("faulty\n")
     with pytest.raises(SlipwayError, match="the new disk failed"):
-        md("/dev/md127", "/dev/vdc3", tmp_path)
+        read_md_progress("/dev/md127", "/dev/vdc3", tmp_path)
 
 
 @pytest.mark.parametrize(
@@ -77,6 +77,6 @@ def test_each_per_cent_is_told_once(
 ) -> None:
     monkeypatch.setattr(progress, "POLL_SECONDS", 0.0)
     answers = iter([0.0, 10.2, 10.9, 100.0])
-    follow(lambda: next(answers))
+    print_progress(lambda: next(answers))
     lines = capsys.readouterr().out.splitlines()
     assert [line.split()[2] for line in lines] == ["0", "10", "100"]

@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
-from agent.core.command import Result, run
 from agent.core.errors import SlipwayError
-from agent.node.disk import clear
+from agent.core.process import ProcessResult, run
+from agent.node.disk import wipe as disk_wipe
 from installer.execute.storage import EXECUTORS, wipe
-from installer.execute.storage.filesystems import make_filesystem, make_swap, mount
+from installer.execute.storage.filesystems import make_filesystem, make_swap, mount_filesystem
 from installer.plan.model import Unmount
 from installer.plan.storage import plan_storage
 from installer.plan.storage_actions import MakeFilesystem, MakeSwap, Mount, WipeDisk
@@ -63,7 +63,7 @@ def test_a_mount_is_where_it_belongs_and_has_its_options(tmp_path: Path, there: 
     action = Mount(device="none", path="/a/b", filesystem="tmpfs", options=("noexec", "size=8k"))
     # Its folder may be there: the target's own is.
     (tmp_path / there).mkdir(parents=True, exist_ok=True)
-    mount(action, tmp_path)
+    mount_filesystem(action, tmp_path)
     try:
         found = run(["findmnt", "--noheadings", "--output", "FSTYPE,OPTIONS", tmp_path / "a/b"])
     finally:
@@ -98,15 +98,15 @@ class Tools:
         self.partitions = [node for node in children if node["type"] == "part"]
         self.ran: list[str] = []
 
-    def run(self, argv: Sequence[str]) -> Result:
+    def run(self, argv: Sequence[str]) -> ProcessResult:
         if argv[0] == "lsblk":
             # Of all disks of this machine the real one can tell that.
             json.loads(run(argv[:-1]).stdout)
             columns = argv[argv.index("--output") + 1].lower().split(",")
             found = {"blockdevices": [self._columns(self.disk, {*columns, "children"})]}
-            return Result(tuple(argv), 0, json.dumps(found), "")
+            return ProcessResult(tuple(argv), 0, json.dumps(found), "")
         self.ran.append(" ".join(argv))
-        return Result(tuple(argv), 0, "", "")
+        return ProcessResult(tuple(argv), 0, "", "")
 
     def _columns(self, node: dict[str, Any], wanted: set[str]) -> dict[str, Any]:
         """As lsblk, which tells only what it is asked for."""
@@ -126,7 +126,7 @@ class Tools:
 @pytest.fixture
 def tools(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Tools:
     stand_in = Tools(request.param)
-    for module in (wipe, clear):
+    for module in (wipe, disk_wipe):
         monkeypatch.setattr(module, "run", stand_in.run)
     return stand_in
 
@@ -140,7 +140,9 @@ def test_volumes_are_taken_apart_from_the_top(tools: Tools) -> None:
         "dmsetup remove --retry slipway-data",
         "dmsetup remove --retry slipway-data_tdata",
     ]
-    end, part_end = (node["size"] - clear.END_BYTES for node in (tools.disk, tools.partitions[0]))
+    end, part_end = (
+        node["size"] - disk_wipe.END_BYTES for node in (tools.disk, tools.partitions[0])
+    )
     assert tools.ran[3:] == [
         "blkdiscard --zeroout --offset=0 --length=16777216 /dev/sdf1",
         f"blkdiscard --zeroout --offset={part_end} --length=16777216 /dev/sdf1",
@@ -201,7 +203,7 @@ def test_a_disk_in_use_is_not_touched(tools: Tools) -> None:
 
 @pytest.mark.parametrize("tools", ["sdb"], indirect=True)
 def test_a_short_range_is_zeroed_at_once(tools: Tools) -> None:
-    clear.zero_ends("/dev/sdb", 4096, 2 * clear.END_BYTES)
+    disk_wipe.zero_ends("/dev/sdb", 4096, 2 * disk_wipe.END_BYTES)
     assert tools.ran == [
-        f"blkdiscard --zeroout --offset=4096 --length={2 * clear.END_BYTES} /dev/sdb"
+        f"blkdiscard --zeroout --offset=4096 --length={2 * disk_wipe.END_BYTES} /dev/sdb"
     ]

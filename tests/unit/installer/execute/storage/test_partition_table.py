@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
 from agent.core.errors import SlipwayError
-from installer.execute.storage.partition import name_partition, write_table
-from installer.plan.storage.partitions import system_partitions
-from installer.plan.storage_actions import NamePartition, PartitionType
+from agent.core.process import run
+from installer.execute.storage.partition import set_partition_name, write_partition_table
+from installer.plan.storage.partitions import plan_system_partitions
+from installer.plan.storage_actions import PartitionType, SetPartitionName
 from tests.unit.installer.plan.storage.machines import GIB, disk
 
 
@@ -36,9 +36,9 @@ NAMES = {
 
 @pytest.mark.parametrize("system", ["lvm", "raid", "zfs", "linux"])
 def test_the_table_is_the_planned_one(image: Path, system: PartitionType) -> None:
-    planned = system_partitions(disk("sda", gib=10), system, 10 * 2**20)
+    planned = plan_system_partitions(disk("sda", gib=10), system, 10 * 2**20)
 
-    write_table(str(image), planned)
+    write_partition_table(str(image), planned)
 
     table = json.loads(run(["sfdisk", "--json", image]).stdout)["partitiontable"]
     assert table["label"] == "gpt"
@@ -56,11 +56,13 @@ def test_the_table_is_the_planned_one(image: Path, system: PartitionType) -> Non
 
 
 def test_a_partition_gets_its_name_at_the_end(image: Path) -> None:
-    planned = system_partitions(disk("sda", gib=10), "lvm", 10 * 2**20)
-    write_table(str(image), [*planned[:-1], planned[-1].model_copy(update={"name": "unfinished"})])
+    planned = plan_system_partitions(disk("sda", gib=10), "lvm", 10 * 2**20)
+    write_partition_table(
+        str(image), [*planned[:-1], planned[-1].model_copy(update={"name": "unfinished"})]
+    )
     before = json.loads(run(["sfdisk", "--json", image]).stdout)["partitiontable"]["partitions"]
     assert [part["name"] for part in before] == ["bios-boot", "esp", "unfinished"]
-    name_partition(NamePartition(device=str(image), number=3, name="system"), image)
+    set_partition_name(SetPartitionName(device=str(image), number=3, name="system"), image)
     after = json.loads(run(["sfdisk", "--json", image]).stdout)["partitiontable"]["partitions"]
     assert after == [*before[:-1], before[-1] | {"name": "system"}]
 
@@ -69,13 +71,15 @@ def test_the_id_of_a_node_is_never_that_of_another(image: Path) -> None:
     """The netboot server erases none but that which a person has given up."""
     found = set()
     for _ in range(2):
-        write_table(str(image), system_partitions(disk("sda", gib=10), "lvm", 10 * 2**20))
+        write_partition_table(
+            str(image), plan_system_partitions(disk("sda", gib=10), "lvm", 10 * 2**20)
+        )
         table = json.loads(run(["sfdisk", "--json", image]).stdout)["partitiontable"]
         found.add(table["partitions"][-1]["uuid"])
     assert len(found) == 2
 
 
 def test_partitions_beyond_the_disk_are_refused(image: Path) -> None:
-    planned = system_partitions(disk("sda", gib=11), "lvm", 11 * 2**20)
+    planned = plan_system_partitions(disk("sda", gib=11), "lvm", 11 * 2**20)
     with pytest.raises(SlipwayError, match="cannot be partitioned"):
-        write_table(str(image), planned)
+        write_partition_table(str(image), planned)

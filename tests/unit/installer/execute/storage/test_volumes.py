@@ -13,14 +13,14 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
 from agent.core.errors import CommandFailed, SlipwayError
+from agent.core.process import run
 from installer.answers.disks import LvmOptions
 from installer.execute.storage import EXECUTORS
 from installer.execute.storage.zfs import create_zpool
 from installer.plan import storage_actions as actions
 from installer.plan.storage.lvm import plan_lvm_data
-from installer.plan.storage.partitions import system_partitions
+from installer.plan.storage.partitions import plan_system_partitions
 from tests.unit.agent.own_node import btrfs, mount, own_folders, stand_in
 from tests.unit.installer.plan.storage.machines import GIB, disk
 
@@ -71,7 +71,7 @@ def report(program: str, columns: str) -> list[list[str]]:
 
 @pytest.mark.parametrize(("mark", "name"), [("", "system"), ("unfinished", "unfinished")])
 def test_nothing_old_wakes_up_in_a_new_partition(device: str, mark: str, name: str) -> None:
-    planned = system_partitions(disk("sda", gib=10), "lvm", 9 * 2**20)
+    planned = plan_system_partitions(disk("sda", gib=10), "lvm", 9 * 2**20)
     first, end = planned[-1].first_sector * 512, (planned[-1].last_sector + 1) * 512
     with open(device, "r+b", buffering=0) as file:
         for place in (first, end - 1, end):
@@ -87,7 +87,7 @@ def test_nothing_old_wakes_up_in_a_new_partition(device: str, mark: str, name: s
 
 def test_a_disk_without_a_table_has_no_partition_to_name(image: Path) -> None:
     with pytest.raises(SlipwayError, match="the partition cannot be named"):
-        do(actions.NamePartition(device=str(image), number=3, name="system"))
+        do(actions.SetPartitionName(device=str(image), number=3, name="system"))
 
 
 def test_volumes_have_their_planned_sizes_where_another_group_was(device: str) -> None:
@@ -105,7 +105,7 @@ def test_a_retired_group_keeps_its_volumes(device: str) -> None:
     run(["vgcreate", "slipway", device])
     run(["lvcreate", "--name", "root", "--size", "4m", "slipway"])
     ((uuid,),) = report("vgs", "vg_uuid")
-    do(actions.RetireVolumeGroup(uuid=uuid, new_name="slipway-old"))
+    do(actions.RenameOldVolumeGroup(uuid=uuid, new_name="slipway-old"))
     assert report("lvs", "lv_full_name") == [["slipway-old/root"]]
 
 
@@ -149,7 +149,7 @@ def test_an_array_is_no_hosts_and_is_synchronised_later(node: None) -> None:
 
 
 def test_pools_are_renamed_and_filled_without_a_mount_and_released(node: None) -> None:
-    do(actions.RetireZpool(guid="123", new_name="rpool-old"))
+    do(actions.RenameOldZpool(guid="123", new_name="rpool-old"))
     do(actions.CreateDataset(name="rpool/ROOT", properties={"canmount": "off"}))
     do(actions.SetZpoolProperty(pool="rpool", name="bootfs", value="rpool/ROOT"))
     do(actions.ExportZpool(pool="rpool"))

@@ -6,10 +6,10 @@ from typing import Any
 
 from pydantic import TypeAdapter
 
-from installer.answers.network import FqdnFromDhcp, Network
-from installer.inventory.model import Firmware, Inventory, Lease, NetworkInterface
+from installer.answers.network import AnyNetworkTable, FqdnFromDhcp
+from installer.inventory.model import DhcpLease, FirmwareInfo, Inventory, NetworkInterface
 from installer.plan.network import plan_network
-from installer.plan.network.model import NetworkPlan, Profile
+from installer.plan.network.model import ConnectionProfile, NetworkPlan
 
 FQDN = "node1.example.com"
 STATIC: dict[str, Any] = {
@@ -18,15 +18,15 @@ STATIC: dict[str, Any] = {
     "dns": "192.0.2.1",
     "gateway": "192.0.2.1",
 }
-ADAPTER: TypeAdapter[Network] = TypeAdapter(Network)
+ADAPTER: TypeAdapter[AnyNetworkTable] = TypeAdapter(AnyNetworkTable)
 
 
-def network(**keys: Any) -> Network:
+def network(**keys: Any) -> AnyNetworkTable:
     """A [network] table; keys are written with _ for -."""
     return ADAPTER.validate_python({key.replace("_", "-"): value for key, value in keys.items()})
 
 
-def static(**keys: Any) -> Network:
+def static(**keys: Any) -> AnyNetworkTable:
     """A static [network] table with one address."""
     return network(**{**STATIC, **keys})
 
@@ -43,7 +43,7 @@ def nic(number: int, **fields: Any) -> NetworkInterface:
     return NetworkInterface(**{**values, **fields})
 
 
-def lease(number: int = 1, **fields: Any) -> Lease:
+def lease(number: int = 1, **fields: Any) -> DhcpLease:
     """A lease on eno<number>."""
     values = {
         "interface": f"eno{number}",
@@ -51,13 +51,13 @@ def lease(number: int = 1, **fields: Any) -> Lease:
         "gateway": "198.51.100.254",
         "dns": ("198.51.100.253",),
     }
-    return Lease(**{**values, **fields})
+    return DhcpLease(**{**values, **fields})
 
 
-def machine(*nics: NetworkInterface, leases: tuple[Lease, ...] = ()) -> Inventory:
+def machine(*nics: NetworkInterface, leases: tuple[DhcpLease, ...] = ()) -> Inventory:
     """A machine with these NICs, one if none are given."""
     return Inventory(
-        firmware=Firmware(mode="uefi"),
+        firmware=FirmwareInfo(mode="uefi"),
         memory_mib=4096,
         interfaces=nics or (nic(1),),
         leases=leases,
@@ -65,12 +65,12 @@ def machine(*nics: NetworkInterface, leases: tuple[Lease, ...] = ()) -> Inventor
 
 
 def plan(
-    table: Network, inventory: Inventory | None = None, fqdn: str | FqdnFromDhcp = FQDN
+    table: AnyNetworkTable, inventory: Inventory | None = None, fqdn: str | FqdnFromDhcp = FQDN
 ) -> NetworkPlan:
     return plan_network(table, fqdn, inventory or machine())
 
 
-def profile(made: NetworkPlan, name: str) -> Profile:
+def profile(made: NetworkPlan, name: str) -> ConnectionProfile:
     """The plan's one profile with this id."""
     (found,) = (profile for profile in made.profiles if profile.id == name)
     return found

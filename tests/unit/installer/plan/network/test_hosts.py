@@ -6,16 +6,16 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.command import run
-from installer.answers.network import Network
-from installer.plan.network.files import network_files
+from agent.core.process import run
+from installer.answers.network import AnyNetworkTable
+from installer.plan.network.files import plan_network_files
 from tests.unit.installer.plan.network.machines import lease, machine, network, plan, static
 
 DISPATCHER = "/etc/NetworkManager/dispatcher.d/50-slipway-hosts"
 
 
-def content(table: Network, path: str) -> str:
-    made = network_files(plan(table, machine(leases=(lease(),))))
+def content(table: AnyNetworkTable, path: str) -> str:
+    made = plan_network_files(plan(table, machine(leases=(lease(),))))
     return next(file.content for file in made if file.path == path)
 
 
@@ -46,13 +46,13 @@ def test_dynamic_node_starts_with_the_lease_of_the_installation() -> None:
 
 
 def test_only_dynamic_nodes_get_the_script() -> None:
-    paths = {file.path: file.mode for file in network_files(plan(network(source="dhcp")))}
+    paths = {file.path: file.mode for file in plan_network_files(plan(network(source="dhcp")))}
     assert paths[DISPATCHER] == "0755"
-    assert DISPATCHER not in {file.path for file in network_files(plan(static()))}
+    assert DISPATCHER not in {file.path for file in plan_network_files(plan(static()))}
 
 
 def test_resolver_is_networkmanagers() -> None:
-    made = {file.path: file.link_target for file in network_files(plan(static()))}
+    made = {file.path: file.link_target for file in plan_network_files(plan(static()))}
     assert made["/etc/resolv.conf"] == "/run/NetworkManager/resolv.conf"
 
 

@@ -11,7 +11,7 @@ import pytest
 
 from agent.core.template import TEMPLATES
 from installer.plan.model import PlannedFile
-from installer.plan.network.files import network_files
+from installer.plan.network.files import plan_network_files
 from tests.unit.installer.plan.network.machines import lease, machine, network, nic, plan, static
 
 GLib = pytest.importorskip("gi.repository.GLib", reason="needs Debian's python3-gi")
@@ -64,7 +64,7 @@ MACHINE = machine(nic(1, **TEN_GIGABIT), nic(2, **TEN_GIGABIT), nic(3), nic(4), 
 
 def files(name: str) -> dict[str, PlannedFile]:
     inventory = machine() if name == "static" else MACHINE
-    return {file.path: file for file in network_files(plan(NETWORKS[name], inventory))}
+    return {file.path: file for file in plan_network_files(plan(NETWORKS[name], inventory))}
 
 
 def keyfiles(name: str) -> dict[str, PlannedFile]:
@@ -133,7 +133,7 @@ def test_other_nics_are_left_alone() -> None:
 
 def test_same_answer_same_files_and_another_node_other_uuids() -> None:
     assert keyfiles("stacked") == keyfiles("stacked")
-    other = network_files(plan(static(), fqdn="node2.example.com"))
+    other = plan_network_files(plan(static(), fqdn="node2.example.com"))
     uuids = {parsed(f)["connection"]["uuid"] for f in other if f.path.startswith(CONNECTIONS)}
     ours = {parsed(file)["connection"]["uuid"] for file in keyfiles("static").values()}
     assert len(uuids) == len(ours) == 2

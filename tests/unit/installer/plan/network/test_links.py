@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from installer.plan.network.model import IpConfig, NetworkError
+from installer.plan.network.model import IpConfig, NetworkPlanError
 from tests.unit.installer.plan.network.machines import (
     machine,
     management_nics,
@@ -165,7 +165,7 @@ def test_a_small_mtu_on_one_link_leaves_the_others_alone() -> None:
     ],
 )
 def test_links_that_do_not_fit(keys: dict[str, Any], words: str) -> None:
-    with pytest.raises(NetworkError) as caught:
+    with pytest.raises(NetworkPlanError) as caught:
         plan(static(interface="eno1", **keys), machine(nic(1), nic(2)))
     assert words in str(caught.value)
 

@@ -8,8 +8,8 @@ import pytest
 
 from installer.answers.network import FqdnFromDhcp
 from installer.plan.network import check_network
-from installer.plan.network.addressing import NoLease, lease_interfaces
-from installer.plan.network.model import IpConfig, NetworkError
+from installer.plan.network.addressing import NoLeaseError, parse_lease_addresses
+from installer.plan.network.model import IpConfig, NetworkPlanError
 from tests.unit.installer.plan.network.machines import (
     FQDN,
     lease,
@@ -107,17 +107,17 @@ def test_a_lease_that_is_kept_is_all_that_the_node_has() -> None:
 
 
 def test_no_lease_is_an_error_and_no_invented_address() -> None:
-    with pytest.raises(NoLease, match="no DHCP server answered on any NIC"):
+    with pytest.raises(NoLeaseError, match="no DHCP server answered on any NIC"):
         plan(network(source="from-dhcp"))
-    with pytest.raises(NoLease, match="no DHCP server answered on eno1"):
+    with pytest.raises(NoLeaseError, match="no DHCP server answered on eno1"):
         plan(network(source="from-dhcp", interface="eno1"), machine(nic(1), nic(2)))
     other = machine(nic(1), nic(2), leases=(lease(2),))
-    with pytest.raises(NoLease, match="eno1"):
+    with pytest.raises(NoLeaseError, match="eno1"):
         plan(network(source="from-dhcp", interface="eno1"), other)
 
 
 def test_a_lease_that_makes_no_sense_is_refused() -> None:
-    with pytest.raises(NetworkError, match="lease cannot be used"):
+    with pytest.raises(NetworkPlanError, match="lease cannot be used"):
         plan(network(source="from-dhcp"), machine(leases=(lease(address="nonsense"),)))
 
 
@@ -132,7 +132,7 @@ def test_a_lease_that_makes_no_sense_is_refused() -> None:
     ],
 )
 def test_addresses_that_do_not_fit(keys: dict[str, Any], words: str) -> None:
-    with pytest.raises(NetworkError) as caught:
+    with pytest.raises(NetworkPlanError) as caught:
         plan(static(**keys))
     assert words in str(caught.value)
 
@@ -165,7 +165,7 @@ def test_addresses_of_a_version_that_the_node_lacks_are_left_out() -> None:
 
 def test_a_lease_that_the_link_gave_itself_is_none() -> None:
     alone = machine(leases=(lease(address="169.254.3.1/16", gateway=""),))
-    with pytest.raises(NoLease):
+    with pytest.raises(NoLeaseError):
         plan(network(source="from-dhcp"), alone)
     assert plan(network(source="dhcp"), alone).addresses == ()
 
@@ -173,7 +173,9 @@ def test_a_lease_that_the_link_gave_itself_is_none() -> None:
 def test_a_lease_is_of_the_untagged_network() -> None:
     vlan = {"vlans": [{"name": "mgmt", "id": 7, "interface": "eno1"}], "interface": "mgmt"}
     for leases in ((), (lease(),)):
-        with pytest.raises(NetworkError, match='use source = "dhcp", so that the node requests'):
+        with pytest.raises(
+            NetworkPlanError, match='use source = "dhcp", so that the node requests'
+        ):
             plan(network(source="from-dhcp", **vlan), machine(leases=leases))
         assert plan(network(source="dhcp", **vlan), machine(leases=leases)).addresses == ()
 
@@ -211,7 +213,7 @@ def test_name_from_dhcp(domain: str, given: dict[str, Any], name: str) -> None:
     ],
 )
 def test_no_usable_name_from_dhcp(given: dict[str, Any], words: str) -> None:
-    with pytest.raises(NetworkError, match=words):
+    with pytest.raises(NetworkPlanError, match=words):
         plan(network(source="from-dhcp"), machine(leases=(lease(**given),)), FROM_DHCP)
 
 
@@ -221,7 +223,7 @@ def test_summary_is_one_line_for_a_person() -> None:
 
 
 def test_an_address_of_two_leases_is_there_once() -> None:
-    assert len(lease_interfaces((lease(), lease(gateway="198.51.100.253")))) == 1
+    assert len(parse_lease_addresses((lease(), lease(gateway="198.51.100.253")))) == 1
 
 
 @pytest.mark.parametrize(
@@ -236,7 +238,7 @@ def test_an_address_of_two_leases_is_there_once() -> None:
 def test_what_fits_no_machine_is_refused_without_one(keys: dict[str, object], words: str) -> None:
     check_network(static())
     check_network(network(source="from-dhcp"))
-    with pytest.raises(NetworkError, match=words):
+    with pytest.raises(NetworkPlanError, match=words):
         check_network(static(**keys))
 
 

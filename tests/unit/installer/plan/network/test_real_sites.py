@@ -7,9 +7,9 @@ from pydantic import ValidationError
 
 from installer.answers.cluster import Cluster
 from installer.answers.network import FqdnFromDhcp
-from installer.plan.cluster import cluster_warnings, plan_cluster
-from installer.plan.network.model import NetworkError
-from installer.session.defaults import network_of
+from installer.plan.cluster import collect_cluster_warnings, plan_cluster
+from installer.plan.network.model import NetworkPlanError
+from installer.session.defaults import network_table_from_lease
 from tests.unit.installer.plan.network.machines import (
     lease,
     machine,
@@ -132,7 +132,7 @@ def test_more_vlans_than_the_nic_can_filter_are_a_warning(driver, too_many):
     ],
 )
 def test_a_missing_lease_on_lacp_ports_names_lacp(keys, fqdn):
-    with pytest.raises(NetworkError) as raised:
+    with pytest.raises(NetworkPlanError) as raised:
         plan(network(bonds=[LACP], **keys), two_nics(), fqdn)
     assert "LACP fallback" in raised.value.hint
     assert "bond=bond0:eno1,eno2:mode=802.3ad" in raised.value.hint
@@ -143,10 +143,10 @@ def test_the_lease_of_a_live_vlan_counts_for_that_vlan_only():
     links = {"source": "from-dhcp", "interface": "vlan30", "bonds": [LACP]}
     made = plan(network(**links, vlans=[VLAN]), two_nics(tagged))
     assert (made.addresses, made.warnings) == (("198.51.100.1/24",), ())
-    assert plan(network(**network_of(tagged)), two_nics()).profiles == made.profiles
-    with pytest.raises(NetworkError, match="vlan=vlan31:bond0"):
+    assert plan(network(**network_table_from_lease(tagged)), two_nics()).profiles == made.profiles
+    with pytest.raises(NetworkPlanError, match="vlan=vlan31:bond0"):
         plan(network(**links, vlans=[VLAN | {"id": 31}]), two_nics(tagged))
-    with pytest.raises(NetworkError, match="lease is in VLAN 30"):
+    with pytest.raises(NetworkPlanError, match="lease is in VLAN 30"):
         plan(network(source="from-dhcp"), two_nics(tagged))
 
 
@@ -160,7 +160,7 @@ def test_a_node_without_the_installers_lacp_bond_is_a_warning():
     [("192.0.2.10/32", True), ("2001:db8::a/128", True), ("192.0.2.10/24", False)],
 )
 def test_a_cluster_link_without_a_network_is_a_warning(cidr, warned):
-    warnings = cluster_warnings(CREATE, plan(static(cidr=cidr)))
+    warnings = collect_cluster_warnings(CREATE, plan(static(cidr=cidr)))
     assert any("join token" in text for text in warnings) is warned
 
 

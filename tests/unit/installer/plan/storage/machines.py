@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Literal
 
 from installer.answers.disks import DiskSetup
-from installer.inventory.model import Content, Disk, Firmware, Inventory
+from installer.inventory.model import Disk, DiskSignature, FirmwareInfo, Inventory
 
 GIB = 2**30
 
@@ -26,8 +26,8 @@ def disk(name: str, gib: float = 32, **values: Any) -> Disk:
     return Disk(**defaults | values)
 
 
-def content(device: str, kind: str = "ext4", **values: Any) -> Content:
-    return Content(device=device, kind=kind, **values)
+def content(device: str, kind: str = "ext4", **values: Any) -> DiskSignature:
+    return DiskSignature(device=device, kind=kind, **values)
 
 
 def machine(
@@ -35,7 +35,7 @@ def machine(
 ) -> Inventory:
     secure_boot = None if firmware == "bios" else False
     return Inventory(
-        firmware=Firmware(mode=firmware, secure_boot=secure_boot),
+        firmware=FirmwareInfo(mode=firmware, secure_boot=secure_boot),
         memory_mib=memory_mib,
         disks=disks,
     )

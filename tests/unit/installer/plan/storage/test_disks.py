@@ -9,12 +9,12 @@ from typing import Any
 import pytest
 
 from agent.core.errors import SlipwayError
-from installer.answers.places import DEFAULT_LABEL
-from installer.inventory.disks import membership
+from installer.answers.locations import DEFAULT_VOLUME_LABEL
+from installer.inventory.disks import format_firmware_raid_reason
 from installer.inventory.model import Disk
-from installer.plan.disk_checks import way_on, why_unusable
+from installer.plan.disk_checks import find_unusable_reason, suggest_remedy
 from installer.plan.disk_match import is_stable_name
-from installer.plan.disks import Choice, choose_disks
+from installer.plan.disk_selection import DiskSelection, select_disks
 from tests.unit.installer.plan.storage.machines import content, disk, machine, setup
 
 FLASH = disk("nvme0n1", gib=480, bus="nvme", model="FastCo 1", wwn="eui.01", links=())
@@ -23,11 +23,11 @@ LARGE = disk("sdb", gib=2000, model="Spin 2", rotational=True, wwn="0x5002")
 ALL = (FLASH, SMALL, LARGE)
 
 
-def _choose(*disks: Disk, wipe: str = "none", **table: Any) -> Choice:
-    return choose_disks(setup(**table), wipe, machine(*(disks or ALL)))
+def _choose(*disks: Disk, wipe: str = "none", **table: Any) -> DiskSelection:
+    return select_disks(setup(**table), wipe, machine(*(disks or ALL)))
 
 
-def _names(choice: Choice) -> list[str]:
+def _names(choice: DiskSelection) -> list[str]:
     return [item.name for item in choice.system]
 
 
@@ -184,9 +184,9 @@ def test_namespaces_of_one_controller_are_different_disks() -> None:
 def test_4kn_disks_start_with_uefi_only() -> None:
     native = disk("sda", logical_sector_bytes=4096)
     table = setup(disk_list=["sda"])
-    assert choose_disks(table, "none", machine(native, firmware="uefi")).system == (native,)
+    assert select_disks(table, "none", machine(native, firmware="uefi")).system == (native,)
     with pytest.raises(SlipwayError, match="4096 bytes cannot be booted in BIOS mode"):
-        choose_disks(table, "none", machine(native, firmware="bios"))
+        select_disks(table, "none", machine(native, firmware="bios"))
 
 
 USED = disk("sda", contents=(content("/dev/sda", "gpt"), content("/dev/sda1", label="home")))
@@ -310,7 +310,7 @@ def test_a_disk_in_a_hot_swap_bay_is_no_stick() -> None:
 
 def _raid(name: str, kind: str = "ddf_raid_member", **values: Any) -> Disk:
     label = content(f"/dev/{name}", kind)
-    return disk(name, contents=(label,), in_use=membership(kind), **values)
+    return disk(name, contents=(label,), in_use=format_firmware_raid_reason(kind), **values)
 
 
 def test_a_leftover_label_of_firmware_raid_is_cleared_with_consent() -> None:
@@ -401,16 +401,20 @@ def test_an_extra_pool_may_be_smaller_than_a_node() -> None:
 )
 @pytest.mark.parametrize("stick", [{"bus": "usb"}, {"bus": "mmc", "removable": True}, {}])
 def test_what_may_hold_an_answer(kind: str, stick: dict[str, Any]) -> None:
-    labelled = disk("sdb", contents=(content("/dev/sdb1", kind, label=DEFAULT_LABEL),), **stick)
+    labelled = disk(
+        "sdb", contents=(content("/dev/sdb1", kind, label=DEFAULT_VOLUME_LABEL),), **stick
+    )
     holds = bool(stick) and kind != "xfs"
-    assert (DEFAULT_LABEL in why_unusable(labelled)) is holds
-    assert ("serial number" in (way_on(labelled) or "")) is holds
+    assert (DEFAULT_VOLUME_LABEL in find_unusable_reason(labelled)) is holds
+    assert ("serial number" in (suggest_remedy(labelled) or "")) is holds
 
 
 @pytest.mark.parametrize(("system", "gib"), [(True, 8), (False, 1)])
 def test_the_smallest_disks(system: bool, gib: int) -> None:
-    assert why_unusable(disk("sda", gib), system=system) == ""
-    assert why_unusable(disk("sda", gib - 0.001), system=system) == f"smaller than {gib} GiB"
+    assert find_unusable_reason(disk("sda", gib), system=system) == ""
+    assert (
+        find_unusable_reason(disk("sda", gib - 0.001), system=system) == f"smaller than {gib} GiB"
+    )
 
 
 def test_one_of_several_paths_is_refused_with_the_way_on() -> None:
@@ -443,7 +447,7 @@ def test_a_refusal_describes_disks_of_which_little_is_known() -> None:
         "/dev/sdb (QEMU HARDDISK, serial SER-SDB, ata, 20.0 GB)"
     )
     with pytest.raises(SlipwayError, match="There are no disks"):
-        choose_disks(setup(), "none", machine())
+        select_disks(setup(), "none", machine())
 
 
 def test_a_link_to_a_place_is_no_consent() -> None:

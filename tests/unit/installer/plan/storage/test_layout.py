@@ -5,13 +5,18 @@ from __future__ import annotations
 import pytest
 
 from agent.node.boot.partition import partition_device
-from installer.plan.storage.layout import derived_uuid, fat_id, stable_link, stable_partition
+from installer.plan.storage.layout import (
+    derive_fat_volume_id,
+    derive_uuid,
+    stable_disk_path,
+    stable_partition_path,
+)
 from installer.plan.storage.partitions import (
     LARGE_DISK_KIB,
     LARGE_ESP_MIB,
     SMALL_ESP_MIB,
-    data_partitions,
-    esp_mib,
+    esp_size_mib,
+    plan_data_partitions,
 )
 from tests.unit.installer.plan.storage.machines import disk
 
@@ -35,8 +40,8 @@ BY_ID = "/dev/disk/by-id"
 )
 def test_the_most_stable_name(links: tuple[str, ...], serial: str, expected: str) -> None:
     found = disk("sda", links=links, udev={"ID_SERIAL": serial})
-    assert stable_link(found) == expected
-    assert stable_link(found.model_copy(update={"links": links[::-1]})) == expected
+    assert stable_disk_path(found) == expected
+    assert stable_disk_path(found.model_copy(update={"links": links[::-1]})) == expected
 
 
 @pytest.mark.parametrize(
@@ -54,27 +59,27 @@ def test_partitions_are_called_as_the_kernel_does(name: str, expected: str) -> N
 
 
 def test_a_partition_goes_with_its_disks_link() -> None:
-    (data,) = data_partitions(disk("sda"), "zfs", 32 * 2**20)
-    assert stable_partition(disk("sda"), data) == f"{BY_ID}/ata-QEMU_HARDDISK_SER-SDA-part1"
-    assert stable_partition(disk("sda", links=()), data) == "/dev/sda1"
+    (data,) = plan_data_partitions(disk("sda"), "zfs", 32 * 2**20)
+    assert stable_partition_path(disk("sda"), data) == f"{BY_ID}/ata-QEMU_HARDDISK_SER-SDA-part1"
+    assert stable_partition_path(disk("sda", links=()), data) == "/dev/sda1"
 
 
 def test_ids_go_with_the_disk_and_not_with_its_place() -> None:
     here = disk("sda")
     moved = here.model_copy(update={"name": "sdb", "path": "/dev/sdb"})
-    assert fat_id(here) == fat_id(moved)
-    assert fat_id(here) != fat_id(disk("sdb"))
-    assert derived_uuid([here], "root") == derived_uuid([moved], "root")
-    assert derived_uuid([here], "root") != derived_uuid([here], "data")
-    assert derived_uuid([here], "root") != derived_uuid([here, disk("sdb")], "root")
+    assert derive_fat_volume_id(here) == derive_fat_volume_id(moved)
+    assert derive_fat_volume_id(here) != derive_fat_volume_id(disk("sdb"))
+    assert derive_uuid([here], "root") == derive_uuid([moved], "root")
+    assert derive_uuid([here], "root") != derive_uuid([here], "data")
+    assert derive_uuid([here], "root") != derive_uuid([here, disk("sdb")], "root")
 
 
 @pytest.mark.parametrize("opaque", ["wwn-0x5", "nvme-eui.1", "nvme-nvme.1", "nvme-uuid.1"])
 def test_a_name_that_people_can_read_comes_first(opaque: str) -> None:
     links = (f"/dev/disk/by-id/{opaque}", "/dev/disk/by-id/x-model_serial")
-    assert stable_link(disk("sda", links=links, udev={})) == links[1]
+    assert stable_disk_path(disk("sda", links=links, udev={})) == links[1]
 
 
 @pytest.mark.parametrize(("more", "mib"), [(0, SMALL_ESP_MIB), (1024, LARGE_ESP_MIB)])
 def test_where_a_disk_begins_to_be_large(more: int, mib: int) -> None:
-    assert esp_mib(disk("sda", size_bytes=LARGE_DISK_KIB * 1024 + more)) == mib
+    assert esp_size_mib(disk("sda", size_bytes=LARGE_DISK_KIB * 1024 + more)) == mib

@@ -12,10 +12,10 @@ from installer.plan.storage.lvm_sizes import (
     EXTENT_KIB,
     LvmSizes,
     ThinPoolSize,
+    calculate_lvm_sizes,
     default_swap_kib,
-    lvm_sizes,
 )
-from installer.plan.storage.partitions import limit_kib, system_size_kib
+from installer.plan.storage.partitions import disk_limit_kib, system_size_kib
 from tests.places import DATA
 from tests.unit.installer.plan.storage.machines import disk
 
@@ -35,16 +35,16 @@ def test_sizes_are_those_of_the_peer(case: dict[str, Any]) -> None:
         else None
     )
 
-    space_kib = system_size_kib(target, limit_kib(options.hdsize, [target]))
+    space_kib = system_size_kib(target, disk_limit_kib(options.hdsize, [target]))
 
     assert space_kib == expected["os_size_kib"]
-    assert lvm_sizes(space_kib, case["memory_mib"], options) == LvmSizes(
+    assert calculate_lvm_sizes(space_kib, case["memory_mib"], options) == LvmSizes(
         expected["swap_kib"], expected["root_kib"], pool
     )
 
 
 def test_swap_is_whole_extents() -> None:
-    sizes = lvm_sizes(64 * 2**20, 4096, LvmOptions(swapsize=1.0001))
+    sizes = calculate_lvm_sizes(64 * 2**20, 4096, LvmOptions(swapsize=1.0001))
     assert sizes.swap_kib == 2**20 + EXTENT_KIB
 
 
@@ -60,7 +60,7 @@ def test_large_disks_have_more_swap_than_little_memory(disk_gib: int, swap_mib: 
 
 @pytest.mark.parametrize("left_mib", [8 << 10, (8 << 10) + 4, (12 << 10) - 4])
 def test_the_root_has_all_of_a_small_disk_but_an_extent(left_mib: int) -> None:
-    sizes = lvm_sizes((left_mib + 1024) * 1024, 4096, LvmOptions(swapsize=1))
+    sizes = calculate_lvm_sizes((left_mib + 1024) * 1024, 4096, LvmOptions(swapsize=1))
     assert sizes == LvmSizes(2**20, left_mib * 1024 - EXTENT_KIB, None)
 
 

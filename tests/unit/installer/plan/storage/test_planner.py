@@ -9,7 +9,7 @@ import pytest
 from agent.core.errors import SlipwayError
 from agent.node.storage import Directory, LvmThin, Zfs
 from installer.answers.disks import DiskSetup
-from installer.inventory.model import Firmware, Inventory
+from installer.inventory.model import FirmwareInfo, Inventory
 from installer.plan.model import PlannedDisk, StoragePlan
 from installer.plan.storage import check_pool_name, plan_storage
 from installer.plan.storage.lvm import RAID_OVERHEAD_KIB
@@ -213,13 +213,13 @@ def test_names_of_pools_that_only_look_like_the_systems(name: str) -> None:
 
 def test_zfs_is_refused_where_its_key_is_unknown() -> None:
     secure = machine(disk("sda"), disk("sdb"))
-    secure = secure.model_copy(update={"firmware": Firmware(mode="uefi", secure_boot=True)})
+    secure = secure.model_copy(update={"firmware": FirmwareInfo(mode="uefi", secure_boot=True)})
     pool = {"name": "tank", "layout": "zfs", "zfs": {"raid": "raid0"}, "disk_list": ["sdb"]}
     for table in (setup(filesystem="zfs", zfs={"raid": "raid0"}), setup(data=[pool])):
         with pytest.raises(SlipwayError, match="Secure Boot is enabled.*\n.*mokutil --import"):
             _plan(table, secure)
     assert _plan(setup(), secure)
-    known = Firmware(mode="uefi", secure_boot=True, site_modules=True)
+    known = FirmwareInfo(mode="uefi", secure_boot=True, site_modules=True)
     assert _plan(setup(data=[pool]), secure.model_copy(update={"firmware": known}))
 
 

@@ -11,9 +11,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from image.tryout.layouts import LAYOUTS, NAMES
+from image.tryout.layouts import DISK_NAMES, LAYOUTS
 from installer.plan.model import StoragePlan
-from installer.plan.storage import plan_storage, plan_trial
+from installer.plan.storage import plan_storage, plan_storage_preflight
 from tests.places import DATA, TOP
 from tests.unit.installer.plan.storage.machines import disk, machine, setup
 
@@ -23,7 +23,7 @@ LONG = ("trial", "prepare", "finish", "fstab")
 def lines(plan: StoragePlan) -> Iterator[str]:
     """One for each action. Those have all that `disks` say."""
     whole = plan.model_dump(mode="json", exclude={"disks"})
-    whole["trial"] = plan_trial(plan.prepare).model_dump(mode="json")["tried"]
+    whole["trial"] = plan_storage_preflight(plan.prepare).model_dump(mode="json")["tried"]
     for name, value in whole.items():
         for each in value if name in LONG else [value]:
             yield f"{name} {json.dumps(each)}\n"
@@ -33,7 +33,7 @@ def lines(plan: StoragePlan) -> Iterator[str]:
 def test_the_plan_is_the_one_that_was_written_down(name: str) -> None:
     layout = LAYOUTS[name]
     table = setup(**layout.disk_setup, disk_list=list(layout.disks))
-    plan = plan_storage(table, "none", machine(*map(disk, NAMES), memory_mib=2048))
+    plan = plan_storage(table, "none", machine(*map(disk, DISK_NAMES), memory_mib=2048))
     text, recorded = "".join(lines(plan)), DATA / f"plans/{name}.txt"
     new = TOP / "out/lab/plans" / recorded.name
     if text != recorded.read_text():

@@ -1,0 +1,94 @@
+"""Rotate pcsd's tokens: after a removal, each member creates a new one and distributes it.
+
+A member that was offline or unreachable still presents an old token, and is rejected. It requests
+the new one with a CIB record, and the token's owner distributes it again. A rejected member keeps
+its own token until then, because it could not distribute a new one.
+"""
+
+from __future__ import annotations
+
+import logging
+import time
+from collections.abc import Collection
+from pathlib import Path
+
+from cryptography import x509
+
+from agent.cluster.pacemaker import pcs
+from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.pacemaker.pcs import Pcsd
+from agent.cluster.trust import authority
+from agent.cluster.trust.records import RecordStore, TrustRecords
+from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.core.errors import TransientError
+
+# Followed by a member's name, this record requests that member's pcsd token.
+ASKED = "tokens-"
+# The time of the last check. A reboot clears it, because tokens may have changed in the meantime.
+TRIED = Path("/run/slipway/pcsd-tried")
+TRIED_SECONDS = 3600
+log = logging.getLogger(__name__)
+
+
+def rotate_token(
+    folder: ClusterStateDir,
+    pcsd: Pcsd,
+    certificate: x509.Certificate,
+    number: int,
+    shared: RecordStore = Cib(),
+) -> None:
+    """Create a new token for this node's pcsd, distribute it, and invalidate all earlier ones.
+
+    Raises Retry while another member rejects this one.
+    """
+    if refusing := pcs.list_rejecting_members():
+        _request_tokens(refusing, shared)
+        raise TransientError(
+            f"pcsd of {', '.join(refusing)} refuses this member; it is asked for its token"
+        )
+    new = pcs.new_token()
+    pcs.accept_token(new)
+    _distribute(new, pcsd, certificate)
+    folder.write(folder.pcsd_token, new)
+    pcs.accept_only_token(new)
+    folder.write(folder.rotation, str(number))
+    TRIED.unlink(missing_ok=True)
+    log.info("pcsd has a new token")
+
+
+def resend_token_if_requested(
+    known: TrustRecords,
+    folder: ClusterStateDir,
+    pcsd: Pcsd,
+    shared: RecordStore,
+    certificate: x509.Certificate,
+) -> None:
+    """Distribute this member's token again if a member has requested it. Raises SlipwayError."""
+    asked = ASKED + authority.node_name(certificate)
+    token = folder.read(folder.pcsd_token)
+    if asked in known.texts and token:
+        _distribute(token, pcsd, certificate)
+        shared.delete(asked)
+
+
+def request_missing_tokens(
+    shared: RecordStore, path: Path = TRIED, now: float | None = None
+) -> None:
+    """At most once an hour, request the tokens of the members whose pcsd rejects this one."""
+    now = time.time() if now is None else now
+    if path.exists() and 0 <= now - path.stat().st_mtime < TRIED_SECONDS:
+        return
+    _request_tokens(pcs.list_rejecting_members(), shared)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.touch()
+
+
+def _request_tokens(members: Collection[str], shared: RecordStore) -> None:
+    for member in members:
+        log.info("pcsd of %s refuses this member, which asks for its token", member)
+        shared.replace(ASKED + member, "yes")
+
+
+def _distribute(token: str, pcsd: Pcsd, certificate: x509.Certificate) -> None:
+    node, (address, *_) = authority.node_name(certificate), authority.node_addresses(certificate)
+    pcsd.know_host(node, address, token)

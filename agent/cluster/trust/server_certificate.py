@@ -1,0 +1,98 @@
+"""The enrolment endpoint's server-only certificate, which no member accepts from a client.
+
+A signer issues its own. Other members request one through the CIB, which only members can write,
+and a signer responds there. Until then, the endpoint uses the node certificate.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from cryptography import x509
+from cryptography.hazmat.primitives.asymmetric import ec
+
+from agent.cluster.trust import authority, identity, renewal
+from agent.cluster.trust.authority import CertificateAuthority
+from agent.cluster.trust.records import RecordStore, TrustRecords, pem_to_one_line, record_issued
+from agent.cluster.trust.state_dir import ClusterStateDir
+
+# The names of the records in the CIB.
+REQUEST, ANSWER = "serving-", "served-"
+
+
+def renew_server_certificate(folder: ClusterStateDir, shared: RecordStore) -> bool:
+    """Obtain a server certificate that matches the node's, and return whether the file changed.
+
+    Raises CommandFailed or SlipwayError.
+    """
+    own = authority.load_certificate(folder.certificate.read_text())
+    before = folder.read(folder.serving)
+    shown = authority.load_certificate(before) if before else own
+    same_end = shown.not_valid_after_utc == own.not_valid_after_utc
+    if same_end and shown.public_key() != own.public_key():
+        return False
+    key = identity.ensure_key(folder, folder.serving_key)
+    made = _obtain(folder, shared, own, key)
+    if made is None:
+        return use_node_certificate(folder)
+    folder.write(folder.serving, authority.to_pem(made) + authority.key_pem(key))
+    return True
+
+
+def use_node_certificate(folder: ClusterStateDir) -> bool:
+    """Use the node certificate until there is a server certificate. Returns whether that is new."""
+    key, before = folder.key.read_text(), folder.read(folder.serving)
+    text = folder.certificate.read_text() + key
+    if before == text or (before and key not in before):
+        return False
+    folder.write(folder.serving, text)
+    return True
+
+
+def answer_certificate_requests(
+    folder: ClusterStateDir, shared: RecordStore, texts: Mapping[str, str]
+) -> None:
+    """Issue the server certificates that members have requested. Requires the CA's key."""
+    for name, text in texts.items():
+        if name.startswith(REQUEST):
+            asked = text.replace("|", "\n")
+            node, key = authority.load_certificate(asked), authority.verify_signing_request(asked)
+            made = _sign(folder, shared, node, key)
+            shared.replace(
+                ANSWER + name.removeprefix(REQUEST), pem_to_one_line(authority.to_pem(made))
+            )
+            shared.delete(name, text)
+
+
+def _obtain(
+    folder: ClusterStateDir,
+    shared: RecordStore,
+    own: x509.Certificate,
+    key: ec.EllipticCurvePrivateKey,
+) -> x509.Certificate | None:
+    """Return a new server certificate, or None until a signer has issued it."""
+    texts, node = shared.texts(), authority.node_name(own)
+    if renewal.is_signer(folder, TrustRecords(texts)):
+        return _sign(folder, shared, own, key.public_key())
+    if given := texts.get(ANSWER + node):
+        shared.delete(ANSWER + node)
+        made = authority.load_certificate(given.replace("|", "\n"))
+        if made.public_key() == key.public_key():
+            return made
+    # Written only once, because every change of the CIB wakes all members.
+    shared.create(
+        REQUEST + node,
+        pem_to_one_line(authority.to_pem(own) + authority.create_signing_request(key, node)),
+    )
+    return None
+
+
+def _sign(
+    folder: ClusterStateDir,
+    shared: RecordStore,
+    node: x509.Certificate,
+    key: ec.EllipticCurvePublicKey,
+) -> x509.Certificate:
+    made = CertificateAuthority.load(folder.authority_secret.read_text()).sign_server(key, node)
+    record_issued(shared, made, node)
+    return made

@@ -1,0 +1,252 @@
+"""Plans of commands, which can be run, undone after a failure, or printed for a dry run.
+
+A `destructive_command` verifies the identity of its object immediately before it runs. A
+`creating_command` fails if its object exists, and is undone only if this run created it.
+"""
+
+from __future__ import annotations
+
+import argparse
+import re
+import secrets
+import shlex
+import sys
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from agent.core.errors import CommandFailed
+from agent.core.files import SavedFile
+from agent.core.preconditions import Precondition, PreconditionError
+from agent.core.process import Argument, run
+
+# A placeholder for the run's unique id, with which a plan tags the objects that it creates.
+THIS_RUN = "THIS-RUN"
+# For `Command.warnings`: the tool is silent unless something is wrong.
+EVERY_LINE = r"(.+)"
+MAX_WARNINGS = 20
+
+
+@dataclass(frozen=True)
+class Command:
+    """One step of a plan: a program, its preconditions, and how to undo it.
+
+    Attributes:
+        undo: The command line that reverts this step if the plan fails.
+        input: Standard input. It is shown in dry runs, so it must not contain secrets.
+        about_input: A description to show instead of binary input.
+        env: Additional environment variables.
+        may_fail: Ignore the exit status.
+        proofs: Preconditions, checked immediately before the step runs.
+        makes: The step creates something, and fails if it exists. Undo it only if it succeeded.
+        mine: If given, undo only if this check shows that this run created the object.
+        writes: A file that the step writes. Undo restores its previous content.
+        reached: If the step fails but this check holds, treat it as successful.
+        final: Commit point. Once this step has begun, neither it nor earlier steps are undone.
+        guard: Wraps the call, and may refuse it or reject its result.
+        warnings: A regular expression. If it matches the start of a line of standard error, its
+            first group is printed even though the step succeeded.
+    """
+
+    argv: tuple[str, ...]
+    undo: tuple[str, ...] = ()
+    input: str | bytes = ""
+    about_input: str = ""
+    env: dict[str, str] = field(default_factory=dict)
+    may_fail: bool = False
+    proofs: tuple[Precondition, ...] = ()
+    makes: bool = False
+    mine: Precondition | None = None
+    writes: str = ""
+    reached: Precondition | None = None
+    final: bool = False
+    guard: Callable[[Callable[[], object]], object] | None = field(default=None, compare=False)
+    warnings: str = ""
+
+    def __str__(self) -> str:
+        """Format the step as a shell command."""
+        settings = [f"{name}={shlex.quote(value)}" for name, value in self.env.items()]
+        line = " ".join([*map(str, self.proofs), *settings, shlex.join(self.argv)])
+        line = f"{line} || true" if self.may_fail else line
+        if self.about_input:
+            about = "\n".join(f"#   {line}" for line in self.about_input.splitlines())
+            return f"{line}\n# standard input, an archive of:\n{about}"
+        if isinstance(self.input, str) and self.input:
+            return f"{line} <<'END'\n{self.input.rstrip()}\nEND"
+        return line
+
+
+def command(*argv: Argument, undo: Sequence[Argument] = ()) -> Command:
+    """Plan a command without input. `undo` must be harmless if the command had no effect."""
+    return Command(_words(argv), _words(undo))
+
+
+def creating_command(
+    *argv: Argument, undo: Sequence[Argument], mine: Precondition | None = None
+) -> Command:
+    """Plan a command that creates something and fails if it exists. `undo` deletes it."""
+    return Command(_words(argv), _words(undo), makes=True, mine=mine)
+
+
+def destructive_command(*argv: Argument, proofs: Sequence[Precondition]) -> Command:
+    """Plan a command that deletes, erases or overwrites the object that `proofs` identify."""
+    return Command(_words(argv), proofs=tuple(proofs))
+
+
+def _words(argv: Iterable[Argument]) -> tuple[str, ...]:
+    return tuple(map(str, argv))
+
+
+def delete_tree_argv(path: str | Path) -> tuple[str | Path, ...]:
+    """Return the command line that deletes a directory tree without entering other file systems."""
+    return "rm", "--recursive", "--force", "--one-file-system", path
+
+
+def plan_create_directory(path: Path, mode: str = "0755") -> Command:
+    """Plan to create a new directory. Undo deletes it with its contents."""
+    return creating_command("mkdir", f"--mode={mode}", path, undo=delete_tree_argv(path))
+
+
+def plan_write_file(path: Path, text: str, mode: str = "0640") -> Command:
+    """Plan to write a file. Undo restores its previous content."""
+    argv = ("install", f"--mode={mode}", "/dev/stdin", str(path))
+    return Command(argv, input=text, writes=str(path))
+
+
+def run_plan(
+    commands: Iterable[Command],
+    runner: Callable[..., object] = run,
+    *,
+    undo: bool | Callable[[], bool] = True,
+) -> None:
+    """Run a plan. After a failure or Ctrl-C, undo the steps that have begun, in reverse order.
+
+    `undo` can disable that; a function is evaluated after the failure. Raises CommandFailed,
+    ToolMissing or NotProven.
+    """
+    run_id = f"slipway-{secrets.token_hex(6)}"
+    started: list[_StartedStep] = []
+    try:
+        for each in commands:
+            step = _with_run_id(each, run_id)
+            _check_preconditions(step, runner)
+            # Recorded first, because a step that fails may have had a partial effect.
+            started.append(
+                _StartedStep(step, SavedFile.read(step.writes) if step.writes and undo else None)
+            )
+            _run(step, runner)
+            started[-1].succeeded = True
+    except BaseException:
+        wanted = undo() if callable(undo) else undo
+        for one in reversed(started if wanted else []):
+            if one.command.final:
+                break
+            one.undo(runner)
+        raise
+
+
+def _run(each: Command, runner: Callable[..., object]) -> None:
+    def call() -> object:
+        return runner(each.argv, input=each.input or None, env=each.env, check=not each.may_fail)
+
+    try:
+        result = each.guard(call) if each.guard else call()
+    except CommandFailed:
+        if each.reached is None or each.reached.problem(runner):
+            raise
+    else:
+        if each.warnings:
+            _print_warnings(each.warnings, getattr(result, "stderr", ""))
+
+
+def _print_warnings(pattern: str, output: str) -> None:
+    found = [match[1] for line in output.splitlines() if (match := re.match(pattern, line))]
+    for line in found[:MAX_WARNINGS]:
+        warn(line)
+    if len(found) > MAX_WARNINGS:
+        warn(f"{len(found) - MAX_WARNINGS} more warnings are not shown")
+
+
+def warn(text: str) -> None:
+    """Report something that does not stop the command, on standard error."""
+    printable = "".join(each if each.isprintable() else "?" for each in text)
+    print(f"warning: {printable}", file=sys.stderr, flush=True)
+
+
+def _check_preconditions(each: Command, runner: Callable[..., object]) -> None:
+    for one in each.proofs:
+        if problem := one.problem(runner):
+            where = shlex.join(each.argv)
+            raise PreconditionError(
+                one.otherwise or "the object has changed since the plan was made",
+                where=where,
+                hint=problem,
+            )
+
+
+def _with_run_id(each: Command, run_id: str) -> Command:
+    """Return the command with THIS_RUN replaced by the run's unique id."""
+
+    def words(argv: tuple[str, ...]) -> tuple[str, ...]:
+        return tuple(word.replace(THIS_RUN, run_id) for word in argv)
+
+    def proof(one: Precondition) -> Precondition:
+        return replace(
+            one, argv=words(one.argv), says=one.says and one.says.replace(THIS_RUN, run_id)
+        )
+
+    return replace(
+        each,
+        argv=words(each.argv),
+        undo=words(each.undo),
+        proofs=tuple(map(proof, each.proofs)),
+        mine=each.mine and proof(each.mine),
+    )
+
+
+@dataclass
+class _StartedStep:
+    """A step that has begun. `file` is the previous state of the file that it writes."""
+
+    command: Command
+    file: SavedFile | None
+    succeeded: bool = False
+
+    def undo(self, runner: Callable[..., object]) -> None:
+        """Undo the part of the step that this run has done."""
+        if self.file:
+            self.file.restore()
+        if self.command.undo and self._is_mine(runner):
+            runner(self.command.undo, check=False)
+
+    def _is_mine(self, runner: Callable[..., object]) -> bool:
+        if self.command.mine:
+            return not self.command.mine.problem(runner)
+        return self.succeeded or not self.command.makes
+
+
+def format_plan(commands: Iterable[Command]) -> str:
+    """Format a plan as shell commands."""
+    return "\n".join(map(str, commands))
+
+
+def add_dry_run_option(parser: argparse.ArgumentParser) -> None:
+    """Add the option for a dry run."""
+    parser.add_argument(
+        "--dry-run",
+        "--explain",
+        dest="explain",
+        action="store_true",
+        help="print the commands instead of running them",
+    )
+
+
+def run_or_print_plan(
+    commands: Iterable[Command], *, explain: bool = False, undo: bool = False
+) -> None:
+    """Run a plan, or only print it if `explain` is set. `undo` and errors are as for `run_plan`."""
+    if explain:
+        for each in commands:
+            print(each)
+    else:
+        run_plan(commands, run, undo=undo)

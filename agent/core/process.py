@@ -1,0 +1,160 @@
+"""Run external programs. This is the only module that imports `sh`, which a test enforces.
+
+sh's defaults suit interactive use: output goes to a pseudo terminal, error text is truncated,
+decoding is strict, and standard input stays open. `run` overrides all of them.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import shlex
+from collections import deque
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
+from dataclasses import dataclass
+from pathlib import Path
+from threading import Event, Timer
+
+import sh
+
+from agent.core.errors import CommandFailed, CommandTimeout, ToolMissing
+
+log = logging.getLogger(__name__)
+# sh would log a program's standard input, which carries secrets.
+logging.getLogger("sh").setLevel(logging.WARNING)
+
+Argument = str | Path
+# Programs get only this environment. Their messages are in English, so they can be parsed.
+ENVIRONMENT = {
+    "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+    "LC_ALL": "C.UTF-8",
+    "HOME": "/root",
+    "DEBIAN_FRONTEND": "noninteractive",
+}
+# An error includes this much of the end of a failed program's output.
+ERROR_CHARACTERS = 2000
+ERROR_LINES = 40
+# See the module's docstring; 64 KiB reads make capturing as fast as subprocess does it.
+QUIRKS: dict[str, object] = {
+    "_tty_out": False,
+    "_truncate_exc": False,
+    "_decode_errors": "replace",
+    "_return_cmd": True,
+    "_out_bufsize": 65536,
+}
+# The caller waits for the program. With True instead of 1, sh would make it ignore SIGHUP.
+BACKGROUND: dict[str, object] = {"_bg": 1, "_bg_exc": False}
+_exported: ContextVar[Mapping[str, str]] = ContextVar("exported")
+
+
+@dataclass(frozen=True)
+class ProcessResult:
+    """A finished program's exit status and its output, decoded as UTF-8."""
+
+    argv: tuple[str, ...]
+    status: int
+    stdout: str
+    stderr: str
+
+
+@contextmanager
+def export_variable(name: str, value: str) -> Iterator[None]:
+    """Add a variable to the environment of every program that this thread runs in the context."""
+    before = _exported.set({**_exported.get({}), name: value})
+    try:
+        yield
+    finally:
+        _exported.reset(before)
+
+
+def read_variable(name: str) -> str:
+    """Return a variable that this thread has exported or this process has inherited, or ""."""
+    return _exported.get({}).get(name, os.environ.get(name, ""))
+
+
+def run(
+    argv: Sequence[Argument],
+    *,
+    check: bool = True,
+    input: str | bytes | None = None,
+    env: Mapping[str, str] | None = None,
+    timeout: float | None = None,
+    cwd: Path | None = None,
+    on_line: Callable[[str], None] | None = None,
+) -> ProcessResult:
+    """Run a program and wait until it exits.
+
+    Args:
+        argv: The program and its arguments, never a shell string. Every local user can see them, so
+            pass secrets through `input`, which is not logged.
+        check: Raise CommandFailed unless the exit status is 0.
+        env: Variables to add to the clean environment that every program gets.
+        timeout: Seconds after which the program is killed and CommandTimeout is raised.
+        on_line: Receives each line of standard output and standard error as it arrives. The result
+            then contains no standard output.
+
+    Raises ToolMissing, CommandFailed or CommandTimeout.
+    """
+    words = tuple(os.fspath(word) for word in argv)
+    log.debug("run: %s", shlex.join(words))
+    tail: deque[str] = deque(maxlen=ERROR_LINES)
+
+    def collect(line: str) -> None:
+        tail.append(line)
+        if on_line:
+            on_line(line.rstrip("\n"))
+
+    streaming: dict[str, object] = {"_out": collect, "_err": collect, "_out_bufsize": 1}
+    with open(os.devnull, "rb") as devnull:
+        try:
+            done = sh.Command(words[0])(
+                *words[1:],
+                _in=devnull if input is None else input,
+                _env={**ENVIRONMENT, **_exported.get({}), **(env or {})},
+                _cwd=os.fspath(cwd) if cwd else None,
+                **(QUIRKS | streaming if on_line else QUIRKS),
+                **(BACKGROUND if timeout else {}),
+            )
+            if timeout:
+                _wait(done, timeout)
+        except sh.CommandNotFound as error:
+            raise ToolMissing(words[0]) from error
+        except TimeoutError as error:
+            raise CommandTimeout(words, timeout or 0) from error
+        except sh.ErrorReturnCode as error:
+            done = error
+    result = ProcessResult(words, done.exit_code, _text(done.stdout), _text(done.stderr))
+    if check and result.status != 0:
+        output = "".join(tail) if on_line else (result.stderr.strip() or result.stdout)
+        raise CommandFailed(words, result.status, output.strip()[-ERROR_CHARACTERS:])
+    return result
+
+
+def _wait(program: sh.RunningCommand, seconds: float) -> None:
+    """Wait for the program, or kill it after the timeout. sh's own timeout adds 0.1 s per call.
+
+    Raises TimeoutError or sh.ErrorReturnCode.
+    """
+    timed_out = Event()
+
+    def kill() -> None:
+        timed_out.set()
+        with suppress(ProcessLookupError):
+            program.kill()
+
+    timer = Timer(seconds, kill)
+    timer.start()
+    try:
+        program.wait()
+    except sh.ErrorReturnCode as error:
+        if timed_out.is_set():
+            raise TimeoutError from error
+        raise
+    finally:
+        timer.cancel()
+
+
+def _text(data: bytes) -> str:
+    return data.decode("utf-8", errors="replace")

@@ -1,0 +1,128 @@
+"""Writes a container's root file system: templates, backups, host name and network settings.
+
+The container controls its files, including symbolic links that point outside. Files are therefore
+written by a user of the container's id range, who cannot change the node's files.
+"""
+
+from __future__ import annotations
+
+import io
+import tarfile
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+
+from agent.core.command_plan import EVERY_LINE, Command, command
+from agent.core.template import render
+from agent.guests.containers.model import ContainerSpec
+
+# The id range of all containers, starting with their root. It is above the node's accounts, and
+# /etc/subuid lists it.
+FIRST_ID, ID_COUNT = 1_000_000_000, 65536
+# Runs a program as the container's root. lxc-usernsexec would exit with 0 after a fatal signal.
+AS_CONTAINER_ROOT = (
+    "unshare",
+    f"--map-users=0:{FIRST_ID}:{ID_COUNT}",
+    f"--map-groups=0:{FIRST_ID}:{ID_COUNT}",
+    *("--setuid=0", "--setgid=0", "--"),
+)
+# `AS_ROOT_WITH_HOST_IDS` maps the same range with the node's ids, as backups store them. Root is
+# mapped to the id after the range, which no account has.
+SPARE_ID = FIRST_ID + ID_COUNT
+AS_ROOT_WITH_HOST_IDS = (
+    "unshare",
+    *(
+        f"--map-{kind}={first}:{outside}:{count}"
+        for kind in ("users", "groups")
+        for first, outside, count in ((FIRST_ID, FIRST_ID, ID_COUNT), (0, SPARE_ID, 1))
+    ),
+    *("--setuid=0", "--setgid=0", "--"),
+)
+# An unprivileged container cannot have device nodes, and tar cannot exclude members by type. So
+# this script reports tar's errors about them, and fails after any other error.
+SKIP_DEVICES_SCRIPT = """said=$("$@" 2>&1); status=$?
+printf '%s\\n' "$said" | grep -v '^tar: Exiting with failure status' >&2
+[ $status = 2 ] || exit $status
+! printf '%s\\n' "$said" | grep -qv -e ': Cannot mknod: Operation not permitted$' \\
+-e '^tar: Exiting with failure status'"""
+EXTRACT_COMMAND = (
+    *("sh", "-c", SKIP_DEVICES_SCRIPT, "sh"),
+    *("tar", "--extract", "--numeric-owner", "--acls", "--xattrs"),
+    *("--xattrs-include=security.capability", "--xattrs-include=user.*"),
+    # Files must not inherit the default ACL of a directory that the archive returns to.
+    "--delay-directory-restore",
+    "--warning=no-timestamp",
+)
+# LXC provides /dev. Without --anchored, tar would exclude every directory of that name.
+EXCLUDE_DEV_OPTIONS = ("--anchored", "--exclude=./dev/*", "--exclude=dev/*")
+# Extracts the archive on standard input into the directory in its argument. All containers share
+# one id range, so only a chroot keeps symbolic links from leading into another container. After
+# the chroot nothing may load a module or a library, which would be the container's.
+WRITE_FILES_SCRIPT = """import os, sys, tarfile
+with tarfile.open(fileobj=sys.stdin.buffer, mode="r|") as archive:
+    files = {"/" + member.name: archive.extractfile(member).read() for member in archive}
+os.umask(0o022)
+try:
+    os.chroot(sys.argv[1])
+    os.chdir("/")
+    for path, content in files.items():
+        os.makedirs(os.path.realpath(os.path.dirname(path)), exist_ok=True)
+        if os.path.lexists(path):
+            os.unlink(path)
+        with open(path, "xb") as file:
+            file.write(content)
+except OSError as error:
+    sys.exit(f"cannot write the host name and network settings into the container: {error}")"""
+
+
+def plan_extract_template(template: Path, root: Path) -> tuple[Command, ...]:
+    """Plan to extract a template into the root file system."""
+    inside = (*EXTRACT_COMMAND, *EXCLUDE_DEV_OPTIONS, "--directory", root, "--file", template)
+    return (
+        command("chown", f"{FIRST_ID}:{FIRST_ID}", root),
+        replace(command(*AS_CONTAINER_ROOT, *inside), warnings=EVERY_LINE),
+    )
+
+
+def plan_extract_backup(archive: Path, root: Path) -> tuple[Command, ...]:
+    """Plan to extract a backup's archive, which only root can read, into the root file system.
+
+    All files get owners in the container's id range. Files of the node's root get its last id.
+    """
+    whole = (*AS_ROOT_WITH_HOST_IDS, *EXTRACT_COMMAND, "--zstd", "--file", "-")
+    enter = 'archive=$1 && cd "$2" && shift 2 && exec "$@" <"$archive"'
+    adopt = ("chown", "--recursive", "--no-dereference")
+    return (
+        # A new ext4 has lost+found, and so has the archive.
+        command(*adopt, f"{FIRST_ID}:{FIRST_ID}", root),
+        replace(command("sh", "-c", enter, "sh", archive, root, *whole), warnings=EVERY_LINE),
+        command(*adopt, f"--from={SPARE_ID}", str(SPARE_ID - 1), root),
+        command(*adopt, f"--from=:{SPARE_ID}", f":{SPARE_ID - 1}", root),
+    )
+
+
+def plan_write_identity(container: ContainerSpec, root: Path) -> Command:
+    """Plan to write the container's host name, machine id and network settings."""
+    files = render_identity_files(container)
+    about = "\n".join(line for name in files for line in (f"{name}:", *files[name].splitlines()))
+    inside = ("python3", "-I", "-S", "-c", WRITE_FILES_SCRIPT, str(root))
+    return Command((*AS_CONTAINER_ROOT, *inside), input=_archive(files), about_input=about)
+
+
+def render_identity_files(container: ContainerSpec) -> Mapping[str, str]:
+    """Return file contents by path, for systemd-networkd and for Debian's and Alpine's ifupdown."""
+    names = ["etc/hostname", "etc/hosts", "etc/machine-id"]
+    names += ["etc/network/interfaces", "etc/systemd/network/05-slipway.network"]
+    if container.network.name_servers:
+        names.append("etc/resolv.conf")
+    return {name: render(f"agent/container/{name}", container=container) for name in names}
+
+
+def _archive(files: Mapping[str, str]) -> bytes:
+    stream = io.BytesIO()
+    with tarfile.open(fileobj=stream, mode="w") as archive:
+        for name, text in files.items():
+            member = tarfile.TarInfo(name)
+            member.size, member.mode = len(text.encode()), 0o644
+            archive.addfile(member, io.BytesIO(text.encode()))
+    return stream.getvalue()

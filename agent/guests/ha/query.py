@@ -1,0 +1,159 @@
+"""Reads HA groups, HA-managed guests, and guests that are about to be added to HA."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from xml.etree import ElementTree
+from xml.etree.ElementTree import Element
+
+from agent.cluster import status
+from agent.cluster.pacemaker import crm_mon
+from agent.cluster.pacemaker.cib import Cib, read_configuration
+from agent.cluster.pacemaker.crm_mon import PacemakerView
+from agent.cluster.status import ClusterState
+from agent.core.errors import SlipwayError
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.policy import GuestOperation
+from agent.guests.containers import query as containers
+from agent.guests.definitions import query as definitions
+from agent.guests.definitions.model import Claim, make_guest_key, parse_claims, parse_guest_key
+from agent.guests.definitions.replication_records import (
+    parse_outcomes,
+    parse_replica_nodes,
+    parse_replicated_disks,
+)
+from agent.guests.ha.model import (
+    HaOverview,
+    HaPlacement,
+    build_ha_status,
+    parse_cluster_properties,
+    parse_ha_groups,
+    parse_ha_resources,
+)
+from agent.guests.ha.node_dependencies import describe_node_dependencies, read_vm_parts
+from agent.guests.ha.plan import HaCandidate, HaSituation
+from agent.node import config, hypervisor
+from agent.node.storage import StorageKind
+from agent.storages import registry
+from agent.storages.disks import list_vm_disks
+
+
+def read_cib() -> Element:
+    """Read the cluster configuration. Raises CommandFailed if the cluster is not running."""
+    return read_configuration()
+
+
+def read_crm_mon() -> Element:
+    """Read Pacemaker's status, including stopped resources. Raises CommandFailed."""
+    return ElementTree.fromstring(crm_mon.read_status_xml())
+
+
+def read_ha_overview(own: str) -> HaOverview:
+    """Read the HA groups and guests for display. Raises SlipwayError on a standalone node."""
+    state, view = status.read_cluster(own)
+    if view is None:
+        return HaOverview(enabled=False, why_off=state.why_off, guests=(), groups=())
+    whole = read_cib()
+    return HaOverview(
+        enabled=state.ha,
+        why_off=state.why_off,
+        guests=build_ha_status(parse_ha_resources(whole), read_crm_mon()),
+        groups=tuple(parse_ha_groups(whole).values()),
+    )
+
+
+def require_quorate_cluster(own: str) -> tuple[ClusterState, PacemakerView]:
+    """Read this node's view of the cluster. Raises SlipwayError without quorum."""
+    state, view = status.read_cluster(own)
+    if view is None or not view.quorate:
+        raise SlipwayError("this node is in no cluster with quorum", hint="slipway cluster status")
+    return state, view
+
+
+def read_ha_situation(own: str) -> HaSituation:
+    """Read the state that HA changes are planned from. Raises SlipwayError, CommandFailed."""
+    state, _ = require_quorate_cluster(own)
+    whole, texts = read_cib(), Cib().texts()
+    copied = parse_replica_nodes(texts)
+    return HaSituation(
+        own=own,
+        members=frozenset(member.name for member in state.members),
+        why_off=state.why_off,
+        groups=parse_ha_groups(whole),
+        resources=parse_ha_resources(whole),
+        disks={
+            key: copied.get(key, frozenset()) | {claim.node}
+            for key, claim in parse_claims(texts).items()
+        },
+        properties=parse_cluster_properties(whole),
+        sent={key: parse_replicated_disks(texts, key) for key in copied},
+        failures={place: done.error for place, done in parse_outcomes(texts).items() if done.error},
+    )
+
+
+def find_guest_claim(name: str) -> tuple[str, Claim]:
+    """Return the key and claim of a guest. Raises SlipwayError unless exactly one has the name."""
+    claimed = parse_claims(Cib().texts())
+    found = [
+        each
+        for each in (make_guest_key("vm", name), make_guest_key("container", name))
+        if each in claimed
+    ]
+    if not found:
+        raise SlipwayError(
+            f"the cluster knows no guest {name}", hint="a new guest is registered within a minute"
+        )
+    if len(found) > 1:
+        raise SlipwayError(
+            f"both a virtual machine and a container are called {name}",
+            hint="names are unique in a cluster: rename one of them",
+        )
+    return found[0], claimed[found[0]]
+
+
+def read_placement(key: str) -> HaPlacement | None:
+    """Return a guest's node and state; None if it is not HA-managed. Raises CommandFailed."""
+    resource = parse_ha_resources(read_cib()).get(key)
+    if resource is None:
+        return None
+    (seen,) = build_ha_status({key: resource}, read_crm_mon())
+    return HaPlacement(seen.node, seen.state)
+
+
+def read_ha_candidate(name: str) -> HaCandidate:
+    """Inspect a guest that is to be added to HA. Raises SlipwayError if it is unknown, and
+    Retry.
+    """
+    found, claim = find_guest_claim(name)
+    kind, plain = parse_guest_key(found)
+    texts = definitions.read_local_definitions()
+    if kind == "container":
+        local = (f"the container's files ({containers.read_container(plain).record.storage.kind})",)
+        parts = ContainerConfig(texts.get(found, "")).parts
+        ties = describe_node_dependencies(parts, GuestOperation.FAILOVER, read_storage_kinds())
+        return HaCandidate(found, claim, local if found in texts else (), ties=ties)
+    if found not in texts:
+        return HaCandidate(found, claim, defined=False)
+    # Parts that were plugged into the running VM count as well.
+    both, known_storages = (
+        texts[found],
+        hypervisor.read_definition(plain) or "",
+    ), read_storage_kinds()
+    every = (disk for xml in both if xml for disk in list_vm_disks(xml, known_storages))
+    disks = dict.fromkeys(disk for disk in every if disk.disk and not disk.shared)
+    ties = describe_node_dependencies(read_vm_parts(both), GuestOperation.FAILOVER, known_storages)
+    return HaCandidate(
+        key=found,
+        claim=claim,
+        local=tuple(map(str, disks)),
+        copied=tuple(dict.fromkeys(disk.target for disk in disks)),
+        ties=(*ties, *hypervisor.list_node_local_state(plain)),
+        datasets={str(disk): disk.dataset for disk in disks},
+    )
+
+
+def read_storage_kinds() -> Mapping[str, StorageKind]:
+    """Return the node's declared and local storages, by pool name."""
+    settings = config.load()
+    own: dict[str, StorageKind] = {config.ZFS_POOL: settings.storage}
+    return {**registry.load(), **own, **settings.data_pools}

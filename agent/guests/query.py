@@ -1,0 +1,84 @@
+"""Reads the guests of this node, and the owners of the cluster's guests."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from agent.cluster.pacemaker.cib import Cib
+from agent.guests.containers import lxc
+from agent.guests.containers import query as containers_query
+from agent.guests.containers.model import CONFIG_FILE, container_dir
+from agent.guests.containers.plan import INCOMPLETE
+from agent.guests.definitions import model as definitions
+from agent.guests.model import Guest, GuestOwner, GuestPowerState
+from agent.node import hypervisor
+from agent.node.hypervisor import VmStatus
+
+# Maps LXC's state names to Slipway's.
+CONTAINER_STATES: dict[str, GuestPowerState] = {
+    "RUNNING": "running",
+    "STOPPED": "stopped",
+    "FROZEN": "paused",
+}
+
+
+def list_guests() -> tuple[Guest, ...]:
+    """List the VMs and then the containers, each sorted by name.
+
+    Raises Retry, CommandFailed, ContainerError.
+    """
+    machines = (describe_vm(each) for each in hypervisor.list_vms())
+    names = containers_query.list_containers()
+    doing = containers_query.list_states_and_addresses() if names else {}
+    containers = (_container(name, *doing.get(name, (INCOMPLETE, ()))) for name in names)
+    return (*sorted(machines, key=lambda one: one.name), *containers)
+
+
+def describe_vm(machine: VmStatus) -> Guest:
+    """Convert libvirt's description of a VM."""
+    return Guest(
+        kind="machine",
+        name=machine.name,
+        state=machine.state,
+        cores=machine.cores,
+        memory_bytes=machine.memory_kib << 10,
+        start_at_boot=machine.autostart,
+    )
+
+
+def _container(name: str, lxc_state: str, addresses: tuple[str, ...]) -> Guest:
+    path = container_dir(name) / CONFIG_FILE
+    values = lxc.parse_config_values(path.read_text() if path.exists() else "")
+    return describe_container(name, CONTAINER_STATES.get(lxc_state, "other"), values, addresses)
+
+
+def describe_container(
+    name: str,
+    state: GuestPowerState,
+    values: Mapping[str, tuple[str, ...]],
+    addresses: tuple[str, ...],
+) -> Guest:
+    """Describe a container, given the values of its LXC configuration."""
+    settings = lxc.parse_settings(values)
+    return Guest(
+        kind="container",
+        name=name,
+        state=state,
+        cores=settings.cores,
+        memory_bytes=settings.memory_bytes,
+        start_at_boot=settings.start_at_boot,
+        addresses=addresses,
+    )
+
+
+def list_guest_owners() -> tuple[GuestOwner, ...]:
+    """List every guest of the cluster with its owner, sorted by name.
+
+    Raises CommandFailed if the cluster is not running.
+    """
+    claimed = definitions.parse_claims(Cib().texts())
+    found = [(*definitions.parse_guest_key(key), claim.node) for key, claim in claimed.items()]
+    return tuple(
+        GuestOwner(kind=definitions.JSON_GUEST_KINDS[kind], name=name, node=node)
+        for kind, name, node in sorted(found, key=lambda one: (one[1], one[0]))
+    )

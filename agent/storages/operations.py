@@ -1,0 +1,128 @@
+"""Connect and disconnect storages: read the node's state, plan, and execute the plan."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from agent.cluster import local_daemons
+from agent.cluster.names import local_node_name
+from agent.core.command_plan import Command, run_or_print_plan
+from agent.core.errors import SlipwayError
+from agent.node import hypervisor
+from agent.node.storage import MOUNTS, LvmThin
+from agent.node.systemd import Systemd
+from agent.storages import plan, reachability, registry
+from agent.storages.guest_disks import is_used_by
+from agent.storages.images import ImageFilesystem
+from agent.storages.model import Storage, format_location
+from agent.storages.mounts import is_mounted, is_unmounted_share
+
+
+class StorageUnreachableError(SlipwayError):
+    """No server of the storage is reachable."""
+
+
+def connect(name: str, storage: Storage, *, explain: bool = False) -> None:
+    """Activate the storage, and start the autostart VMs that have disks on it.
+
+    Raises NotThere, SlipwayError.
+    """
+    server = reachability.find_reachable_server(storage)
+    if server is None:
+        raise StorageUnreachableError(
+            f"no server of {format_location(storage)} answers", where=f"storage {name}"
+        )
+    if isinstance(storage, LvmThin):
+        run_or_print_plan(ImageFilesystem(MOUNTS / name, storage).commands(), explain=explain)
+    state = read_pool_state(name)
+    was_used = state.active and not is_unmounted_share(name, storage)
+    run_or_print_plan(plan.plan_connect(name, storage, state, server), explain=explain)
+    if not was_used:
+        run_or_print_plan(_starts(name, storage), explain=explain)
+
+
+def _starts(name: str, storage: Storage) -> list[Command]:
+    """Start the autostart VMs that libvirt could not start at boot without this storage."""
+    return [
+        Command(("virsh", "start", guest.name), may_fail=True)
+        for guest in hypervisor.list_domain_definitions()
+        if guest.autostart and not guest.active and is_used_by(name, storage, guest.xml)
+    ]
+
+
+def _retries() -> list[Command]:
+    """Clear Pacemaker's failures on this node, which would block starts for ten minutes."""
+    if not local_daemons.is_cluster_configured() or not Systemd().is_active("pacemaker.service"):
+        return []
+    return [Command(("crm_resource", "--cleanup", "--node", local_node_name()), may_fail=True)]
+
+
+def start_autostart_vms() -> None:
+    """Start every stopped autostart VM, because libvirt could not start it at boot."""
+    waiting = [
+        guest
+        for guest in hypervisor.list_domain_definitions()
+        if guest.autostart and not guest.active
+    ]
+    run_or_print_plan(Command(("virsh", "start", guest.name), may_fail=True) for guest in waiting)
+
+
+def list_backing_paths(name: str, storage: Storage) -> tuple[Path, ...]:
+    """Return the directory or devices of an active storage, which can back guests and groups."""
+    folder = storage.folder(name)
+    if folder is None:
+        return tuple(storage.devices())
+    return () if storage.MOUNTED and not is_mounted(name) else (folder,)
+
+
+def disconnect(name: str, storage: Storage, *, explain: bool = False) -> None:
+    """Deactivate the storage. Raises SlipwayError if a guest has a disk on it."""
+    users = [
+        guest.name
+        for guest in hypervisor.list_domain_definitions()
+        if is_used_by(name, storage, guest.xml)
+    ]
+    if users:
+        raise SlipwayError(
+            f"these guests have disks on it: {', '.join(users)}",
+            where=f"storage {name}",
+            hint="move their disks, or remove the guests, first",
+        )
+    force_disconnect(name, storage, explain=explain)
+
+
+def force_disconnect(name: str, storage: Storage, *, explain: bool = False) -> None:
+    """Undo `connect`, even if guests have disks on the storage."""
+    run_or_print_plan(plan.plan_disconnect(name, storage, read_pool_state(name)), explain=explain)
+
+
+def connect_all() -> dict[str, str]:
+    """Try to connect every inactive storage, and return the error of each that failed."""
+    waiting, failed = list_inactive_storages(), {}
+    for name in waiting:
+        try:
+            connect(name, registry.load()[name])
+        except SlipwayError as error:
+            failed[name] = (
+                error.message if isinstance(error, StorageUnreachableError) else str(error)
+            )
+    if len(failed) < len(waiting):
+        run_or_print_plan(_retries())
+    return failed
+
+
+def list_inactive_storages() -> tuple[str, ...]:
+    """Return the names of the configured storages that are inactive. Raises Retry."""
+    declared = registry.load()
+    pools = hypervisor.read_pool_states() if declared else {}
+    return tuple(
+        name
+        for name, storage in declared.items()
+        if not pools.get(name) or is_unmounted_share(name, storage)
+    )
+
+
+def read_pool_state(name: str) -> plan.PoolState:
+    """Read the state of the storage's pool and mount. Raises Retry."""
+    pools = hypervisor.read_pool_states()
+    return plan.PoolState(name in pools, pools.get(name, False), is_mounted(name))

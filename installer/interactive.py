@@ -1,0 +1,122 @@
+"""The interactive phase: the engine executes users' orders until a reboot or power-off."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+
+from agent.core.errors import SlipwayError
+from installer.answers.schema import Answer
+from installer.core import medium
+from installer.engine import Engine, MediumCheck, to_user_error
+from installer.plan.formatting import format_action
+from installer.plan.model import InstallationPlan
+from installer.session.draft import draft_from_answer
+from installer.session.protocol import (
+    InstallationFailure,
+    RetryInstallation,
+    ShutDown,
+    StartInstallation,
+)
+from installer.session.session import Session
+
+log = logging.getLogger("installer")
+
+
+def run_interactive_session(
+    session: Session,
+    engine: Engine,
+    answer: Answer | None,
+    failure: SlipwayError | None,
+    *,
+    rescue: bool = False,
+) -> None:
+    """Run the interactive session until a user reboots or powers off the server.
+
+    Args:
+        answer: The answer of a preceding unattended installation, if any.
+        failure: Why that installation failed.
+        rescue: Start in rescue mode.
+    """
+    _prepare(session)
+    if failure:
+        session.update(attended=True)
+        session.fail(describe_failure(failure, engine))
+    elif rescue:
+        session.update(attended=True, stage="rescue")
+    else:
+        session.choose()
+    if answer:
+        session.draft = draft_from_answer(answer)
+    session.watch()
+    OrderExecutor(session, engine, answer).serve()
+
+
+def _prepare(session: Session) -> None:
+    """Prepare the live system for users. A failing step does not prevent the others."""
+    steps: tuple[Callable[[], object], ...] = (
+        session.machine.keep_consoles_quiet,
+        session.probe,
+        lambda: session.update(access=session.machine.open_ssh()),
+    )
+    for step in steps:
+        try:
+            step()
+        except (SlipwayError, OSError) as error:
+            log.warning("%s", error)
+
+
+class OrderExecutor:
+    """Executes the session's orders one at a time."""
+
+    def __init__(self, session: Session, engine: Engine, answer: Answer | None) -> None:
+        self._session = session
+        self._engine = engine
+        self._answer = answer
+        self._plan: InstallationPlan | None = None
+
+    def serve(self) -> None:
+        """Execute orders until a user requests a reboot or power-off."""
+        while not isinstance(order := self._session.orders.get(), ShutDown):
+            try:
+                failure = self._install(order)
+            except Exception as error:
+                failure = to_user_error(error)
+                self._engine.report.failure(failure)
+            if failure:
+                self._session.fail(describe_failure(failure, self._engine))
+            else:
+                self._session.update(stage="installed", address=self._address())
+        self._engine.report.message(f"the user requested: {order.mode}")
+        self._session.machine.leave(order.mode)
+
+    def _install(self, order: StartInstallation | RetryInstallation) -> SlipwayError | None:
+        if isinstance(order, StartInstallation):
+            self._answer, self._plan = self._session.outlook.answer, self._session.outlook.plan
+        if self._answer is None:
+            raise SlipwayError(
+                "there are no settings to install with", hint='Select "Change the settings".'
+            )
+        return self._engine.install(
+            self._answer,
+            MediumCheck(medium.read_medium()),
+            confirmed=self._plan,
+            resume=isinstance(order, RetryInstallation) and order.begin == "failed",
+        )
+
+    def _address(self) -> str:
+        view = self._session.state.plan
+        return view.address if view else ""
+
+
+def describe_failure(error: SlipwayError, engine: Engine) -> InstallationFailure:
+    """Convert an error for display by front ends, adding the step that failed."""
+    begun = engine.begun
+    step = format_action(begun.installation.plan.actions[begun.reached]) if begun else ""
+    return InstallationFailure(
+        message=error.message,
+        where=error.where or "",
+        hint=error.hint or "",
+        step=step,
+        retry=begun is not None,
+    )

@@ -1,0 +1,291 @@
+"""Select the disks that the answer file asks for, and record the reason for each disk.
+
+Disks in `disk-list` must exist and be usable. `filter` and `select` search only the usable disks.
+USB and removable drives are selected only if the answer file refers to them explicitly.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+
+from agent.core.errors import SlipwayError
+from installer.answers.disks import DataPool, DiskLayout, DiskMatch, DiskSelect, DiskSetup
+from installer.inventory.model import Disk, Inventory
+from installer.plan.disk_checks import (
+    check_selected_disks,
+    find_unusable_reason,
+    is_removable,
+    suggest_remedy,
+)
+from installer.plan.disk_match import (
+    format_udev_properties,
+    has_name,
+    is_stable_name,
+    matches_conditions,
+    matches_filter,
+)
+from installer.plan.install_marker import check_attempt_limit, count_attempts
+
+REMOVABLE_REASON = (
+    'a removable or USB disk: selected only by its name, serial number or with bus = "usb"'
+)
+
+
+@dataclass(frozen=True)
+class DiskSelection:
+    """The selected disks, in the order in which the layouts use them.
+
+    Attributes:
+        data: The disks of each data pool, by pool name.
+        reasons: Why each disk of the server was or was not selected, by path.
+    """
+
+    system: tuple[Disk, ...]
+    data: dict[str, tuple[Disk, ...]]
+    reasons: dict[str, str]
+
+
+@dataclass
+class _Selection:
+    """The disks selected for one layout, and the reasons recorded during the selection."""
+
+    disks: list[Disk] = field(default_factory=list)
+    reasons: dict[str, str] = field(default_factory=dict)
+    # The paths of disks that were named by a stable name, which permits erasing them.
+    consented: set[str] = field(default_factory=set)
+
+    def take(self, disk: Disk, reason: str, names: Iterable[str]) -> None:
+        """Select a disk. A stable name among the answer file's `names` permits erasing it."""
+        self.disks.append(disk)
+        self.reasons[disk.path] = reason
+        if any(is_stable_name(disk, name) for name in names):
+            self.consented.add(disk.path)
+
+
+def select_disks(
+    setup: DiskSetup, wipe: str, inventory: Inventory, installation: str = ""
+) -> DiskSelection:
+    """Select the system disks and the disks of each data pool.
+
+    Args:
+        wipe: "selected" permits erasing all selected disks. With "unfinished", even a stable name
+            does not permit it.
+        installation: The installation ID. An interrupted run with this ID does not count as data.
+
+    Raises:
+        SlipwayError: A disk is missing, ambiguous, unusable, selected twice, or holds data that may
+            not be erased.
+    """
+    machine = sorted(inventory.disks, key=disk_sort_key)
+    system = _select(setup, machine, where="disk-setup")
+    selections = [system]
+    data = {}
+    for pool in setup.data:
+        taken = {disk.path for selection in selections for disk in selection.disks}
+        selection = _select(pool, machine, where=f"disk-setup.data.{pool.name}", taken=taken)
+        selections.append(selection)
+        data[pool.name] = tuple(selection.disks)
+    chosen = [disk for selection in selections for disk in selection.disks]
+    consented = {disk.path for disk in chosen if count_attempts(disk, installation)}
+    if wipe != "unfinished":
+        consented.update(*(selection.consented for selection in selections))
+    if wipe != "selected":
+        check_attempt_limit(chosen, installation)
+    check_selected_disks(
+        chosen,
+        system=system.disks,
+        consented=consented,
+        wipe=wipe,
+        inventory=inventory,
+        tables={
+            "disk-setup": system.disks,
+            **{f"disk-setup.data.{name}": disks for name, disks in data.items()},
+        },
+    )
+    return DiskSelection(tuple(system.disks), data, _merge_reasons(machine, selections))
+
+
+def disk_sort_key(disk: Disk) -> tuple[str, int, str]:
+    """Return a sort key for the kernel's naming order within each driver: sda … sdz, sdaa, …."""
+    return disk.name[:2], len(disk.name), disk.name
+
+
+def _select(
+    layout: DiskSetup | DataPool, machine: list[Disk], *, where: str, taken: Iterable[str] = ()
+) -> _Selection:
+    if layout.disk_list is not None:
+        return _by_name(
+            layout.disk_list,
+            machine,
+            where=where,
+            taken=set(taken),
+            system=isinstance(layout, DiskSetup),
+        )
+    selection = _Selection()
+    usable = []
+    meant = set(_mentioned_names(layout))
+    for disk in machine:
+        reason = find_unusable_reason(disk, system=isinstance(layout, DiskSetup), machine=machine)
+        if not reason and is_removable(disk) and not any(_refers_to(name, disk) for name in meant):
+            reason = REMOVABLE_REASON
+        if reason:
+            selection.reasons[disk.path] = reason
+        elif disk.path not in taken:
+            usable.append(disk)
+    if layout.filter is not None:
+        _by_filter(layout, layout.filter, usable, selection)
+    elif layout.select is not None:
+        _by_conditions(
+            layout.select, usable, selection, machine, one=layout.raid is None, where=where
+        )
+    _check_found(layout, selection, machine, where)
+    return selection
+
+
+def _mentioned_names(layout: DiskLayout) -> Iterator[str]:
+    """Yield every name, bus and udev value that a filter or `select` mentions."""
+    yield from (layout.filter or {}).values()
+    if layout.select:
+        yield from _names_in_match(layout.select)
+
+
+def _names_in_match(match: DiskMatch) -> Iterator[str]:
+    for globs in (match.name, match.serial, match.wwn, match.bus):
+        yield from globs or ()
+    yield from (match.udev or {}).values()
+    for inner in (*(match.any or ()), *(match.all or ())):
+        yield from _names_in_match(inner)
+
+
+def _refers_to(name: str, disk: Disk) -> bool:
+    return name == disk.bus or has_name(disk, name)
+
+
+def _by_name(
+    entries: tuple[str, ...], machine: list[Disk], *, where: str, taken: set[str], system: bool
+) -> _Selection:
+    selection = _Selection()
+    where = f"{where}.disk-list"
+    for entry in entries:
+        disk = _find_named_disk(entry, machine, where)
+        if disk.path in taken or disk in selection.disks:
+            raise SlipwayError(f"{entry} means {disk.path}, which is already selected", where=where)
+        reason = find_unusable_reason(disk, system=system, machine=machine)
+        if reason:
+            raise SlipwayError(
+                f"{entry} cannot be used: {reason}", where=where, hint=suggest_remedy(disk)
+            )
+        selection.take(disk, f"named {entry} in disk-list", [entry])
+    for disk in machine:
+        reason = find_unusable_reason(disk, system=system, machine=machine)
+        selection.reasons.setdefault(disk.path, reason or "not named in disk-list")
+    return selection
+
+
+def _find_named_disk(entry: str, machine: list[Disk], where: str) -> Disk:
+    found = [disk for disk in machine if has_name(disk, entry)]
+    if not found:
+        reasons = {disk.path: find_unusable_reason(disk, machine=machine) for disk in machine}
+        raise SlipwayError(
+            f"this server has no disk {entry}", where=where, hint=_format_reasons(machine, reasons)
+        )
+    if len(found) > 1:
+        raise SlipwayError(
+            f"{entry} matches more than one disk",
+            where=where,
+            hint=f"Name one of them by its device path: {_describe_all(found)}",
+        )
+    return found[0]
+
+
+def _by_filter(
+    layout: DiskLayout, filter: dict[str, str], usable: list[Disk], selection: _Selection
+) -> None:
+    for disk in usable:
+        if matches_filter(disk, filter, layout.filter_match):
+            selection.take(disk, f"matches {layout.filter_match} of the filter", filter.values())
+        else:
+            selection.reasons[disk.path] = (
+                f"does not match the filter: {format_udev_properties(disk, filter)}"
+            )
+
+
+def _by_conditions(
+    select: DiskSelect,
+    usable: list[Disk],
+    selection: _Selection,
+    machine: list[Disk],
+    *,
+    one: bool,
+    where: str,
+) -> None:
+    fitting = [disk for disk in usable if matches_conditions(disk, select)]
+    for disk in usable:
+        selection.reasons[disk.path] = "does not match select"
+    if select.sort in ("smallest", "largest"):
+        fitting.sort(key=lambda disk: disk.size_bytes, reverse=select.sort == "largest")
+    wanted = select.count or (1 if one else len(fitting))
+    if len(fitting) > wanted and select.sort is None:
+        raise SlipwayError(
+            f"{len(fitting)} disks match and {wanted} {'is' if wanted == 1 else 'are'} wanted",
+            where=f"{where}.select",
+            hint=f'Add a condition, or sort = "smallest": {_describe_all(fitting)}',
+        )
+    if len(fitting) < wanted:
+        raise SlipwayError(
+            f"{len(fitting)} disks match and {wanted} are wanted",
+            where=f"{where}.select",
+            hint=_format_reasons(machine, selection.reasons),
+        )
+    for disk in fitting[wanted:]:
+        selection.reasons[disk.path] = f"matches select, but comes after the first {wanted}"
+    names = (*(select.serial or ()), *(select.wwn or ()))
+    for disk in fitting[:wanted]:
+        order = f", {select.sort} first" if select.sort else ""
+        selection.take(disk, f"matches select{order}", names)
+
+
+def _check_found(
+    layout: DiskSetup | DataPool, selection: _Selection, machine: list[Disk], where: str
+) -> None:
+    if not selection.disks:
+        raise SlipwayError(
+            "no disk matches", where=where, hint=_format_reasons(machine, selection.reasons)
+        )
+    if layout.raid is None and len(selection.disks) > 1:
+        raise SlipwayError(
+            f"{len(selection.disks)} disks match and one is wanted",
+            where=where,
+            hint=f"Narrow it down to one of {_describe_all(selection.disks)}",
+        )
+
+
+def _format_reasons(machine: list[Disk], reasons: Mapping[str, str]) -> str:
+    """Format one line per disk, with the reason why it was not selected."""
+    if not machine:
+        return "There are no disks."
+    return "\n  ".join(
+        ": ".join(filter(None, (_describe(disk), reasons.get(disk.path, "already selected"))))
+        for disk in machine
+    )
+
+
+def _describe_all(disks: list[Disk]) -> str:
+    return ", ".join(map(_describe, disks))
+
+
+def _describe(disk: Disk) -> str:
+    return (
+        f"{disk.path} ({disk.model or 'unknown model'}, serial {disk.serial or 'unknown'}, "
+        f"{disk.bus or 'unknown bus'}, {disk.size_bytes / 1000**3:.1f} GB)"
+    )
+
+
+def _merge_reasons(machine: list[Disk], selections: list[_Selection]) -> dict[str, str]:
+    """Return why each disk was selected, or else why it is not a system disk."""
+    reasons = {disk.path: selections[0].reasons.get(disk.path, "") for disk in machine}
+    for selection in selections:
+        for disk in selection.disks:
+            reasons[disk.path] = selection.reasons[disk.path]
+    return reasons

@@ -1,1 +1,0 @@
-"""Adapters for released signatures. Only the aliases in agent.released.aliases refer to them."""

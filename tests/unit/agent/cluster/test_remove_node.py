@@ -1,0 +1,169 @@
+"""Who may be removed from a cluster, and from where."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from agent.cluster import removal_cleanup, remove_node, status
+from agent.cluster.pacemaker import corosync_conf
+from agent.cluster.pacemaker.corosync_conf import READER
+from agent.cluster.pacemaker.crm_mon import parse_status
+from agent.cluster.pacemaker.pcs import Pcsd
+from agent.cluster.pacemaker.sbd import SbdState
+from agent.cluster.trust.records import TrustRecords
+from agent.core.errors import CommandFailed, SlipwayError
+from tests.places import DATA
+from tests.unit.agent.cluster import pcsd
+from tests.unit.agent.cluster.shared import Memory
+from tests.unit.agent.own_node import install, own_folders, stand_in
+
+NOTHING = TrustRecords({})
+RECORDED = DATA / "cluster"
+
+
+@pytest.fixture
+def state() -> status.ClusterState:
+    made = READER.validate_json((RECORDED / "config.json").read_text())
+    view = parse_status((RECORDED / "crm_mon.xml").read_text())
+    return status.build_cluster_state(made, view, SbdState(True, True, 10, 30), None, "node1")
+
+
+@pytest.mark.parametrize("node", ["node2", "node3"])
+def test_online_or_not(state: status.ClusterState, node: str) -> None:
+    remove_node.check_removal(node, state, NOTHING)
+
+
+@pytest.mark.parametrize(("node", "said"), [("node9", "not a member"), ("node1", "itself")])
+def test_who_cannot_be_removed(state: status.ClusterState, node: str, said: str) -> None:
+    with pytest.raises(SlipwayError, match=said):
+        remove_node.check_removal(node, state, NOTHING)
+
+
+def test_not_without_quorum(state: status.ClusterState) -> None:
+    minority = state.model_copy(
+        update={"quorum": state.quorum.model_copy(update={"quorate": False})}
+    )
+    with pytest.raises(SlipwayError, match="no quorum"):
+        remove_node.check_removal("node3", minority, NOTHING)
+
+
+def test_not_while_it_is_fenced(state: status.ClusterState) -> None:
+    last = state.members[2].model_copy(update={"state": "to be fenced"})
+    fencing = state.model_copy(update={"members": (*state.members[:2], last)})
+    with pytest.raises(SlipwayError, match="being fenced") as raised:
+        remove_node.check_removal("node3", fencing, NOTHING)
+    assert "slipway cluster remove node3 --off" in str(raised.value)
+    remove_node.check_removal("node3", fencing, NOTHING, off=True)
+
+
+def test_one_that_was_removed_by_half(state: status.ClusterState) -> None:
+    remove_node.check_removal("node9", state, TrustRecords({"issued-ab": "node9:2000000000"}))
+
+
+def test_it_is_revoked_while_another_member_is_off_which_catches_up_later(
+    state: status.ClusterState, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shared = Memory()
+    shared.replace("issued-ab", "node2:2000000000")
+    server = pcsd.Pcsd(tmp_path / "pcsd", **{each.name: each.addresses for each in state.members})
+    monkeypatch.setattr(remove_node, "Cib", lambda: shared)
+    monkeypatch.setattr(remove_node, "Pcsd", lambda: Pcsd(tmp_path / "pcsd"))
+    (tmp_path / "node").mkdir()
+    with own_folders(tmp_path / "node"), pcsd.serving(server):
+        install("pcs")
+        off = Path("/etc/slipway/member-is-off")
+        off.parent.mkdir(exist_ok=True)
+        off.touch()
+        remove_node.remove_member("node2", state)
+        assert [each.serial for each in TrustRecords(shared.texts()).revocations()] == [0xAB]
+        assert TrustRecords(shared.texts()).rotation() == 1
+        with pytest.raises(CommandFailed, match="status 1"):
+            removal_cleanup.readmit_offline_members(shared)
+        assert removal_cleanup.BEHIND in shared.texts()
+        off.unlink()
+        removal_cleanup.readmit_offline_members(shared)
+        made = {path.name for path in corosync_conf.PATH.parent.iterdir()}
+        assert {"authkey", "sync", "started"} <= made
+    assert removal_cleanup.BEHIND not in shared.texts()
+
+
+def test_it_is_revoked_even_if_pcs_cannot_remove_it(
+    state: status.ClusterState, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shared = Memory()
+    shared.replace("issued-ab", "node2:2000000000")
+    monkeypatch.setattr(remove_node, "Cib", lambda: shared)
+    monkeypatch.setattr(remove_node, "Pcsd", lambda: Pcsd(tmp_path / "nobody"))
+    with pytest.raises(SlipwayError, match="pcsd does not answer"):
+        remove_node.remove_member("node2", state)
+    assert [each.serial for each in TrustRecords(shared.texts()).revocations()] == [0xAB]
+
+
+@pytest.mark.parametrize("node", ["node2", "node3"])
+def test_nothing_that_a_removed_member_knew_opens_anything(
+    state: status.Cluster, node: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    other = "node3" if node == "node2" else "node2"
+    shared = Memory()
+    texts = {
+        "issued-ab": f"{node}:2000000000",
+        "issued-cd": f"{other}:2000000000",
+        "used-0123456789abcdef": f"{node}:{'0' * 64}:2000000000:new",
+        "token-0123456789abcdef": f"0123456789abcdef:{'0' * 64}:2000000000:*:new",
+        "token-1123456789abcdef": f"1123456789abcdef:{'0' * 64}:2000000000:{node}:new",
+        "token-2123456789abcdef": f"2123456789abcdef:{'0' * 64}:2000000000:{other}:new",
+        **{f"{kind}-{each}": "" for kind in ("signer", "copies", "ssh") for each in (node, other)},
+        "rotation": "4",
+    }
+    for name, text in texts.items():
+        shared.replace(name, text)
+    server = pcsd.Pcsd(tmp_path / "pcsd", **{each.name: each.addresses for each in state.members})
+    monkeypatch.setattr(remove_node, "Cib", lambda: shared)
+    monkeypatch.setattr(remove_node, "Pcsd", lambda: Pcsd(tmp_path / "pcsd"))
+    (tmp_path / "node").mkdir()
+    with own_folders(tmp_path / "node"), pcsd.serving(server):
+        install("pcs")
+        remove_node.remove_member(node, state)
+        assert (corosync_conf.PATH.parent / "authkey").exists()
+    assert node not in server.members and node not in server.tokens
+    assert set(server.members) == {"node1", other}
+    known = TrustRecords(shared.texts())
+    assert [each.serial for each in known.revocations()] == [0xAB]
+    assert [each.node for each in known.certificates()] == [other]
+    assert [each.node for each in known.tokens().values()] == [other] and not known.enrolments()
+    left = {name for name in shared.texts() if name.startswith(("signer", "copies", "ssh"))}
+    assert left == {f"signer-{other}", f"copies-{other}", f"ssh-{other}"}
+    assert known.rotation() == 5 and "add-lock" not in shared.texts()
+
+
+def test_one_that_was_removed_by_half_is_removed_whole(
+    state: status.Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shared = Memory()
+    shared.replace("issued-ab", "node9:2000000000")
+    server = pcsd.Pcsd(tmp_path / "pcsd", node1=("10.77.0.1",))
+    server.tokens["node9"] = "old"
+    monkeypatch.setattr(remove_node, "Cib", lambda: shared)
+    monkeypatch.setattr(remove_node, "Pcsd", lambda: Pcsd(tmp_path / "pcsd"))
+    monkeypatch.setattr(removal_cleanup.pcs, "renew_corosync_key", lambda: None)
+    with pcsd.serving(server):
+        remove_node.remove_member("node9", state)
+    assert set(server.tokens) == {"node1"}
+    assert TrustRecords(shared.texts()).certificates() == ()
+
+
+def test_a_node_that_is_certainly_off_is_removed_whatever_pacemaker_says_to_that(
+    state: status.Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    server = pcsd.Pcsd(tmp_path / "pcsd", **{each.name: each.addresses for each in state.members})
+    monkeypatch.setattr(remove_node, "Cib", Memory)
+    monkeypatch.setattr(remove_node, "Pcsd", lambda: Pcsd(tmp_path / "pcsd"))
+    monkeypatch.setattr(removal_cleanup.pcs, "renew_corosync_key", lambda: None)
+    (tmp_path / "node").mkdir()
+    with own_folders(tmp_path / "node"), pcsd.serving(server):
+        stand_in("pcs", 'echo "$@" >/var/tmp/ran; false')
+        remove_node.remove_member("node3", state, off=True)
+        assert Path("/var/tmp/ran").read_text() == "stonith confirm node3 --force\n"
+    assert "node3" not in server.members

@@ -1,0 +1,27 @@
+"""What members know together of replicas."""
+
+from __future__ import annotations
+
+from agent.guests.definitions.replication_records import (
+    ReplicationJob,
+    ReplicationOutcome,
+    format_outcome_name,
+    parse_outcomes,
+    parse_replica_nodes,
+    parse_replication_jobs,
+)
+
+
+def test_records_in_the_cib_are_read_as_they_were_written() -> None:
+    job = ReplicationJob(900, ("node1", "node2", "node3"))
+    outcome = ReplicationOutcome("node1", 1764000000, 4096, "ssh: connect: 10.0.0.2: no route")
+    texts = {
+        "replica-vm-web": str(job),
+        format_outcome_name("vm-web", "node2"): str(outcome),
+        format_outcome_name("vm-web", "node3"): str(ReplicationOutcome("node1", error="no space")),
+        "replica-vm-bad": "often",
+        "guest-vm-web__1": "node1:" + "1" * 64,
+    }
+    assert parse_replication_jobs(texts) == {"vm-web": job}
+    assert parse_outcomes(texts)["vm-web", "node2"] == outcome
+    assert parse_replica_nodes(texts) == {"vm-web": frozenset({"node2"})}
