@@ -45,13 +45,15 @@ def build(options: argparse.Namespace) -> int:
         print(NEW_KEY.format(path=path))
     steps = BuildSteps(TOP, cache / "apt", keys, stack_file, stack.load(stack_file), epoch)
     results = StepCache(cache / "steps")
-    built = results.find(replace(steps, refreshed=refresh.read_digest(results)).packages())
+    built = results.find(
+        replace(steps, refreshed=refresh.read_package_change_digest(results)).packages()
+    )
     # A tree that is not in the cache is built from the newest packages anyway.
     if options.refresh and built:
         names = refresh.list_packages(steps.stack)
-        changed = refresh.refresh_packages(results, built / "root", steps.apt, names)
+        changed = refresh.record_changed_packages(results, built / "root", steps.apt, names)
         print(f"Packages that Debian has updated: {', '.join(changed) or 'none'}")
-    steps = replace(steps, refreshed=refresh.read_digest(results))
+    steps = replace(steps, refreshed=refresh.read_package_change_digest(results))
     progress = BuildProgress(OUT / "logs", options.verbose)
     Build(steps, results, progress, OUT).run()
     return 0

@@ -14,12 +14,16 @@ from pathlib import Path
 
 from agent.core.errors import SlipwayError
 from installer.answers.schema import Answer
-from installer.answers.search import CARRIER_TIMEOUT_SECONDS, read_host_identity, wait_for_network
-from installer.core.medium import INITRD, KERNEL, NODE_IMAGE, TEMPLATE_IMAGE, InstallationMedium
+from installer.answers.search import (
+    CARRIER_TIMEOUT_SECONDS,
+    read_hardware_and_installed_nodes,
+    wait_for_network,
+)
+from installer.core.medium import INITRD, KERNEL, NODE_IMAGE, TEMPLATE_IMAGE, MediumManifest
 from installer.execute import target
-from installer.execute.accounts import check_accounts
+from installer.execute.accounts import check_accounts_can_be_created
 from installer.execute.executor import TARGET_DIR, PlanExecutor
-from installer.first_boot import load_program
+from installer.first_boot import fetch_first_boot_program
 from installer.inventory.model import Inventory
 from installer.inventory.probe import read_inventory
 from installer.plan.formatting import format_installation_plan
@@ -46,14 +50,14 @@ COMMON_MEDIUM_FILES = frozenset({KERNEL, INITRD, NODE_IMAGE, TEMPLATE_IMAGE})
 
 
 @dataclass
-class MediumCheck:
+class BackgroundMediumVerifier:
     """Verifies the medium's common files in the background, during the search for an answer.
 
     Attributes:
         done_bytes: The number of bytes verified so far.
     """
 
-    medium: InstallationMedium
+    medium: MediumManifest
     error: SlipwayError | None = None
     done_bytes: int = 0
     thread: threading.Thread = field(init=False)
@@ -126,7 +130,7 @@ class Engine:
     def install(
         self,
         answer: Answer,
-        check: MediumCheck,
+        check: BackgroundMediumVerifier,
         *,
         confirmed: InstallationPlan | None = None,
         resume: bool = False,
@@ -139,7 +143,9 @@ class Engine:
             confirmed: The plan that the user confirmed. Any other plan is rejected.
             resume: Continue with the action that failed.
         """
-        with open_webhooks(answer, read_host_identity, self.log, self.report) as hooks:
+        with open_webhooks(
+            answer, read_hardware_and_installed_nodes, self.log, self.report
+        ) as hooks:
             try:
                 with self.report.step(INSTALLATION_STEP):
                     begun = self.begun if resume else None
@@ -159,7 +165,7 @@ class Engine:
             return None
 
     def _prepare(
-        self, answer: Answer, check: MediumCheck, confirmed: InstallationPlan | None
+        self, answer: Answer, check: BackgroundMediumVerifier, confirmed: InstallationPlan | None
     ) -> StartedInstallation:
         """Do all the work that precedes the first action. Raises SlipwayError."""
         self.begun = None
@@ -178,7 +184,9 @@ class Engine:
                 "the hardware or network has changed since the plan was confirmed",
                 hint="No disk was changed. Review the plan and confirm it again.",
             )
-        check_accounts(action for action in plan.actions if isinstance(action, AddUser))
+        check_accounts_can_be_created(
+            action for action in plan.actions if isinstance(action, AddUser)
+        )
         self.report.message("plan made")
         program = self._load_program(answer)
         with self.report.step(MEDIUM_CHECK_STEP) as progress:
@@ -215,7 +223,7 @@ class Engine:
         if answer.first_boot is None:
             return b""
         with self.report.step(FIRST_BOOT_STEP):
-            return load_program(answer.first_boot, self.report.message)
+            return fetch_first_boot_program(answer.first_boot, self.report.message)
 
 
 def required_medium_files(plan: InstallationPlan) -> tuple[str, ...]:

@@ -25,7 +25,7 @@ from installer.core.http_client import (
 from installer.core.http_endpoint import HttpEndpoint
 
 
-def load_program(
+def fetch_first_boot_program(
     table: FirstBoot,
     report: Callable[[str], None],
     medium_file: Path = FIRST_BOOT_PATH,

@@ -8,14 +8,14 @@ from collections.abc import Callable
 from agent.core.errors import SlipwayError
 from installer.answers.schema import Answer
 from installer.core import medium
-from installer.engine import Engine, MediumCheck, to_user_error
+from installer.engine import BackgroundMediumVerifier, Engine, to_user_error
 from installer.plan.formatting import format_action
 from installer.plan.model import InstallationPlan
 from installer.session.draft import draft_from_answer
 from installer.session.protocol import (
     InstallationFailure,
+    RebootOrPowerOff,
     RetryInstallation,
-    ShutDown,
     StartInstallation,
 )
 from installer.session.session import Session
@@ -49,7 +49,7 @@ def run_interactive_session(
     if answer:
         session.draft = draft_from_answer(answer)
     session.watch()
-    OrderExecutor(session, engine, answer).serve()
+    SessionRequestExecutor(session, engine, answer).serve()
 
 
 def _prepare(session: Session) -> None:
@@ -66,7 +66,7 @@ def _prepare(session: Session) -> None:
             log.warning("%s", error)
 
 
-class OrderExecutor:
+class SessionRequestExecutor:
     """Executes the session's orders one at a time."""
 
     def __init__(self, session: Session, engine: Engine, answer: Answer | None) -> None:
@@ -77,7 +77,7 @@ class OrderExecutor:
 
     def serve(self) -> None:
         """Execute orders until a user requests a reboot or power-off."""
-        while not isinstance(order := self._session.orders.get(), ShutDown):
+        while not isinstance(order := self._session.orders.get(), RebootOrPowerOff):
             try:
                 failure = self._install(order)
             except Exception as error:
@@ -99,7 +99,7 @@ class OrderExecutor:
             )
         return self._engine.install(
             self._answer,
-            MediumCheck(medium.read_medium()),
+            BackgroundMediumVerifier(medium.read_medium_manifest()),
             confirmed=self._plan,
             resume=isinstance(order, RetryInstallation) and order.begin == "failed",
         )

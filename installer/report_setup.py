@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from agent.core.consoles import ACTIVE, DEVICES, Consoles
+from agent.core.consoles import ACTIVE, DEVICES, MultiConsoleWriter
 from agent.core.errors import SlipwayError
 from installer.core.kernel_cmdline import CMDLINE_PATH
 from installer.report.event_forwarding import EventForwarder, parse_event_server
@@ -18,7 +18,7 @@ from installer.session.host import LiveHost
 from installer.session.session import Session
 
 
-def start_log(path: Path) -> None:
+def configure_logging(path: Path) -> None:
     """Log to this file and to standard error, which goes to the journal."""
     path.parent.mkdir(parents=True, exist_ok=True)
     handlers: list[logging.Handler] = [logging.FileHandler(path), logging.StreamHandler()]
@@ -37,7 +37,7 @@ def open_report_and_session() -> Iterator[tuple[EventReporter, Session]]:
 
     session = Session(LiveHost(), publish)
     report = EventReporter(
-        [log_event, ConsoleListener(Consoles(ACTIVE, DEVICES), session.consoles)]
+        [log_event, ConsoleListener(MultiConsoleWriter(ACTIVE, DEVICES), session.consoles)]
     )
     with _report_to_server(report), _report_to_clients(report, session, servers):
         yield report, session

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from agent.core.errors import SlipwayError
-from installer.answers.fetch import BootFromDiskError
+from installer.answers.fetch import BootFromDiskRequested
 from installer.answers.schema import Answer
 from installer.answers.search import find_answer
 from installer.core import medium
 from installer.core.kernel_cmdline import CMDLINE_PATH
-from installer.engine import Engine, MediumCheck, to_user_error
+from installer.engine import BackgroundMediumVerifier, Engine, to_user_error
 from installer.interactive import run_interactive_session
 from installer.report.events import LOG_PATH, EventReporter
-from installer.report_setup import open_report_and_session, start_log
+from installer.report_setup import configure_logging, open_report_and_session
 from installer.session.preview import make_progress_steps
 from installer.session.session import Session
 
@@ -24,7 +24,7 @@ def run_installer_flow(*, unattended: bool = False) -> int:
 
     No disk is changed without an answer. With `unattended`, exit instead of waiting for a user.
     """
-    start_log(LOG_PATH)
+    configure_logging(LOG_PATH)
     with open_report_and_session() as (report, session):
         return _run(report, session, unattended)
 
@@ -38,7 +38,7 @@ def _run(report: EventReporter, session: Session, unattended: bool) -> int:
         run_interactive_session(session, engine, None, None, rescue=True)
         return 0
     try:
-        check = MediumCheck(medium.read_medium())
+        check = BackgroundMediumVerifier(medium.read_medium_manifest())
         with report.step("look for an answer file"):
             loaded = find_answer(report.message)
         if loaded:
@@ -52,7 +52,7 @@ def _run(report: EventReporter, session: Session, unattended: bool) -> int:
                 return 0
         else:
             report.message("no answer file was found; no disk was changed")
-    except BootFromDiskError as reason:
+    except BootFromDiskRequested as reason:
         report.message(f"{reason}: rebooting; no disk was changed")
         session.machine.leave("reboot")
         return 0

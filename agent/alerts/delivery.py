@@ -5,20 +5,20 @@ from __future__ import annotations
 from agent.alerts import mail, settings, spool
 from agent.alerts.outbox import Outbox
 from agent.alerts.settings import AlertSettings
-from agent.health.model import DeliveryHealth, HealthReport
+from agent.health.model import HealthReport, NotificationDeliveryHealth
 from agent.node import config
 
 
 def configure_mailer(chosen: AlertSettings) -> None:
     """Apply the settings to dma, including its queued mail. Raises SlipwayError, OSError."""
     if mail.write_dma_config(chosen, config.load().fqdn):
-        spool.stop_retries()
+        spool.terminate_dma_processes()
 
 
-def check_delivery(_before: HealthReport, _now: float) -> DeliveryHealth:
+def read_delivery_health(_before: HealthReport, _now: float) -> NotificationDeliveryHealth:
     """Report the notifications that this node has not delivered. Raises OSError."""
-    chosen, errors = settings.read_with_errors()
-    return DeliveryHealth(
+    chosen, errors = settings.load_settings_and_errors()
+    return NotificationDeliveryHealth(
         backlogs=Outbox().backlogs(),
         spooled=spool.find_oldest_queue_time(),
         alerts_in_spool=bool(chosen.mail and not chosen.smarthost),

@@ -12,7 +12,7 @@ from agent.cluster.pacemaker.crm_mon import PacemakerView
 NotifierRole = Literal["all", "own", "other", "wait"]
 
 
-def choose_role(
+def choose_notifier_role(
     own: str,
     view: PacemakerView | None,
     quorate: Callable[[], bool],

@@ -15,10 +15,15 @@ from pathlib import Path
 
 from agent.alerts import formatting, mail, prometheus, settings, smtp, state, webhook
 from agent.alerts.delivery import configure_mailer
-from agent.alerts.election import NotifierRole, choose_role
+from agent.alerts.election import NotifierRole, choose_notifier_role
 from agent.alerts.model import ActiveAlert, AlertChanges, Notification
-from agent.alerts.outbox import Outbox, SendFunction, deliver
-from agent.alerts.plan import SEVERITY, find_incomplete_reports, is_silenced, plan_notifications
+from agent.alerts.outbox import Outbox, SendFunction, send_with_shortening_fallback
+from agent.alerts.plan import (
+    SEVERITY,
+    find_incompletely_reported_nodes,
+    is_silenced,
+    plan_notifications,
+)
 from agent.alerts.settings import AlertSettings
 from agent.alerts.state import AlertStore, FileAlertStore
 from agent.cluster import local_daemons
@@ -29,8 +34,8 @@ from agent.cluster.view import has_quorum
 from agent.core import event_log
 from agent.core.errors import SlipwayError
 from agent.core.event_log import Event
-from agent.core.obstacle import obstacle_from_error
-from agent.health.model import DeliveryHealth, HealthReport
+from agent.core.obstacle import describe_error_with_remedy
+from agent.health.model import HealthReport, NotificationDeliveryHealth
 from agent.overview.client import fetch
 from agent.overview.model import Overview, Problem
 from agent.overview.problems import get_section_value
@@ -121,7 +126,7 @@ class Notifier:
         view = crm_mon.read_pacemaker()
         if view is not None and view.online != self._members:
             self._members, self._tells = view.online, {}
-        current_role = choose_role(self.own, view, has_quorum, self._can_notify)
+        current_role = choose_notifier_role(self.own, view, has_quorum, self._can_notify)
         if current_role == "own" and time.monotonic() - self.begun < STARTUP_GRACE_SECONDS:
             return "wait"
         return current_role
@@ -148,15 +153,15 @@ class Notifier:
             known = known.model_copy(update={"known": self._unrecorded})
         overview = self.look()
         message, after = plan_notifications(
-            overview.problems, find_incomplete_reports(overview), known, now
+            overview.problems, find_incompletely_reported_nodes(overview), known, now
         )
         if message:
             self.sleep(CONFIRMATION_DELAY)
             with cached_queries():
                 first, overview = overview.problems, self.look()
-            stable = confirm_problems(first, overview.problems, known.known)
+            stable = debounce_problems(first, overview.problems, known.known)
             message, after = plan_notifications(
-                stable, find_incomplete_reports(overview), known, now
+                stable, find_incompletely_reported_nodes(overview), known, now
             )
         # Queue before saving the state: a power failure here repeats the alert but never loses it.
         if message:
@@ -182,7 +187,7 @@ class Notifier:
             sent = False
             for channel, send in channels.items():
                 with _logging_failure(channel):
-                    deliver(new, send)
+                    send_with_shortening_fallback(new, send)
                     sent = True
             if not sent:
                 raise
@@ -191,7 +196,9 @@ class Notifier:
         """A stuck outbox stops the heartbeat even while this node's health report is missing."""
         return evaluate_health(
             self.own,
-            HealthReport(time=now, delivery=DeliveryHealth(backlogs=self.outbox.backlogs())),
+            HealthReport(
+                time=now, delivery=NotificationDeliveryHealth(backlogs=self.outbox.backlogs())
+            ),
         )
 
 
@@ -201,10 +208,10 @@ def _logging_failure(what: str) -> Iterator[None]:
     try:
         yield
     except (SlipwayError, OSError) as error:
-        log.warning("%s: %s", what, obstacle_from_error(error).what)
+        log.warning("%s: %s", what, describe_error_with_remedy(error).what)
 
 
-def confirm_problems(
+def debounce_problems(
     first: Iterable[Problem], second: Iterable[Problem], known: Collection[str]
 ) -> tuple[Problem, ...]:
     """Return the problems that two polls confirm.

@@ -23,8 +23,8 @@ from agent.alerts.model import Notification
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.model import LenientModel
-from agent.core.obstacle import obstacle_from_error
-from agent.health.model import DAY, ChannelBacklog
+from agent.core.obstacle import describe_error_with_remedy
+from agent.health.model import DAY, NotificationBacklog
 
 OUTBOX_DIR = Path("/var/lib/slipway/alerts/outbox")
 CHANNELS = ("mail", "webhook")
@@ -83,10 +83,12 @@ class Outbox:
                     queue.discard()
             except OSError as error:
                 log.warning(
-                    "the %s outbox cannot be updated: %s", channel, obstacle_from_error(error).what
+                    "the %s outbox cannot be updated: %s",
+                    channel,
+                    describe_error_with_remedy(error).what,
                 )
 
-    def backlogs(self) -> tuple[ChannelBacklog, ...]:
+    def backlogs(self) -> tuple[NotificationBacklog, ...]:
         """The state of each channel that has undelivered messages. Raises OSError."""
         backlogs = (_Queue(self.folder, channel).backlog() for channel in CHANNELS)
         return tuple(
@@ -101,7 +103,7 @@ class Outbox:
         _Queue(self.folder, channel).forget_failure()
 
 
-def deliver(
+def send_with_shortening_fallback(
     letter: Notification, send: SendFunction, shorten_after: type[Exception] = MessageRejectedError
 ) -> None:
     """Send a message, and shorter versions of it while it is rejected. Raises what `send` does."""
@@ -157,7 +159,7 @@ class _Queue:
             self._set_aside(path, "its file is damaged")
             return None
         try:
-            deliver(letter, send, shorten_after)
+            send_with_shortening_fallback(letter, send, shorten_after)
         except PartialDeliveryError as error:
             self._set_aside(path, error.message)
         except MessageRejectedError as error:
@@ -165,7 +167,7 @@ class _Queue:
             self._record_failure(path, error.message)
             return None
         except (SlipwayError, OSError) as error:
-            return obstacle_from_error(error).what
+            return describe_error_with_remedy(error).what
         except Exception as error:
             # Its text may contain the webhook's URL.
             self._set_aside(path, f"sending it raised {type(error).__name__}")
@@ -191,10 +193,10 @@ class _Queue:
             path.unlink()
         self.forget_failure()
 
-    def backlog(self) -> ChannelBacklog:
+    def backlog(self) -> NotificationBacklog:
         failure = self._read_failure()
         times = [*map(_parse_time, self._list(self.folder)), *([failure.since] if failure else [])]
-        backlog = ChannelBacklog(
+        backlog = NotificationBacklog(
             channel=self.channel,
             since=min(times, default=None),
             error=failure.error if failure else "",

@@ -80,7 +80,7 @@ def is_silenced(name: str, silences: Iterable[str]) -> bool:
     return any(f"{name}/".startswith(f"{silence}/") for silence in silences)
 
 
-def find_incomplete_reports(found: Overview) -> frozenset[str]:
+def find_incompletely_reported_nodes(found: Overview) -> frozenset[str]:
     """Return the nodes whose report is incomplete, and "" if the cluster's report is."""
     incomplete = {
         name

@@ -100,7 +100,7 @@ def parse_valid_settings(text: str | bytes) -> tuple[AlertSettings, tuple[str, .
     return AlertSettings.model_validate(valid), tuple(errors)
 
 
-def read_with_errors(path: Path = ALERTS) -> tuple[AlertSettings, tuple[str, ...]]:
+def load_settings_and_errors(path: Path = ALERTS) -> tuple[AlertSettings, tuple[str, ...]]:
     """This node's valid settings, and an error for each of the others. Raises OSError."""
     try:
         return parse_valid_settings(path.read_bytes())
@@ -110,7 +110,7 @@ def read_with_errors(path: Path = ALERTS) -> tuple[AlertSettings, tuple[str, ...
 
 def load(path: Path = ALERTS) -> AlertSettings:
     """This node's settings; invalid ones have their defaults. Raises OSError."""
-    settings, errors = read_with_errors(path)
+    settings, errors = load_settings_and_errors(path)
     if errors:
         log.warning("%s has invalid settings, which are ignored: %s", path, "; ".join(errors))
     return settings
@@ -128,7 +128,7 @@ def sync_from_cluster(texts: Mapping[str, str], key: Fernet, path: Path = ALERTS
     member is removed, because that rotates the key. Raises OSError.
     """
     shared = decrypt(texts, key)
-    if shared is not None and (shared, ()) != read_with_errors(path):
+    if shared is not None and (shared, ()) != load_settings_and_errors(path):
         save(shared, path)
     return shared is not None
 

@@ -37,7 +37,7 @@ def find_oldest_queue_time() -> float | None:
     return min(times, default=None)
 
 
-def stop_retries() -> None:
+def terminate_dma_processes() -> None:
     """Terminate dma's retrying processes, which keep the settings that they started with.
 
     Their messages stay queued, and slipway-mail.timer sends them with the current settings.

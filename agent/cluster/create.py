@@ -19,7 +19,7 @@ from agent.node.systemd import Systemd
 
 
 @dataclass(frozen=True)
-class NewCluster:
+class ClusterSpec:
     """The cluster to create.
 
     Attributes:
@@ -45,7 +45,7 @@ class NewCluster:
 
 
 def create_cluster(
-    new: NewCluster,
+    new: ClusterSpec,
     systemd: Systemd,
     folder: ClusterStateDir = ClusterStateDir(),
     say: Callable[[str], None] = lambda text: None,
@@ -60,7 +60,7 @@ def create_cluster(
     own = _authority(new, folder)
     certificate = identity.issue_own_certificate(folder, own, new.node, links)
     say("starting pcsd behind mutual TLS")
-    token = transport.open_transport(folder, links, systemd)
+    token = transport.start_tunnel_and_pcsd(folder, links, systemd)
     if not local_daemons.is_cluster_configured():
         say(f"creating the cluster {new.cluster}")
         pcs.authenticate_local_pcs(new.node, links[0], token)
@@ -84,7 +84,7 @@ def create_cluster(
     units.start_units(systemd, units.SERVICES)
 
 
-def _authority(new: NewCluster, folder: ClusterStateDir) -> CertificateAuthority:
+def _authority(new: ClusterSpec, folder: ClusterStateDir) -> CertificateAuthority:
     text = folder.read(folder.authority_secret)
     if text is None:
         now = datetime.datetime.now(datetime.UTC)
@@ -96,7 +96,7 @@ def _authority(new: NewCluster, folder: ClusterStateDir) -> CertificateAuthority
     return own
 
 
-def _record(new: NewCluster, cib: Cib) -> None:
+def _record(new: ClusterSpec, cib: Cib) -> None:
     for record in new.tokens:
         cib.create(f"token-{record.id}", str(record))
     cib.replace(f"signer-{new.node}", "yes")

@@ -26,7 +26,7 @@ class EnrolmentMessage(BaseModel):
     model_config = ConfigDict(frozen=True, extra="forbid", strict=True)
 
 
-class AddressedMessage(EnrolmentMessage):
+class MessageWithNodeAddresses(EnrolmentMessage):
     """The addresses of a node, one per link of the cluster."""
 
     addresses: list[str] = Field(min_length=1, max_length=MAXIMUM_ADDRESSES)
@@ -40,7 +40,7 @@ class AddressedMessage(EnrolmentMessage):
             raise ValueError(error.message) from error
 
 
-class EnrolRequest(AddressedMessage):
+class EnrolRequest(MessageWithNodeAddresses):
     """POST /v1/enrol: exchange a token's secret for a certificate. `request` is a CSR (PEM)."""
 
     id: TokenId
@@ -49,7 +49,7 @@ class EnrolRequest(AddressedMessage):
     request: Pem
 
 
-class GuestsRequest(EnrolmentMessage):
+class GuestNameCheckRequest(EnrolmentMessage):
     """POST /v1/guests: check for guest names that the cluster already uses.
 
     `guests` holds identities by guest key; see agent.guests.definitions.name_conflicts.
@@ -61,7 +61,7 @@ class GuestsRequest(EnrolmentMessage):
     guests: dict[str, str]
 
 
-class ReadyRequest(EnrolmentMessage):
+class ReadyToJoinRequest(EnrolmentMessage):
     """POST /v1/ready, with the node's certificate: the node is ready to be added.
 
     Members authenticate to the node's pcsd with `pcsd_token`.
@@ -75,7 +75,7 @@ class RenewRequest(EnrolmentMessage):
     """POST /v1/renew, with the node's certificate: renew it for the same key and names."""
 
 
-class EnrolCommand(AddressedMessage):
+class EnrolCommand(MessageWithNodeAddresses):
     """The enrol command for the privileged helper. `key` is the node's public key (PEM)."""
 
     command: Literal["enrol"] = "enrol"
@@ -85,7 +85,7 @@ class EnrolCommand(AddressedMessage):
     key: Pem
 
 
-class CheckGuestsCommand(GuestsRequest):
+class CheckGuestNamesCommand(GuestNameCheckRequest):
     """The guest name check for the privileged helper."""
 
     command: Literal["guests"] = "guests"
@@ -107,14 +107,14 @@ class RenewCommand(EnrolmentMessage):
     certificate: Pem
 
 
-class DeviceCertificateCommand(EnrolmentMessage):
+class QdeviceCertificateCommand(EnrolmentMessage):
     """pcs's request for a quorum device certificate, for the privileged helper."""
 
     command: Literal["device"] = "device"
     which: Literal["authority", "cluster"]
 
 
-class SignCommand(AddressedMessage):
+class SignCommand(MessageWithNodeAddresses):
     """The command for the signer to issue a node certificate."""
 
     command: Literal["sign"] = "sign"
@@ -122,7 +122,7 @@ class SignCommand(AddressedMessage):
     key: Pem
 
 
-class RevokeCommand(EnrolmentMessage):
+class CreateCrlCommand(EnrolmentMessage):
     """The command for the signer to create a revocation list of serial numbers and times."""
 
     command: Literal["revoke"] = "revoke"

@@ -13,7 +13,7 @@ from agent.core.errors import CommandFailed, CommandTimeout
 from agent.core.model import Model
 
 
-class OpenToken(Model):
+class ValidJoinToken(Model):
     """A valid join token.
 
     Attributes:
@@ -32,7 +32,7 @@ class ExpiryDates(Model):
 
     certificate_ends: datetime.datetime | None = None
     authority_ends: datetime.datetime | None = None
-    tokens: tuple[OpenToken, ...] = ()
+    tokens: tuple[ValidJoinToken, ...] = ()
 
 
 def read_expiry_dates(folder: ClusterStateDir = ClusterStateDir()) -> ExpiryDates:
@@ -44,14 +44,14 @@ def read_expiry_dates(folder: ClusterStateDir = ClusterStateDir()) -> ExpiryDate
     return ExpiryDates(
         certificate_ends=_end(folder.read(folder.certificate)),
         authority_ends=_end(folder.read(folder.authority)),
-        tokens=convert_open_tokens(rows),
+        tokens=convert_token_expiry_to_datetime(rows),
     )
 
 
-def convert_open_tokens(rows: Iterable[ListedToken]) -> tuple[OpenToken, ...]:
+def convert_token_expiry_to_datetime(rows: Iterable[ListedToken]) -> tuple[ValidJoinToken, ...]:
     """Convert listed tokens, with their expiry as a datetime."""
     return tuple(
-        OpenToken(
+        ValidJoinToken(
             id=row.id,
             node=row.node,
             ends=datetime.datetime.fromtimestamp(row.expires, datetime.UTC),

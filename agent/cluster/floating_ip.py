@@ -14,7 +14,7 @@ from xml.etree import ElementTree
 from agent.cluster.network.links import Addresses, Interface
 from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.cib import parse_nvpairs, read_section
-from agent.cluster.pacemaker.guard import pcs_change
+from agent.cluster.pacemaker.guard import plan_pcs_cib_write
 from agent.cluster.status import ClusterState
 from agent.core.command_plan import Command
 from agent.core.errors import SlipwayError
@@ -72,17 +72,17 @@ def plan_set(wanted: Interface, current: VirtualIp | None) -> tuple[Command, ...
     """Plan to create the virtual IP, or to change the existing one."""
     words = (f"ip={wanted.ip}", f"cidr_netmask={wanted.network.prefixlen}")
     if current is not None:
-        return (pcs_change("resource", "update", RESOURCE, *words),)
+        return (plan_pcs_cib_write("resource", "update", RESOURCE, *words),)
     monitor_options = ("op", "monitor", f"interval={MONITOR_SECONDS}s")
     kind = "ocf:heartbeat:IPaddr2"
-    return (pcs_change("resource", "create", RESOURCE, kind, *words, *monitor_options),)
+    return (plan_pcs_cib_write("resource", "create", RESOURCE, kind, *words, *monitor_options),)
 
 
 def plan_remove(current: VirtualIp | None) -> tuple[Command, ...]:
     """Plan to delete the virtual IP. Raises SlipwayError if there is none."""
     if current is None:
         raise SlipwayError("the cluster has no virtual IP")
-    return (pcs_change("resource", "delete", RESOURCE),)
+    return (plan_pcs_cib_write("resource", "delete", RESOURCE),)
 
 
 def read_virtual_ip() -> VirtualIp | None:

@@ -26,7 +26,7 @@ log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
-class FencingSituation:
+class EnableHaInputs:
     """The inputs for enabling HA.
 
     `told` is sbd's state. `quorate`, `offline` and `resources` come from Pacemaker; the other
@@ -43,7 +43,7 @@ class FencingSituation:
     device: bool
 
 
-def plan_enable_ha(situation: FencingSituation) -> tuple[FencingAction, ...]:
+def plan_enable_ha(situation: EnableHaInputs) -> tuple[FencingAction, ...]:
     """Return the remaining actions in order; none if HA is enabled.
 
     Raises WaitForOperator if watchdog fencing would be unsafe or the daemons must not be restarted,
@@ -60,7 +60,7 @@ def plan_enable_ha(situation: FencingSituation) -> tuple[FencingAction, ...]:
     return (*begin, "restart", "tell the members")
 
 
-def _check_safe(situation: FencingSituation) -> None:
+def _check_safe(situation: EnableHaInputs) -> None:
     if situation.two_node:
         raise OperatorRequiredError(
             "two_node lets both halves of a cluster run, and a watchdog would fence neither",
@@ -80,7 +80,7 @@ def enable_ha(own: str, expected: int = 0) -> None:
     `own` is this node's name, and `expected` the cluster's final size, if known. Raises as
     `plan_enable_ha` does, and SlipwayError on a standalone node.
     """
-    situation = read_fencing_situation(own)
+    situation = read_enable_ha_inputs(own)
     times = fencing.choose_timeouts(max(situation.nodes, expected), device=situation.device)
     for action in plan_enable_ha(situation):
         log.info("ha: %s", action)
@@ -88,10 +88,10 @@ def enable_ha(own: str, expected: int = 0) -> None:
     wait_for_ha(own)
 
 
-def read_fencing_situation(own: str) -> FencingSituation:
+def read_enable_ha_inputs(own: str) -> EnableHaInputs:
     """Read the inputs of `plan_enable_ha`. Raises SlipwayError on a standalone node."""
     state, view = status.read_cluster(own)
-    return FencingSituation(
+    return EnableHaInputs(
         told=sbd.read_sbd_state(),
         nodes=state.quorum.nodes,
         quorate=state.quorum.quorate,

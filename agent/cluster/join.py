@@ -30,8 +30,8 @@ from agent.cluster.enrolment_client import (
     EnrolmentClient,
     UnsupportedRequestError,
 )
-from agent.cluster.enrolment_protocol import EnrolRequest, GuestsRequest, ReadyRequest
-from agent.cluster.join_clock import adopt_member_time, check_expiry
+from agent.cluster.enrolment_protocol import EnrolRequest, GuestNameCheckRequest, ReadyToJoinRequest
+from agent.cluster.join_clock import adopt_member_time, check_token_not_expired
 from agent.cluster.names import check_addresses, check_node_name
 from agent.cluster.pacemaker import pcs
 from agent.cluster.pacemaker.cib import Cib
@@ -116,7 +116,7 @@ class _Joining:
             adopt_member_time(self._members, self.say)
         self._delete_earlier_cluster()
         self.say("starting pcsd behind mutual TLS")
-        pcsd_token = transport.open_transport(self.folder, links, self.systemd)
+        pcsd_token = transport.start_tunnel_and_pcsd(self.folder, links, self.systemd)
         if local_daemons.is_known_to_members(self.systemd):
             self._start_daemons()
         if not (
@@ -189,13 +189,13 @@ class _Joining:
                 f"the token is for {token.node}, and this is {self.request.node}",
                 hint="create a token for this name on a member: slipway token create --node NAME",
             )
-        check_expiry(self._members, token.expires)
+        check_token_not_expired(self._members, token.expires)
 
     def _check_guests(self) -> None:
         """Reject duplicate guest names: one guest would receive the other's definition."""
         token = self.request.token
         for some in batched(sorted(self.guests.items()), GUESTS_AT_ONCE):
-            message = GuestsRequest(
+            message = GuestNameCheckRequest(
                 id=token.id, secret=token.secret, node=self.request.node, guests=dict(some)
             )
             try:
@@ -230,7 +230,7 @@ class _Joining:
             self.say(f"this node is not online yet: {error.message}")
 
     def _be_added(self, pcsd_token: str) -> None:
-        message = ReadyRequest(id=self.request.token.id, pcsd_token=pcsd_token)
+        message = ReadyToJoinRequest(id=self.request.token.id, pcsd_token=pcsd_token)
         answer = self._members.ask("/v1/ready", message, identified=True)
         if answer.authority:
             store_ca_key(self.folder, answer.authority)

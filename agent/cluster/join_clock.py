@@ -14,7 +14,7 @@ from agent.node.chrony import Chrony
 NEW_TOKEN = "check the clock, or create a new token on a member: slipway token create"
 
 
-def check_expiry(members: EnrolmentClient, expires: float) -> None:
+def check_token_not_expired(members: EnrolmentClient, expires: float) -> None:
     """Raise WaitForOperator for a token that has expired.
 
     A clock that is not synchronized cannot prove that. A member's clock decides then, and the

@@ -24,7 +24,7 @@ MAXIMUM_NODES = 33
 
 
 @dataclass(frozen=True)
-class CreateTable:
+class FirstNodeClusterSection:
     """The [cluster] table of the first node.
 
     Attributes:
@@ -44,7 +44,7 @@ class CreateTable:
 
 
 @dataclass(frozen=True)
-class JoinTable:
+class JoiningNodeClusterSection:
     """The [cluster] table of every other node. The token is a secret."""
 
     token: token.Token
@@ -54,7 +54,7 @@ class JoinTable:
         return render("agent/kit/join.toml", token=self.token.encode())
 
 
-def create_kit(
+def create_answer_cluster_sections(
     name: str,
     nodes: Sequence[str],
     addresses: Mapping[str, str],
@@ -62,7 +62,7 @@ def create_kit(
     lifetime: datetime.timedelta = LIFETIME,
     *,
     ha: bool = False,
-) -> dict[str, CreateTable | JoinTable]:
+) -> dict[str, FirstNodeClusterSection | JoiningNodeClusterSection]:
     """Return each node's [cluster] table by name. The first node creates the cluster.
 
     Args:
@@ -89,11 +89,14 @@ def create_kit(
         for node, own in zip(nodes[1:], members[1:], strict=True)
     }
     records = tuple(made.record() for made in tokens.values())
-    first = CreateTable(name, authority.text(), records, ha)
-    return {nodes[0]: first, **{node: JoinTable(made) for node, made in tokens.items()}}
+    first = FirstNodeClusterSection(name, authority.text(), records, ha)
+    return {
+        nodes[0]: first,
+        **{node: JoiningNodeClusterSection(made) for node, made in tokens.items()},
+    }
 
 
-def parse_secret(text: str) -> tuple[str, tuple[token.TokenRecord, ...]]:
+def parse_ca_and_token_records(text: str) -> tuple[str, tuple[token.TokenRecord, ...]]:
     """Parse the file that the installer leaves on the first node: the CA and the token records.
 
     Raises SlipwayError if either is damaged.

@@ -103,11 +103,11 @@ def remove_leaving_members(own: str, shared: RecordStore) -> bool:
         if member or node in {each.node for each in known.certificates()}:
             log.info("%s leaves the cluster", node)
             remove_node.remove_member(node, state)
-        delete_guest_claims(node, shared)
+        delete_guest_ownership_records(node, shared)
     return True
 
 
-def delete_guest_claims(node: str, shared: RecordStore) -> None:
+def delete_guest_ownership_records(node: str, shared: RecordStore) -> None:
     """Delete the claims of a former member's guests, which keep running on that node."""
     for name, text in shared.texts().items():
         if name.startswith("guest-") and text.startswith(f"{node}:"):

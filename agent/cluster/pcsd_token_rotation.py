@@ -41,16 +41,16 @@ def rotate_token(
 
     Raises Retry while another member rejects this one.
     """
-    if refusing := pcs.list_rejecting_members():
+    if refusing := pcs.list_members_rejecting_token():
         _request_tokens(refusing, shared)
         raise TransientError(
             f"pcsd of {', '.join(refusing)} refuses this member; it is asked for its token"
         )
     new = pcs.new_token()
-    pcs.accept_token(new)
+    pcs.add_pcsd_token(new)
     _distribute(new, pcsd, certificate)
     folder.write(folder.pcsd_token, new)
-    pcs.accept_only_token(new)
+    pcs.replace_all_pcsd_tokens(new)
     folder.write(folder.rotation, str(number))
     TRIED.unlink(missing_ok=True)
     log.info("pcsd has a new token")
@@ -78,7 +78,7 @@ def request_missing_tokens(
     now = time.time() if now is None else now
     if path.exists() and 0 <= now - path.stat().st_mtime < TRIED_SECONDS:
         return
-    _request_tokens(pcs.list_rejecting_members(), shared)
+    _request_tokens(pcs.list_members_rejecting_token(), shared)
     path.parent.mkdir(parents=True, exist_ok=True)
     path.touch()
 

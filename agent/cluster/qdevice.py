@@ -43,7 +43,7 @@ class QuorumDeviceServer:
 
 
 @dataclass(frozen=True)
-class QuorumSituation:
+class QdevicePlanInputs:
     """The inputs for adding or removing a quorum device.
 
     Attributes:
@@ -66,7 +66,7 @@ class QuorumSituation:
     watchdog_seconds: int = 0
 
 
-def plan_add(wanted: QuorumDeviceServer, now: QuorumSituation) -> tuple[Command, ...]:
+def plan_add(wanted: QuorumDeviceServer, now: QdevicePlanInputs) -> tuple[Command, ...]:
     """Plan the remaining steps to add the device; none if it is in use.
 
     Raises SlipwayError if the cluster cannot use it, and as `restart.check` does.
@@ -86,7 +86,7 @@ def plan_add(wanted: QuorumDeviceServer, now: QuorumSituation) -> tuple[Command,
     return _restarted(changes, now, device=True)
 
 
-def plan_remove(now: QuorumSituation) -> tuple[Command, ...]:
+def plan_remove(now: QdevicePlanInputs) -> tuple[Command, ...]:
     """Plan the remaining steps to remove the device. Raises as `plan_add` does."""
     changes: list[Command] = []
     if now.device is not None:
@@ -99,7 +99,7 @@ def plan_remove(now: QuorumSituation) -> tuple[Command, ...]:
     return _restarted(changes, now, device=False)
 
 
-def _check_new(wanted: QuorumDeviceServer, now: QuorumSituation) -> None:
+def _check_new(wanted: QuorumDeviceServer, now: QdevicePlanInputs) -> None:
     try:
         check_host(wanted.host)
     except ValueError as error:
@@ -117,7 +117,7 @@ def _check_new(wanted: QuorumDeviceServer, now: QuorumSituation) -> None:
     _check_running(now)
 
 
-def _check_running(now: QuorumSituation) -> None:
+def _check_running(now: QdevicePlanInputs) -> None:
     if not now.running:
         raise SlipwayError(
             "the cluster does not run on this node", hint="start it: pcs cluster start --all"
@@ -125,7 +125,7 @@ def _check_running(now: QuorumSituation) -> None:
 
 
 def _restarted(
-    changes: list[Command], now: QuorumSituation, *, device: bool
+    changes: list[Command], now: QdevicePlanInputs, *, device: bool
 ) -> tuple[Command, ...]:
     """Wrap the changes in a restart of Corosync, and adjust the watchdog timeout.
 
@@ -145,17 +145,17 @@ def _restarted(
     return (*sbd_changes, restart.STOP, *changes, restart.START)
 
 
-def build_quorum_situation(
+def build_qdevice_plan_inputs(
     state: ClusterState,
     resources: tuple[str, ...],
     *,
     halted: bool = False,
     watchdog_seconds: int = 0,
-) -> QuorumSituation:
+) -> QdevicePlanInputs:
     """Derive the planner's inputs from the cluster's state and Pacemaker's active resources."""
     quorum = state.quorum
     device = None if quorum.device == "none" else QuorumDeviceServer(quorum.server, quorum.device)
-    return QuorumSituation(
+    return QdevicePlanInputs(
         running=state.running,
         device=device,
         tie_breaker="auto_tie_breaker" in quorum.options,
@@ -170,11 +170,11 @@ def build_quorum_situation(
     )
 
 
-def read_quorum(own: str) -> tuple[ClusterState, QuorumSituation]:
+def read_state_and_plan_inputs(own: str) -> tuple[ClusterState, QdevicePlanInputs]:
     """Read the cluster's state and the planner's inputs. Raises SlipwayError if standalone."""
     state, seen = status.read_cluster(own)
     sbd_state = sbd.read_sbd_state()
-    return state, build_quorum_situation(
+    return state, build_qdevice_plan_inputs(
         state,
         seen.resources if seen else (),
         halted=seen is None and view.is_pacemaker_halted(),
@@ -193,9 +193,9 @@ def add_device(
     `certificates` is as for `qdevice_certificates.parse`, and `own` is this node's name. Raises as
     `plan_add` does, and Retry if the device is set up but does not vote yet.
     """
-    state, now = read_quorum(own)
+    state, now = read_state_and_plan_inputs(own)
     given = qdevice_certificates.parse_credentials(certificates)
-    qdevice_certificates.check_cluster(given, state.name)
+    qdevice_certificates.check_issued_for_cluster(given, state.name)
     commands = plan_add(wanted, now)
     if now.device is None:
         check_reachable(wanted.host)
@@ -212,7 +212,7 @@ def add_device(
 
 def remove_device(own: str) -> None:
     """Remove the device, or resume after an interruption. Raises as `plan_remove` does."""
-    state, now = read_quorum(own)
+    state, now = read_state_and_plan_inputs(own)
     _do(plan_remove(now), state)
     _set_fencing_timeout(now, device=False)
     if now.device:
@@ -240,7 +240,7 @@ def _do(commands: tuple[Command, ...], state: ClusterState) -> None:
             restart.wait_until_online()
 
 
-def _set_fencing_timeout(now: QuorumSituation, *, device: bool) -> None:
+def _set_fencing_timeout(now: QdevicePlanInputs, *, device: bool) -> None:
     """Set the fencing timeout again, because pcs clears it whenever sbd's settings change."""
     wanted = fencing.choose_timeouts(now.nodes, device=device).fencing
     if now.watchdog_seconds and sbd.read_fencing_timeout() != wanted:

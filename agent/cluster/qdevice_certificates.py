@@ -82,7 +82,7 @@ def parse_credentials(text: str) -> DeviceCredentials:
     return DeviceCredentials(authority.to_pem(issuer), authority.to_pem(own), private.decode())
 
 
-def check_cluster(given: DeviceCredentials, cluster: str) -> None:
+def check_issued_for_cluster(given: DeviceCredentials, cluster: str) -> None:
     """Raise SlipwayError unless the certificate was issued for this cluster name."""
     name = authority.node_name(x509.load_pem_x509_certificate(given.certificate.encode()))
     if name != cluster:

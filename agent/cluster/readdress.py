@@ -26,7 +26,7 @@ SECONDS = 300.0
 
 
 @dataclass(frozen=True)
-class Readdressing:
+class NodeAddressChange:
     """A change of addresses. `after` has the new ones by link, `members` all current ones."""
 
     node: str
@@ -44,7 +44,7 @@ class Readdressing:
         return tuple(dict.fromkeys((*self.after, *self.before)))
 
 
-def check_address_change(change: Readdressing) -> None:
+def check_address_change(change: NodeAddressChange) -> None:
     """Raise SlipwayError if the change is invalid. Pure."""
     node, after = change.node, change.after
     if node not in change.members:
@@ -65,7 +65,7 @@ def check_address_change(change: Readdressing) -> None:
             raise SlipwayError(f"{', '.join(map(str, taken))} belongs to {name}")
 
 
-def plan_address_change(change: Readdressing) -> tuple[Command, ...]:
+def plan_address_change(change: NodeAddressChange) -> tuple[Command, ...]:
     """Plan the changes to Corosync's addresses; none if they are already set."""
     pairs = enumerate(zip(change.before, change.after, strict=True))
     updates = [
@@ -83,7 +83,7 @@ def readdress(node: str, addresses: Sequence[str], own: str, *, explain: bool) -
     """
     state, seen = status.read_cluster(own)
     members = {member.name: tuple(member.addresses) for member in state.members}
-    change = Readdressing(node, check_addresses(addresses), members)
+    change = NodeAddressChange(node, check_addresses(addresses), members)
     check_address_change(change)
     commands, shared = plan_address_change(change), Cib()
     if commands:
@@ -103,7 +103,7 @@ def readdress(node: str, addresses: Sequence[str], own: str, *, explain: bool) -
     _certify(change, change.after, shared)
 
 
-def _certify(change: Readdressing, addresses: Sequence[str], shared: RecordStore) -> None:
+def _certify(change: NodeAddressChange, addresses: Sequence[str], shared: RecordStore) -> None:
     """Wait until the member has a certificate for these addresses. Raises Retry."""
     name = LINKS + change.node
     shared.replace(name, " ".join(addresses))

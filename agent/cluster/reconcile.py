@@ -38,7 +38,7 @@ log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
-class PendingWork:
+class PendingCredentialUpdates:
     """The pending work.
 
     Attributes:
@@ -56,23 +56,23 @@ class PendingWork:
     announce: bool
 
 
-NOTHING = PendingWork(
+NOTHING = PendingCredentialUpdates(
     publish=False, take_up=False, certificate=False, rotation=None, announce=False
 )
 
 
-def find_pending_work(
+def find_pending_credential_updates(
     known: TrustRecords,
     folder: ClusterStateDir,
     certificate: x509.Certificate,
     now: datetime.datetime,
-) -> PendingWork:
+) -> PendingCredentialUpdates:
     """Compare the cluster's records with this member's files. Changes nothing."""
     published = authority.revoked_serials(known.revocation_list())
     wanted = {revocation.serial for revocation in known.revocations()}
-    signs = renewal.is_signer(folder, known)
+    signs = renewal.has_current_ca_key(folder, known)
     done = int(folder.read(folder.rotation) or "0")
-    return PendingWork(
+    return PendingCredentialUpdates(
         publish=signs and (published != wanted or not _is_signed(known, folder)),
         take_up=(folder.read(folder.revoked) or "") != known.revocation_list(),
         certificate=authority.is_renewal_due(certificate, now)
@@ -111,14 +111,14 @@ def reconcile_credentials(
         if server_certificate.renew_server_certificate(folder, shared):
             systemd.restart(units.ENDPOINT)
         now = datetime.datetime.now(datetime.UTC)
-        todo = find_pending_work(known, folder, certificate, now)
+        todo = find_pending_credential_updates(known, folder, certificate, now)
         if todo != NOTHING:
             _do(todo, certificate, folder, shared, pcsd, systemd)
             continue
         own = authority.node_name(certificate)
         if records.LINKS + own in known.texts:
             shared.delete(records.LINKS + own, known.texts[records.LINKS + own])
-        if renewal.is_signer(folder, known):
+        if renewal.has_current_ca_key(folder, known):
             renewal.answer_renewal_requests(folder, shared)
             server_certificate.answer_certificate_requests(folder, shared, known.texts)
         _catch_up(shared, own)
@@ -152,7 +152,7 @@ def _fetch_ca_key(
 ) -> None:
     """Fetch the CA's key if too few members have it; it would be lost with the last of them."""
     known = TrustRecords(shared.texts())
-    if renewal.is_signer(folder, known) or not 0 < len(known.signers()) < records.SIGNERS:
+    if renewal.has_current_ca_key(folder, known) or not 0 < len(known.signers()) < records.SIGNERS:
         return
     try:
         _use(request_renewal(folder, pcsd, certificate), folder, systemd)
@@ -163,7 +163,7 @@ def _fetch_ca_key(
 
 
 def _do(
-    todo: PendingWork,
+    todo: PendingCredentialUpdates,
     certificate: x509.Certificate,
     folder: ClusterStateDir,
     shared: RecordStore,
@@ -205,7 +205,7 @@ def _renewed(
 ) -> x509.Certificate:
     known = TrustRecords(shared.texts())
     _check_addresses(certificate, known)
-    if renewal.is_signer(folder, known):
+    if renewal.has_current_ca_key(folder, known):
         return renew_own_certificate(folder, shared, certificate)
     if renewal.is_certificate_rejected(folder, known, datetime.datetime.now(datetime.UTC)):
         return renewal.renew_through_cib(folder, shared)

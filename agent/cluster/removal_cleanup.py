@@ -65,7 +65,7 @@ def readmit_offline_members(shared: RecordStore) -> None:
     Corosync exits immediately if its configuration is older than the other members'. Raises
     CommandFailed while a member is still offline.
     """
-    pcs.send_configuration()
+    pcs.distribute_corosync_conf()
     pcs.renew_corosync_key()
     run(restart.START.argv, timeout=restart.SECONDS)
     shared.delete(BEHIND)

@@ -25,7 +25,7 @@ from agent.cluster.pacemaker.sbd import SbdState
 from agent.cluster.view import is_device_voting
 from agent.core.errors import TransientError
 from agent.core.model import Model
-from agent.core.obstacle import Obstacle
+from agent.core.obstacle import ProblemWithRemedy
 
 ENABLE = "slipway ha enable"
 
@@ -93,7 +93,7 @@ class ClusterState(Model):
     fencing: FencingStatus
     ha: bool
     why_off: str
-    obstacle: Obstacle | None = None
+    obstacle: ProblemWithRemedy | None = None
     advice: tuple[str, ...]
     credentials: ExpiryDates = ExpiryDates()
     fenced: tuple[str, ...] = ()
@@ -124,23 +124,23 @@ def explain_ha_disabled(
 
 def find_ha_obstacle(
     made: CorosyncConf, view: PacemakerView | None, told: SbdState, watchdog: Watchdog | None
-) -> Obstacle | None:
+) -> ProblemWithRemedy | None:
     """Return why HA is disabled, or None if it is enabled."""
     if view is None:
-        return Obstacle(
+        return ProblemWithRemedy(
             what="the cluster does not run on this node",
             todo="journalctl -b -u corosync -u pacemaker",
         )
     if not view.quorate:
         return _no_quorum(made, view)
     if not told.enabled:
-        return Obstacle(what="fencing is off", todo=ENABLE)
+        return ProblemWithRemedy(what="fencing is off", todo=ENABLE)
     if watchdog is None:
-        return Obstacle(what="this node has no watchdog, so it cannot be fenced")
+        return ProblemWithRemedy(what="this node has no watchdog, so it cannot be fenced")
     if not told.running:
-        return Obstacle(what="fencing is set up and sbd does not run", todo=ENABLE)
+        return ProblemWithRemedy(what="fencing is set up and sbd does not run", todo=ENABLE)
     if not told.fencing_seconds:
-        return Obstacle(
+        return ProblemWithRemedy(
             what="the fencing timeout (stonith-watchdog-timeout) is not set", todo=ENABLE
         )
     return None
@@ -153,14 +153,14 @@ def ha_not_ready_error(what: str, state: ClusterState) -> TransientError:
     return TransientError(f"{what}: {state.obstacle.what}", hint=state.obstacle.todo)
 
 
-def _no_quorum(made: CorosyncConf, view: PacemakerView) -> Obstacle:
+def _no_quorum(made: CorosyncConf, view: PacemakerView) -> ProblemWithRemedy:
     missing = sorted({node.name for node in made.nodes} - set(view.online))
     what = f"the cluster has no quorum, {', '.join(missing) or 'no member'} is missing"
     if made.has("wait_for_all") and len(missing) <= len(made.nodes) // 2:
         # After a cold start, quorum requires all members once; see docs/architecture.md.
         todo = "after a cold start all members are waited for, or run: pcs quorum unblock"
-        return Obstacle(what=what, todo=todo)
-    return Obstacle(what=what)
+        return ProblemWithRemedy(what=what, todo=todo)
+    return ProblemWithRemedy(what=what)
 
 
 def build_cluster_state(
@@ -303,7 +303,7 @@ def read_cluster(own: str) -> tuple[ClusterState, PacemakerView | None]:
     """
     made = corosync_conf.require_corosync_conf()
     view = crm_mon.read_pacemaker()
-    view = view and crm_mon.mark_halted_offline(view, time.time())
+    view = view and crm_mon.mark_corosync_only_nodes_offline(view, time.time())
     lost, voting = knet.read_failed_links(), bool(made.server and view) and is_device_voting()
     state = build_cluster_state(
         made, view, sbd.read_sbd_state(), fencing.find_watchdog(), own, lost, device_votes=voting

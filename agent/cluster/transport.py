@@ -14,7 +14,9 @@ from agent.node.systemd import Systemd
 SECONDS = 120
 
 
-def open_transport(folder: ClusterStateDir, addresses: Sequence[str], systemd: Systemd) -> str:
+def start_tunnel_and_pcsd(
+    folder: ClusterStateDir, addresses: Sequence[str], systemd: Systemd
+) -> str:
     """Start the tunnel and pcsd, and return the token that this node's pcsd accepts.
 
     Idempotent: the token stays the same until it is rotated. Raises SlipwayError.
@@ -34,5 +36,5 @@ def open_transport(folder: ClusterStateDir, addresses: Sequence[str], systemd: S
     if token is None:
         token = pcs.new_token()
         folder.write(folder.pcsd_token, token)
-    pcs.accept_token(token)
+    pcs.add_pcsd_token(token)
     return token

@@ -16,7 +16,7 @@ CONTROLLERS = "crmd"
 
 
 @dataclass(frozen=True)
-class MemberView:
+class MembershipSnapshot:
     """A snapshot of the membership.
 
     Attributes:
@@ -67,13 +67,13 @@ def is_device_voting(seconds: int = SECONDS) -> bool:
     return parse_device_vote(output)
 
 
-def read_members(own: str, pcsd: Pcsd) -> MemberView:
+def read_members(own: str, pcsd: Pcsd) -> MembershipSnapshot:
     """Read the membership. Raises SlipwayError if Pacemaker or pcsd does not respond."""
     quorate = has_quorum()
     state = crm_mon.read_status_xml()
     conf = pcsd.configured()
     votes = bool(conf.device) and is_device_voting()
-    return MemberView(
+    return MembershipSnapshot(
         own, quorate, *parse_controller_and_online(state), conf.members, conf.device, votes
     )
 

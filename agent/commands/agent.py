@@ -13,7 +13,7 @@ from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import SlipwayError
 from agent.core.lock import file_lock
-from agent.core.obstacle import obstacle_from_error
+from agent.core.obstacle import describe_error_with_remedy
 from agent.first_boot import banner, console, journal, status
 from agent.first_boot.converge import StepRunner
 from agent.first_boot.plan import StepProgress
@@ -63,7 +63,7 @@ def run_agent(_options: argparse.Namespace) -> int:
             settings = config.load(config.PATH)
             steps = build_steps(settings, stack.load(stack.PATH))
         except SlipwayError as error:
-            obstacle = obstacle_from_error(error)
+            obstacle = describe_error_with_remedy(error)
             log.error("failed: %s", obstacle)
             ended = status.AgentStatus(
                 stage="failed", ready=False, unmet=(str(obstacle),), obstacle=obstacle

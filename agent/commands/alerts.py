@@ -28,7 +28,7 @@ from agent.core.cli_terminal import set_handler
 from agent.core.duration import parse_duration
 from agent.core.errors import SlipwayError
 from agent.core.lock import file_lock
-from agent.core.obstacle import obstacle_from_error
+from agent.core.obstacle import describe_error_with_remedy
 
 SETTING_KEYS = tuple(name.replace("_", "-") for name in AlertSettings.model_fields)
 LOCK_PATH = Path("/run/slipway/alerts.lock")
@@ -143,7 +143,7 @@ def _configure_mailer(current: AlertSettings) -> None:
         configure_mailer(current)
     except (SlipwayError, OSError) as error:
         print(
-            f"slipway: dma is not configured yet: {obstacle_from_error(error).what}",
+            f"slipway: dma is not configured yet: {describe_error_with_remedy(error).what}",
             file=sys.stderr,
         )
 

@@ -13,7 +13,7 @@ from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.command_plan import add_dry_run_option, run_or_print_plan
 from agent.core.errors import SlipwayError
-from agent.core.obstacle import obstacle_from_error
+from agent.core.obstacle import describe_error_with_remedy
 from agent.guests import disaster_recovery
 from agent.guests.backup import failures
 from agent.guests.backup import operations as backup_operations
@@ -209,7 +209,7 @@ def run_backup(options: argparse.Namespace) -> int:
         place = backup_operations.resolve_backup_target(options.place)
         failed = backup_operations.run_backups(names, place, options.keep, show=options.explain)
     except (SlipwayError, OSError) as error:
-        _record_result(options, names, dict.fromkeys(names, obstacle_from_error(error).what))
+        _record_result(options, names, dict.fromkeys(names, describe_error_with_remedy(error).what))
         raise
     _record_result(options, names, dict(line.split(": ", 1) for line in failed))
     if settings and not options.explain:
@@ -232,7 +232,7 @@ def _record_result(
 
 def set_encryption_certificate(options: argparse.Namespace) -> int:
     """Store the certificate that encrypts backups of settings."""
-    disaster_recovery.set_encryption_certificate(options.certificate.read_text())
+    disaster_recovery.set_backup_encryption_cert(options.certificate.read_text())
     return 0
 
 

@@ -17,7 +17,7 @@ from agent.cluster import (
     status,
 )
 from agent.cluster.clock import peers
-from agent.cluster.create import NewCluster
+from agent.cluster.create import ClusterSpec
 from agent.cluster.create import create_cluster as create
 from agent.cluster.join import joined_node_name, read_pending_join
 from agent.cluster.membership_lock import lock_membership
@@ -89,7 +89,7 @@ def add_parser(commands: Subcommands) -> None:
         "VM with this model can be live-migrated to any of them.",
         "slipway cluster processor",
     )
-    set_handler(parser, show_cpu_model)
+    set_handler(parser, show_common_cpu_model)
 
     _add_address(actions)
     _add_links(actions)
@@ -110,7 +110,7 @@ def add_parser(commands: Subcommands) -> None:
         "this command.",
         "slipway cluster share-time",
     )
-    set_handler(parser, share_time)
+    set_handler(parser, serve_ntp_to_members)
 
 
 def _add_membership(actions: Subcommands) -> None:
@@ -287,7 +287,7 @@ def create_cluster(options: argparse.Namespace) -> int:
     )
     if options.ha:
         fencing.ensure_watchdog()
-    new = NewCluster(options.name, settings.name, own, ha=options.ha)
+    new = ClusterSpec(options.name, settings.name, own, ha=options.ha)
     create(new, Systemd(), say=lambda text: print(f"slipway cluster create: {text}", flush=True))
     return _print(local_node_name())
 
@@ -297,7 +297,7 @@ def leave_cluster(options: argparse.Namespace) -> int:
     if local_daemons.is_cluster_configured():
         own, shared = local_node_name(), Cib()
         leave.check_can_leave(own, status.read_cluster(own)[0], TrustRecords(shared.texts()))
-        departure = guests.read_leaving_guests()
+        departure = guests.read_guest_state_before_leave()
         print(guests.format_leave_plan(departure), flush=True)
         guests.check_guests_can_leave(departure)
         if options.dry_run:
@@ -386,7 +386,7 @@ def remove_virtual_ip(options: argparse.Namespace) -> int:
     return 0
 
 
-def show_cpu_model(_options: argparse.Namespace) -> int:
+def show_common_cpu_model(_options: argparse.Namespace) -> int:
     """Print the common CPU model, and warn about VMs that use their host's model."""
     state, _ = status.read_cluster(local_node_name())
     online = [member.name for member in state.members if member.state == "online"]
@@ -439,7 +439,7 @@ def refresh_peer_config(_options: argparse.Namespace) -> int:
     return 0
 
 
-def share_time(_options: argparse.Namespace) -> int:
+def serve_ntp_to_members(_options: argparse.Namespace) -> int:
     """Make this node a time source for the other members."""
-    peers.share_time()
+    peers.sync_clock_and_serve_ntp()
     return 0

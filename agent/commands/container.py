@@ -12,8 +12,8 @@ from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.command_plan import Command, add_dry_run_option, run_or_print_plan, warn
 from agent.guest_model.container import ContainerConfig
-from agent.guest_model.parts import PartKind
-from agent.guest_model.policy import GuestOperation, apply_policy
+from agent.guest_model.parts import DeviceKind
+from agent.guest_model.policy import GuestOperation, group_devices_by_action
 from agent.guests.containers import lxc, model, plan
 from agent.guests.containers import query as containers_query
 from agent.guests.containers.model import ContainerMetadata, ContainerNetwork, ContainerSpec
@@ -235,12 +235,14 @@ def clone_container(options: argparse.Namespace) -> int:
         containers_query.check_name_unused(container.name)
         volumes = containers_query.read_volume_backend(source.record.storage)
         commands = plan.plan_clone(source, container, volumes, linked=options.linked)
-        verdict = apply_policy(ContainerConfig(source.configuration).parts, GuestOperation.CLONE)
+        verdict = group_devices_by_action(
+            ContainerConfig(source.configuration).parts, GuestOperation.CLONE
+        )
         for part in verdict.omitted:
             warn(f"{new}: left out of the clone: {part}")
         for path in containers_query.list_nested_subvolumes(source.name, source.record.storage):
             warn(f"{new}: left out of the clone: btrfs subvolume {path}")
-        for part in (part for part in verdict.carried if part.kind is PartKind.MOUNT):
+        for part in (part for part in verdict.carried if part.kind is DeviceKind.MOUNT):
             warn(f"{new}: not copied, but shared with {source.name}: {part}")
         return _run_plan(options, commands)
 

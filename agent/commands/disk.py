@@ -17,7 +17,12 @@ from agent.node.disk import query as disk_query
 from agent.node.disk.arrays import list_arrays
 from agent.node.disk.execute import execute
 from agent.node.disk.model import Action, Disk, DiskArray, WriteTable
-from agent.node.disk.plan import check_new_disk, find_member, plan_replace, select_peer_disk
+from agent.node.disk.plan import (
+    check_new_disk,
+    find_member,
+    plan_replace,
+    select_partition_source_disk,
+)
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -51,7 +56,7 @@ def add_parser(commands: Subcommands) -> None:
 def replace_disk(options: argparse.Namespace) -> int:
     """Replace a disk, printing each action before it runs."""
     new = disk_query.disk_path(options.new)
-    planned = disk_query.read_disk_sequence(new)
+    planned = disk_query.read_kernel_diskseq(new)
     for action in prepare_replacement_plan(options.old, options.new, wipe=options.wipe):
         print(f"slipway disk: {action}", flush=True)
         if isinstance(action, WriteTable):
@@ -64,7 +69,7 @@ def replace_disk(options: argparse.Namespace) -> int:
 
 def _check_same(disk: str, planned: str) -> None:
     """Raise SlipwayError if the new disk was unplugged, even if another has its name now."""
-    found = disk_query.read_disk_sequence(disk)
+    found = disk_query.read_kernel_diskseq(disk)
     if found != planned:
         raise SlipwayError(
             f"{'another disk has this name' if found else 'the disk is gone'} now; "
@@ -80,7 +85,7 @@ def prepare_replacement_plan(old: str, new: str, *, wipe: bool) -> tuple[Action,
     new_disk = _with_users(disk_query.read_disk(disk_query.disk_path(new)), sets)
     place = find_member(disk_query.disk_path(old), new_disk.path, sets)
     group, member = place
-    peer = disk_query.read_disk(select_peer_disk(group, member))
+    peer = disk_query.read_disk(select_partition_source_disk(group, member))
     slots = disk_query.read_partition_table(peer.path)
     check_new_disk(new_disk, peer, slots, wipe=wipe)
     check_unused_by_guests(new_disk.path)

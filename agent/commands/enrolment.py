@@ -49,7 +49,7 @@ def add_parser(commands: Subcommands) -> None:
         "Check and add one node. The request is on standard input.",
         "slipway enrolment member",
     )
-    set_handler(parser, handle_join_request)
+    set_handler(parser, handle_privileged_request)
     parser = add_command(
         actions,
         "sign",
@@ -77,7 +77,7 @@ def serve_endpoint(_options: argparse.Namespace) -> int:
     return 0
 
 
-def handle_join_request(_options: argparse.Namespace) -> int:
+def handle_privileged_request(_options: argparse.Namespace) -> int:
     """Handle one request from the endpoint, as root."""
     _log()
     folder, pcsd = ClusterStateDir(), Pcsd()
@@ -92,7 +92,9 @@ def handle_join_request(_options: argparse.Namespace) -> int:
         lambda: read_members(own, pcsd),
         clashes=name_conflicts.read_name_conflicts,
     )
-    socket_rpc.serve_one(lambda line: privileged_helper.respond_safely(commands.answer, line))
+    socket_rpc.serve_one(
+        lambda line: privileged_helper.respond_with_masked_errors(commands.answer, line)
+    )
     return 0
 
 
@@ -104,7 +106,7 @@ def handle_signing_request(_options: argparse.Namespace) -> int:
     )
     now = datetime.datetime.now(datetime.UTC)
     socket_rpc.serve_one(
-        lambda line: privileged_helper.respond_safely(
+        lambda line: privileged_helper.respond_with_masked_errors(
             lambda text: signer.handle_command(text, own, now), line
         )
     )

@@ -24,7 +24,7 @@ from agent.guests import shutdown
 from agent.guests.backup import schedule
 from agent.guests.containers import query as containers
 from agent.guests.definitions.model import JsonGuestKind
-from agent.guests.definitions.running import record_stop
+from agent.guests.definitions.running import save_stopped_vm_state
 from agent.guests.definitions.start_guard import authorize_start, transfer_claim
 from agent.guests.definitions.sync import sync_definitions
 from agent.guests.ha import handover
@@ -88,7 +88,7 @@ def add_parser(commands: Subcommands) -> None:
         "Start the guests that were running when the node shut down.",
         "slipway guest resume",
     )
-    set_handler(parser, resume_guests)
+    set_handler(parser, start_previously_running_guests)
     _add_ownership(actions)
     _add_handover(actions)
 
@@ -219,7 +219,7 @@ def _add_handover(actions: Subcommands) -> None:
         "slipway guest publish vm-web",
     )
     parser.add_argument("resource", metavar="RESOURCE", help="name of the Pacemaker resource")
-    set_handler(parser, publish_vm_state)
+    set_handler(parser, send_ha_vm_changes_to_members)
 
     parser = add_command(
         actions,
@@ -231,7 +231,7 @@ def _add_handover(actions: Subcommands) -> None:
     )
     parser.add_argument("name", metavar="NAME", help="name of the VM")
     parser.add_argument("node", metavar="NODE", help="the destination node")
-    set_handler(parser, run_send_firmware)
+    set_handler(parser, send_uefi_and_tpm_state)
 
 
 def show_guests(options: argparse.Namespace) -> int:
@@ -312,7 +312,7 @@ def sync_guests(_options: argparse.Namespace) -> int:
     records = Cib().texts()
     schedule.reconcile_units(records)
     disaster_recovery.sync_encryption_certificate(records)
-    maintenance.trigger_maintenance(local_node_name(), records)
+    maintenance.start_maintenance_if_needed(local_node_name(), records)
     upgrade.start_upgrade_if_needed(local_node_name(), records)
     return 0
 
@@ -324,10 +324,10 @@ def shut_down_guests(_options: argparse.Namespace) -> int:
     return 0
 
 
-def resume_guests(_options: argparse.Namespace) -> int:
+def start_previously_running_guests(_options: argparse.Namespace) -> int:
     """Start the guests that were running before the node shut down."""
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
-    shutdown.restart_stopped_guests()
+    shutdown.start_previously_running_guests()
     return 0
 
 
@@ -339,17 +339,17 @@ def check_start_allowed(options: argparse.Namespace) -> int:
 
 def record_vm_stop(_options: argparse.Namespace) -> int:
     """Record the VM whose XML is on standard input."""
-    record_stop(Vm(sys.stdin.read()), local_node_name())
+    save_stopped_vm_state(Vm(sys.stdin.read()), local_node_name())
     return 0
 
 
-def publish_vm_state(options: argparse.Namespace) -> int:
+def send_ha_vm_changes_to_members(options: argparse.Namespace) -> int:
     """Send what an HA-managed VM has changed."""
-    handover.record_and_publish_vm(options.resource)
+    handover.save_and_publish_vm_state(options.resource)
     return 0
 
 
-def run_send_firmware(options: argparse.Namespace) -> int:
+def send_uefi_and_tpm_state(options: argparse.Namespace) -> int:
     """Copy a stopped VM's firmware state to another member."""
     send_firmware(options.name, options.node)
     return 0

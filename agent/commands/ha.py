@@ -163,27 +163,27 @@ def _lock(options: argparse.Namespace, operation: str, *guests: str) -> Iterator
 def add_guest(options: argparse.Namespace) -> int:
     """Make a guest HA-managed, after sending its definition to all nodes."""
     with _lock(options, "ha add", options.guest):
-        situation = ha_query.read_ha_situation(local_node_name())
+        situation = ha_query.read_ha_cluster_state(local_node_name())
         if not options.explain and not situation.why_off:
             sync_definitions()
         candidate = ha_query.read_ha_candidate(options.guest)
         commands = plan.plan_ha_add(candidate, options.group, situation, failback=options.failback)
         if not options.explain:
-            handover.hand_to_ha(candidate.key)
+            handover.send_firmware_to_members(candidate.key)
         return _run_plan(options, commands)
 
 
 def remove_guest(options: argparse.Namespace) -> int:
     """Remove a guest from HA."""
     with _lock(options, "ha remove", options.guest):
-        situation = ha_query.read_ha_situation(local_node_name())
+        situation = ha_query.read_ha_cluster_state(local_node_name())
         key, _ = ha_query.find_guest_claim(options.guest)
         listing = ha_query.read_ha_overview(situation.own)
         node = next((one.node for one in listing.guests if one.name == options.guest), None)
         copied = key in definitions.read_copy_digests()
         removal = plan.plan_ha_remove(key, situation, node=node, copied=copied)
         if not options.explain:
-            handover.take_from_ha(key)
+            handover.refresh_copy_before_ha_removal(key)
         _run_plan(options, removal.begin)
         if options.explain:
             return _run_plan(options, removal.finish)
@@ -198,7 +198,7 @@ def add_group(options: argparse.Namespace) -> int:
     )
     with _lock(options, "ha group add"):
         return _run_plan(
-            options, plan.plan_set_group(group, ha_query.read_ha_situation(local_node_name()))
+            options, plan.plan_set_group(group, ha_query.read_ha_cluster_state(local_node_name()))
         )
 
 
@@ -207,7 +207,7 @@ def remove_group(options: argparse.Namespace) -> int:
     with _lock(options, "ha group remove"):
         return _run_plan(
             options,
-            plan.plan_remove_group(options.name, ha_query.read_ha_situation(local_node_name())),
+            plan.plan_remove_group(options.name, ha_query.read_ha_cluster_state(local_node_name())),
         )
 
 

@@ -59,10 +59,10 @@ def add_parser(commands: Subcommands) -> None:
         metavar="FOLDER",
         help="write NODE.toml files there instead; existing files are never overwritten",
     )
-    set_handler(parser, create_kit)
+    set_handler(parser, create_answer_cluster_sections)
 
 
-def create_kit(options: argparse.Namespace) -> int:
+def create_answer_cluster_sections(options: argparse.Namespace) -> int:
     """Create a kit and print it, or write it into a directory."""
     if not re.fullmatch(CLUSTER_NAME, options.name):
         raise SlipwayError(
@@ -71,7 +71,9 @@ def create_kit(options: argparse.Namespace) -> int:
         )
     now = datetime.datetime.now(datetime.UTC)
     addresses = _pairs(options.nodes, options.addresses)
-    tables = kit.create_kit(options.name, options.nodes, addresses, now, options.ttl, ha=options.ha)
+    tables = kit.create_answer_cluster_sections(
+        options.name, options.nodes, addresses, now, options.ttl, ha=options.ha
+    )
     if options.output:
         files = {options.output / f"{node}.toml": part.table() for node, part in tables.items()}
         _write_kit(options.output, files)

@@ -150,7 +150,7 @@ def drain_node(options: argparse.Namespace) -> int:
         return 0
     check_drain_plan(drain_plan)
     maintenance_operations.enter_maintenance(node, shared, stay=options.stay)
-    maintenance_operations.trigger_maintenance(local_node_name(), shared.texts())
+    maintenance_operations.start_maintenance_if_needed(local_node_name(), shared.texts())
     state = poll_until(
         lambda current: current is None or bool(current.why) or current.state == "empty",
         lambda: parse_maintenance_records(shared.texts()).get(node),
@@ -179,7 +179,7 @@ def end_maintenance(options: argparse.Namespace) -> int:
     corosync_conf.require_corosync_conf()
     shared = Cib()
     maintenance_operations.leave_maintenance(options.node, shared)
-    maintenance_operations.trigger_maintenance(local_node_name(), shared.texts())
+    maintenance_operations.start_maintenance_if_needed(local_node_name(), shared.texts())
     print(f"{options.node} is in service again; its guests return within minutes")
     return 0
 

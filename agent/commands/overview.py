@@ -84,7 +84,7 @@ def serve_status(_options: argparse.Namespace) -> int:
 
     def collect(subject: ReportSubject) -> dict[str, ReportSection]:
         together = collector.SHARED_PROCESS_SECTIONS.get(subject, ())
-        return collector.collect_sections(
+        return collector.run_report_commands(
             collector.SECTION_COMMANDS[subject], dispatch, together=together
         )
 

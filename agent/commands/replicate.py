@@ -14,7 +14,7 @@ from agent.core.duration import parse_duration
 from agent.guests.definitions.replication_records import parse_replicated_disks
 from agent.guests.replication import diverged_disks
 from agent.guests.replication import operations as replication_operations
-from agent.guests.replication.align import align_disks
+from agent.guests.replication.align import roll_back_to_common_snapshot
 from agent.guests.replication.operations import DivergedDisks, ReplicaStatus
 from agent.node.guest_lock import lock_guest
 
@@ -122,7 +122,7 @@ def _add_hooks(actions: Subcommands) -> None:
         "slipway replicate align vm-web",
     )
     parser.add_argument("key", metavar="KEY", help="the guest's key in the cluster's records")
-    set_handler(parser, align_replica_disks)
+    set_handler(parser, align_replica_disk_snapshots)
 
 
 def add_job(options: argparse.Namespace) -> int:
@@ -152,15 +152,19 @@ def replicate_after_stop(options: argparse.Namespace) -> int:
     return 0
 
 
-def align_replica_disks(options: argparse.Namespace) -> int:
+def align_replica_disk_snapshots(options: argparse.Namespace) -> int:
     """Bring the disks of a replica to the same instant."""
-    align_disks(parse_replicated_disks(Cib().texts(), options.key))
+    roll_back_to_common_snapshot(parse_replicated_disks(Cib().texts(), options.key))
     return 0
 
 
 def preserve_newer_disk(options: argparse.Namespace) -> int:
     """Keep a newer disk under another name, and print that name."""
-    print(diverged_disks.set_aside(options.dataset, options.suffix, options.guids.split(",")))
+    print(
+        diverged_disks.rename_diverged_disk(
+            options.dataset, options.suffix, options.guids.split(",")
+        )
+    )
     return 0
 
 

@@ -16,7 +16,7 @@ from agent.guests.templates.fetch import TemplateFetcher
 from agent.guests.templates.peer_source import list_peer_sources
 from agent.guests.templates.store import StoredTemplate, TemplateStore
 from agent.node import config
-from agent.node.template_logins import add_logins
+from agent.node.template_logins import apply_stored_credentials
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -115,7 +115,7 @@ def make_fetcher(settings: config.TemplateConfig, only: str | None = None) -> Te
 
     Raises TemplateError if there is no such source.
     """
-    known = (*list_peer_sources(), *add_logins(settings.sources))
+    known = (*list_peer_sources(), *apply_stored_credentials(settings.sources))
     sources = [source for source in known if only in (None, source.name)]
     if only and not sources:
         names = ", ".join(source.name for source in known)

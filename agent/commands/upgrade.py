@@ -134,7 +134,7 @@ def _add_internal(actions: Subcommands) -> None:
         "Print this node's failed preflight checks as JSON.",
         "slipway upgrade node",
     )
-    set_handler(parser, show_node_checks)
+    set_handler(parser, show_failed_preflight_checks)
     parser = add_command(
         actions,
         "installed",
@@ -142,7 +142,7 @@ def _add_internal(actions: Subcommands) -> None:
         "Print this node's package version and site key digest as JSON.",
         "slipway upgrade installed",
     )
-    set_handler(parser, show_installation)
+    set_handler(parser, show_installed_software)
     parser = add_command(
         actions,
         "prepare-rollback",
@@ -150,7 +150,7 @@ def _add_internal(actions: Subcommands) -> None:
         "Install this release's rollback program in the previous system.",
         "slipway upgrade prepare-rollback",
     )
-    set_handler(parser, prepare_rollback)
+    set_handler(parser, install_rollback_program)
     parser = add_command(
         actions,
         "tonight",
@@ -158,7 +158,7 @@ def _add_internal(actions: Subcommands) -> None:
         "Exit with 0 if this node installs security updates tonight, otherwise with 1.",
         "slipway upgrade tonight",
     )
-    set_handler(parser, check_update_night)
+    set_handler(parser, check_security_update_turn)
     parser = add_command(
         actions,
         "work",
@@ -174,7 +174,7 @@ def _add_internal(actions: Subcommands) -> None:
         "Delete rollback snapshots and old kernels after a week.",
         "slipway upgrade forget",
     )
-    set_handler(parser, delete_expired_rollbacks)
+    set_handler(parser, prune_snapshots_and_old_kernels)
 
 
 def check_upgrade(options: argparse.Namespace) -> int:
@@ -193,7 +193,7 @@ def check_upgrade(options: argparse.Namespace) -> int:
 
 def _run_preflight_checks(release: Release, source: str | Path) -> list[FailedCheck]:
     own = local_node_name()
-    nodes = upgrade_query.read_installations(own)
+    nodes = upgrade_query.read_member_versions_and_keys(own)
     mixed = len({each.version for each in nodes.values()}) > 1
     of_release = upgrade_query.run_release_checks(
         own, release.name, _locate(release, source), repeat=mixed
@@ -202,7 +202,7 @@ def _run_preflight_checks(release: Release, source: str | Path) -> list[FailedCh
         *upgrade_query.run_cluster_checks(own),
         *upgrade_query.run_checks_on_all_nodes(own),
         *of_release,
-        *checks.check_site_keys(own, nodes),
+        *checks.check_release_key_trusted(own, nodes),
     ]
 
 
@@ -211,19 +211,19 @@ def _locate(release: Release, source: str | Path) -> str:
     return f"file:{source.resolve() / release.name}" if isinstance(source, Path) else source
 
 
-def show_installation(_options: argparse.Namespace) -> int:
+def show_installed_software(_options: argparse.Namespace) -> int:
     """Print what this node has installed, for the member that checks."""
-    print(releases.read_installation().model_dump_json())
+    print(releases.read_node_version_and_key().model_dump_json())
     return 0
 
 
-def prepare_rollback(_options: argparse.Namespace) -> int:
+def install_rollback_program(_options: argparse.Namespace) -> int:
     """Prepare the previous system for a rollback. The package's postinst calls this."""
-    upgrade_rollback.verify_snapshot()
+    upgrade_rollback.verify_and_prepare_snapshot()
     return 0
 
 
-def show_node_checks(_options: argparse.Namespace) -> int:
+def show_failed_preflight_checks(_options: argparse.Namespace) -> int:
     """Print this node's failed preflight checks, for the node that runs `upgrade check`."""
     print(
         json.dumps([each.model_dump() for each in upgrade_query.run_node_checks(local_node_name())])
@@ -282,7 +282,7 @@ def _leave_out_upgraded(
     version = f"{release.version}+{release.build}"
     upgraded = {
         node
-        for node, installation in upgrade_query.read_installations(own).items()
+        for node, installation in upgrade_query.read_member_versions_and_keys(own).items()
         if installation.version == version and parse_upgrade_progress(texts, node).step != "failed"
     }
     return tuple(node for node in nodes if node not in upgraded) or nodes
@@ -374,11 +374,11 @@ def _check_node(node: str, what: UpgradePlan) -> None:
         )
 
 
-def check_update_night(_options: argparse.Namespace) -> int:
+def check_security_update_turn(_options: argparse.Namespace) -> int:
     """Return 0 if it is this node's turn for security updates; one node updates per night."""
     cluster = corosync_conf.read_corosync_conf()
     members = [node.name for node in cluster.nodes] if cluster else [local_node_name()]
-    return 0 if order.select_updating_node(date.today(), members) == local_node_name() else 1
+    return 0 if order.select_security_update_node(date.today(), members) == local_node_name() else 1
 
 
 def run_pending_steps(_options: argparse.Namespace) -> int:
@@ -388,7 +388,7 @@ def run_pending_steps(_options: argparse.Namespace) -> int:
     return 0
 
 
-def delete_expired_rollbacks(_options: argparse.Namespace) -> int:
+def prune_snapshots_and_old_kernels(_options: argparse.Namespace) -> int:
     """Delete expired rollback snapshots and old kernels. slipway-forget.service calls this."""
     upgrade_operations.delete_expired_rollback()
     return 0

@@ -8,7 +8,7 @@ import time
 from collections.abc import Sequence
 from functools import cache
 
-from agent.alerts.delivery import check_delivery
+from agent.alerts.delivery import read_delivery_health
 from agent.alerts.notifier import Notifier
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.query import cached_queries
@@ -16,7 +16,7 @@ from agent.commands.parsers import INTERNAL, Subcommands, add_command_group
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import SlipwayError
-from agent.core.obstacle import obstacle_from_error
+from agent.core.obstacle import describe_error_with_remedy
 from agent.health import collector
 from agent.health.isolation import isolate_failure
 from agent.overview import server
@@ -66,7 +66,7 @@ def run_monitoring(_options: argparse.Namespace) -> int:
     from agent.__main__ import make_parser
 
     parser = cache(make_parser)
-    looks = {**collector.HEALTH_CHECKS, "delivery": collector.HealthCheck(check_delivery)}
+    looks = {**collector.HEALTH_CHECKS, "delivery": collector.HealthCheck(read_delivery_health)}
     watcher, nodes = collector.HealthCollector(collector.load(), looks), OverviewPoller(
         local_node_name()
     )
@@ -89,7 +89,9 @@ def run_monitoring(_options: argparse.Namespace) -> int:
             try:
                 notifier.round(time.time())
             except Exception as error:
-                log.warning("alerts cannot be processed now: %s", obstacle_from_error(error).what)
+                log.warning(
+                    "alerts cannot be processed now: %s", describe_error_with_remedy(error).what
+                )
         time.sleep(CHECK_INTERVAL_SECONDS - time.time() % CHECK_INTERVAL_SECONDS)
 
 

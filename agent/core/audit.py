@@ -64,7 +64,7 @@ def record_command(
     error: str = "",
 ) -> None:
     """Record a finished command. `words` is its command line; `error` is why it failed."""
-    if not is_change(words):
+    if not is_mutating_command(words):
         return
     caller = read_login_user(login) or read_calling_unit()
     if not caller:
@@ -81,7 +81,7 @@ def record_command(
         event_log.append_event(event, folder)
 
 
-def is_change(words: Sequence[str]) -> bool:
+def is_mutating_command(words: Sequence[str]) -> bool:
     """Return whether a valid command line may change something."""
     paths = (path.split() for path in READ_ONLY)
     if any(list(words[: len(path)]) == path for path in paths):

@@ -1,7 +1,7 @@
 """Plans of commands, which can be run, undone after a failure, or printed for a dry run.
 
 A `destructive_command` verifies the identity of its object immediately before it runs. A
-`creating_command` fails if its object exists, and is undone only if this run created it.
+`plan_create_with_undo` fails if its object exists, and is undone only if this run created it.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from agent.core.errors import CommandFailed
-from agent.core.files import SavedFile
+from agent.core.files import OriginalFileState
 from agent.core.preconditions import Precondition, PreconditionError
 from agent.core.process import Argument, run
 
@@ -81,7 +81,7 @@ def command(*argv: Argument, undo: Sequence[Argument] = ()) -> Command:
     return Command(_words(argv), _words(undo))
 
 
-def creating_command(
+def plan_create_with_undo(
     *argv: Argument, undo: Sequence[Argument], mine: Precondition | None = None
 ) -> Command:
     """Plan a command that creates something and fails if it exists. `undo` deletes it."""
@@ -104,7 +104,7 @@ def delete_tree_argv(path: str | Path) -> tuple[str | Path, ...]:
 
 def plan_create_directory(path: Path, mode: str = "0755") -> Command:
     """Plan to create a new directory. Undo deletes it with its contents."""
-    return creating_command("mkdir", f"--mode={mode}", path, undo=delete_tree_argv(path))
+    return plan_create_with_undo("mkdir", f"--mode={mode}", path, undo=delete_tree_argv(path))
 
 
 def plan_write_file(path: Path, text: str, mode: str = "0640") -> Command:
@@ -132,7 +132,9 @@ def run_plan(
             _check_preconditions(step, runner)
             # Recorded first, because a step that fails may have had a partial effect.
             started.append(
-                _StartedStep(step, SavedFile.read(step.writes) if step.writes and undo else None)
+                _StartedStep(
+                    step, OriginalFileState.read(step.writes) if step.writes and undo else None
+                )
             )
             _run(step, runner)
             started[-1].succeeded = True
@@ -209,7 +211,7 @@ class _StartedStep:
     """A step that has begun. `file` is the previous state of the file that it writes."""
 
     command: Command
-    file: SavedFile | None
+    file: OriginalFileState | None
     succeeded: bool = False
 
     def undo(self, runner: Callable[..., object]) -> None:

@@ -12,7 +12,7 @@ DEVICES = Path("/dev")
 BUSY_SECONDS = 2.0
 
 
-class Consoles:
+class MultiConsoleWriter:
     """A writer for all consoles. It skips one that fails, and waits only once for a busy one.
 
     A console is busy while another program, such as a login prompt, writes to it. An unconnected

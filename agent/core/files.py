@@ -43,7 +43,7 @@ def _private(path: str, flags: int) -> int:
 
 
 @dataclass(frozen=True)
-class SavedFile:
+class OriginalFileState:
     """A file's content and mode before a change. `content` is None if the file did not exist."""
 
     path: Path
@@ -51,7 +51,7 @@ class SavedFile:
     mode: int = 0
 
     @classmethod
-    def read(cls, path: str) -> SavedFile:
+    def read(cls, path: str) -> OriginalFileState:
         file = Path(path)
         try:
             return cls(file, file.read_bytes(), os.stat(file).st_mode & 0o7777)

@@ -7,7 +7,7 @@ from pydantic import BaseModel, ConfigDict
 from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError
 
 
-class Obstacle(BaseModel):
+class ProblemWithRemedy(BaseModel):
     """A problem (`what`) and its remedy (`todo`), which is often a command and may be empty."""
 
     model_config = ConfigDict(frozen=True, extra="ignore")
@@ -19,7 +19,7 @@ class Obstacle(BaseModel):
         return f"{self.what} - {self.todo}" if self.todo else self.what
 
 
-def obstacle_from_error(error: Exception) -> Obstacle:
+def describe_error_with_remedy(error: Exception) -> ProblemWithRemedy:
     """Describe an exception, with problem and remedy on one line each."""
     todo = ""
     match error:
@@ -37,4 +37,4 @@ def obstacle_from_error(error: Exception) -> Obstacle:
             what = error.strerror or str(error)
         case _:
             what = f"unexpected error: {type(error).__name__}: {error}"
-    return Obstacle(what=" ".join(what.split()), todo=" ".join(todo.split()))
+    return ProblemWithRemedy(what=" ".join(what.split()), todo=" ".join(todo.split()))

@@ -5,13 +5,13 @@ from __future__ import annotations
 import logging
 import sys
 
-from agent.core.consoles import ACTIVE, DEVICES, Consoles
+from agent.core.consoles import ACTIVE, DEVICES, MultiConsoleWriter
 
 
 class ConsoleHandler(logging.Handler):
     """Writes each record to all consoles of the kernel."""
 
-    def __init__(self, consoles: Consoles) -> None:
+    def __init__(self, consoles: MultiConsoleWriter) -> None:
         super().__init__(logging.INFO)
         self.consoles = consoles
         self.setFormatter(logging.Formatter("slipway-agent: %(message)s"))
@@ -25,4 +25,4 @@ def set_up_logging() -> None:
     logger = logging.getLogger("agent")
     logger.setLevel(logging.DEBUG)
     logger.addHandler(logging.StreamHandler(sys.stdout))
-    logger.addHandler(ConsoleHandler(Consoles(ACTIVE, DEVICES)))
+    logger.addHandler(ConsoleHandler(MultiConsoleWriter(ACTIVE, DEVICES)))

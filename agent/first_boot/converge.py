@@ -13,14 +13,14 @@ from dataclasses import dataclass
 from typing import Literal
 
 from agent.core.errors import FatalError, OperatorRequiredError, SlipwayError
-from agent.core.obstacle import obstacle_from_error
+from agent.core.obstacle import describe_error_with_remedy
 from agent.first_boot.journal import StepJournal
 from agent.first_boot.plan import (
     StepDependencies,
     StepProgress,
     choose_next_step,
     compute_backoff_limit,
-    find_reasons_to_act,
+    find_reasons_to_run_step,
 )
 from agent.first_boot.step import Step
 
@@ -93,7 +93,7 @@ class StepRunner:
     def _perform(self, step: Step) -> str:
         record = self.journal.record(step.name)
         checksum = step.checksum()
-        reasons = find_reasons_to_act(record, checksum, step.observe())
+        reasons = find_reasons_to_run_step(record, checksum, step.observe())
         if reasons:
             log.info("step %s acts: %s", step.name, "; ".join(reasons))
             self.journal.begin(step.name, checksum)
@@ -104,7 +104,7 @@ class StepRunner:
     def _record_failure(self, step: Step, error: Exception, attempts: int, seconds: float) -> None:
         state: Literal["failed", "waiting"]
         state = "waiting" if isinstance(error, OperatorRequiredError) else "failed"
-        obstacle = obstacle_from_error(error)
+        obstacle = describe_error_with_remedy(error)
         reason = str(obstacle)
         retry_at, later = None, ""
         if is_retryable(error):
@@ -131,4 +131,4 @@ def is_retryable(error: Exception) -> bool:
 
 def format_error(error: Exception) -> str:
     """Format an error and its hint as one line."""
-    return str(obstacle_from_error(error))
+    return str(describe_error_with_remedy(error))

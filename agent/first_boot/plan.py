@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from agent.core.obstacle import Obstacle
+from agent.core.obstacle import ProblemWithRemedy
 from agent.first_boot.journal import StepRecord, StepState
 
 
@@ -26,7 +26,7 @@ class StepProgress:
     seconds: float = 0.0
     attempts: int = 0
     retry_at: float | None = 0.0
-    obstacle: Obstacle | None = None
+    obstacle: ProblemWithRemedy | None = None
 
 
 @dataclass(frozen=True)
@@ -58,7 +58,7 @@ def choose_next_step(
     return name, instant
 
 
-def find_reasons_to_act(
+def find_reasons_to_run_step(
     record: StepRecord, checksum: str, missing: Sequence[str]
 ) -> tuple[str, ...]:
     """Return why the step must act. Without a reason, it only needs to be verified."""

@@ -14,7 +14,7 @@ from pydantic import ValidationError
 
 from agent.core.files import write_atomically
 from agent.core.model import Model
-from agent.core.obstacle import Obstacle
+from agent.core.obstacle import ProblemWithRemedy
 from agent.first_boot.journal import StepState
 from agent.first_boot.plan import StepProgress
 
@@ -37,7 +37,7 @@ class StepStatus(Model):
     reason: str
     seconds: float
     acted: int
-    obstacle: Obstacle | None = None
+    obstacle: ProblemWithRemedy | None = None
 
 
 class NodeFacts(Model):
@@ -66,7 +66,7 @@ class AgentStatus(Model):
     steps: dict[str, StepStatus] = {}
     node: NodeFacts | None = None
     clock: ClockState = "unknown"
-    obstacle: Obstacle | None = None
+    obstacle: ProblemWithRemedy | None = None
 
 
 NOT_STARTED = AgentStatus(

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import PurePosixPath
 
-from agent.guest_model.parts import Part, PartKind, PartSource
+from agent.guest_model.parts import DeviceKind, DeviceOrSetting, DeviceSource
 
 LINE = re.compile(r"\s*(?P<key>lxc\.[^\s=]+)\s*=(?P<value>.*)", re.DOTALL)
 # Settings that work alike on every node.
@@ -77,7 +77,7 @@ class ContainerConfig:
         return self.values.get("lxc.start.auto", ("",))[-1] == "1"
 
     @cached_property
-    def parts(self) -> tuple[Part, ...]:
+    def parts(self) -> tuple[DeviceOrSetting, ...]:
         """Every part that the configuration names."""
         # An empty value clears the earlier values of its key.
         cleared = {line.key: line.number for line in self.lines if not line.value}
@@ -88,7 +88,7 @@ class ContainerConfig:
             for part in _parts(line.key, _unquoted(line.value))
         )
 
-    def without(self, parts: Iterable[Part]) -> ContainerConfig:
+    def without(self, parts: Iterable[DeviceOrSetting]) -> ContainerConfig:
         """Remove the lines of the given parts, which must come from this configuration."""
         gone = {part.position[0] for part in parts}
         kept = (text for number, text in enumerate(self.text.split("\n")) if number not in gone)
@@ -109,42 +109,46 @@ def _unquoted(value: str) -> str:
     return value[1:-1] if len(value) > 1 and value[0] == value[-1] and value[0] in "'\"" else value
 
 
-def _parts(key: str, value: str) -> Iterator[Part]:
+def _parts(key: str, value: str) -> Iterator[DeviceOrSetting]:
     if key == "lxc.rootfs.path":
-        yield Part(PartKind.ROOT_FILESYSTEM, source=PartSource(value))
+        yield DeviceOrSetting(DeviceKind.ROOT_FILESYSTEM, source=DeviceSource(value))
     elif key == "lxc.mount.entry":
         yield from _mount(value)
     elif key == "lxc.mount.fstab":
         # The file's entries can name anything, wherever the file itself is.
-        yield Part(PartKind.MOUNT, f"table {value}")
+        yield DeviceOrSetting(DeviceKind.MOUNT, f"table {value}")
     elif re.fullmatch(r"lxc\.net\.\d+\.type", key):
         card = key.removesuffix(".type")
-        yield Part(PartKind.HOST_DEVICE if value == "phys" else PartKind.NIC, card)
+        yield DeviceOrSetting(DeviceKind.HOST_DEVICE if value == "phys" else DeviceKind.NIC, card)
     elif re.fullmatch(r"lxc\.cgroup2?\.cpuset\.(cpus|mems)", key):
-        yield Part(PartKind.PINNING, f"{key} = {value}")
+        yield DeviceOrSetting(DeviceKind.PINNING, f"{key} = {value}")
     elif OUTPUT_KEYS.fullmatch(key):
-        yield from [Part(PartKind.HOST_OUTPUT, key, PartSource(value))] if value != "none" else []
+        yield from (
+            [DeviceOrSetting(DeviceKind.HOST_OUTPUT, key, DeviceSource(value))]
+            if value != "none"
+            else []
+        )
     elif FILE_KEYS.fullmatch(key):
         yield from _file(key, PurePosixPath(value.partition(" ")[0]))
     elif not PORTABLE_KEYS.fullmatch(key):
-        yield Part(PartKind.UNKNOWN, key)
+        yield DeviceOrSetting(DeviceKind.UNKNOWN, key)
 
 
-def _file(key: str, path: PurePosixPath) -> Iterator[Part]:
+def _file(key: str, path: PurePosixPath) -> Iterator[DeviceOrSetting]:
     if ".." in path.parts or not any(map(path.is_relative_to, PACKAGE_FOLDERS)):
-        yield Part(PartKind.HOST_FILE, key, PartSource(str(path)))
+        yield DeviceOrSetting(DeviceKind.HOST_FILE, key, DeviceSource(str(path)))
 
 
-def _mount(entry: str) -> Iterator[Part]:
+def _mount(entry: str) -> Iterator[DeviceOrSetting]:
     """Yield the part that a mount entry in fstab format depends on, if any."""
     source, target, kind, options, *_ = (*map(_unescaped, entry.split()), "", "", "", "")
     bound = bool({"bind", "rbind"} & set(options.split(",")))
     if (kind in VIRTUAL_FILESYSTEMS and not bound) or source in COMMON_DEVICES:
         return
     if bound and source.startswith("/dev/"):
-        yield Part(PartKind.HOST_DEVICE, source)
+        yield DeviceOrSetting(DeviceKind.HOST_DEVICE, source)
     else:
-        yield Part(PartKind.MOUNT, f"/{target.lstrip('/')}", PartSource(source))
+        yield DeviceOrSetting(DeviceKind.MOUNT, f"/{target.lstrip('/')}", DeviceSource(source))
 
 
 def _unescaped(word: str) -> str:

@@ -13,7 +13,7 @@ from pathlib import PurePosixPath
 from xml.etree.ElementTree import Element
 
 from agent.guest_model.document import get_attribute, get_text, is_element, list_children
-from agent.guest_model.parts import Part, PartKind, PartSource
+from agent.guest_model.parts import DeviceKind, DeviceOrSetting, DeviceSource
 
 # fmt: off
 PLAIN_SETTINGS = frozenset({
@@ -49,7 +49,7 @@ SOCKET_FOLDERS = ("/run/libvirt/qemu", "/var/lib/libvirt/qemu/channel")
 VNC_SOCKET = re.compile(r"/var/lib/libvirt/qemu/domain-[^/]+/(vnc|spice)\.sock")
 
 
-def find_parts(domain: Element) -> Iterator[Part]:
+def list_devices_and_settings(domain: Element) -> Iterator[DeviceOrSetting]:
     """Yield the parts in the order of the definition."""
     for index, element in list_children(domain):
         if element.tag == "devices":
@@ -61,7 +61,7 @@ def find_parts(domain: Element) -> Iterator[Part]:
             yield from _placed(_foreign(element) or list(_setting(element)), index)
 
 
-def parse_source(element: Element) -> PartSource | None:
+def parse_source(element: Element) -> DeviceSource | None:
     """Return the source of a <disk>, <backingStore> or <dataStore>; None for an empty drive."""
     found = element.find("source")
     if found is None:
@@ -75,10 +75,10 @@ def parse_source(element: Element) -> PartSource | None:
     if not value:
         return None
     if kind == "network":
-        return PartSource(protocol=value, name=known.get("name", ""), format=form)
+        return DeviceSource(protocol=value, name=known.get("name", ""), format=form)
     if kind == "volume":
-        return PartSource(pool=value, name=known.get("volume", ""), format=form)
-    return PartSource(path=value, format=form)
+        return DeviceSource(pool=value, name=known.get("volume", ""), format=form)
+    return DeviceSource(path=value, format=form)
 
 
 _SOURCE_KEYS = {
@@ -90,7 +90,7 @@ _SOURCE_KEYS = {
 }
 
 
-def _placed(parts: list[Part], *position: int) -> Iterator[Part]:
+def _placed(parts: list[DeviceOrSetting], *position: int) -> Iterator[DeviceOrSetting]:
     """Parts arrive with positions relative to their element; (-1,) means that it implies them."""
     for part in parts:
         implied = part.position == _IMPLIED
@@ -100,7 +100,7 @@ def _placed(parts: list[Part], *position: int) -> Iterator[Part]:
 _IMPLIED = (-1,)
 
 
-def _foreign(element: Element) -> list[Part]:
+def _foreign(element: Element) -> list[DeviceOrSetting]:
     """libvirt ignores prefixes in some places, so a prefixed name could stand for any other."""
     names = (
         name for each in element.iter() if is_element(each) for name in (each.tag, *each.attrib)
@@ -110,9 +110,9 @@ def _foreign(element: Element) -> list[Part]:
     return []
 
 
-def _unknown(element: Element) -> Part:
+def _unknown(element: Element) -> DeviceOrSetting:
     kind = f" type='{element.get('type')}'" if "type" in element.attrib else ""
-    return Part(PartKind.UNKNOWN, f"<{element.tag}{kind}>")
+    return DeviceOrSetting(DeviceKind.UNKNOWN, f"<{element.tag}{kind}>")
 
 
 def _is_below(path: str, folders: tuple[str, ...]) -> bool:
@@ -120,52 +120,61 @@ def _is_below(path: str, folders: tuple[str, ...]) -> bool:
     return ".." not in pure.parts and any(map(pure.is_relative_to, folders))
 
 
-def _file(name: str, path: str, *position: int) -> Iterator[Part]:
+def _file(name: str, path: str, *position: int) -> Iterator[DeviceOrSetting]:
     if path and not _is_below(path, FIRMWARE_FOLDERS):
-        yield Part(PartKind.HOST_FILE, name, PartSource(path), position)
+        yield DeviceOrSetting(DeviceKind.HOST_FILE, name, DeviceSource(path), position)
 
 
-def _setting(element: Element) -> Iterator[Part]:
+def _setting(element: Element) -> Iterator[DeviceOrSetting]:
     match element.tag:
         case "os":
             yield from _boot(element)
         case "genid":
-            yield Part(PartKind.GENERATION_ID)
+            yield DeviceOrSetting(DeviceKind.GENERATION_ID)
         case "sysinfo" if element.get("type") == "smbios":
-            yield Part(PartKind.SMBIOS)
+            yield DeviceOrSetting(DeviceKind.SMBIOS)
         case "sysinfo":
             for index, entry in list_children(element):
                 yield from _file("fw_cfg", entry.get("file", ""), index)
         case "memoryBacking":
             if element.find("hugepages") is not None:
-                yield Part(PartKind.HUGEPAGES)
+                yield DeviceOrSetting(DeviceKind.HUGEPAGES)
         case "vcpu":
             if element.get("cpuset"):
-                yield Part(PartKind.PINNING, f"cpuset={element.get('cpuset')}", position=_IMPLIED)
+                yield DeviceOrSetting(
+                    DeviceKind.PINNING,
+                    f"cpuset={element.get('cpuset')}",
+                    position=_IMPLIED,
+                )
         case "cputune":
             if any(child.tag in PINS for child in element):
-                yield Part(PartKind.PINNING, "<cputune>")
+                yield DeviceOrSetting(DeviceKind.PINNING, "<cputune>")
         case "numatune":
             if any("nodeset" in child.attrib for child in element):
-                yield Part(PartKind.PINNING, "<numatune>")
+                yield DeviceOrSetting(DeviceKind.PINNING, "<numatune>")
         case "seclabel":
             # A running VM shows the labels that libvirt has generated.
             dynamic = element.get("type", "dynamic") == "dynamic"
             if not dynamic or element.find("baselabel") is not None:
-                yield Part(PartKind.SECURITY_OVERRIDE, f"<seclabel type='{element.get('type')}'>")
+                yield DeviceOrSetting(
+                    DeviceKind.SECURITY_OVERRIDE,
+                    f"<seclabel type='{element.get('type')}'>",
+                )
         case "launchSecurity":
-            yield Part(PartKind.HOST_DEVICE, f"memory encryption ({element.get('type')})")
+            yield DeviceOrSetting(
+                DeviceKind.HOST_DEVICE, f"memory encryption ({element.get('type')})"
+            )
         case tag if tag not in PLAIN_SETTINGS:
             yield _unknown(element)
 
 
-def _boot(os: Element) -> Iterator[Part]:
+def _boot(os: Element) -> Iterator[DeviceOrSetting]:
     for index, element in list_children(os):
         match element.tag:
             case "nvram":
                 path = get_text(element).strip()
-                source = parse_source(element) or (PartSource(path) if path else None)
-                yield Part(PartKind.UEFI_VARIABLES, "", source, (index,))
+                source = parse_source(element) or (DeviceSource(path) if path else None)
+                yield DeviceOrSetting(DeviceKind.UEFI_VARIABLES, "", source, (index,))
                 yield from _file("UEFI template", element.get("template", ""), index)
             case "loader" | "kernel" | "initrd" | "dtb" | "shim":
                 yield from _file(element.tag, get_text(element).strip(), index)
@@ -177,10 +186,10 @@ def _boot(os: Element) -> Iterator[Part]:
     uefi = os.get("firmware") == "efi" or get_attribute(os, "loader", "type") == "pflash"
     stateless = get_attribute(os, "loader", "stateless") == "yes"
     if uefi and not stateless and os.find("nvram") is None:
-        yield Part(PartKind.UEFI_VARIABLES, position=_IMPLIED)
+        yield DeviceOrSetting(DeviceKind.UEFI_VARIABLES, position=_IMPLIED)
 
 
-def _device(device: Element) -> Iterator[Part]:
+def _device(device: Element) -> Iterator[DeviceOrSetting]:
     kind = device.get("type", "")
     match device.tag:
         case "disk":
@@ -188,16 +197,20 @@ def _device(device: Element) -> Iterator[Part]:
         case "interface":
             yield from _interface(device)
         case "hostdev":
-            yield Part(PartKind.HOST_DEVICE, _host_address(device, kind))
+            yield DeviceOrSetting(DeviceKind.HOST_DEVICE, _host_address(device, kind))
         case "filesystem":
             folder = get_attribute(device, "source", "dir")
             target = get_attribute(device, "target", "dir")
-            yield Part(PartKind.SHARED_DIRECTORY, target, PartSource(folder) if folder else None)
+            yield DeviceOrSetting(
+                DeviceKind.SHARED_DIRECTORY,
+                target,
+                DeviceSource(folder) if folder else None,
+            )
         case "tpm":
             yield from _tpm(device)
         case "emulator":
             if not EMULATOR.fullmatch(path := get_text(device).strip()):
-                yield Part(PartKind.HOST_FILE, "emulator", PartSource(path))
+                yield DeviceOrSetting(DeviceKind.HOST_FILE, "emulator", DeviceSource(path))
         case "graphics":
             yield from _graphics(device)
         case "input":
@@ -205,31 +218,38 @@ def _device(device: Element) -> Iterator[Part]:
                 path = get_attribute(device, "source", "evdev") or get_attribute(
                     device, "source", "dev"
                 )
-                yield Part(PartKind.HOST_DEVICE, f"input {path}")
+                yield DeviceOrSetting(DeviceKind.HOST_DEVICE, f"input {path}")
         case "audio":
             if kind == "file":
-                yield Part(PartKind.HOST_OUTPUT, "audio", PartSource(device.get("path", "")))
+                yield DeviceOrSetting(
+                    DeviceKind.HOST_OUTPUT, "audio", DeviceSource(device.get("path", ""))
+                )
             elif kind not in ("none", "spice", "dbus"):
-                yield Part(PartKind.HOST_DEVICE, f"audio {kind}")
+                yield DeviceOrSetting(DeviceKind.HOST_DEVICE, f"audio {kind}")
         case "rng":
             for backend in device.findall("backend"):
                 path = get_text(backend).strip()
                 if backend.get("model") == "egd" or path not in RANDOM_SOURCES:
-                    yield Part(PartKind.HOST_DEVICE, f"random number generator {path}".strip())
+                    yield DeviceOrSetting(
+                        DeviceKind.HOST_DEVICE, f"random number generator {path}".strip()
+                    )
         case "memory":
             if device.find("source/path") is not None:
-                yield Part(PartKind.HOST_DEVICE, f"memory {get_text(device.find('source/path'))}")
+                yield DeviceOrSetting(
+                    DeviceKind.HOST_DEVICE,
+                    f"memory {get_text(device.find('source/path'))}",
+                )
             elif device.find("source/pagesize") is not None:
-                yield Part(PartKind.HUGEPAGES)
+                yield DeviceOrSetting(DeviceKind.HUGEPAGES)
         case "shmem":
-            yield Part(PartKind.HOST_DEVICE, f"shared memory {device.get('name', '')}")
+            yield DeviceOrSetting(DeviceKind.HOST_DEVICE, f"shared memory {device.get('name', '')}")
         case tag if tag in CHARACTER_DEVICES:
             yield from _character_device(device)
         case tag if tag not in PLAIN_DEVICES:
             yield _unknown(device)
 
 
-def _disk(disk: Element) -> Iterator[Part]:
+def _disk(disk: Element) -> Iterator[DeviceOrSetting]:
     target, source, kind = (
         get_attribute(disk, "target", "dev"),
         parse_source(disk),
@@ -237,32 +257,36 @@ def _disk(disk: Element) -> Iterator[Part]:
     )
     role = disk.get("device", "disk")
     if kind in ("nvme", "vhostuser", "vhostvdpa"):
-        yield Part(PartKind.HOST_DEVICE, f"{kind} disk {target}")
+        yield DeviceOrSetting(DeviceKind.HOST_DEVICE, f"{kind} disk {target}")
     elif kind not in (None, *_SOURCE_KEYS) or role not in ("disk", "lun", "cdrom", "floppy"):
         yield _unknown(disk)
     elif source is None:
         return
     elif kind == "dir":
-        yield Part(PartKind.SHARED_DIRECTORY, target, source)
+        yield DeviceOrSetting(DeviceKind.SHARED_DIRECTORY, target, source)
     elif role == "disk":
-        yield Part(PartKind.NETWORK_DISK if source.protocol else PartKind.DISK, target, source)
+        yield DeviceOrSetting(
+            DeviceKind.NETWORK_DISK if source.protocol else DeviceKind.DISK,
+            target,
+            source,
+        )
     else:
-        yield Part(PartKind.LUN if role == "lun" else PartKind.MEDIA, target, source)
+        yield DeviceOrSetting(DeviceKind.LUN if role == "lun" else DeviceKind.MEDIA, target, source)
     for layer in disk.iter():
         if layer.tag in ("backingStore", "dataStore") and (below := parse_source(layer)):
-            yield Part(PartKind.BACKING_FILE, target, below, _IMPLIED)
+            yield DeviceOrSetting(DeviceKind.BACKING_FILE, target, below, _IMPLIED)
 
 
-def _interface(interface: Element) -> Iterator[Part]:
+def _interface(interface: Element) -> Iterator[DeviceOrSetting]:
     kind, mac = interface.get("type", ""), get_attribute(interface, "mac", "address")
     if kind == "hostdev":
-        yield Part(PartKind.HOST_DEVICE, _host_address(interface, "pci"))
+        yield DeviceOrSetting(DeviceKind.HOST_DEVICE, _host_address(interface, "pci"))
     elif kind in ("vdpa", "vhostuser", "ethernet"):
-        yield Part(PartKind.HOST_DEVICE, f"{kind} interface {mac}".strip())
+        yield DeviceOrSetting(DeviceKind.HOST_DEVICE, f"{kind} interface {mac}".strip())
     elif kind not in PLAIN_NICS:
         yield _unknown(interface)
     else:
-        yield Part(PartKind.NIC, mac)
+        yield DeviceOrSetting(DeviceKind.NIC, mac)
         for index, element in list_children(interface):
             if element.tag in ("script", "downscript"):
                 yield from _file("network script", element.get("path", ""), index)
@@ -270,7 +294,12 @@ def _interface(interface: Element) -> Iterator[Part]:
                 yield from _file("option ROM", element.get("file", ""), index)
             elif element.tag == "backend":
                 for path in filter(None, map(element.get, ("tap", "vhost", "logFile"))):
-                    yield Part(PartKind.HOST_OUTPUT, "network backend", PartSource(path), (index,))
+                    yield DeviceOrSetting(
+                        DeviceKind.HOST_OUTPUT,
+                        "network backend",
+                        DeviceSource(path),
+                        (index,),
+                    )
 
 
 def _host_address(device: Element, kind: str) -> str:
@@ -291,43 +320,51 @@ def _host_address(device: Element, kind: str) -> str:
 _PCI_KEYS = ("domain", "bus", "slot", "function")
 
 
-def _tpm(tpm: Element) -> Iterator[Part]:
+def _tpm(tpm: Element) -> Iterator[DeviceOrSetting]:
     backend = get_attribute(tpm, "backend", "type")
     if backend != "emulator":
-        yield Part(PartKind.HOST_DEVICE, f"TPM ({backend})")
+        yield DeviceOrSetting(DeviceKind.HOST_DEVICE, f"TPM ({backend})")
         return
-    yield Part(PartKind.TPM_STATE)
+    yield DeviceOrSetting(DeviceKind.TPM_STATE)
     for index, element in list_children(tpm):
         for inner, source in list_children(element):
             if source.tag == "source":
-                yield Part(
-                    PartKind.HOST_FILE, "TPM", PartSource(source.get("path", "")), (index, inner)
+                yield DeviceOrSetting(
+                    DeviceKind.HOST_FILE,
+                    "TPM",
+                    DeviceSource(source.get("path", "")),
+                    (index, inner),
                 )
 
 
-def _graphics(graphics: Element) -> Iterator[Part]:
+def _graphics(graphics: Element) -> Iterator[DeviceOrSetting]:
     if graphics.get("type") not in ("vnc", "spice", "dbus"):
-        yield Part(PartKind.HOST_DEVICE, f"display {graphics.get('type')}")
+        yield DeviceOrSetting(DeviceKind.HOST_DEVICE, f"display {graphics.get('type')}")
     elif get_attribute(graphics, "gl", "enable") == "yes":
-        yield Part(PartKind.HOST_DEVICE, "GPU for OpenGL")
+        yield DeviceOrSetting(DeviceKind.HOST_DEVICE, "GPU for OpenGL")
     else:
         sockets = {each.get("socket", "") for each in (graphics, *graphics.findall("listen"))}
         for path in sorted(sockets - {""}):
             if not VNC_SOCKET.fullmatch(path):
-                yield Part(PartKind.HOST_OUTPUT, "display", PartSource(path))
+                yield DeviceOrSetting(DeviceKind.HOST_OUTPUT, "display", DeviceSource(path))
 
 
-def _character_device(device: Element) -> Iterator[Part]:
+def _character_device(device: Element) -> Iterator[DeviceOrSetting]:
     kind, path = device.get("type", "pty"), get_attribute(device, "source", "path")
     if kind == "dev" or device.get("mode", "").startswith("host"):
-        yield Part(PartKind.HOST_DEVICE, f"{device.tag} {path}".strip())
+        yield DeviceOrSetting(DeviceKind.HOST_DEVICE, f"{device.tag} {path}".strip())
     elif kind in ("file", "pipe", "unix"):
         if path and not (kind == "unix" and _is_below(path, SOCKET_FOLDERS)):
-            yield Part(PartKind.HOST_OUTPUT, device.tag, PartSource(path))
+            yield DeviceOrSetting(DeviceKind.HOST_OUTPUT, device.tag, DeviceSource(path))
     elif kind in ("tcp", "udp"):
-        yield Part(PartKind.HOST_OUTPUT, f"{device.tag} on {kind}")
+        yield DeviceOrSetting(DeviceKind.HOST_OUTPUT, f"{device.tag} on {kind}")
     elif kind not in PLAIN_CHARACTER_TYPES:
         yield _unknown(device)
     for index, log in list_children(device):
         if log.tag == "log":
-            yield Part(PartKind.HOST_OUTPUT, device.tag, PartSource(log.get("file", "")), (index,))
+            yield DeviceOrSetting(
+                DeviceKind.HOST_OUTPUT,
+                device.tag,
+                DeviceSource(log.get("file", "")),
+                (index,),
+            )

@@ -14,7 +14,7 @@ from uuid import UUID
 
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
-from agent.guest_model.parts import PartKind
+from agent.guest_model.parts import DeviceKind
 from agent.guest_model.vm import Vm
 
 VARIABLES_FOLDER = Path("/var/lib/libvirt/qemu/nvram")
@@ -26,12 +26,12 @@ TPM_FILES = ("tpm2/tpm2-00.permall", "tpm1.2/tpm-00.permall")
 MAX_BYTES = 16 * 2**20
 
 
-def has_state(vm: Vm) -> bool:
+def has_uefi_or_tpm_state(vm: Vm) -> bool:
     """Return whether the VM has UEFI variables or an emulated TPM."""
-    return bool(vm.parts_of(PartKind.UEFI_VARIABLES, PartKind.TPM_STATE))
+    return bool(vm.parts_of(DeviceKind.UEFI_VARIABLES, DeviceKind.TPM_STATE))
 
 
-def default_variables(name: str) -> Path:
+def get_default_nvram_path(name: str) -> Path:
     """Return the file in which libvirt keeps a VM's UEFI variables unless told otherwise."""
     return VARIABLES_FOLDER / f"{name}_VARS.fd"
 
@@ -39,12 +39,12 @@ def default_variables(name: str) -> Path:
 def state_files(vm: Vm) -> dict[str, Path]:
     """Return where the VM's state belongs on a node, by the names in an archive."""
     files = {}
-    for part in vm.parts_of(PartKind.UEFI_VARIABLES):
+    for part in vm.parts_of(DeviceKind.UEFI_VARIABLES):
         if part.source is None:
-            files[VARIABLES] = default_variables(vm.name)
+            files[VARIABLES] = get_default_nvram_path(vm.name)
         elif part.source.path:
             files[VARIABLES] = Path(part.source.path)
-    if vm.parts_of(PartKind.TPM_STATE):
+    if vm.parts_of(DeviceKind.TPM_STATE):
         try:
             folder = TPM_FOLDER / str(UUID(vm.uuid))
         except ValueError:

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from agent.core.process import run
-from agent.guest_model.parts import Part, PartKind, PartSource
+from agent.guest_model.parts import DeviceKind, DeviceOrSetting, DeviceSource
 from agent.guest_model.vm import DRIVES, Vm
 
 # libvirt has the same limit.
@@ -16,23 +16,25 @@ MAX_CHAIN = 200
 TIMEOUT_SECONDS = 60
 
 
-def read_all_parts(vm: Vm, locate: Callable[[PartSource], str]) -> tuple[Part, ...]:
+def list_devices_with_backing_files(
+    vm: Vm, locate: Callable[[DeviceSource], str]
+) -> tuple[DeviceOrSetting, ...]:
     """Return the VM's parts, with the backing files that the headers of its images name.
 
     locate: returns the path of a source on this node, or nothing. Raises CommandTimeout.
     """
     found = list(vm.parts)
-    known = {(part.name, str(part.source)) for part in vm.parts_of(PartKind.BACKING_FILE)}
+    known = {(part.name, str(part.source)) for part in vm.parts_of(DeviceKind.BACKING_FILE)}
     for drive in vm.parts_of(*DRIVES):
         # A raw disk has no header: what looks like one was written by the guest.
         if drive.source and drive.source.format not in ("", "raw"):
             for below in read_backing_chain(locate(drive.source), drive.source.format):
                 if (drive.name, str(below)) not in known:
-                    found.append(Part(PartKind.BACKING_FILE, drive.name, below))
+                    found.append(DeviceOrSetting(DeviceKind.BACKING_FILE, drive.name, below))
     return tuple(found)
 
 
-def read_backing_chain(path: str, image_format: str = "") -> Iterator[PartSource]:
+def read_backing_chain(path: str, image_format: str = "") -> Iterator[DeviceSource]:
     """Yield the files that an image depends on, nearest first. Raises CommandTimeout.
 
     A file that is missing or unreadable is yielded, and ends the chain.
@@ -47,13 +49,13 @@ def read_backing_chain(path: str, image_format: str = "") -> Iterator[PartSource
             return
         image = json.loads(answer.stdout)
         if data := image.get("format-specific", {}).get("data", {}).get("data-file"):
-            yield PartSource(os.path.join(os.path.dirname(path), data), format="raw")
+            yield DeviceSource(os.path.join(os.path.dirname(path), data), format="raw")
         path = image.get("full-backing-filename") or image.get("backing-filename", "")
         image_format = image.get("backing-filename-format", "")
         if not path:
             return
         protocol, colon, name = path.partition(":")
         if colon and "/" not in protocol:
-            yield PartSource(protocol=protocol, name=name, format=image_format)
+            yield DeviceSource(protocol=protocol, name=name, format=image_format)
         else:
-            yield PartSource(os.path.normpath(path), format=image_format)
+            yield DeviceSource(os.path.normpath(path), format=image_format)

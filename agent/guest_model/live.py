@@ -14,7 +14,7 @@ from agent.guest_model.domain import parse_source
 from agent.guest_model.vm import Vm
 
 
-def follow_disks(stored: Vm, running: Vm) -> Vm:
+def copy_disks_from_running_vm(stored: Vm, running: Vm) -> Vm:
     """Return the stored definition with the running VM's disks; itself if it has them already."""
     root, live = parse(stored.xml, "domain"), parse(running.xml, "domain")
     before, now = _disks(root), _disks(live)

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 
-class PartKind(StrEnum):
+class DeviceKind(StrEnum):
     """A kind of part. The value is its name in messages."""
 
     DISK = "disk"
@@ -32,7 +32,7 @@ class PartKind(StrEnum):
 
 
 @dataclass(frozen=True)
-class PartSource:
+class DeviceSource:
     """The location of a part's data: a path, a volume in a libvirt pool, or a server.
 
     Attributes:
@@ -51,7 +51,7 @@ class PartSource:
 
 
 @dataclass(frozen=True)
-class Part:
+class DeviceOrSetting:
     """One part of a guest.
 
     Attributes:
@@ -61,12 +61,12 @@ class Part:
             only implies the part.
     """
 
-    kind: PartKind
+    kind: DeviceKind
     name: str = ""
-    source: PartSource | None = None
+    source: DeviceSource | None = None
     position: tuple[int, ...] = ()
 
     def __str__(self) -> str:
-        joint = "of" if self.kind is PartKind.BACKING_FILE else ""
+        joint = "of" if self.kind is DeviceKind.BACKING_FILE else ""
         source = f"({self.source})" if self.source else ""
         return " ".join(filter(None, (self.kind.value, joint, self.name, source)))

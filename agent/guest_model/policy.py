@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from agent.guest_model.parts import Part, PartKind, PartSource
+from agent.guest_model.parts import DeviceKind, DeviceOrSetting, DeviceSource
 
 
 class GuestOperation(Enum):
@@ -20,7 +20,7 @@ class GuestOperation(Enum):
     FAILOVER = 5
 
 
-class PartAction(Enum):
+class DeviceAction(Enum):
     """What an operation does with a part."""
 
     # The result has the same part, with its data if it has any.
@@ -35,59 +35,59 @@ class PartAction(Enum):
     SHARED = auto()
 
 
-CARRY, RECREATE, OMIT, REFUSE, SHARED = PartAction
+CARRY, RECREATE, OMIT, REFUSE, SHARED = DeviceAction
 
 # A restore omits whatever gives access to the node, because a backup is not trusted. A restore
 # under another name is a restore and then a clone. A LUN's data is restored as an ordinary disk.
 # Backups have media only up to a size limit, and of host files only those that the VM boots from.
-_Row = tuple[PartAction, PartAction, PartAction, PartAction, PartAction, PartAction]
+_Row = tuple[DeviceAction, DeviceAction, DeviceAction, DeviceAction, DeviceAction, DeviceAction]
 # fmt: off
-POLICY_TABLE: dict[PartKind, _Row] = {
-    #                        backup  restore   clone     migration replication failover
-    PartKind.DISK:              (CARRY,  CARRY,    CARRY,    CARRY,    CARRY,      CARRY),
-    PartKind.NETWORK_DISK:      (REFUSE, OMIT,     REFUSE,   CARRY,    CARRY,      CARRY),
-    PartKind.BACKING_FILE:      (CARRY,  CARRY,    CARRY,    SHARED,   SHARED,     SHARED),
-    PartKind.LUN:               (CARRY,  CARRY,    CARRY,    SHARED,   SHARED,     SHARED),
-    PartKind.MEDIA:             (CARRY,  CARRY,    CARRY,    SHARED,   OMIT,       SHARED),
-    PartKind.UEFI_VARIABLES:    (CARRY,  CARRY,    CARRY,    CARRY,    CARRY,      CARRY),
-    PartKind.TPM_STATE:         (CARRY,  CARRY,    CARRY,    CARRY,    CARRY,      CARRY),
-    PartKind.NIC:               (CARRY,  CARRY,    RECREATE, CARRY,    CARRY,      CARRY),
-    PartKind.HOST_DEVICE:       (OMIT,   OMIT,     OMIT,     REFUSE,   OMIT,       REFUSE),
-    PartKind.SHARED_DIRECTORY:  (OMIT,   OMIT,     OMIT,     REFUSE,   SHARED,     SHARED),
-    PartKind.HOST_FILE:         (OMIT,   OMIT,     CARRY,    SHARED,   OMIT,       SHARED),
-    PartKind.HOST_OUTPUT:       (CARRY,  OMIT,     OMIT,     RECREATE, RECREATE,   RECREATE),
-    PartKind.HUGEPAGES:         (CARRY,  CARRY,    CARRY,    REFUSE,   CARRY,      REFUSE),
-    PartKind.PINNING:           (CARRY,  CARRY,    CARRY,    REFUSE,   CARRY,      REFUSE),
-    PartKind.SMBIOS:            (CARRY,  CARRY,    RECREATE, CARRY,    CARRY,      CARRY),
-    PartKind.GENERATION_ID:     (CARRY,  RECREATE, RECREATE, CARRY,    CARRY,      CARRY),
-    PartKind.SECURITY_OVERRIDE: (CARRY,  OMIT,     CARRY,    CARRY,    CARRY,      CARRY),
-    PartKind.ROOT_FILESYSTEM:   (CARRY,  CARRY,    CARRY,    CARRY,    CARRY,      CARRY),
-    PartKind.MOUNT:             (OMIT,   OMIT,     CARRY,    SHARED,   SHARED,     SHARED),
-    PartKind.UNKNOWN:           (OMIT,   OMIT,     REFUSE,   REFUSE,   REFUSE,     REFUSE),
+POLICY_TABLE: dict[DeviceKind, _Row] = {
+    #                              backup  restore   clone     migration replication failover
+    DeviceKind.DISK:              (CARRY,  CARRY,    CARRY,    CARRY,    CARRY,      CARRY),
+    DeviceKind.NETWORK_DISK:      (REFUSE, OMIT,     REFUSE,   CARRY,    CARRY,      CARRY),
+    DeviceKind.BACKING_FILE:      (CARRY,  CARRY,    CARRY,    SHARED,   SHARED,     SHARED),
+    DeviceKind.LUN:               (CARRY,  CARRY,    CARRY,    SHARED,   SHARED,     SHARED),
+    DeviceKind.MEDIA:             (CARRY,  CARRY,    CARRY,    SHARED,   OMIT,       SHARED),
+    DeviceKind.UEFI_VARIABLES:    (CARRY,  CARRY,    CARRY,    CARRY,    CARRY,      CARRY),
+    DeviceKind.TPM_STATE:         (CARRY,  CARRY,    CARRY,    CARRY,    CARRY,      CARRY),
+    DeviceKind.NIC:               (CARRY,  CARRY,    RECREATE, CARRY,    CARRY,      CARRY),
+    DeviceKind.HOST_DEVICE:       (OMIT,   OMIT,     OMIT,     REFUSE,   OMIT,       REFUSE),
+    DeviceKind.SHARED_DIRECTORY:  (OMIT,   OMIT,     OMIT,     REFUSE,   SHARED,     SHARED),
+    DeviceKind.HOST_FILE:         (OMIT,   OMIT,     CARRY,    SHARED,   OMIT,       SHARED),
+    DeviceKind.HOST_OUTPUT:       (CARRY,  OMIT,     OMIT,     RECREATE, RECREATE,   RECREATE),
+    DeviceKind.HUGEPAGES:         (CARRY,  CARRY,    CARRY,    REFUSE,   CARRY,      REFUSE),
+    DeviceKind.PINNING:           (CARRY,  CARRY,    CARRY,    REFUSE,   CARRY,      REFUSE),
+    DeviceKind.SMBIOS:            (CARRY,  CARRY,    RECREATE, CARRY,    CARRY,      CARRY),
+    DeviceKind.GENERATION_ID:     (CARRY,  RECREATE, RECREATE, CARRY,    CARRY,      CARRY),
+    DeviceKind.SECURITY_OVERRIDE: (CARRY,  OMIT,     CARRY,    CARRY,    CARRY,      CARRY),
+    DeviceKind.ROOT_FILESYSTEM:   (CARRY,  CARRY,    CARRY,    CARRY,    CARRY,      CARRY),
+    DeviceKind.MOUNT:             (OMIT,   OMIT,     CARRY,    SHARED,   SHARED,     SHARED),
+    DeviceKind.UNKNOWN:           (OMIT,   OMIT,     REFUSE,   REFUSE,   REFUSE,     REFUSE),
 }
 # fmt: on
 
 
 @dataclass(frozen=True)
-class PolicyVerdict:
+class DevicesByAction:
     """The parts of a guest, by what an operation does with them."""
 
-    carried: tuple[Part, ...]
-    recreated: tuple[Part, ...]
-    omitted: tuple[Part, ...]
-    refused: tuple[Part, ...]
+    carried: tuple[DeviceOrSetting, ...]
+    recreated: tuple[DeviceOrSetting, ...]
+    omitted: tuple[DeviceOrSetting, ...]
+    refused: tuple[DeviceOrSetting, ...]
 
 
-def apply_policy(
-    parts: Iterable[Part],
+def group_devices_by_action(
+    parts: Iterable[DeviceOrSetting],
     operation: GuestOperation,
-    is_shared: Callable[[PartSource], bool] = lambda _source: False,
-) -> PolicyVerdict:
+    is_shared: Callable[[DeviceSource], bool] = lambda _source: False,
+) -> DevicesByAction:
     """Apply the table. is_shared: whether every node reaches a source."""
-    found: dict[PartAction, list[Part]] = {action: [] for action in PartAction}
+    found: dict[DeviceAction, list[DeviceOrSetting]] = {action: [] for action in DeviceAction}
     for part in parts:
         action = POLICY_TABLE[part.kind][operation.value]
         if action is SHARED:
             action = CARRY if part.source and is_shared(part.source) else REFUSE
         found[action].append(part)
-    return PolicyVerdict(*(tuple(found[action]) for action in (CARRY, RECREATE, OMIT, REFUSE)))
+    return DevicesByAction(*(tuple(found[action]) for action in (CARRY, RECREATE, OMIT, REFUSE)))

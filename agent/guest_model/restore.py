@@ -8,7 +8,7 @@ from xml.etree.ElementTree import Element
 
 from agent.guest_model.document import get_attribute, parse, remove_children, serialize
 from agent.guest_model.domain import CHARACTER_DEVICES, parse_source
-from agent.guest_model.parts import PartKind, PartSource
+from agent.guest_model.parts import DeviceKind, DeviceSource
 from agent.guest_model.vm import Vm
 
 LOOPBACK = ("127.0.0.1", "::1", "localhost")
@@ -35,7 +35,7 @@ def with_running_drives(stored: Vm, running: Vm) -> Vm:
     return Vm(serialize(root))
 
 
-def with_own_drives(vm: Vm, sources: Mapping[str, PartSource]) -> Vm:
+def replace_drive_sources(vm: Vm, sources: Mapping[str, DeviceSource]) -> Vm:
     """Give drives new sources, by their targets. LUNs and shared disks become ordinary disks."""
     for target, source in sources.items():
         vm = vm.with_source(target, source)
@@ -62,7 +62,7 @@ def with_boot_files(vm: Vm, paths: Mapping[str, Path]) -> Vm:
     return Vm(serialize(root))
 
 
-def confine(vm: Vm) -> Vm:
+def restrict_host_access(vm: Vm) -> Vm:
     """Keep the VM from writing to the node's firmware, from taking a NIC of the node for itself,
     and from using the sockets of other VMs. libvirt chooses new socket paths.
     """
@@ -82,12 +82,12 @@ def confine(vm: Vm) -> Vm:
     return Vm(serialize(root))
 
 
-def has_open_console(vm: Vm) -> bool:
+def has_exposed_passwordless_console(vm: Vm) -> bool:
     """Return whether a graphical console listens on a network without a password."""
     return any(map(_is_open, parse(vm.xml, "domain").findall("devices/graphics")))
 
 
-def close_consoles(vm: Vm) -> Vm:
+def reset_exposed_console_addresses(vm: Vm) -> Vm:
     """Reset exposed consoles without a password to the node's default listen address."""
     root = parse(vm.xml, "domain")
     for graphics in filter(_is_open, root.findall("devices/graphics")):
@@ -108,7 +108,7 @@ def list_boot_files(vm: Vm) -> dict[str, Path]:
     """Return the VM's own kernel, initrd and firmware files, by their names."""
     return {
         part.name: Path(part.source.path)
-        for part in vm.parts_of(PartKind.HOST_FILE)
+        for part in vm.parts_of(DeviceKind.HOST_FILE)
         if part.source and part.name in ("loader", "kernel", "initrd")
     }
 

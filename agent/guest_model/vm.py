@@ -13,11 +13,16 @@ from pathlib import Path
 from xml.etree.ElementTree import Element, SubElement
 
 from agent.guest_model.document import get_attribute, get_text, parse, remove_children, serialize
-from agent.guest_model.domain import find_parts
-from agent.guest_model.parts import Part, PartKind, PartSource
+from agent.guest_model.domain import list_devices_and_settings
+from agent.guest_model.parts import DeviceKind, DeviceOrSetting, DeviceSource
 
 # The kinds of part that are a <disk> with a source.
-DRIVES = (PartKind.DISK, PartKind.NETWORK_DISK, PartKind.LUN, PartKind.MEDIA)
+DRIVES = (
+    DeviceKind.DISK,
+    DeviceKind.NETWORK_DISK,
+    DeviceKind.LUN,
+    DeviceKind.MEDIA,
+)
 
 
 @dataclass(frozen=True)
@@ -53,20 +58,20 @@ class Vm:
         return get_attribute(self._root, "cpu", "mode")
 
     @cached_property
-    def parts(self) -> tuple[Part, ...]:
+    def parts(self) -> tuple[DeviceOrSetting, ...]:
         """Every part that the XML names. images.all_parts adds what only disk images name."""
-        return tuple(find_parts(self._root))
+        return tuple(list_devices_and_settings(self._root))
 
-    def parts_of(self, *kinds: PartKind) -> tuple[Part, ...]:
+    def parts_of(self, *kinds: DeviceKind) -> tuple[DeviceOrSetting, ...]:
         """Return the parts of these kinds."""
         return tuple(part for part in self.parts if part.kind in kinds)
 
-    def without(self, parts: Iterable[Part]) -> Vm:
+    def without(self, parts: Iterable[DeviceOrSetting]) -> Vm:
         """Remove parts, which must come from this definition. Media are ejected from their
         drive.
         """
         root = deepcopy(self._root)
-        ejected = {part.position: part.kind is PartKind.MEDIA for part in parts if part.position}
+        ejected = {part.position: part.kind is DeviceKind.MEDIA for part in parts if part.position}
         for position in sorted(ejected, reverse=True):
             parent = root
             for index in position[:-1]:
@@ -77,7 +82,7 @@ class Vm:
                 del parent[position[-1]]
         return Vm(serialize(root))
 
-    def with_source(self, target: str, source: PartSource) -> Vm:
+    def with_source(self, target: str, source: DeviceSource) -> Vm:
         """Give the drive with this target, such as "vda", another source and no backing chain."""
         root = deepcopy(self._root)
         for disk in root.findall("devices/disk"):
@@ -94,7 +99,7 @@ class Vm:
 
     def with_variables_at(self, path: Path) -> Vm:
         """Store the UEFI variables in this file, if the VM has any."""
-        if not self.parts_of(PartKind.UEFI_VARIABLES):
+        if not self.parts_of(DeviceKind.UEFI_VARIABLES):
             return self
         root = deepcopy(self._root)
         for os in root.findall("os"):
@@ -138,7 +143,7 @@ class Vm:
         return Vm(serialize(root))
 
 
-def _set_source(disk: Element, source: PartSource | None) -> None:
+def _set_source(disk: Element, source: DeviceSource | None) -> None:
     for child in ("source", "backingStore", "mirror", "auth"):
         remove_children(disk, ".", child)
     if source is None:

@@ -40,7 +40,7 @@ from agent.node import config, template_logins
 from agent.node.storage import GuestStorage
 from agent.storages import registry
 from agent.storages.disks import ZVOLS, list_vm_disks
-from agent.storages.guest_disks import is_used_by
+from agent.storages.guest_disks import is_storage_used_by_vm
 
 CERTIFICATE = Path("/etc/slipway/backup.crt")
 CERTIFICATE_RECORD = "backup-certificate"
@@ -49,7 +49,7 @@ NODE_CONFIG_PATH, STORAGES_DIR = Path("/etc/slipway/node.toml"), Path("/etc/slip
 DEFINITIONS_DIR = Path("/var/lib/slipway/definitions")
 
 
-def set_encryption_certificate(certificate: str, shared: RecordStore = Cib()) -> None:
+def set_backup_encryption_cert(certificate: str, shared: RecordStore = Cib()) -> None:
     """Set the encryption certificate on all members. Raises SlipwayError."""
     run(["openssl", "x509", "-noout"], input=certificate)
     if local_daemons.is_cluster_configured():
@@ -162,7 +162,7 @@ def _storage(key: str, folder: Path) -> Sequence[str]:
     xml = definition.read_text()
     storages = {**registry.load(folder / STORAGES_DIR.name), **_read_data_pools(folder)}
     for name, storage in storages.items():
-        if storage.POOL in pools and is_used_by(name, storage, xml):
+        if storage.POOL in pools and is_storage_used_by_vm(name, storage, xml):
             return "--storage", name
     # The saved settings are those of one node, and the VM's node may have another layout.
     places = (disk.place for disk in list_vm_disks(xml, storages))

@@ -11,7 +11,7 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.trust.records import RecordStore
 from agent.core.command_plan import run_plan
 from agent.core.errors import OperatorRequiredError, TransientError
-from agent.core.obstacle import Obstacle
+from agent.core.obstacle import ProblemWithRemedy
 from agent.guests.backup import schedule
 from agent.guests.containers.model import CONFIG_FILE, container_dir
 from agent.guests.definitions import plan
@@ -29,14 +29,14 @@ from agent.guests.definitions.replication_records import (
 from agent.guests.definitions.start_guard import REFUSED_START_DIR
 from agent.guests.ha import plan as ha_plan
 from agent.guests.ha import query as ha
-from agent.guests.ha.handover import take_from_ha
+from agent.guests.ha.handover import refresh_copy_before_ha_removal
 from agent.guests.ha.model import build_ha_status, parse_ha_resources
 from agent.guests.replication import operations as replication_operations
 from agent.guests.replication import ssh_keys
 
 
 @dataclass(frozen=True)
-class LeavingGuests:
+class GuestStateBeforeLeave:
     """The guests as seen by a node that is about to leave the cluster.
 
     Attributes:
@@ -49,7 +49,7 @@ class LeavingGuests:
     jobs: Mapping[str, ReplicationJob] = field(default_factory=dict)
 
 
-def select_ha_guests_leaving(seen: LeavingGuests) -> tuple[str, ...]:
+def select_ha_guests_leaving(seen: GuestStateBeforeLeave) -> tuple[str, ...]:
     """Return the HA-managed guests that leave with the node.
 
     These are the guests that run here, and the stopped guests that this node owns.
@@ -62,13 +62,13 @@ def select_ha_guests_leaving(seen: LeavingGuests) -> tuple[str, ...]:
     )
 
 
-def select_guests_leaving(seen: LeavingGuests) -> tuple[str, ...]:
+def select_guests_leaving(seen: GuestStateBeforeLeave) -> tuple[str, ...]:
     """Return all guests that leave with the node."""
     own = {key for key, claim in seen.state.claims.items() if claim.node == seen.state.own}
     return tuple(sorted((own - seen.places.keys()).union(select_ha_guests_leaving(seen))))
 
 
-def select_leftover_containers(seen: LeavingGuests) -> tuple[str, ...]:
+def select_leftover_containers(seen: GuestStateBeforeLeave) -> tuple[str, ...]:
     """Return the HA-managed containers that stay in the cluster.
 
     LXC may still have their configuration here, and would start a second instance.
@@ -77,7 +77,7 @@ def select_leftover_containers(seen: LeavingGuests) -> tuple[str, ...]:
     return tuple(key for key in sorted(others) if parse_guest_key(key)[0] == "container")
 
 
-def plan_remaining_jobs(seen: LeavingGuests) -> dict[str, ReplicationJob]:
+def plan_remaining_replication_jobs(seen: GuestStateBeforeLeave) -> dict[str, ReplicationJob]:
     """Return the replication jobs of guests that stay in the cluster, without this node."""
     return {
         key: replace(job, nodes=tuple(node for node in job.nodes if node != seen.state.own))
@@ -86,29 +86,29 @@ def plan_remaining_jobs(seen: LeavingGuests) -> dict[str, ReplicationJob]:
     }
 
 
-def find_leave_obstacles(seen: LeavingGuests) -> Iterator[Obstacle]:
+def find_leave_obstacles(seen: GuestStateBeforeLeave) -> Iterator[ProblemWithRemedy]:
     """Yield an obstacle for everything that leaving would lose or duplicate. Pure."""
     state = seen.state
-    for key, job in plan_remaining_jobs(seen).items():
+    for key, job in plan_remaining_replication_jobs(seen).items():
         if len(job.nodes) == 1:
-            yield Obstacle(
+            yield ProblemWithRemedy(
                 what=f"{format_guest_key(key)} of {job.nodes[0]} has its only replica here",
                 todo=f"on {job.nodes[0]}: slipway replicate add {parse_guest_key(key)[1]} NODE, "
                 f"with another node; or: slipway replicate remove {parse_guest_key(key)[1]}",
             )
     for key in plan.find_ownership_conflicts(state):
-        yield Obstacle(
+        yield ProblemWithRemedy(
             what=f"{format_guest_key(key)} is defined here and belongs to {state.claims[key].node}",
             todo="remove its definition here, or rename it",
         )
     for key in plan.find_missing_definitions(state):
-        yield Obstacle(
+        yield ProblemWithRemedy(
             what=f"{format_guest_key(key)} belongs to {state.own}, which has no definition of it",
             todo="slipway cluster status",
         )
 
 
-def check_guests_can_leave(seen: LeavingGuests) -> None:
+def check_guests_can_leave(seen: GuestStateBeforeLeave) -> None:
     """Raise WaitForOperator with every obstacle that keeps the node from leaving."""
     found = tuple(find_leave_obstacles(seen))
     if found:
@@ -118,7 +118,7 @@ def check_guests_can_leave(seen: LeavingGuests) -> None:
         )
 
 
-def format_leave_plan(seen: LeavingGuests) -> str:
+def format_leave_plan(seen: GuestStateBeforeLeave) -> str:
     """Describe what happens to each guest when the node leaves."""
     back = select_ha_guests_leaving(seen)
     rows = [
@@ -128,7 +128,7 @@ def format_leave_plan(seen: LeavingGuests) -> str:
     return "\n".join([f"{seen.state.own} leaves the cluster:", *(rows or ["  it has no guests"])])
 
 
-def read_leaving_guests() -> LeavingGuests:
+def read_guest_state_before_leave() -> GuestStateBeforeLeave:
     """Read the current state of the guests. Raises Retry without quorum, and CommandFailed."""
     state = definitions_query.read_definitions_state(REFUSED_START_DIR)
     if state is None:
@@ -137,28 +137,28 @@ def read_leaving_guests() -> LeavingGuests:
         )
     found = parse_ha_resources(ha.read_cib())
     seen = zip(found, build_ha_status(found, ha.read_crm_mon()), strict=True)
-    return LeavingGuests(
+    return GuestStateBeforeLeave(
         state, {key: one.node for key, one in seen}, parse_replication_jobs(Cib().texts())
     )
 
 
-def detach_guests(seen: LeavingGuests, shared: RecordStore) -> None:
+def detach_guests(seen: GuestStateBeforeLeave, shared: RecordStore) -> None:
     """Detach this node's guests from the cluster, without stopping them.
 
     This is safe to repeat. Raises SlipwayError.
     """
     for key in select_ha_guests_leaving(seen):
         copied = key in seen.state.copies
-        situation = ha.read_ha_situation(seen.state.own)
+        situation = ha.read_ha_cluster_state(seen.state.own)
         removal = ha_plan.plan_ha_remove(key, situation, node=seen.places[key], copied=copied)
-        take_from_ha(key)
+        refresh_copy_before_ha_removal(key)
         run_plan(removal.begin)
         run_plan(removal.finish, undo=False)
     # Standby keeps Pacemaker from moving other guests to this node.
     pcs.standby_node(seen.state.own)
     for key in set(select_guests_leaving(seen)) & seen.jobs.keys():
         replication_operations.remove_job(parse_guest_key(key)[1], show=False)
-    for key, job in plan_remaining_jobs(seen).items():
+    for key, job in plan_remaining_replication_jobs(seen).items():
         shared.replace(JOB_PREFIX + key, str(job))
         shared.delete(format_outcome_name(key, seen.state.own))
     for key in select_leftover_containers(seen):

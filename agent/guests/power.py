@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from agent.cluster import local_daemons
-from agent.cluster.pacemaker.guard import pcs_change
+from agent.cluster.pacemaker.guard import plan_pcs_cib_write
 from agent.core.command_plan import Command, command
 from agent.core.errors import SlipwayError
 from agent.guests.containers import lxc
@@ -37,7 +37,9 @@ def plan_power_action(
             HA-managed guest.
     """
     if resource and not force:
-        return (pcs_change("resource", "enable" if action == "start" else "disable", resource),)
+        return (
+            plan_pcs_cib_write("resource", "enable" if action == "start" else "disable", resource),
+        )
     if resource:
         raise SlipwayError(
             f"the {kind} {name} is HA-managed, so Pacemaker would restart it",

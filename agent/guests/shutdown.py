@@ -109,7 +109,7 @@ def _wait(asked: frozenset[str], seconds: float) -> frozenset[str]:
     return left
 
 
-def restart_stopped_guests(ran: Path = RESUME_DIR, tries: Backoff = START_RETRIES) -> None:
+def start_previously_running_guests(ran: Path = RESUME_DIR, tries: Backoff = START_RETRIES) -> None:
     """Start the guests that were running at the node's shutdown, and retry those that fail."""
 
     def attempt() -> None:
@@ -138,7 +138,7 @@ def restart_stopped_guests(ran: Path = RESUME_DIR, tries: Backoff = START_RETRIE
         raise
 
 
-def resume_later(stopped: Path, ran: Path = RESUME_DIR) -> None:
+def schedule_guest_restart(stopped: Path, ran: Path = RESUME_DIR) -> None:
     """Have systemd start the guests that have a marker in `stopped`. Raises CommandFailed."""
     if move_resume_markers(stopped, ran):
         run(["systemctl", "start", "--no-block", UNIT])

@@ -18,12 +18,14 @@ INTERNAL_STRATUM = 10
 POLLS, LONGEST_POLL, SHORTEST_WAIT = 8, 1024.0, 600.0
 
 
-def read_clock(before: HealthReport, now: float) -> ClockHealth:
+def read_clock_sync_status(before: HealthReport, now: float) -> ClockHealth:
     """Query chrony. Raises CommandFailed if it is not running."""
     line = run(["chronyc", "-c", "tracking"], timeout=CHRONYC_TIMEOUT).stdout
     sources = run(["chronyc", "-c", "sources"], timeout=CHRONYC_TIMEOUT).stdout
     start = time.time() - time.clock_gettime(time.CLOCK_BOOTTIME)
-    return parse_tracking(line, before.clock, now, start, reachable=is_source_reachable(sources))
+    return parse_chrony_tracking(
+        line, before.clock, now, start, reachable=is_source_reachable(sources)
+    )
 
 
 def is_source_reachable(sources: str) -> bool:
@@ -32,7 +34,7 @@ def is_source_reachable(sources: str) -> bool:
     return any(row[STATE] == "*" and int(row[REACH], 8) for row in rows if len(row) > REACH)
 
 
-def parse_tracking(
+def parse_chrony_tracking(
     line: str, before: ClockHealth | None, now: float, start: float, reachable: bool = False
 ) -> ClockHealth:
     """Parse the output of `chronyc -c tracking`.

@@ -52,7 +52,7 @@ HEALTH_CHECKS: Mapping[str, HealthCheck] = {
     "memory": HealthCheck(memory.read_memory),
     "ecc": HealthCheck(memory.read_ecc),
     "uplinks": HealthCheck(nics.read_uplinks),
-    "clock": HealthCheck(clock.read_clock),
+    "clock": HealthCheck(clock.read_clock_sync_status),
     "certificates": HealthCheck(certificates.read_certificates),
     "updates": HealthCheck(updates.read_pending_updates, HALF_DAY),
     "waits": HealthCheck(io_stats.read_disk_latency),

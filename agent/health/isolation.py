@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
-from agent.core.obstacle import obstacle_from_error
+from agent.core.obstacle import describe_error_with_remedy
 
 _failures: ContextVar[list[str]] = ContextVar("failures")
 log = logging.getLogger(__name__)
@@ -21,7 +21,7 @@ def collect_failures() -> Iterator[list[str]]:
     try:
         yield failures
     except Exception as error:
-        failures.append(obstacle_from_error(error).what)
+        failures.append(describe_error_with_remedy(error).what)
     finally:
         _failures.reset(token)
 
@@ -32,7 +32,7 @@ def isolate_failure(subject: str) -> Iterator[None]:
     try:
         yield
     except Exception as error:
-        report_failures([f"{subject} cannot be checked: {obstacle_from_error(error).what}"])
+        report_failures([f"{subject} cannot be checked: {describe_error_with_remedy(error).what}"])
 
 
 def report_failures(failures: Iterable[str]) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-from agent.health.model import DailyCounter, EccErrors, HealthReport, MemoryHealth, MemoryLimit
+from agent.health.model import CgroupOomCounts, DailyCounter, EccErrors, HealthReport, MemoryHealth
 
 ROOT = Path("/")
 # The cgroups of containers, and of VMs and services.
@@ -32,15 +32,15 @@ def read_memory(before: HealthReport, now: float, root: Path = ROOT) -> MemoryHe
 
 
 def _read_limits(
-    before: Mapping[str, MemoryLimit], now: float, cgroups: Path
-) -> tuple[dict[str, MemoryLimit], int]:
+    before: Mapping[str, CgroupOomCounts], now: float, cgroups: Path
+) -> tuple[dict[str, CgroupOomCounts], int]:
     """The cgroups that have reached their own limits, and how many new kills that explains.
 
     In memory.events, "oom" counts how often the cgroup's own limit was the cause, and "oom_kill"
     its processes that were killed for any cause.
     """
     # A container that has stopped is still reported for a day.
-    limits = {name: MemoryLimit(killed=_add(x.killed, 0, now)) for name, x in before.items()}
+    limits = {name: CgroupOomCounts(killed=_add(x.killed, 0, now)) for name, x in before.items()}
     limits = {name: limit for name, limit in limits.items() if limit.killed.lately}
     explained = 0
     for path in (
@@ -48,11 +48,13 @@ def _read_limits(
     ):
         name, (ooms, kills) = path.parent.name, _read_events(path)
         if ooms or kills:
-            previous = before.get(name, MemoryLimit())
+            previous = before.get(name, CgroupOomCounts())
             # Lower counters are those of a cgroup that was created again.
-            last = previous if ooms >= previous.ooms and kills >= previous.kills else MemoryLimit()
+            last = (
+                previous if ooms >= previous.ooms and kills >= previous.kills else CgroupOomCounts()
+            )
             new = kills - last.kills if ooms > last.ooms else 0
-            limits[name] = MemoryLimit(
+            limits[name] = CgroupOomCounts(
                 ooms=ooms, kills=kills, killed=_add(previous.killed, new, now)
             )
             explained += new

@@ -120,7 +120,7 @@ class FileSystemUsage(LenientModel):
     size: int
 
 
-class MemoryLimit(LenientModel):
+class CgroupOomCounts(LenientModel):
     """A cgroup that has reached its own memory limit.
 
     Attributes:
@@ -147,7 +147,7 @@ class MemoryHealth(LenientModel):
     size: int = 0
     killed: DailyCounter = DailyCounter()
     killed_by_limits: int = 0
-    limits: dict[str, MemoryLimit] = {}
+    limits: dict[str, CgroupOomCounts] = {}
 
 
 class EccErrors(LenientModel):
@@ -215,7 +215,7 @@ class PendingUpdates(LenientModel):
     kernel: str = ""
 
 
-class ChannelBacklog(LenientModel):
+class NotificationBacklog(LenientModel):
     """A channel with undelivered notifications.
 
     Attributes:
@@ -232,7 +232,7 @@ class ChannelBacklog(LenientModel):
     reason: str = ""
 
 
-class DeliveryHealth(LenientModel):
+class NotificationDeliveryHealth(LenientModel):
     """The state of notification delivery.
 
     Attributes:
@@ -240,7 +240,7 @@ class DeliveryHealth(LenientModel):
         alerts_in_spool: That queue carries alerts, and not only system mail.
     """
 
-    backlogs: tuple[ChannelBacklog, ...] = ()
+    backlogs: tuple[NotificationBacklog, ...] = ()
     spooled: float | None = None
     alerts_in_spool: bool = False
     invalid_settings: tuple[str, ...] = ()
@@ -273,5 +273,5 @@ class HealthReport(LenientModel):
     hot: dict[str, str] = {}
     beyond: dict[str, str] = {}
     restarts: dict[str, DailyCounter] = {}
-    delivery: DeliveryHealth = DeliveryHealth()
+    delivery: NotificationDeliveryHealth = NotificationDeliveryHealth()
     failed: dict[str, str] = {}

@@ -14,7 +14,13 @@ from typing import Any
 from agent.core.process import run
 from agent.health.isolation import collect_failures, isolate_failure, report_failures
 from agent.health.model import HealthReport, PoolHealth
-from agent.node.disk.arrays import ZFS_HEALTHY_STATES, md_attribute, md_disks, md_set, zfs_disks
+from agent.node.disk.arrays import (
+    ZFS_HEALTHY_STATES,
+    md_attribute,
+    md_disks,
+    read_md_array,
+    zfs_disks,
+)
 from agent.node.disk.model import EXPENDABLE_ROLES, DiskArray
 
 ZPOOL_STATUS_COMMAND = ("zpool", "status", "-j", "--json-int")
@@ -79,7 +85,7 @@ def read_md_arrays(root: Path = ROOT) -> Iterator[PoolHealth]:
     """Read the md arrays from sysfs."""
     for folder in sorted((root / "sys/block").glob("md*/md")):
         with isolate_failure(f"the md array {folder.parent.name}"):
-            if group := md_set(folder, {}):
+            if group := read_md_array(folder, {}):
                 yield _md_pool(folder, group)
 
 

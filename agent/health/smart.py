@@ -118,7 +118,7 @@ def _damaged(report: dict[str, Any]) -> int | None:
     counts = [
         report.get(NVME_LOG, {}).get("media_errors"),
         report.get("scsi_grown_defect_list"),
-        smart_attributes.count_damaged(_table(report)) if _table(report) else None,
+        smart_attributes.count_bad_sectors(_table(report)) if _table(report) else None,
     ]
     return next((int(count) for count in counts if count is not None), None)
 

@@ -27,7 +27,7 @@ DEFAULT_NAMES = ("Wear_Leveling_Count", "Media_Wearout_Indicator")
 RAW_PERCENT_NAMES = ("Remaining_Lifetime_Perc", "SSD_Life_Left")
 
 
-def count_damaged(table: Sequence[SmartAttribute]) -> int:
+def count_bad_sectors(table: Sequence[SmartAttribute]) -> int:
     """The sectors or blocks that were retired, or whose data was lost."""
     rows = (row for row in table if row["id"] in (REALLOCATED, REPORTED, PENDING))
     return sum(_raw_count(row) for row in rows if not HARMLESS_NAMES.fullmatch(row.get("name", "")))

@@ -235,7 +235,7 @@ def describe_pool(pool: Any) -> Pool:
     )
 
 
-def list_node_local_state(name: str, uri: str = SYSTEM_URI) -> tuple[str, ...]:
+def list_vm_snapshots_and_saved_state(name: str, uri: str = SYSTEM_URI) -> tuple[str, ...]:
     """Describe a VM's snapshots, checkpoints and saved memory, which exist only on this node.
     Raises Retry.
     """

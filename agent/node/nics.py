@@ -44,7 +44,7 @@ class PhysicalNic:
 
 
 @dataclass(frozen=True)
-class ProfileTakeover:
+class NicProfileReassignment:
     """The assignment of a missing NIC's profile to the NIC that replaced it."""
 
     profile: str
@@ -79,22 +79,22 @@ def has_connected_nic(link: str, sys: Path = SYS) -> bool:
     return any(has_link(sys / card) for card in list_lower_nics(link, sys))
 
 
-def plan_takeovers(
+def plan_profile_reassignments(
     known: Mapping[str, NicSlot], cards: Sequence[PhysicalNic]
-) -> tuple[ProfileTakeover, ...]:
+) -> tuple[NicProfileReassignment, ...]:
     """Match missing NICs with unconfigured NICs in the same slots. `known` is keyed by profile."""
     there = {card.slot.mac for card in cards}
     free = {card.slot.place: card for card in cards if not card.profile}
     return tuple(
-        ProfileTakeover(profile, free[slot.place])
+        NicProfileReassignment(profile, free[slot.place])
         for profile, slot in sorted(known.items())
         if slot.mac not in there and slot.place in free
     )
 
 
-def read_pending_takeovers() -> tuple[ProfileTakeover, ...]:
+def read_pending_reassignments() -> tuple[NicProfileReassignment, ...]:
     """Return the profiles that must be reassigned now. Raises CommandFailed."""
-    found = plan_takeovers(_remembered(), list_nics()) if PATH.exists() else ()
+    found = plan_profile_reassignments(_remembered(), list_nics()) if PATH.exists() else ()
     # An administrator may have deleted a recorded profile.
     argv = ["nmcli", "--terse", "--fields", "UUID", "connection", "show"]
     there = run(argv).stdout.split() if found else ()

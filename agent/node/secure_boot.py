@@ -20,7 +20,9 @@ def is_enabled(sys: Path = Path("/sys")) -> bool:
         return False
 
 
-def trusts_site_modules(proc: Path = Path("/proc"), certificate: Path = CERTIFICATE) -> bool:
+def is_module_signing_key_trusted(
+    proc: Path = Path("/proc"), certificate: Path = CERTIFICATE
+) -> bool:
     """Return whether the kernel has the site's certificate, from the firmware's `db` or from shim.
     Raises OSError, ValueError.
     """

@@ -27,7 +27,7 @@ Dataset = Annotated[str, Field(pattern=r"^[A-Za-z][A-Za-z0-9_.: -]*(/[A-Za-z0-9_
 
 
 @dataclass(frozen=True)
-class SecretDescription:
+class CredentialField:
     """The description of a password or key that a storage server requires.
 
     Attributes:
@@ -50,7 +50,7 @@ class StorageKind(Model):
     # The libvirt pool type, and whether the storage is mounted below MOUNTS.
     POOL: ClassVar[str]
     MOUNTED: ClassVar[bool] = False
-    SECRET: ClassVar[SecretDescription | None] = None
+    SECRET: ClassVar[CredentialField | None] = None
 
     kind: str
 

@@ -27,7 +27,9 @@ def parse(text: str, path: Path = PATH) -> dict[str, str]:
         ) from None
 
 
-def add_logins(sources: Iterable[TemplateSource], path: Path = PATH) -> list[TemplateSource]:
+def apply_stored_credentials(
+    sources: Iterable[TemplateSource], path: Path = PATH
+) -> list[TemplateSource]:
     """Return the sources with their credentials; only root gets any. Raises SlipwayError."""
     try:
         logins = parse(path.read_text(errors="replace"), path)

@@ -20,7 +20,7 @@ VOLUME = (
 CHUNK_BYTES = 64 * 1024
 
 
-def upload(uri: str, path: Path, content: bytes) -> None:
+def write_file_via_libvirt(uri: str, path: Path, content: bytes) -> None:
     """Replace a file with one that only root reads, and verify its content. Raises Retry."""
     with connect(uri) as connection, _pool_at(connection, path.parent) as pool:
         if path.name in pool.listVolumes():

@@ -19,7 +19,7 @@ from multiprocessing.connection import Connection
 
 from agent.cluster.pacemaker.query import cached_queries
 from agent.core.errors import SlipwayError
-from agent.core.obstacle import obstacle_from_error
+from agent.core.obstacle import describe_error_with_remedy
 from agent.overview.model import ReportSection, ReportSubject
 
 # Runs a Slipway command line and returns its exit status. Raises SlipwayError, OSError.
@@ -56,7 +56,7 @@ SHARED_PROCESS_SECTIONS: dict[ReportSubject, tuple[str, ...]] = {
 COMMAND_TIMEOUT = 30.0
 
 
-def collect_sections(
+def run_report_commands(
     commands: Mapping[str, Sequence[str]],
     main: CommandRunner,
     seconds: float = COMMAND_TIMEOUT,
@@ -109,7 +109,7 @@ def _run(main: CommandRunner, arguments: Sequence[str]) -> ReportSection:
             main(arguments)
         return parse_section(_format_command(arguments), out.getvalue(), err.getvalue())
     except (SlipwayError, OSError) as error:
-        return ReportSection(error=str(error), obstacle=obstacle_from_error(error))
+        return ReportSection(error=str(error), obstacle=describe_error_with_remedy(error))
     except Exception:
         traceback.print_exc()
         return ReportSection(error=_format_failure(arguments))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Literal, get_args
 
 from agent.core.model import LenientModel
-from agent.core.obstacle import Obstacle
+from agent.core.obstacle import ProblemWithRemedy
 
 # "node": local state. "backups": backup status, which may wait for remote servers. "cluster": state
 # that all members share. "maintenance": the plan for draining this node. "events": this node's
@@ -32,7 +32,7 @@ class ReportSection(LenientModel):
 
     value: Any = None
     error: str = ""
-    obstacle: Obstacle | None = None
+    obstacle: ProblemWithRemedy | None = None
 
 
 class NodeReport(LenientModel):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from agent.guest_model.parts import PartSource
+from agent.guest_model.parts import DeviceSource
 from agent.node.storage import StorageKind
 from agent.storages.disks import VmDisk
 from agent.storages.guest_disks import is_stored_on
@@ -13,7 +13,7 @@ from agent.storages.guest_disks import is_stored_on
 def is_on(name: str, storage: StorageKind, source: dict[str, str]) -> bool:
     """Return whether a disk, given by the attributes of its <source>, is on the storage."""
     path, pool = source.get("file") or source.get("dev", ""), source.get("pool", "")
-    typed = PartSource(path, pool, source.get("protocol", ""), source.get("name", ""))
+    typed = DeviceSource(path, pool, source.get("protocol", ""), source.get("name", ""))
     return is_stored_on(name, storage, typed)
 
 

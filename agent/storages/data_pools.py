@@ -13,7 +13,7 @@ from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 DATA_POOLS = Path("/var/lib/slipway/pools")
 
 
-def is_attached(storage: GuestStorage) -> bool:
+def is_imported_or_mounted(storage: GuestStorage) -> bool:
     """Return whether the pool is imported or mounted. Raises ToolMissing."""
     match storage:
         case Zfs(dataset=dataset):

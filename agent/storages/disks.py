@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from agent.guest_model.parts import PartKind, PartSource
+from agent.guest_model.parts import DeviceKind, DeviceSource
 from agent.guest_model.vm import DRIVES, Vm
 from agent.node.storage import StorageKind, Zfs
 from agent.storages.guest_disks import is_stored_on
@@ -44,14 +44,14 @@ def list_vm_disks(xml: str, storages: Mapping[str, StorageKind]) -> tuple[VmDisk
             place=str(part.source),
             shared=is_shared(part.source, storages),
             dataset=_dataset(part.source, storages),
-            disk=part.kind in (PartKind.DISK, PartKind.NETWORK_DISK),
+            disk=part.kind in (DeviceKind.DISK, DeviceKind.NETWORK_DISK),
         )
         for part in Vm(xml).parts_of(*DRIVES)
         if part.source
     )
 
 
-def is_shared(source: PartSource, storages: Mapping[str, StorageKind]) -> bool:
+def is_shared(source: DeviceSource, storages: Mapping[str, StorageKind]) -> bool:
     """Return whether every node reaches a source."""
     return bool(source.protocol) or any(
         isinstance(storage, RemoteStorage) and is_stored_on(name, storage, source)
@@ -59,7 +59,7 @@ def is_shared(source: PartSource, storages: Mapping[str, StorageKind]) -> bool:
     )
 
 
-def _dataset(source: PartSource, storages: Mapping[str, StorageKind]) -> str:
+def _dataset(source: DeviceSource, storages: Mapping[str, StorageKind]) -> str:
     storage = storages.get(source.pool)
     if isinstance(storage, Zfs):
         return f"{storage.dataset}/{source.name}"

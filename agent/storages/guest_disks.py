@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import os
 
-from agent.guest_model.parts import PartSource
+from agent.guest_model.parts import DeviceSource
 from agent.guest_model.vm import Vm
 from agent.node.storage import StorageKind
 
 
-def is_used_by(name: str, storage: StorageKind, domain_xml: str) -> bool:
+def is_storage_used_by_vm(name: str, storage: StorageKind, domain_xml: str) -> bool:
     """Return whether the VM with this definition has a disk or any other part there."""
     sources = (part.source for part in Vm(domain_xml).parts if part.source)
     return any(is_stored_on(name, storage, source) for source in sources)
 
 
-def is_stored_on(name: str, storage: StorageKind, source: PartSource) -> bool:
+def is_stored_on(name: str, storage: StorageKind, source: DeviceSource) -> bool:
     """Return whether a source is on the storage with this name."""
     if source.pool:
         return source.pool == name

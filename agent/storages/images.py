@@ -28,7 +28,7 @@ UNITS = Path("/etc/systemd/system")
 MODE = 0o711
 
 
-class ImageFilesystem:
+class VmImageDirectoryMount:
     """A directory for VM disk images that has its own file system.
 
     `storage` backs the file system. Unless it is a thin pool or ZFS, the directory is an ordinary

@@ -18,9 +18,9 @@ from pydantic.fields import FieldInfo
 from agent.core.command_plan import Command
 from agent.core.field_types import Host, Port, check_absolute, invalid_value_error
 from agent.node.storage import (
+    CredentialField,
     Directory,
     LvmThin,
-    SecretDescription,
     StorageKind,
     Zfs,
     libvirt_uuid,
@@ -130,7 +130,7 @@ class MountedShare(RemoteStorage):
 class Smb(MountedShare):
     """An SMB share."""
 
-    SECRET = SecretDescription("password", "Password of the account")
+    SECRET = CredentialField("password", "Password of the account")
     # Disks belong to QEMU's user; SMB has no owners of its own. Byte-range locks stay local
     # (nobrl), or a migrating VM would find its disk locked by the source node.
     OPTIONS: ClassVar[str] = (
@@ -162,7 +162,7 @@ class Iscsi(RemoteStorage):
     """The LUNs of an iSCSI target."""
 
     POOL = "iscsi"
-    SECRET = SecretDescription("password", "CHAP secret", usage="iscsi", holder="target")
+    SECRET = CredentialField("password", "CHAP secret", usage="iscsi", holder="target")
 
     kind: Literal["iscsi"] = "iscsi"
     portal: Host = Field(description="Address or name of the portal")
@@ -196,7 +196,7 @@ class Rbd(RemoteStorage):
     """A pool of an existing Ceph cluster."""
 
     POOL = "rbd"
-    SECRET = SecretDescription(
+    SECRET = CredentialField(
         "key", "Key of the client, as in its keyring", usage="ceph", holder="name", plain=False
     )
 

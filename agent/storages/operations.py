@@ -12,8 +12,8 @@ from agent.node import hypervisor
 from agent.node.storage import MOUNTS, LvmThin
 from agent.node.systemd import Systemd
 from agent.storages import plan, reachability, registry
-from agent.storages.guest_disks import is_used_by
-from agent.storages.images import ImageFilesystem
+from agent.storages.guest_disks import is_storage_used_by_vm
+from agent.storages.images import VmImageDirectoryMount
 from agent.storages.model import Storage, format_location
 from agent.storages.mounts import is_mounted, is_unmounted_share
 
@@ -33,7 +33,7 @@ def connect(name: str, storage: Storage, *, explain: bool = False) -> None:
             f"no server of {format_location(storage)} answers", where=f"storage {name}"
         )
     if isinstance(storage, LvmThin):
-        run_or_print_plan(ImageFilesystem(MOUNTS / name, storage).commands(), explain=explain)
+        run_or_print_plan(VmImageDirectoryMount(MOUNTS / name, storage).commands(), explain=explain)
     state = read_pool_state(name)
     was_used = state.active and not is_unmounted_share(name, storage)
     run_or_print_plan(plan.plan_connect(name, storage, state, server), explain=explain)
@@ -46,7 +46,7 @@ def _starts(name: str, storage: Storage) -> list[Command]:
     return [
         Command(("virsh", "start", guest.name), may_fail=True)
         for guest in hypervisor.list_domain_definitions()
-        if guest.autostart and not guest.active and is_used_by(name, storage, guest.xml)
+        if guest.autostart and not guest.active and is_storage_used_by_vm(name, storage, guest.xml)
     ]
 
 
@@ -80,7 +80,7 @@ def disconnect(name: str, storage: Storage, *, explain: bool = False) -> None:
     users = [
         guest.name
         for guest in hypervisor.list_domain_definitions()
-        if is_used_by(name, storage, guest.xml)
+        if is_storage_used_by_vm(name, storage, guest.xml)
     ]
     if users:
         raise SlipwayError(

@@ -11,12 +11,12 @@ from agent.core.process import run
 PROPERTY = "slipway:thin"
 
 
-def are_thin(dataset: str) -> bool:
+def is_thin_for_new_zvols(dataset: str) -> bool:
     """Return whether new zvols below the dataset are made thin. Raises ToolMissing."""
     asked = ["zfs", "get", "-H", "-o", "value", PROPERTY, dataset]
     return run(asked, check=False).stdout.strip() == "on"
 
 
-def make_thin(dataset: str) -> None:
+def enable_thin_for_new_zvols(dataset: str) -> None:
     """Make new zvols below the dataset thin. Setting slipway:thin=off exempts a zvol."""
     run(["zfs", "set", f"{PROPERTY}=on", dataset])

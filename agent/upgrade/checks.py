@@ -11,7 +11,7 @@ from agent.guests.maintenance.model import DrainPlan, MaintenanceRecord
 from agent.health.model import HealthReport
 from agent.overview.model import Overview
 from agent.overview.problems import get_section_value
-from agent.upgrade.releases import KEY_HINT, Installation, Simulation
+from agent.upgrade.releases import KEY_HINT, NodeVersionAndKey, UpgradeDryRunResult
 
 CheckName = Literal["members", "guests", "processor", "memory", "disks", "space", "zfs", "release"]
 CHECK_NAMES: tuple[CheckName, ...] = get_args(CheckName)
@@ -55,7 +55,7 @@ def check_quorum(found: Overview) -> Iterator[FailedCheck]:
         yield FailedCheck(name="members", what=what, todo=todo)
 
 
-def check_guests(table: DrainPlan) -> Iterator[FailedCheck]:
+def check_guests_can_be_drained(table: DrainPlan) -> Iterator[FailedCheck]:
     """Check that each guest can be migrated, or has a rule that allows stopping it."""
     for row in table.rows:
         if row.fate == "cannot move":
@@ -87,14 +87,14 @@ def check_memory(health: Mapping[str, HealthReport]) -> Iterator[FailedCheck]:
             yield FailedCheck(name="memory", what=what, todo=todo, node=node)
 
 
-def check_disks(found: Overview) -> Iterator[FailedCheck]:
+def check_pool_and_replica_health(found: Overview) -> Iterator[FailedCheck]:
     """Check that no pool is degraded and no replica is stale."""
     for each in found.problems:
         if each.level != "info" and any(word in each.name for word in BLOCKING_ALERTS):
             yield FailedCheck(name="disks", what=each.what, todo=each.todo, node=each.node)
 
 
-def check_release(own: str, release: Simulation, *, repeat: bool) -> Iterator[FailedCheck]:
+def check_release(own: str, release: UpgradeDryRunResult, *, repeat: bool) -> Iterator[FailedCheck]:
     """Check that the release changes something and removes no package. With `repeat`, it may
     already be installed.
     """
@@ -107,7 +107,9 @@ def check_release(own: str, release: Simulation, *, repeat: bool) -> Iterator[Fa
         yield FailedCheck(name="release", what=what, todo=todo, node=own)
 
 
-def check_site_keys(own: str, nodes: Mapping[str, Installation]) -> Iterator[FailedCheck]:
+def check_release_key_trusted(
+    own: str, nodes: Mapping[str, NodeVersionAndKey]
+) -> Iterator[FailedCheck]:
     """Check that all members trust the key with which this node verified the release."""
     for node, installation in sorted(nodes.items()):
         if installation.key not in ("", nodes[own].key):
@@ -115,7 +117,7 @@ def check_site_keys(own: str, nodes: Mapping[str, Installation]) -> Iterator[Fai
             yield FailedCheck(name="release", what=what, todo=KEY_HINT, node=node)
 
 
-def select_unaccepted(
+def select_unwaived_failures(
     failed: Collection[FailedCheck], accepted: Collection[str]
 ) -> list[FailedCheck]:
     """Return the failed checks that the administrator has not accepted."""
@@ -124,7 +126,7 @@ def select_unaccepted(
 
 def require_checks_accepted(failed: Collection[FailedCheck], accepted: Collection[str]) -> None:
     """Raise SlipwayError if any failed check has not been accepted."""
-    left = select_unaccepted(failed, accepted)
+    left = select_unwaived_failures(failed, accepted)
     if left:
         names = " ".join(f"--accept {name}" for name in sorted({each.name for each in left}))
         raise SlipwayError("\n".join(map(str, left)), hint=f"fix the cause, or start with {names}")

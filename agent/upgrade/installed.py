@@ -25,12 +25,12 @@ class PackagesLocked(CommandFailed):
     """Another program is using apt or dpkg."""
 
 
-def pause_daily_jobs() -> AbstractContextManager[None]:
+def pause_apt_daily_jobs() -> AbstractContextManager[None]:
     """Wait for apt's daily jobs to end, and have new ones wait while the context lasts."""
     return file_lock(DAILY_LOCK)
 
 
-def run_unlocked(argv: Sequence[str]) -> ProcessResult:
+def run_after_dpkg_lock_wait(argv: Sequence[str]) -> ProcessResult:
     """Run apt or dpkg as soon as no other program holds their locks. Raises CommandFailed."""
 
     def attempt() -> ProcessResult:
@@ -65,4 +65,6 @@ def remove_old_kernels() -> None:
     """Remove old kernels, and with them their OpenZFS modules. Raises CommandFailed."""
     kernels = newest_first([name.removeprefix(KERNEL) for name in read_versions(f"{KERNEL}[0-9]*")])
     if old := select_old_kernels(kernels, platform.release()):
-        run_unlocked(["apt-get", "--yes", "purge", *(KERNEL + version for version in old)])
+        run_after_dpkg_lock_wait(
+            ["apt-get", "--yes", "purge", *(KERNEL + version for version in old)]
+        )

@@ -77,10 +77,10 @@ def is_in_progress(texts: Mapping[str, str]) -> bool:
     """Return whether a node is upgrading or about to. If not, another upgrade may start."""
     what = parse_upgrade_plan(texts)
     steps = [parse_upgrade_progress(texts, node).step for node in what.order] if what else []
-    return select_current_node(texts) is not None or "returning" in steps
+    return select_node_to_upgrade_now(texts) is not None or "returning" in steps
 
 
-def select_current_node(texts: Mapping[str, str]) -> str | None:
+def select_node_to_upgrade_now(texts: Mapping[str, str]) -> str | None:
     """Return the node that upgrades now; None after a failure, in a pause, or at the end."""
     what = parse_upgrade_plan(texts)
     steps = (

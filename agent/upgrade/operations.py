@@ -17,7 +17,7 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.guard import NoQuorumError, OutcomeUnknownError
 from agent.cluster.trust.records import RecordStore
 from agent.core.errors import SlipwayError
-from agent.core.obstacle import obstacle_from_error
+from agent.core.obstacle import describe_error_with_remedy
 from agent.core.process import run
 from agent.core.wait import poll_until
 from agent.first_boot import status
@@ -32,7 +32,7 @@ from agent.upgrade.model import (
     UpgradeStep,
     parse_upgrade_plan,
     parse_upgrade_progress,
-    select_current_node,
+    select_node_to_upgrade_now,
 )
 from agent.upgrade.trigger import UNIT
 
@@ -69,12 +69,12 @@ def run_upgrade_steps(own: str, place: RecordStore) -> None:
     if rollback.has_rollback_failed():
         publish_progress(own, "failed", place, STUCK)
         return
-    if rollback.was_rolled_back():
+    if rollback.has_unreported_rollback():
         _come_back(own, place)
     elif parse_upgrade_progress(place.texts(), own).step == "returning":
         if _try(own, _go_back, place) is None:
             return
-    while select_current_node(texts := place.texts()) == own:
+    while select_node_to_upgrade_now(texts := place.texts()) == own:
         after = _try(own, STEPS[parse_upgrade_progress(texts, own).step], place)
         if after is None:
             # The node reboots.
@@ -82,7 +82,7 @@ def run_upgrade_steps(own: str, place: RecordStore) -> None:
         if after != "failed":
             publish_progress(own, after, place)
     with suppress(OSError):
-        releases.disable_source()
+        releases.disable_release_apt_source()
     run(["systemctl", "disable", UNIT])
 
 
@@ -98,7 +98,7 @@ def _try(
         raise
     except (SlipwayError, OSError) as error:
         log.error("%s", error)
-        _fail(own, obstacle_from_error(error).what, place)
+        _fail(own, describe_error_with_remedy(error).what, place)
         return "failed"
 
 
@@ -125,7 +125,9 @@ def _check(own: str, what: UpgradePlan, place: RecordStore) -> UpgradeStep:
 
     def read_failed_checks() -> list[checks.FailedCheck]:
         failed = (*query.run_cluster_checks(own), *query.run_node_checks(own))
-        return checks.select_unaccepted([x for x in failed if x.node not in skipped], what.accepted)
+        return checks.select_unwaived_failures(
+            [x for x in failed if x.node not in skipped], what.accepted
+        )
 
     checks.require_checks_accepted(
         poll_until(lambda found: not found, read_failed_checks, SETTLE_SECONDS, POLL_SECONDS), ()
@@ -147,7 +149,7 @@ def _empty(own: str, _what: UpgradePlan, place: RecordStore) -> UpgradeStep:
         return "installing"
     if own not in parse_maintenance_records(place.texts()):
         maintenance.enter_maintenance(own, place, stay=False)
-    maintenance.trigger_maintenance(own, place.texts())
+    maintenance.start_maintenance_if_needed(own, place.texts())
 
     def read_maintenance() -> MaintenanceRecord | None:
         return parse_maintenance_records(place.texts()).get(own)
@@ -165,14 +167,14 @@ def _is_settled(seen: MaintenanceRecord | None) -> bool:
 
 def _install(own: str, what: UpgradePlan, place: RecordStore) -> None:
     # The copy must not contain half of a security update.
-    with installed.pause_daily_jobs():
+    with installed.pause_apt_daily_jobs():
         _install_beside_copy(own, what, place)
     _restart()
 
 
 def _install_beside_copy(own: str, what: UpgradePlan, place: RecordStore) -> None:
     root = rollback.detect_root_volume()
-    if root and query.describe_snapshot_shortage(root):
+    if root and query.explain_no_snapshot_space(root):
         # The administrator has accepted an upgrade without a snapshot.
         rollback.delete_root_snapshot(root)
         root = None
@@ -184,7 +186,7 @@ def _install_beside_copy(own: str, what: UpgradePlan, place: RecordStore) -> Non
         publish_progress(own, "starting", place)
         if root:
             run(["systemctl", "enable", WATCHDOG])
-            rollback.select_next_system("new")
+            rollback.select_next_boot_system("new")
     except WITHOUT_QUORUM:
         raise
     except (SlipwayError, OSError) as error:
@@ -193,7 +195,7 @@ def _install_beside_copy(own: str, what: UpgradePlan, place: RecordStore) -> Non
         # The installation may be partial, so the old system boots next. A full disk can prevent
         # recording the reason.
         with suppress(SlipwayError, OSError):
-            publish_progress(own, "installing", place, obstacle_from_error(error).what)
+            publish_progress(own, "installing", place, describe_error_with_remedy(error).what)
 
 
 def _restart() -> None:
@@ -231,9 +233,9 @@ def _take_guests(own: str, place: RecordStore) -> None:
 
 def _go_back(own: str, what: UpgradePlan, place: RecordStore) -> None:
     """Drain the node, and reboot into the old system at the administrator's request."""
-    rollback.verify_snapshot()
+    rollback.verify_and_prepare_snapshot()
     _empty(own, what, place)
-    rollback.select_next_system("old")
+    rollback.select_next_boot_system("old")
     _restart()
 
 
@@ -266,5 +268,5 @@ def delete_expired_rollback() -> None:
     if rollback.is_snapshot_expired() and root:
         rollback.delete_root_snapshot(root)
     installed.remove_old_kernels()
-    if not rollback.expire_replaced() and not rollback.read_snapshot_time():
+    if not rollback.prune_files_replaced_by_rollback() and not rollback.read_snapshot_time():
         run(["systemctl", "disable", CLEANUP_TIMER])

@@ -31,6 +31,6 @@ def sort_for_upgrade(
     return tuple(sorted(nodes, key=lambda node: (node == leader, guests.get(node, 0), node)))
 
 
-def select_updating_node(day: date, members: Collection[str]) -> str:
+def select_security_update_node(day: date, members: Collection[str]) -> str:
     """Return the member that installs unattended security updates on this day."""
     return sorted(members)[day.toordinal() % len(members)]

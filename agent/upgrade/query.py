@@ -27,7 +27,7 @@ from agent.overview.model import Overview
 from agent.overview.problems import get_section_value
 from agent.upgrade import checks, releases
 from agent.upgrade.checks import FailedCheck
-from agent.upgrade.releases import Installation
+from agent.upgrade.releases import NodeVersionAndKey
 from agent.upgrade.rollback import detect_root_volume
 from agent.upgrade.root_snapshots import SNAPSHOT_NAME, LvmRoot, RootVolume
 
@@ -41,7 +41,7 @@ def run_cluster_checks(own: str) -> Iterator[FailedCheck]:
     quorum.
     """
     found = OverviewPoller(own).once()
-    yield from checks.check_disks(found)
+    yield from checks.check_pool_and_replica_health(found)
     if not local_daemons.is_cluster_configured():
         return
     view = read_members(own, Pcsd())
@@ -75,7 +75,7 @@ def run_checks_on_all_nodes(own: str) -> Iterator[FailedCheck]:
 
 def _check_guests(node: str, own: str, address: str) -> Iterator[FailedCheck]:
     if node == own:
-        yield from checks.check_guests(read_drain_plan(own))
+        yield from checks.check_guests_can_be_drained(read_drain_plan(own))
         return
     answer = fetch(address, "maintenance")
     part = answer.parts.get("table")
@@ -86,7 +86,7 @@ def _check_guests(node: str, own: str, address: str) -> Iterator[FailedCheck]:
             name="guests", what=f"{node} does not report: {why}", todo=todo, node=node
         )
         return
-    yield from checks.check_guests(DrainPlan.model_validate(part.value))
+    yield from checks.check_guests_can_be_drained(DrainPlan.model_validate(part.value))
 
 
 def _health(found: Overview, node: str) -> HealthReport:
@@ -113,7 +113,7 @@ def _check_snapshot(own: str) -> Iterator[FailedCheck]:
     """Check that the root can be snapshotted, because a rollback needs the snapshot."""
     root = detect_root_volume()
     what = (
-        describe_snapshot_shortage(root)
+        explain_no_snapshot_space(root)
         if root
         else "its root file system does not support snapshots"
     )
@@ -124,7 +124,7 @@ def _check_snapshot(own: str) -> Iterator[FailedCheck]:
         )
 
 
-def describe_snapshot_shortage(root: RootVolume) -> str:
+def explain_no_snapshot_space(root: RootVolume) -> str:
     """Return the reason why there is no space for a root snapshot; empty if there is space."""
     if isinstance(root, LvmRoot):
         free = sum(
@@ -184,7 +184,7 @@ def run_release_checks(
         )
 
 
-def read_installations(own: str) -> dict[str, Installation]:
+def read_member_versions_and_keys(own: str) -> dict[str, NodeVersionAndKey]:
     """Ask each member what it has installed. An offline or 0.2.0 member reports nothing."""
     cluster = corosync_conf.read_corosync_conf()
     said = {
@@ -192,12 +192,16 @@ def read_installations(own: str) -> dict[str, Installation]:
         for node in (cluster.nodes if cluster else ())
         if node.name != own
     }
-    others = {name: Installation.model_validate(each or {}) for name, each in said.items()}
-    return {own: releases.read_installation(), **others}
+    others = {name: NodeVersionAndKey.model_validate(each or {}) for name, each in said.items()}
+    return {own: releases.read_node_version_and_key(), **others}
 
 
 def _check_modules(own: str) -> Iterator[FailedCheck]:
-    if releases.has_zfs() and secure_boot.is_enabled() and not secure_boot.trusts_site_modules():
+    if (
+        releases.has_zfs()
+        and secure_boot.is_enabled()
+        and not secure_boot.is_module_signing_key_trusted()
+    ):
         what = f"{own}: Secure Boot is enabled, and the site's key is not enrolled"
         todo = f"mokutil --import {secure_boot.CERTIFICATE}, and confirm it at the next boot"
         yield FailedCheck(name="zfs", what=what, todo=todo, node=own)

@@ -25,7 +25,7 @@ from agent.core.files import write_atomically
 from agent.core.model import LenientModel
 from agent.core.process import run
 from agent.core.template import render
-from agent.upgrade.installed import is_older, read_versions, run_unlocked
+from agent.upgrade.installed import is_older, read_versions, run_after_dpkg_lock_wait
 
 INDEX, REPOSITORY = "releases.json", "repository"
 SITE_KEY = Path("/usr/share/keyrings/slipway-site.asc")
@@ -79,7 +79,7 @@ class Release(LenientModel):
 
 
 @dataclass(frozen=True)
-class Simulation:
+class UpgradeDryRunResult:
     """What installing a release would do on this node.
 
     offered, present: the versions of slipway-node in the release and on the node, or empty;
@@ -93,7 +93,7 @@ class Simulation:
     removed: Sequence[str]
 
 
-class Installation(LenientModel):
+class NodeVersionAndKey(LenientModel):
     """What a node reports to the member that starts an upgrade.
 
     version: of slipway-node, or empty; key: the SHA-256 digest of the site key that it trusts.
@@ -183,13 +183,13 @@ def share_release(release: Path, address: str) -> str:
     return f"{host}/{SHARED.name}/{release.name}"
 
 
-def read_installation() -> Installation:
+def read_node_version_and_key() -> NodeVersionAndKey:
     """Describe this node."""
     key = hashlib.sha256(SITE_KEY.read_bytes()).hexdigest() if SITE_KEY.exists() else ""
-    return Installation(version=read_versions(NODE).get(NODE, ""), key=key)
+    return NodeVersionAndKey(version=read_versions(NODE).get(NODE, ""), key=key)
 
 
-def simulate(name: str, source: str, *, zfs: bool) -> Simulation:
+def simulate(name: str, source: str, *, zfs: bool) -> UpgradeDryRunResult:
     """Find out what a release would do, and change nothing. Raises SlipwayError."""
     with TemporaryDirectory() as folder:
         sources, lists = Path(folder, SOURCES.name), Path(folder, "lists")
@@ -206,9 +206,9 @@ def simulate(name: str, source: str, *, zfs: bool) -> Simulation:
     # Automatically installed packages are not listed: any package that needs them is removed too.
     gone = parse_removed_packages(said)
     automatic = run(["apt-mark", "showauto", *gone]).stdout.split() if gone else []
-    return Simulation(
+    return UpgradeDryRunResult(
         offered=offered,
-        present=read_installation().version,
+        present=read_node_version_and_key().version,
         debian="".join(debian),
         changed=INSTALLED.findall(said),
         removed=[name for name in gone if name not in automatic],
@@ -220,7 +220,7 @@ def would_remove(name: str, source: str, *, zfs: bool) -> list[str]:
     return list(simulate(name, source, zfs=zfs).removed)
 
 
-def refuse_unsupported(release: Simulation, own: str) -> None:
+def refuse_unsupported(release: UpgradeDryRunResult, own: str) -> None:
     """Raise SlipwayError for a release that this node cannot install, whatever is accepted."""
     debian = platform.freedesktop_os_release().get("VERSION_CODENAME", "")
     if release.debian not in ("", debian):
@@ -244,10 +244,10 @@ def download_release(name: str, source: str, *, zfs: bool) -> None:
     """Download all packages of a release without installing them. Raises SlipwayError."""
     write_atomically(SOURCES, _sources(name, source))
     _update(APT)
-    run_unlocked([*APT, *DIST_UPGRADE_ARGUMENTS, "--download-only", *_wanted(zfs)])
+    run_after_dpkg_lock_wait([*APT, *DIST_UPGRADE_ARGUMENTS, "--download-only", *_wanted(zfs)])
 
 
-def disable_source() -> None:
+def disable_release_apt_source() -> None:
     """Keep `apt update` from failing once the release has left its server. Raises OSError."""
     if SOURCES.exists() and DISABLED not in (text := SOURCES.read_text()):
         write_atomically(SOURCES, text + DISABLED)
@@ -255,7 +255,7 @@ def disable_source() -> None:
 
 def _update(apt: Sequence[str]) -> None:
     try:
-        run_unlocked([*apt, "update", "--error-on=any"])
+        run_after_dpkg_lock_wait([*apt, "update", "--error-on=any"])
     except CommandFailed as error:
         if UNKNOWN_KEY.search(error.output):
             raise SlipwayError(
@@ -285,17 +285,17 @@ def _sources(name: str, source: str) -> str:
 
 def install_release(*, zfs: bool) -> None:
     """Install and verify the downloaded release. It is idempotent. Raises SlipwayError."""
-    run_unlocked(["dpkg", "--configure", "--pending"])
-    run_unlocked([*APT, "--yes", "dist-upgrade", *_wanted(zfs)])
-    verify_release(zfs=zfs)
+    run_after_dpkg_lock_wait(["dpkg", "--configure", "--pending"])
+    run_after_dpkg_lock_wait([*APT, "--yes", "dist-upgrade", *_wanted(zfs)])
+    verify_release_installed(zfs=zfs)
 
 
-def verify_release(*, zfs: bool) -> None:
+def verify_release_installed(*, zfs: bool) -> None:
     """Raise SlipwayError unless the node has the release that `download_release` has fetched.
 
     A package of Debian may be newer than the release's, after a security update.
     """
-    offered, present = _read_offered(), read_installation().version
+    offered, present = _read_offered(), read_node_version_and_key().version
     if offered != present:
         raise SlipwayError(f"{NODE} is {present or 'missing'} after the upgrade to {offered}")
     said = run([*APT, *DIST_UPGRADE_ARGUMENTS, "--simulate", *_wanted(zfs)]).stdout

@@ -51,7 +51,9 @@ Action = Callable[[Path, Path, Path | None], None]
 def plan_restore(old: Path, root: Path) -> list[str]:
     """Return the paths to roll back, relative to a root, each after its directory."""
     before, after = read_conffiles(old), read_conffiles(root)
-    paths = {*list_owned(old), *list_owned(root)} - before.keys() - after.keys()
+    paths = (
+        {*list_dpkg_owned_paths(old), *list_dpkg_owned_paths(root)} - before.keys() - after.keys()
+    )
     paths.update(path for tree in (old, root) for top in GENERATED for path in _walk(tree, top))
     paths.update(
         path
@@ -62,7 +64,7 @@ def plan_restore(old: Path, root: Path) -> list[str]:
     return sorted(x for x in changed if not x.startswith(LOADERS) and not _is_moved(old, root, x))
 
 
-def list_owned(root: Path) -> Iterator[str]:
+def list_dpkg_owned_paths(root: Path) -> Iterator[str]:
     """Yield the paths that dpkg has installed, with the places that it diverts some of them to."""
     for file in (*(root / DATABASE).glob("info/*.list"), root / DATABASE / "diversions"):
         yield from (

@@ -89,7 +89,7 @@ def read_snapshot_time() -> int:
     return int(SNAPSHOT_MARKER.read_text()) if SNAPSHOT_MARKER.exists() else 0
 
 
-def verify_snapshot() -> None:
+def verify_and_prepare_snapshot() -> None:
     """Verify that the copy can be read, and give it this release's rollback program.
 
     Raises SlipwayError without such a copy: LVM invalidates a snapshot that is full.
@@ -105,7 +105,7 @@ def is_snapshot_expired() -> bool:
     return 0 < read_snapshot_time() < time.time() - WEEK
 
 
-def select_next_system(system: fallback_menu.BootChoice) -> None:
+def select_next_boot_system(system: fallback_menu.BootChoice) -> None:
     """Select the next boot. "new" applies once, and then reverts to "old". Raises SlipwayError."""
     for esp in _esps(config.load()):
         fallback_menu.select_next_boot(esp, system)
@@ -128,7 +128,7 @@ def delete_root_snapshot(root: RootVolume) -> None:
     SNAPSHOT_MARKER.unlink(missing_ok=True)
 
 
-def expire_replaced() -> bool:
+def prune_files_replaced_by_rollback() -> bool:
     """Erase the files that rollbacks replaced over a week ago. Return whether others remain."""
     for folder in REPLACED.glob("*"):
         if folder.stat().st_mtime < time.time() - WEEK:
@@ -141,14 +141,14 @@ def delete_rollback_marker() -> None:
     ROLLBACK_MARKER.unlink(missing_ok=True)
 
 
-def was_rolled_back() -> bool:
+def has_unreported_rollback() -> bool:
     """Return whether the node has been rolled back and has not reported that yet."""
     return ROLLBACK_MARKER.exists()
 
 
 def has_rollback_failed() -> bool:
     """Return whether the node runs from the snapshot because its rollback failed."""
-    return (WANTED.is_symlink() and not was_rolled_back()) or runs_from_snapshot()
+    return (WANTED.is_symlink() and not has_unreported_rollback()) or runs_from_snapshot()
 
 
 def finish_rollback() -> None:

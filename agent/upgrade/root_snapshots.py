@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
-from agent.core.command_plan import Command, command, creating_command, destructive_command
+from agent.core.command_plan import Command, command, destructive_command, plan_create_with_undo
 from agent.core.preconditions import require_output
 
 SNAPSHOT_NAME = "old-system"
@@ -59,7 +59,9 @@ class LvmRoot:
         # The rest is for the thin pool, which grows when guests fill it.
         size = ("--extents", "50%FREE")
         origin = f"{self.group}/{self.volume}"
-        return (creating_command(*snapshot, *size, origin, undo=("lvremove", "--yes", self._copy)),)
+        return (
+            plan_create_with_undo(*snapshot, *size, origin, undo=("lvremove", "--yes", self._copy)),
+        )
 
     def forget(self) -> tuple[Command, ...]:
         tags = require_output("lvs", "--noheadings", "--options", "lv_tags", self._copy, says=MARK)
@@ -105,10 +107,10 @@ class ZfsRoot:
     def keep(self) -> tuple[Command, ...]:
         options = ("-o", "mountpoint=/", "-o", "canmount=noauto", "-o", f"{ZFS_MARK}={MARK}")
         return (
-            creating_command(
+            plan_create_with_undo(
                 "zfs", "snapshot", self._snapshot, undo=("zfs", "destroy", self._snapshot)
             ),
-            creating_command(
+            plan_create_with_undo(
                 *("zfs", "clone", *options, self._snapshot, self._copy),
                 undo=("zfs", "destroy", self._copy),
             ),
@@ -160,7 +162,7 @@ class BtrfsRoot:
         copy = f"{self.TOP}/{self._copy}"
         return (
             *self._mount_top(),
-            creating_command(
+            plan_create_with_undo(
                 *("btrfs", "subvolume", "snapshot", f"{self.TOP}/{self.subvolume}", copy),
                 undo=("btrfs", "subvolume", "delete", copy),
             ),

@@ -5,20 +5,20 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from agent.core.process import run
-from agent.upgrade.model import ROLLBACK_MARKER, parse_upgrade_progress, select_current_node
+from agent.upgrade.model import ROLLBACK_MARKER, parse_upgrade_progress, select_node_to_upgrade_now
 
 UNIT = "slipway-upgrade.service"
 
 
-def is_needed(texts: Mapping[str, str], own: str) -> bool:
+def has_upgrade_work(texts: Mapping[str, str], own: str) -> bool:
     """Return whether it is this node's turn, or it has a rollback to perform or report."""
     back = ROLLBACK_MARKER.exists() or parse_upgrade_progress(texts, own).step == "returning"
-    return back or select_current_node(texts) == own
+    return back or select_node_to_upgrade_now(texts) == own
 
 
 def start_upgrade_if_needed(own: str, texts: Mapping[str, str]) -> None:
     """Start the upgrade service if it is needed and not running. Raises CommandFailed."""
-    if is_needed(texts, own):
+    if has_upgrade_work(texts, own):
         # The unit is enabled so that it continues after a reboot.
         run(["systemctl", "enable", UNIT])
         run(["systemctl", "start", "--no-block", UNIT])

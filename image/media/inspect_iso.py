@@ -18,7 +18,7 @@ from installer.answers.prepared_iso import (
     FIRST_BOOT_PATH,
     PREPARED_DIR,
     SOURCE_PATH,
-    parse_prepared_source,
+    parse_embedded_answer_location,
 )
 
 BOOT_MENU_FILE = "/boot/grub/grub.cfg"
@@ -94,7 +94,7 @@ def _describe_preparation(iso: IsoImage, show_secrets: bool) -> Iterator[str]:
 
 
 def _describe_source(content: bytes, name: str, show_secrets: bool) -> Iterator[str]:
-    source = parse_prepared_source(content, name)
+    source = parse_embedded_answer_location(content, name)
     if source.label:
         yield f"  answer volume: {source.label}"
     if source.url:

@@ -133,7 +133,7 @@ def parse_source_options(options: argparse.Namespace) -> PreparedSource:
     """Return the answer source that the command line names. Raises SlipwayError."""
     if options.fetch is not None:
         token = None if options.token is None else SecretStr(options.token)
-        return make_fetch_settings(options.fetch, options.fingerprint or "", token)
+        return make_answer_server_settings(options.fetch, options.fingerprint or "", token)
     if options.fingerprint is not None or options.token is not None:
         raise SlipwayError("--fingerprint and --token require --fetch")
     if options.label is not None and not LABEL.fullmatch(options.label):
@@ -141,7 +141,9 @@ def parse_source_options(options: argparse.Namespace) -> PreparedSource:
     return PreparedSource(label=options.label or "")
 
 
-def make_fetch_settings(url: str, fingerprint: str, token: SecretStr | None) -> PreparedSource:
+def make_answer_server_settings(
+    url: str, fingerprint: str, token: SecretStr | None
+) -> PreparedSource:
     """Return the settings for an answer server. Raises SlipwayError if they are insecure."""
     try:
         server = make_answer_server(url, AnswerBootParameters(), fingerprint, token)

@@ -18,7 +18,7 @@ from image.rootfs import debian_template, live, zfs
 DIGEST_FILE = "packages/refreshed"
 
 
-def read_digest(cache: StepCache) -> str:
+def read_package_change_digest(cache: StepCache) -> str:
     """Return the digest that the last refresh stored; it is empty before the first one."""
     path = cache.root / DIGEST_FILE
     return path.read_text() if path.exists() else ""
@@ -34,7 +34,7 @@ def list_packages(stack: SoftwareStack) -> list[str]:
     ]
 
 
-def refresh_packages(cache: StepCache, root: Path, apt: Path, names: list[str]) -> list[str]:
+def record_changed_packages(cache: StepCache, root: Path, apt: Path, names: list[str]) -> list[str]:
     """Return the packages that have changed since a tree was built, and store their digest.
 
     If nothing has changed, the tree stays in use. Raises CommandFailed.

@@ -16,7 +16,7 @@ from agent.node.stack import SoftwareStack
 from image.core import chroot
 from image.core.chroot import PACKAGING_LEFTOVERS, delete_matching_paths, write_squashfs
 from image.core.progress import OutputListener
-from image.rootfs.node import use_public_archive
+from image.rootfs.node import set_public_debian_mirror
 from installer.core.medium import TEMPLATE_IMAGE
 
 PACKAGES = (
@@ -65,7 +65,7 @@ def build_debian_template(
     root, archive, layer = folder / "root", folder / "archive", folder / "layer"
     run(make_bootstrap_command(stack, apt, root), on_line=hear)
     render_tree("debian-template", root)
-    use_public_archive(root)
+    set_public_debian_mirror(root)
     run(["systemctl", f"--root={root}", "enable", *ENABLED_UNITS], on_line=hear)
     run(["systemctl", f"--root={root}", "mask", *MASKED_UNITS], on_line=hear)
     delete_matching_paths(root, DELETED_PATHS)

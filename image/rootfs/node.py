@@ -103,7 +103,7 @@ def install_deb(deb: Path, root: Path, hear: OutputListener) -> None:
         )
 
 
-def use_public_archive(root: Path) -> None:
+def set_public_debian_mirror(root: Path) -> None:
     """Point a tree's apt at Debian's public archive instead of the build's mirror."""
     (root / BUILD_SOURCES).unlink()
     shutil.copy(root / PUBLIC_SOURCES_FILE, root / "etc/apt/sources.list.d")

@@ -72,7 +72,7 @@ def list_allocated_addresses(db: sqlite3.Connection, machine: int) -> frozenset[
     return frozenset(str(row["value"]) for row in found)
 
 
-def withdraw_addresses(db: sqlite3.Connection, found: Collection[str]) -> None:
+def exclude_conflicting_addresses(db: sqlite3.Connection, found: Collection[str]) -> None:
     """Withdraw addresses that another host uses. Their machines get new ones."""
     for value in found:
         db.execute(

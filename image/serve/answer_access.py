@@ -7,7 +7,7 @@ import sqlite3
 from agent.core.errors import SlipwayError
 from image.serve import answers, boot, machines, match, tokens
 from image.serve.answers import RenderedAnswer, Webhook
-from image.serve.facts import MachineFacts, list_node_ids
+from image.serve.facts import MachineFacts, list_installed_node_ids
 from image.serve.load_site import LoadedSite
 from image.serve.machines import Machine
 from image.serve.tokens import Token
@@ -43,15 +43,15 @@ def serve_answer(
     token = tokens.check_token(db, bearer, "answer")
     machine = _identify(db, machines.read_machine(db, token.machine), facts)
     if _keeps_node(db, machine, facts):
-        machines.store_identity(db, machine, facts.identity)
+        machines.store_installer_host_report(db, machine, facts.identity)
         machines.apply_transition(
             db, machine, "found", UNKNOWN_NODE_MESSAGE.format(" and ".join(facts.nodes))
         )
         return None
-    matched = match.matching_tables(loaded.site, facts)
+    matched = match.find_matching_site_entries(loaded.site, facts)
     machine = _admit(db, loaded, machine, token, facts)
     if machine.state == "approved":
-        machines.store_identity(db, machine, facts.identity)
+        machines.store_installer_host_report(db, machine, facts.identity)
     webhook = Webhook(hook[0], hook[1], tokens.issue_token(db, machine, "events"))
     rendered = answers.render_answer(db, loaded, matched, machine, facts, webhook)
     _check_repetition(db, machine, rendered, client)
@@ -119,7 +119,7 @@ def _keeps_node(db: sqlite3.Connection, machine: Machine, facts: MachineFacts) -
     found = frozenset(facts.nodes.values())
     if machine.state not in ("seen", "approved"):
         return bool(found) and machine.has_node
-    known = list_node_ids(machines.read_identity(db, machine))
+    known = list_installed_node_ids(machines.read_installer_host_report(db, machine))
     # Older installers do not tell which node they have made, and reports get lost.
     return not found <= known and (bool(known) or not machines.was_reinstall_requested(db, machine))
 
@@ -129,7 +129,7 @@ def _admit(
 ) -> Machine:
     """Return the machine if it may get an answer. Raises Waiting, Denied."""
     if machine.state == "seen":
-        matched = match.matching_tables(loaded.site, facts)
+        matched = match.find_matching_site_entries(loaded.site, facts)
         if boot.is_approved_by_site(loaded.site, matched, facts):
             return machines.apply_transition(db, machine, "approve", "approved by the site file")
     if machine.state in ("seen", "held"):
@@ -138,7 +138,7 @@ def _admit(
         )
     if machine.state == "approved":
         return machine
-    going_on = token.used or machines.count_restarts(db, machine)
+    going_on = token.used or machines.count_installation_restarts(db, machine)
     if machine.state == "installing" and going_on and token.attempt == machine.attempt:
         return machine
     raise RequestDeniedError(

@@ -17,7 +17,7 @@ from image.serve import allocation, kits, machines, templates
 from image.serve.facts import MachineFacts
 from image.serve.load_site import LoadedSite
 from image.serve.machines import Machine
-from image.serve.match import MatchedTables, index_tables
+from image.serve.match import MatchedSiteEntries, build_site_entry_index
 from image.serve.templates import TemplateProblem
 from installer.answers.load import answer_schema_index, load_answer
 from installer.answers.positions import KeyPath
@@ -58,19 +58,19 @@ class RenderedAnswer:
 def render_answer(
     db: sqlite3.Connection,
     loaded: LoadedSite,
-    matched: MatchedTables,
+    matched: MatchedSiteEntries,
     machine: Machine,
     facts: MachineFacts,
     webhook: Webhook | None,
 ) -> RenderedAnswer:
     """Render the machine's answer file. Allocated numbers stay allocated. Raises AnswerProblem."""
     try:
-        content = render_content(db, loaded, matched, machine, facts)
+        content = render_unvalidated_answer(db, loaded, matched, machine, facts)
     except TemplateProblem as error:
         raise AnswerRenderError(loaded.document.lines([error.problem])[0]) from None
     except kits.NotAClusterNodeError as error:
         raise AnswerRenderError(error.message, where=error.where, hint=error.hint) from None
-    if machines.count_restarts(db, machine):
+    if machines.count_installation_restarts(db, machine):
         # If the interrupted installation did finish, its node is not erased, and boots.
         content |= {"wipe": "unfinished"}
         content["global"] = content.get("global", {}) | {"reboot-on-error": True}
@@ -84,7 +84,7 @@ def render_answer(
         }
     text = json.dumps(content, indent=2).encode()
     try:
-        return check_rendered(text, f"answer of {machine.name}")
+        return validate_rendered_answer(text, f"answer of {machine.name}")
     except AnswerError as error:
         raise AnswerRenderError(
             f"the site file gives {machine.name} an answer that is not valid",
@@ -94,37 +94,43 @@ def render_answer(
         raise AnswerRenderError(error.message, where=error.where, hint=error.hint) from None
 
 
-def check_rendered(text: bytes, name: str) -> RenderedAnswer:
+def validate_rendered_answer(text: bytes, name: str) -> RenderedAnswer:
     """Read and validate an answer as its installer will. Raises AnswerError or SlipwayError."""
     answer = load_answer(text, name, "json").answer
     validate_answer(answer, datetime.now(UTC))
     return RenderedAnswer(text, answer)
 
 
-def _lines(loaded: LoadedSite, matched: MatchedTables, error: AnswerError) -> list[str]:
+def _lines(loaded: LoadedSite, matched: MatchedSiteEntries, error: AnswerError) -> list[str]:
     """Format an answer's errors with their positions in the site file."""
-    tree = templates.merge_layers(list_answer_layers(loaded, matched))
-    return loaded.document.lines(tuple(templates.locate_problems(error.problems, tree, ())))
+    tree = templates.merge_layers(list_applicable_answer_tables(loaded, matched))
+    return loaded.document.lines(
+        tuple(templates.map_problems_to_site_keys(error.problems, tree, ()))
+    )
 
 
-def render_content(
+def render_unvalidated_answer(
     db: sqlite3.Connection,
     loaded: LoadedSite,
-    matched: MatchedTables,
+    matched: MatchedSiteEntries,
     machine: Machine,
     facts: MachineFacts,
 ) -> dict[str, Any]:
     """Render the site file's tables for a machine, unvalidated. Raises TemplateProblem,
     NotANode.
     """
-    tree = templates.merge_layers(list_answer_layers(loaded, matched))
+    tree = templates.merge_layers(list_applicable_answer_tables(loaded, matched))
     values = _values(db, loaded, matched, machine, facts)
     content = templates.render_tree(tree, values, answer_schema_index())
     settings, own = content.get("global"), content.get("cluster", {})
     if matched.group and matched.group.cluster and isinstance(own, dict):
         name = settings.get("fqdn") if isinstance(settings, dict) else None
         # A token in the site file replaces the node's part of the kit.
-        made = {"mode": "join"} if "token" in own else kits.cluster_table(db, matched.group, name)
+        made = (
+            {"mode": "join"}
+            if "token" in own
+            else kits.build_answer_cluster_table(db, matched.group, name)
+        )
         content["cluster"] = made | own
         if made["mode"] == "join":
             # The group's answer has it for the node that creates the cluster.
@@ -132,17 +138,17 @@ def render_content(
     return content
 
 
-def list_answer_layers(
-    loaded: LoadedSite, matched: MatchedTables
+def list_applicable_answer_tables(
+    loaded: LoadedSite, matched: MatchedSiteEntries
 ) -> list[tuple[KeyPath, Mapping[str, Any]]]:
     """Return the `answer` tables that apply to a machine, with their key paths. The last wins."""
     site = loaded.site
     found: list[tuple[KeyPath, Mapping[str, Any]]] = [(("answer",), site.answer)]
     if matched.group:
-        number = index_tables(site.groups).positions[matched.group.name]
+        number = build_site_entry_index(site.groups).positions[matched.group.name]
         found.append((("groups", number, "answer"), matched.group.answer))
     if matched.machine:
-        number = index_tables(site.machines).positions[matched.machine.name]
+        number = build_site_entry_index(site.machines).positions[matched.machine.name]
         found.append((("machines", number, "answer"), matched.machine.answer))
     return found
 
@@ -150,7 +156,7 @@ def list_answer_layers(
 def record_served_answer(
     db: sqlite3.Connection,
     machine: Machine,
-    matched: MatchedTables,
+    matched: MatchedSiteEntries,
     rendered: RenderedAnswer,
     client: str,
 ) -> None:
@@ -211,7 +217,7 @@ def _claim_addresses(db: sqlite3.Connection, machine: Machine, given: Iterable[s
 def _values(
     db: sqlite3.Connection,
     loaded: LoadedSite,
-    matched: MatchedTables,
+    matched: MatchedSiteEntries,
     machine: Machine,
     facts: MachineFacts,
 ) -> dict[str, object]:

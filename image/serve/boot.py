@@ -11,7 +11,7 @@ from image.serve import machines, match, tokens
 from image.serve.facts import MachineFacts
 from image.serve.load_site import LoadedSite
 from image.serve.machines import Machine
-from image.serve.match import AmbiguousMatchError, MatchedTables
+from image.serve.match import AmbiguousMatchError, MatchedSiteEntries
 from image.serve.site import Approval, Group, Site
 from image.serve.states import Boot
 
@@ -47,9 +47,9 @@ def decide_boot(
         if machine.uuid and not (facts.uuid or (facts.serial and machine.serial)):
             machines.record_refusal(db, machine, MAC_ALONE)
             return _plain(machines.read_machine(db, machine.id))
-        if machines.count_restarts(db, machine) == MAXIMUM_RESTARTS:
+        if machines.count_installation_restarts(db, machine) == MAXIMUM_RESTARTS:
             return _plain(machines.apply_transition(db, machine, "restarted", RESTARTED))
-        return _install(db, machines.restart_installation(db, machine))
+        return _install(db, machines.record_installation_restart(db, machine))
     boot = machine.boot
     if machine.state == "seen":
         machine, boot = _new(db, loaded.site, machine, facts)
@@ -76,7 +76,7 @@ def _new(
 ) -> tuple[Machine, Boot]:
     """Decide for a machine that has been neither approved nor held."""
     try:
-        matched = match.matching_tables(site, facts)
+        matched = match.find_matching_site_entries(site, facts)
         approval = is_approved_by_site(site, matched, facts)
     except AmbiguousMatchError as error:
         machines.record_refusal(db, machine, error.message)
@@ -97,13 +97,17 @@ def _twin(db: sqlite3.Connection, machine: Machine) -> Machine | None:
     return next((x for x in others if x.state not in ("seen", "approved")), None)
 
 
-def is_approved_by_site(site: Site, matched: MatchedTables, facts: MachineFacts) -> bool | None:
+def is_approved_by_site(
+    site: Site, matched: MatchedSiteEntries, facts: MachineFacts
+) -> bool | None:
     """Return whether the site file approves the machine; None if that depends on more facts."""
     policy = _policy(site, matched.group)
     if policy == "on-sight" or (policy == "listed" and matched.machine):
         return True
-    open_policies = {_policy(site, x) for x in match.index_tables(site.groups).find_open(facts)}
-    open_machine = match.index_tables(site.machines).find_open(facts)
+    open_policies = {
+        _policy(site, x) for x in match.build_site_entry_index(site.groups).find_open(facts)
+    }
+    open_machine = match.build_site_entry_index(site.machines).find_open(facts)
     perhaps = "on-sight" in open_policies or (open_machine and "listed" in {policy, *open_policies})
     return None if perhaps else False
 

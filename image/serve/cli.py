@@ -87,13 +87,13 @@ def _become_root() -> None:
 
 
 def _validate(options: argparse.Namespace) -> int:
-    from image.serve.load_site import load_site, site_error
+    from image.serve.load_site import convert_to_site_error, load_site
     from image.serve.site_check import find_site_problems
 
     _require_site(options)
     loaded = load_site(options.site)
     if found := find_site_problems(loaded):
-        raise site_error(loaded.document.error(found), options.site)
+        raise convert_to_site_error(loaded.document.error(found), options.site)
     print(f"{options.site}: the site file is valid")
     return 0
 

@@ -48,7 +48,7 @@ def nginx_configuration(
         https=https,
         certificate=_escape_for_nginx(certificate.certificate),
         key=_escape_for_nginx(certificate.key),
-        user=web_user(netboot),
+        user=select_nginx_worker_user(netboot),
         workers=os.cpu_count() or 1,
         places=select_listen_addresses(server.address),
     )
@@ -86,7 +86,7 @@ def select_listen_addresses(address: str) -> tuple[str, ...]:
     return (f"[{address}]" if is_ipv6 else address,)
 
 
-def web_user(netboot: Path) -> str:
+def select_nginx_worker_user(netboot: Path) -> str:
     """Return the user of nginx's workers. It is root only if other users cannot read the files."""
     return _user_for(netboot, WEB_USER)
 
@@ -136,7 +136,7 @@ def start_dnsmasq(
     """
     run_folder, leases, netboot = folders
     tftp = run_folder / "tftp"
-    fill_tftp(tftp, netboot, addresses.http)
+    copy_boot_files_to_tftp(tftp, netboot, addresses.http)
     leases.mkdir(exist_ok=True)
     user = _user_for(leases, DHCP_USER)
     shutil.chown(leases, user)
@@ -153,7 +153,7 @@ def start_dnsmasq(
     return ChildProcess(argv, ended, setpriv_options(user, DHCP_CAPABILITIES))
 
 
-def fill_tftp(tftp: Path, netboot: Path, http: str) -> None:
+def copy_boot_files_to_tftp(tftp: Path, netboot: Path, http: str) -> None:
     """Copy the files that firmware and GRUB download by TFTP. Raises SlipwayError."""
     (tftp / "grub").mkdir(parents=True)
     for name in TFTP_FILES:
@@ -165,4 +165,4 @@ def fill_tftp(tftp: Path, netboot: Path, http: str) -> None:
                 where=str(netboot / name),
                 hint="Build the netboot files with: slipway build",
             ) from None
-    (tftp / "grub/grub.cfg").write_text(netboot_scripts.grub_first(http))
+    (tftp / "grub/grub.cfg").write_text(netboot_scripts.render_grub_bootstrap_config(http))

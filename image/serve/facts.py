@@ -61,7 +61,7 @@ class MachineFacts:
         return {str(x.get("name")): str(x["node"]) for x in disks if not x.get("unfinished")}
 
 
-def list_node_ids(identity: Mapping[str, Any] | None) -> frozenset[str]:
+def list_installed_node_ids(identity: Mapping[str, Any] | None) -> frozenset[str]:
     """Return the IDs of all nodes in an installer's identity, including unfinished ones. Right
     after an installation, the live system may still report the node as unfinished.
     """
@@ -82,7 +82,7 @@ def parse_boot_query(query: Mapping[str, str]) -> MachineFacts:
     )
 
 
-def parse_identity(identity: object) -> MachineFacts:
+def parse_installer_host_facts(identity: object) -> MachineFacts:
     """Parse the identity that an installer posted. Raises BadFacts if it is malformed."""
     if not isinstance(identity, dict):
         raise InvalidFactsError("the identity is not a JSON object")
@@ -111,10 +111,10 @@ def _mac(value: object) -> str:
 
 def _uuid(value: object) -> str:
     text = _real(value).lower()
-    return "" if any(form in PLACEHOLDERS for form in uuid_forms(text)) else text
+    return "" if any(form in PLACEHOLDERS for form in list_uuid_byte_order_variants(text)) else text
 
 
-def uuid_forms(text: str) -> tuple[str, ...]:
+def list_uuid_byte_order_variants(text: str) -> tuple[str, ...]:
     """A UUID as given, and with its first three fields in the other byte order.
 
     GRUB always reads them as little-endian, Linux only from SMBIOS 2.6 on.

@@ -12,7 +12,7 @@ Values = Callable[[str], Sequence[str] | None]
 SPECIAL = re.compile(r"[*?\[\]]")
 
 
-class Index:
+class MatchPatternIndex:
     """Tables that have the same kinds of conditions, by the literal start or end of each pattern.
 
     It returns candidates: the caller still has to compare the whole patterns.
@@ -47,10 +47,10 @@ class Index:
                     ]
                 )
         fewest = min(choices, key=lambda lists: sum(len(numbers) for numbers in lists))
-        return merge_numbers(fewest)
+        return merge_sorted_unique(fewest)
 
 
-def merge_numbers(sequences: Iterable[Iterable[int]]) -> Iterator[int]:
+def merge_sorted_unique(sequences: Iterable[Iterable[int]]) -> Iterator[int]:
     """The numbers of ascending sequences in ascending order, each once, and only on demand."""
     return (number for number, _ in groupby(heapq.merge(*sequences)))
 

@@ -23,11 +23,13 @@ class NotAClusterNodeError(SlipwayError):
     """The machine's hostname is not a node of its group's cluster."""
 
 
-class KitExpired(NotAClusterNodeError):
+class ClusterKitExpiredError(NotAClusterNodeError):
     """The node's part of the kit has expired, and the kit is in use."""
 
 
-def cluster_table(db: sqlite3.Connection, group: Group, fqdn: object) -> dict[str, Any]:
+def build_answer_cluster_table(
+    db: sqlite3.Connection, group: Group, fqdn: object
+) -> dict[str, Any]:
     """The answer's table [cluster] for the node with this name; nothing without a cluster.
 
     An expired kit is replaced unless its cluster may exist already. Raises NotANode.
@@ -67,7 +69,7 @@ def cluster_table(db: sqlite3.Connection, group: Group, fqdn: object) -> dict[st
             hint="Give its answer a token of a member: slipway token create --node NAME --replace.",
         )
     if _expires_within(row["answer"], datetime.timedelta()):
-        raise KitExpired(
+        raise ClusterKitExpiredError(
             f"the join tokens of the cluster {group.cluster} have expired, and its first node is "
             "already installed",
             where=f"group {group.name}",
@@ -83,7 +85,9 @@ def map_groups_to_clusters(groups: Iterable[Group]) -> dict[str, str]:
     return {group.name: group.cluster for group in groups if group.cluster}
 
 
-def erase_kit_part(db: sqlite3.Connection, machine: Machine, clusters: Mapping[str, str]) -> None:
+def erase_node_cluster_secrets(
+    db: sqlite3.Connection, machine: Machine, clusters: Mapping[str, str]
+) -> None:
     """Erase a ready node's part of the kit, which may hold the CA's private key. `clusters` maps
     group names to cluster names.
     """
@@ -135,5 +139,7 @@ def _make(db: sqlite3.Connection, cluster: str, nodes: dict[str, str]) -> None:
         return
     addresses = {node: address for node, address in nodes.items() if address}
     now = datetime.datetime.now(datetime.UTC)
-    for node, part in kit.create_kit(cluster, list(nodes), addresses, now).items():
+    for node, part in kit.create_answer_cluster_sections(
+        cluster, list(nodes), addresses, now
+    ).items():
         db.execute("INSERT INTO kits VALUES (?, ?, ?)", (cluster, node, part.table()))

@@ -21,7 +21,7 @@ from installer.answers.load import answer_schema_index, build_answer_error
 from installer.answers.normalize import normalize_values
 from installer.answers.parse import ParsedDocument, parse_document
 from installer.answers.positions import KeyPath
-from installer.answers.problems import AnswerError, KeyProblem, suggest_close_match
+from installer.answers.problems import AnswerError, KeyValidationProblem, suggest_close_match
 from installer.answers.schema_index import SchemaIndex
 
 # Enough for 10,000 machine tables of 800 bytes each.
@@ -47,7 +47,7 @@ class LoadedSite:
         """Addresses that no machine gets from a pool."""
         return collect_reserved_addresses(self.site)
 
-    def error(self, problem: KeyProblem) -> SiteError:
+    def error(self, problem: KeyValidationProblem) -> SiteError:
         """Create the error for a problem that appears only when a machine requests its answer."""
         return SiteError(self.document.lines([problem])[0], hint="Correct it, and restart.")
 
@@ -65,10 +65,10 @@ def load_site(path: Path) -> LoadedSite:
     try:
         return _load(content, path)
     except AnswerError as error:
-        raise site_error(error, path) from None
+        raise convert_to_site_error(error, path) from None
 
 
-def site_error(error: AnswerError, path: Path) -> SiteError:
+def convert_to_site_error(error: AnswerError, path: Path) -> SiteError:
     """The error of a site file that was read like an answer file."""
     many = "s" if error.total > 1 else ""
     return SiteError(
@@ -107,19 +107,19 @@ def _answers(site: Site) -> Iterator[KeyPath]:
             yield (kind, number, "answer")
 
 
-def _check(document: ParsedDocument, path: KeyPath) -> Iterator[KeyProblem]:
+def _check(document: ParsedDocument, path: KeyPath) -> Iterator[KeyValidationProblem]:
     value = document.data
     for step in path:
         value = value.get(step, {}) if isinstance(value, dict) else value[step]
     for own in OWN_TABLES:
         if own in value:
-            yield KeyProblem((*path, own), "is set by the server itself")
+            yield KeyValidationProblem((*path, own), "is set by the server itself")
     yield from _check_keys(value, (), path, answer_schema_index())
 
 
 def _check_keys(
     value: Any, key: KeyPath, prefix: KeyPath, allowed: SchemaIndex
-) -> Iterator[KeyProblem]:
+) -> Iterator[KeyValidationProblem]:
     """Yield unknown answer file keys, and strings that are invalid templates."""
     if isinstance(value, dict):
         known = allowed.keys(key)
@@ -127,7 +127,9 @@ def _check_keys(
             path = (*key, name)
             if known and name not in known:
                 hint = suggest_close_match(name, known)
-                yield KeyProblem((*prefix, *path), f"is not a known key of answer files{hint}")
+                yield KeyValidationProblem(
+                    (*prefix, *path), f"is not a known key of answer files{hint}"
+                )
             else:
                 yield from _check_keys(item, path, prefix, allowed)
     elif isinstance(value, list):
@@ -137,4 +139,4 @@ def _check_keys(
         try:
             ENVIRONMENT.parse(value)
         except jinja2.TemplateSyntaxError as error:
-            yield KeyProblem((*prefix, *key), f"is not a valid template: {error.message}")
+            yield KeyValidationProblem((*prefix, *key), f"is not a valid template: {error.message}")

@@ -37,7 +37,7 @@ from image.serve.documents import parse_json
 from image.serve.facts import MachineFacts
 from image.serve.load_site import LoadedSite
 from image.serve.match import AmbiguousMatchError
-from image.serve.store import Store
+from image.serve.store import StateDatabase
 from image.serve.web import BadRequest, client_address, read_bearer_token, read_body
 from installer.answers.fetch import ALREADY_INSTALLED_STATUS, BOOT_FROM_DISK_BODY
 
@@ -70,7 +70,7 @@ class MachineApi:
     """The request handlers for boot loaders, installers and agents."""
 
     def __init__(
-        self, store: Store, loaded: LoadedSite, addresses: ServerUrls, netboot: Path
+        self, store: StateDatabase, loaded: LoadedSite, addresses: ServerUrls, netboot: Path
     ) -> None:
         self._store = store
         self._loaded = loaded
@@ -97,36 +97,36 @@ class MachineApi:
             return PlainTextResponse(render("serve/first.ipxe", http=self._addresses.http))
         decision = await self._decide(request)
         if decision.boot == "disk":
-            return PlainTextResponse(netboot_scripts.ipxe_disk())
+            return PlainTextResponse(netboot_scripts.render_ipxe_disk_boot_script())
         if decision.boot == "hold":
             # iPXE leaves characters of a serial number unescaped that its scripts cannot contain.
             query = quote(request.scope["query_string"], safe="=&%+:")
             again = f"{self._addresses.http}/boot/ipxe?{query}"
-            return PlainTextResponse(netboot_scripts.ipxe_wait(again))
+            return PlainTextResponse(netboot_scripts.render_ipxe_wait_script(again))
         return PlainTextResponse(
-            netboot_scripts.ipxe_install(self._tree(), self._parameters(decision))
+            netboot_scripts.render_ipxe_install_script(self._tree(), self._parameters(decision))
         )
 
     async def grub(self, request: Request) -> Response:
         """The script for GRUB."""
         decision = await self._decide(request)
         if decision.boot == "disk":
-            return PlainTextResponse(netboot_scripts.grub_disk())
+            return PlainTextResponse(netboot_scripts.render_grub_disk_boot_script())
         if decision.boot == "hold":
             new = decision.machine.state == "seen"
-            return PlainTextResponse(netboot_scripts.grub_wait(node=new))
+            return PlainTextResponse(netboot_scripts.render_grub_wait_script(node=new))
         return PlainTextResponse(
-            netboot_scripts.grub_install(self._tree(), self._parameters(decision))
+            netboot_scripts.render_grub_install_script(self._tree(), self._parameters(decision))
         )
 
     async def grub_first(self, _request: Request) -> Response:
         """GRUB's first configuration, which asks for the script."""
-        return PlainTextResponse(netboot_scripts.grub_first(self._addresses.http))
+        return PlainTextResponse(netboot_scripts.render_grub_bootstrap_config(self._addresses.http))
 
     async def answer(self, request: Request) -> Response:
         """The answer of the machine whose identity is posted."""
         token = read_bearer_token(request)
-        known = facts.parse_identity(_parse(await read_body(request, IDENTITY_BYTES)))
+        known = facts.parse_installer_host_facts(_parse(await read_body(request, IDENTITY_BYTES)))
         hook = (f"{self._addresses.https}/events", self._addresses.fingerprint)
         try:
             content = await self._serve(known, token, client_address(request), hook)
@@ -149,7 +149,7 @@ class MachineApi:
         """Render an answer whose IP addresses are unused; None if the machine keeps its node."""
 
         def give(db: Connection, others: Collection[str]) -> tuple[bytes | None, frozenset[str]]:
-            allocation.withdraw_addresses(db, others)
+            allocation.exclude_conflicting_addresses(db, others)
             content = answer_access.serve_answer(db, self._loaded, known, token, address, hook)
             return content, allocation.list_allocated_addresses(
                 db, tokens.check_token(db, token, "answer").machine

@@ -16,7 +16,7 @@ from typing import Any
 
 from agent.core.errors import SlipwayError
 from image.serve import states
-from image.serve.facts import MachineFacts, uuid_forms
+from image.serve.facts import MachineFacts, list_uuid_byte_order_variants
 from image.serve.report_parser import INSTALLED
 from image.serve.states import Boot, MachineStatus, State
 
@@ -125,7 +125,11 @@ def _owners(db: sqlite3.Connection, mac: str) -> list[int]:
 def is_different_machine(machine: Machine, facts: MachineFacts) -> bool:
     """Return whether the serial number or UUID differs from the record's."""
     serials = machine.serial and facts.serial and machine.serial != facts.serial
-    uuids = machine.uuid and facts.uuid and machine.uuid not in uuid_forms(facts.uuid)
+    uuids = (
+        machine.uuid
+        and facts.uuid
+        and machine.uuid not in list_uuid_byte_order_variants(facts.uuid)
+    )
     return bool(serials or uuids)
 
 
@@ -200,14 +204,16 @@ def store_facts(db: sqlite3.Connection, machine: Machine, facts: MachineFacts) -
     )
 
 
-def read_identity(db: sqlite3.Connection, machine: Machine) -> Mapping[str, Any] | None:
+def read_installer_host_report(
+    db: sqlite3.Connection, machine: Machine
+) -> Mapping[str, Any] | None:
     """Return the identity that the machine's installer posted, if any."""
     row = db.execute("SELECT identity FROM machines WHERE id = ?", (machine.id,)).fetchone()
     found: Mapping[str, Any] | None = json.loads(row["identity"] or "null")
     return found
 
 
-def store_identity(
+def store_installer_host_report(
     db: sqlite3.Connection, machine: Machine, posted: Mapping[str, Any] | None
 ) -> None:
     """Store the installer's identity. The nodes in it are known from now on, so a reinstallation
@@ -270,7 +276,7 @@ def was_reinstall_requested(db: sqlite3.Connection, machine: Machine) -> bool:
     return is_erase_confirmed(db, machine) or found.fetchone() is not None
 
 
-def count_restarts(db: sqlite3.Connection, machine: Machine) -> int:
+def count_installation_restarts(db: sqlite3.Connection, machine: Machine) -> int:
     """Return how often this attempt's installation was interrupted and restarted."""
     return _count(db, machine, "again")
 
@@ -283,7 +289,9 @@ def _count(db: sqlite3.Connection, machine: Machine, kind: str) -> int:
     return int(found.fetchone()[0])
 
 
-def resume_reporting_attempt(db: sqlite3.Connection, machine: Machine, attempt: int) -> Machine:
+def cancel_retry_if_attempt_reports(
+    db: sqlite3.Connection, machine: Machine, attempt: int
+) -> Machine:
     """Return the machine after a report from this attempt. If a retry was requested but the machine
     has not booted since, the report cancels the retry and the installation continues.
     """
@@ -309,7 +317,7 @@ def resume_reporting_attempt(db: sqlite3.Connection, machine: Machine, attempt: 
     return moved
 
 
-def restart_installation(db: sqlite3.Connection, machine: Machine) -> Machine:
+def record_installation_restart(db: sqlite3.Connection, machine: Machine) -> Machine:
     """Restart the current attempt, because the machine rebooted during its installation."""
     add_event(db, machine, "again", "restarted in the middle of its installation; it begins again")
     db.execute(

@@ -15,8 +15,8 @@ from itertools import islice
 from typing import Any, Generic, TypeVar
 
 from agent.core.errors import SlipwayError
-from image.serve.facts import MachineFacts, uuid_forms
-from image.serve.index import Index, merge_numbers
+from image.serve.facts import MachineFacts, list_uuid_byte_order_variants
+from image.serve.index import MatchPatternIndex, merge_sorted_unique
 from image.serve.site import Group, Machine, Match, Scope, Site
 
 # The numbers of exact conditions, identity conditions, wildcard conditions, and their literals.
@@ -32,7 +32,7 @@ class AmbiguousMatchError(SlipwayError):
 
 
 @dataclass(frozen=True)
-class MatchedTables:
+class MatchedSiteEntries:
     """The tables that match a machine. `open` is true if more facts could change the result."""
 
     group: Group | None
@@ -40,7 +40,7 @@ class MatchedTables:
     open: bool
 
 
-class Tables(Generic[AnyScope]):
+class SiteEntryIndex(Generic[AnyScope]):
     """The groups or the machine tables of a site, indexed and ranked by specificity."""
 
     def __init__(self, scopes: Sequence[AnyScope]) -> None:
@@ -52,13 +52,13 @@ class Tables(Generic[AnyScope]):
             patterns = _patterns(scope.match)
             policy = scope.approve if isinstance(scope, Group) else None
             alike.setdefault((policy, *sorted(patterns)), {})[rank] = patterns
-        self._indexes = [Index(tables) for tables in alike.values()]
+        self._indexes = [MatchPatternIndex(tables) for tables in alike.values()]
 
     def find_best(self, facts: MachineFacts) -> AnyScope | None:
         """The most specific table that matches. Raises Ambiguous."""
         values = partial(_values, facts)
         decided = (x.find_candidates(values) for x in self._indexes if x.is_decided(values))
-        candidates = (self._ranked[rank] for rank in merge_numbers(decided))
+        candidates = (self._ranked[rank] for rank in merge_sorted_unique(decided))
         matching = (scope for scope in candidates if evaluate_match(scope.match, facts))
         first, second = next(matching, None), next(matching, None)
         if first and second and specificity(first.match) == specificity(second.match):
@@ -82,24 +82,24 @@ class Tables(Generic[AnyScope]):
         return found
 
 
-_indexed: deque[Tables[Any]] = deque(maxlen=MAXIMUM_CACHED_INDEXES)
+_indexed: deque[SiteEntryIndex[Any]] = deque(maxlen=MAXIMUM_CACHED_INDEXES)
 
 
-def index_tables(scopes: Sequence[AnyScope]) -> Tables[AnyScope]:
+def build_site_entry_index(scopes: Sequence[AnyScope]) -> SiteEntryIndex[AnyScope]:
     """The index of a site's groups or machine tables. It is built once, as sites are immutable."""
     for tables in tuple(_indexed):
         if tables.scopes is scopes:
             return tables
-    tables = Tables(scopes)
+    tables = SiteEntryIndex(scopes)
     _indexed.append(tables)
     return tables
 
 
-def matching_tables(site: Site, facts: MachineFacts) -> MatchedTables:
+def find_matching_site_entries(site: Site, facts: MachineFacts) -> MatchedSiteEntries:
     """The most specific group and the most specific machine table. Raises Ambiguous."""
-    groups, machines = index_tables(site.groups), index_tables(site.machines)
+    groups, machines = build_site_entry_index(site.groups), build_site_entry_index(site.machines)
     is_open = bool(groups.find_open(facts) or machines.find_open(facts))
-    return MatchedTables(groups.find_best(facts), machines.find_best(facts), is_open)
+    return MatchedSiteEntries(groups.find_best(facts), machines.find_best(facts), is_open)
 
 
 def evaluate_match(match: Match, facts: MachineFacts) -> bool | None:
@@ -142,7 +142,7 @@ def _values(facts: MachineFacts, kind: str) -> tuple[str, ...] | None:
     if kind == "serial":
         return (facts.serial,) if facts.serial or known else None
     if kind == "uuid":
-        return uuid_forms(facts.uuid) if facts.uuid or known else None
+        return list_uuid_byte_order_variants(facts.uuid) if facts.uuid or known else None
     return _values_at(facts.identity, kind)
 
 

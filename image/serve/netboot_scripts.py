@@ -70,24 +70,24 @@ def tree_digest(folder: Path) -> str:
     return hashlib.sha256((folder / LIVE_SUMS).read_bytes()).hexdigest()
 
 
-def ipxe_install(tree: NetbootTree, parameters: Sequence[str] = ()) -> str:
+def render_ipxe_install_script(tree: NetbootTree, parameters: Sequence[str] = ()) -> str:
     """iPXE: start the installer. parameters: further kernel parameters. Raises SlipwayError."""
     _split(tree.url)
     words = _checked(tree.with_parameters(parameters))
     return render(f"{TEMPLATES}/install.ipxe", url=tree.url, parameters=words, seconds=WAIT_SECONDS)
 
 
-def ipxe_disk() -> str:
+def render_ipxe_disk_boot_script() -> str:
     """iPXE: start from the first disk, in BIOS and in UEFI."""
     return render(f"{TEMPLATES}/disk.ipxe")
 
 
-def ipxe_wait(again: str, seconds: int = WAIT_SECONDS) -> str:
+def render_ipxe_wait_script(again: str, seconds: int = WAIT_SECONDS) -> str:
     """iPXE: wait, then ask again at the complete URL `again`."""
     return render(f"{TEMPLATES}/wait.ipxe", again=_checked([again])[0], seconds=seconds)
 
 
-def grub_first(url: str) -> str:
+def render_grub_bootstrap_config(url: str) -> str:
     """GRUB's first configuration, /grub/grub.cfg: asks url/boot/grub?mac=…&uuid=….
 
     url: the server's http:// address. What the server answers is run; when it comes back, the
@@ -104,7 +104,7 @@ def grub_first(url: str) -> str:
     )
 
 
-def grub_install(tree: NetbootTree, parameters: Sequence[str] = ()) -> str:
+def render_grub_install_script(tree: NetbootTree, parameters: Sequence[str] = ()) -> str:
     """GRUB: start the installer. parameters: further kernel parameters. Raises SlipwayError."""
     parts = _split(tree.url)
     words = _checked(tree.with_parameters(parameters))
@@ -113,12 +113,12 @@ def grub_install(tree: NetbootTree, parameters: Sequence[str] = ()) -> str:
     )
 
 
-def grub_disk() -> str:
+def render_grub_disk_boot_script() -> str:
     """GRUB: start what the installer put on an ESP, or leave it to the firmware's next entry."""
     return render(f"{TEMPLATES}/disk.cfg")
 
 
-def grub_wait(seconds: int = WAIT_SECONDS, *, node: bool = False) -> str:
+def render_grub_wait_script(seconds: int = WAIT_SECONDS, *, node: bool = False) -> str:
     """GRUB: wait, then ask again. With `node`, boot an installed node if a disk has one."""
     return render(f"{TEMPLATES}/wait.cfg", seconds=seconds, node=node)
 

@@ -12,7 +12,7 @@ from image.serve.answers import RenderedAnswer, render_answer
 from image.serve.facts import MAC, MachineFacts
 from image.serve.load_site import LoadedSite
 from image.serve.machines import Machine
-from image.serve.match import MatchedTables
+from image.serve.match import MatchedSiteEntries
 from image.serve.site_check import find_site_problems
 from image.serve.store import migrate
 
@@ -22,7 +22,7 @@ NO_MAC = "00:00:00:00:00:00"
 
 def preview_answer(
     loaded: LoadedSite, state: Path, name: str
-) -> tuple[RenderedAnswer, MatchedTables]:
+) -> tuple[RenderedAnswer, MatchedSiteEntries]:
     """Render the answer for a MAC address, an FQDN or a `[[machines]]` name. Raises
     SlipwayError.
     """
@@ -30,7 +30,7 @@ def preview_answer(
     db.row_factory = sqlite3.Row
     try:
         machine, facts = _find(db, loaded, name)
-        matched = match.matching_tables(loaded.site, facts)
+        matched = match.find_matching_site_entries(loaded.site, facts)
         return render_answer(db, loaded, matched, machine, facts, None), matched
     finally:
         db.close()
@@ -73,5 +73,5 @@ def _find(db: sqlite3.Connection, loaded: LoadedSite, name: str) -> tuple[Machin
 
 def _facts(db: sqlite3.Connection, machine: Machine) -> MachineFacts:
     return MachineFacts(
-        machine.macs, machine.serial, machine.uuid, machines.read_identity(db, machine)
+        machine.macs, machine.serial, machine.uuid, machines.read_installer_host_report(db, machine)
     )

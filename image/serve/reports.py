@@ -11,7 +11,7 @@ from types import MappingProxyType
 from image.serve import kits, machines, report_parser, tokens
 from image.serve.answer_access import RequestDeniedError
 from image.serve.documents import parse_json
-from image.serve.facts import list_node_ids
+from image.serve.facts import list_installed_node_ids
 from image.serve.machines import Machine
 from image.serve.report_parser import InvalidReportError, MachineReport
 
@@ -56,13 +56,13 @@ def apply_reports(
     token = tokens.check_token(db, bearer, "events")
     tokens.mark_used(db, token)
     for item in all_news:
-        machine = machines.resume_reporting_attempt(
+        machine = machines.cancel_retry_if_attempt_reports(
             db, machines.read_machine(db, token.machine), token.attempt
         )
         if token.attempt == machine.attempt:
             _apply(db, machine, item)
             if item.report == "ready":
-                kits.erase_kit_part(db, machine, clusters)
+                kits.erase_node_cluster_secrets(db, machine, clusters)
         elif item.text:
             machines.add_event(db, machine, "late", f"of attempt {token.attempt}: {item.text}")
 
@@ -73,12 +73,16 @@ def _apply(db: sqlite3.Connection, machine: Machine, item: MachineReport) -> Non
     if item.started:
         tokens.revoke_tokens(db, machine.id, machine.attempt, "answer")
     report = item.report
-    if report == "failed" and machine.percent < PLANNED and machines.count_restarts(db, machine):
+    if (
+        report == "failed"
+        and machine.percent < PLANNED
+        and machines.count_installation_restarts(db, machine)
+    ):
         # The disks hold no unfinished installation, so the machine tries to boot from them.
         report = "restarted"
     moved = machines.apply_transition(db, machine, report, item.text) if report else machine
-    if moved.has_node and list_node_ids(item.identity):
-        machines.store_identity(db, moved, item.identity)
+    if moved.has_node and list_installed_node_ids(item.identity):
+        machines.store_installer_host_report(db, moved, item.identity)
     if moved == machine and item.text:
         machines.add_event(db, machine, "news", item.text)
     if item.step and moved.state != "failed":

@@ -25,9 +25,9 @@ from image.serve.load_site import LoadedSite
 from image.serve.machine_api import MachineApi, ServerUrls
 from image.serve.page import session
 from image.serve.page.session import Sessions
-from image.serve.page.views import Page
+from image.serve.page.views import WebUiHandlers
 from image.serve.paths import OUT
-from image.serve.store import Store
+from image.serve.store import StateDatabase
 
 NETBOOT = OUT / "netboot"
 STATE = "state.sqlite"
@@ -53,7 +53,7 @@ def serve(loaded: LoadedSite) -> None:
     with ExitStack() as stack:
         folders = Folders(
             stack.enter_context(lock_state_folder(state_folder(loaded))),
-            stack.enter_context(run_folder()),
+            stack.enter_context(create_runtime_directory()),
             netboot_folder(loaded),
         )
         if not folders.netboot.is_dir():
@@ -62,13 +62,13 @@ def serve(loaded: LoadedSite) -> None:
                 where=str(folders.netboot),
                 hint="Set server.netboot, or build the netboot files with: slipway build",
             )
-        store = Store(folders.state / STATE)
+        store = StateDatabase(folders.state / STATE)
         stack.callback(store.close)
         trusted = server_certificate(loaded, folders.state)
         addresses = build_server_urls(loaded, trusted)
         sessions, password = load_sessions(loaded, folders.state)
         api = MachineApi(store, loaded, addresses, folders.netboot)
-        app = create_application(api, *Page(store, sessions).routes())
+        app = create_application(api, *WebUiHandlers(store, sessions).routes())
         listener = stack.enter_context(
             listen_on_socket(folders.run / daemons.SOCKET, folders.netboot)
         )
@@ -90,7 +90,7 @@ def serve(loaded: LoadedSite) -> None:
                 problems.append(error)
                 server.should_exit = True
 
-        start_children(loaded, addresses, trusted, folders, ended)
+        start_nginx_and_dnsmasq(loaded, addresses, trusted, folders, ended)
         if password:
             print(f"the password of the page, told only once: {password}")
         install_signal_handlers(server)
@@ -143,7 +143,7 @@ def lock_state_folder(folder: Path) -> Iterator[Path]:
 
 
 @contextmanager
-def run_folder() -> Iterator[Path]:
+def create_runtime_directory() -> Iterator[Path]:
     """Create a temporary directory that nginx and dnsmasq can traverse."""
     folder = Path(mkdtemp(prefix="slipway-serve-"))
     folder.chmod(0o711)
@@ -159,7 +159,7 @@ def listen_on_socket(path: Path, netboot: Path) -> Iterator[socket.socket]:
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind(str(path))
         path.chmod(0o600)
-        user = daemons.web_user(netboot)
+        user = daemons.select_nginx_worker_user(netboot)
         if user != "root":
             shutil.chown(path, user)
         listener.listen(BACKLOG)
@@ -169,7 +169,7 @@ def listen_on_socket(path: Path, netboot: Path) -> Iterator[socket.socket]:
 def load_sessions(loaded: LoadedSite, state: Path) -> tuple[Sessions, str]:
     """Return the web UI's sessions, and its password if it is new. Raises SlipwayError."""
     given = loaded.site.server.password_file
-    return session.load(state, loaded.resolve(given) if given else None)
+    return session.load_sessions_and_password(state, loaded.resolve(given) if given else None)
 
 
 def server_certificate(loaded: LoadedSite, state: Path) -> Certificate:
@@ -196,7 +196,7 @@ def build_server_urls(loaded: LoadedSite, trusted: Certificate) -> ServerUrls:
     return ServerUrls(http, https, static, trusted.fingerprint)
 
 
-def start_children(
+def start_nginx_and_dnsmasq(
     loaded: LoadedSite,
     addresses: ServerUrls,
     trusted: Certificate,

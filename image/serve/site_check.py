@@ -21,10 +21,10 @@ from image.serve.kits import NotAClusterNodeError
 from image.serve.load_site import LoadedSite
 from image.serve.site import Match
 from image.serve.store import SCHEMA
-from image.serve.templates import TemplateProblem, Tree, locate_problems, merge_layers
-from installer.answers.host_identity import DMI_FILES, build_host_identity
+from image.serve.templates import TemplateProblem, Tree, map_problems_to_site_keys, merge_layers
+from installer.answers.host_identity import DMI_FILES, build_answer_request_body
 from installer.answers.positions import KeyPath
-from installer.answers.problems import AnswerError, KeyProblem
+from installer.answers.problems import AnswerError, KeyValidationProblem
 from installer.inventory.model import Disk, FirmwareInfo, Inventory, NetworkInterface
 
 WILDCARD = re.compile(r"\[!?(.)[^]]*\]|[*?]")
@@ -39,7 +39,7 @@ class _Trial:
     whole: bool
 
 
-def find_site_problems(loaded: LoadedSite) -> tuple[KeyProblem, ...]:
+def find_site_problems(loaded: LoadedSite) -> tuple[KeyValidationProblem, ...]:
     """Return every error in the site's answers, with its position in the site file."""
     found = [*_hardware_addresses(loaded)]
     trials = [
@@ -59,12 +59,12 @@ def find_site_problems(loaded: LoadedSite) -> tuple[KeyProblem, ...]:
     return tuple(dict.fromkeys(found))
 
 
-def _hardware_addresses(loaded: LoadedSite) -> Iterator[KeyProblem]:
+def _hardware_addresses(loaded: LoadedSite) -> Iterator[KeyValidationProblem]:
     for kind, scopes in (("groups", loaded.site.groups), ("machines", loaded.site.machines)):
         for number, scope in enumerate(scopes):
             mac = scope.match.mac or "*"
             if not WILDCARD.search(mac) and not MAC.fullmatch(mac.lower()):
-                yield KeyProblem(
+                yield KeyValidationProblem(
                     (kind, number, "match", "mac"),
                     f'"{mac}" is given, expected a hardware address like "52:54:00:12:34:56"',
                 )
@@ -72,27 +72,29 @@ def _hardware_addresses(loaded: LoadedSite) -> Iterator[KeyProblem]:
 
 def _try(
     db: sqlite3.Connection, loaded: LoadedSite, trial: _Trial, facts: MachineFacts
-) -> Iterator[KeyProblem]:
+) -> Iterator[KeyValidationProblem]:
     tree: Tree = {}
     try:
-        matched = match.matching_tables(loaded.site, facts)
-        tree = merge_layers(answers.list_answer_layers(loaded, matched))
+        matched = match.find_matching_site_entries(loaded.site, facts)
+        tree = merge_layers(answers.list_applicable_answer_tables(loaded, matched))
         machine = machines.find_or_add(db, facts, "")
         # Only new machines are counted when one is added, and forgotten when there are many.
         db.execute("UPDATE machines SET state = 'held' WHERE id = ?", (machine.id,))
-        content = answers.render_content(db, loaded, matched, machine, facts)
+        content = answers.render_unvalidated_answer(db, loaded, matched, machine, facts)
         text = json.dumps(content).encode()
-        rendered = answers.check_rendered(text, machine.name)
+        rendered = answers.validate_rendered_answer(text, machine.name)
         if trial.whole:
             answers.record_served_answer(db, machine, matched, rendered, "")
     except TemplateProblem as error:
         yield error.problem
     except AnswerError as error:
-        yield from locate_problems(error.problems, tree, trial.path if trial.whole else None)
+        yield from map_problems_to_site_keys(
+            error.problems, tree, trial.path if trial.whole else None
+        )
     except SlipwayError as error:
         # Only the names of real nodes have to be those of their cluster.
         if trial.whole or not isinstance(error, NotAClusterNodeError):
-            yield KeyProblem(trial.path, error.message)
+            yield KeyValidationProblem(trial.path, error.message)
 
 
 def _with_all_variables(loaded: LoadedSite) -> LoadedSite:
@@ -114,7 +116,7 @@ def _facts(wanted: Match | None, number: int) -> MachineFacts:
             mac = wanted.mac.lower()
         serial = _fitting(wanted.serial) or serial
         uuid = _fitting(wanted.uuid).lower() or uuid
-    posted = json.loads(json.dumps(build_host_identity(_inventory(mac, serial, uuid))))
+    posted = json.loads(json.dumps(build_answer_request_body(_inventory(mac, serial, uuid))))
     for pointer, pattern in (wanted.identity if wanted else {}).items():
         _put(posted, pointer.split("/")[1:], _fitting(pattern))
     return MachineFacts((mac,), serial, uuid, posted)

@@ -66,7 +66,7 @@ class StoreError(SlipwayError):
     """The state cannot be read or written."""
 
 
-class Store:
+class StateDatabase:
     """The state file. A change is a function of a connection, and is rolled back if it raises."""
 
     def __init__(self, path: Path) -> None:

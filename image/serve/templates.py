@@ -12,7 +12,7 @@ import jinja2
 from jinja2.sandbox import ImmutableSandboxedEnvironment
 
 from installer.answers.positions import KeyPath
-from installer.answers.problems import KeyProblem, format_key_path
+from installer.answers.problems import KeyValidationProblem, format_key_path
 from installer.answers.schema_index import SchemaIndex
 
 ENVIRONMENT = ImmutableSandboxedEnvironment(undefined=jinja2.StrictUndefined, autoescape=False)
@@ -24,13 +24,13 @@ NOT_TEXT = ({"integer"}, {"number"}, {"boolean"}, {"integer", "number"})
 class TemplateProblem(Exception):
     """A template cannot be rendered for this machine."""
 
-    def __init__(self, problem: KeyProblem) -> None:
+    def __init__(self, problem: KeyValidationProblem) -> None:
         super().__init__(problem.message)
         self.problem = problem
 
 
 @dataclass(frozen=True)
-class Leaf:
+class SiteFileValue:
     """A value in the site file that is not a table, with its key path."""
 
     path: KeyPath
@@ -56,33 +56,33 @@ def _lay(tree: Tree, layer: Mapping[str, Any], path: KeyPath) -> None:
                 below = tree[key] = {}
             _lay(below, value, (*path, key))
         else:
-            tree[key] = Leaf((*path, key), value)
+            tree[key] = SiteFileValue((*path, key), value)
 
 
-def locate_problems(
-    found: Iterable[KeyProblem], tree: Tree, table: KeyPath | None
-) -> Iterator[KeyProblem]:
+def map_problems_to_site_keys(
+    found: Iterable[KeyValidationProblem], tree: Tree, table: KeyPath | None
+) -> Iterator[KeyValidationProblem]:
     """Map an answer's errors to the keys of the site file that produced them.
 
     `table` is the key path for errors about keys that the site file lacks; None omits those errors.
     """
     for problem in found:
         if place := _place(tree, problem.path):
-            yield KeyProblem(place, problem.message)
+            yield KeyValidationProblem(place, problem.message)
         elif table is not None:
-            yield KeyProblem(table, f"{format_key_path(problem.path)}: {problem.message}")
+            yield KeyValidationProblem(table, f"{format_key_path(problem.path)}: {problem.message}")
 
 
 def _place(tree: Tree, path: KeyPath) -> KeyPath | None:
     """Return the site file's key path for the answer's value at this path, if it has one."""
-    node: Tree | Leaf = tree
+    node: Tree | SiteFileValue = tree
     for depth, step in enumerate(path):
-        if isinstance(node, Leaf):
+        if isinstance(node, SiteFileValue):
             return (*node.path, *path[depth:])
         if step not in node:
             return None
         node = node[str(step)]
-    return node.path if isinstance(node, Leaf) else None
+    return node.path if isinstance(node, SiteFileValue) else None
 
 
 def render_tree(tree: Tree, values: Mapping[str, object], allowed: SchemaIndex) -> dict[str, Any]:
@@ -94,7 +94,7 @@ def render_tree(tree: Tree, values: Mapping[str, object], allowed: SchemaIndex) 
 
 
 def _render(
-    node: Tree | Leaf, values: Mapping[str, object], allowed: SchemaIndex, key: KeyPath
+    node: Tree | SiteFileValue, values: Mapping[str, object], allowed: SchemaIndex, key: KeyPath
 ) -> object:
     if isinstance(node, dict):
         return {name: _render(x, values, allowed, (*key, name)) for name, x in node.items()}
@@ -130,7 +130,7 @@ def render_text(template: str, path: KeyPath, values: Mapping[str, object]) -> s
     except Exception as error:
         # A template is a program: any error of Python may come out of it.
         message = f"the template cannot be rendered: {error}"
-        raise TemplateProblem(KeyProblem(path, message)) from None
+        raise TemplateProblem(KeyValidationProblem(path, message)) from None
 
 
 @lru_cache(COMPILED)

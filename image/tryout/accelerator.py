@@ -9,7 +9,7 @@ from pathlib import Path
 
 from agent.core.errors import CommandTimeout
 from agent.core.process import run
-from image.tryout.dilation import DILATION_FACTOR, Dilation
+from image.tryout.dilation import DILATION_FACTOR, SlowedVmClock
 from image.tryout.qemu_command import KVM, TCG, Accelerator
 from image.tryout.spec import VmSpec
 
@@ -41,11 +41,13 @@ def detect_accelerator(kernel: Path) -> Accelerator:
     return TCG
 
 
-def start_dilation(accelerator: Accelerator, factor: int) -> Dilation | None:
+def create_slowed_vm_clock(accelerator: Accelerator, factor: int) -> SlowedVmClock | None:
     """Return a time dilation that starts now, or None if the VMs are not emulated."""
-    return Dilation(factor, datetime.now(UTC)) if accelerator == TCG else None
+    return SlowedVmClock(factor, datetime.now(UTC)) if accelerator == TCG else None
 
 
-def with_dilation(spec: VmSpec, accelerator: Accelerator) -> VmSpec:
+def add_slowed_clock_to_spec(spec: VmSpec, accelerator: Accelerator) -> VmSpec:
     """Return the spec with its own time dilation, unless it already shares one with other VMs."""
-    return replace(spec, dilation=spec.dilation or start_dilation(accelerator, DILATION_FACTOR))
+    return replace(
+        spec, dilation=spec.dilation or create_slowed_vm_clock(accelerator, DILATION_FACTOR)
+    )

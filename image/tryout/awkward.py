@@ -23,7 +23,7 @@ CLOCK_ERROR_SECONDS = 8 * 3600
 POLL_SECONDS = 15
 
 
-def make_awkward(spec: VmSpec) -> VmSpec:
+def make_quirky_hardware_spec(spec: VmSpec) -> VmSpec:
     """Return the spec of such a server, with the same disks and forwarded ports."""
     [nic] = spec.nics
     assert isinstance(nic.network, UserNetwork)

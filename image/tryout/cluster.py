@@ -11,7 +11,12 @@ from pathlib import Path
 from typing import Any
 
 from image.tryout import accelerator, iso
-from image.tryout.fleet import EmulatedMember, install_fleet, make_fleet_answers, make_fleet_specs
+from image.tryout.fleet import (
+    EmulatedMember,
+    install_fleet_from_iso,
+    make_fleet_answers,
+    make_fleet_specs,
+)
 from image.tryout.serial import ConsoleLine
 from image.tryout.single_node import SLIPWAY_LINE, describe_host
 from image.tryout.spec import FirmwareName
@@ -33,11 +38,11 @@ def try_cluster(count: int, firmware: FirmwareName, *, keep: bool, folder: Path)
     print(f"{image.name}: {firmware}, {count} servers, {chosen.name}", flush=True)
     specs = tuple(replace(spec, outlive=keep) for spec in make_fleet_specs(count, firmware))
     answers = make_fleet_answers(count, key.public)
-    with install_fleet(
+    with install_fleet_from_iso(
         specs, answers, image, key, chosen, folder, on_line=print_console_line
     ) as members:
         state = members[0].wait_for(
-            make_completeness_check(count), SETTLE_TIMEOUT, "all members, and HA"
+            make_cluster_ready_predicate(count), SETTLE_TIMEOUT, "all members, and HA"
         )
         print(members[0].ssh.output("slipway", "cluster", "status"))
         report = folder / "report.json"
@@ -59,7 +64,7 @@ def try_cluster(count: int, firmware: FirmwareName, *, keep: bool, folder: Path)
             shutil.rmtree(folder / spec.name / "disks")
 
 
-def make_completeness_check(count: int) -> Callable[[dict[str, Any]], bool]:
+def make_cluster_ready_predicate(count: int) -> Callable[[dict[str, Any]], bool]:
     """Return a predicate for a cluster status with HA enabled and `count` members online."""
 
     def check(state: dict[str, Any]) -> bool:

@@ -21,7 +21,7 @@ DILATION_FACTOR = 4
 
 
 @dataclass(frozen=True)
-class Dilation:
+class SlowedVmClock:
     """A slowed-down clock. VMs that communicate must share one.
 
     Attributes:
@@ -37,7 +37,9 @@ class Dilation:
         return self.since + (now - self.since) / self.factor
 
 
-def wrap_with_dilation(argv: Sequence[str], dilation: Dilation | None, now: datetime) -> list[str]:
+def wrap_with_slowed_clock(
+    argv: Sequence[str], dilation: SlowedVmClock | None, now: datetime
+) -> list[str]:
     """Wrap a QEMU command to run with this dilation, if any. It affects only emulated VMs."""
     if dilation is None:
         return list(argv)

@@ -19,15 +19,15 @@ from typing import Any, TypeVar
 
 from agent.cluster import kit
 from agent.core.errors import CommandTimeout
-from image.tryout.accelerator import start_dilation
+from image.tryout.accelerator import create_slowed_vm_clock
 from image.tryout.answers import AnswerTables, make_answer
 from image.tryout.dilation import DILATION_FACTOR
 from image.tryout.install import (
     LOGIN_TIMEOUT,
     SSH_PORT,
     WEB_PORT,
+    ExpectedConsoleLine,
     InstalledNode,
-    Milestone,
     find_free_port,
     install_node,
     wait_for_milestones,
@@ -62,9 +62,9 @@ POLL_INTERVAL = 10.0
 # A node's watchdog resets it 10 seconds after it loses contact with the others.
 RESET_TIMEOUT = 150.0
 MEMBER_MILESTONES = (
-    Milestone("agent_started", "slipway-agent: started", 600),
-    Milestone("member", "slipway-agent: step cluster done", JOIN_TIMEOUT),
-    Milestone("ready", "slipway-agent: ready", JOIN_TIMEOUT),
+    ExpectedConsoleLine("agent_started", "slipway-agent: started", 600),
+    ExpectedConsoleLine("member", "slipway-agent: step cluster done", JOIN_TIMEOUT),
+    ExpectedConsoleLine("ready", "slipway-agent: ready", JOIN_TIMEOUT),
 )
 # A node that waits for others says "not ready" and tries again.
 FAILURE_PATTERN = r"slipway-agent: failed: .*|Kernel panic"
@@ -114,7 +114,7 @@ def make_fleet_answers(
     """Return an answer for each server, from a new kit with HA enabled."""
     names = [node_name(number) for number in range(1, count + 1)]
     addresses = {node_name(number): link_address(number) for number in range(1, count + 1)}
-    tables = kit.create_kit(CLUSTER, names, addresses, datetime.now(UTC))
+    tables = kit.create_answer_cluster_sections(CLUSTER, names, addresses, datetime.now(UTC))
     return tuple(
         _answer(number, tomllib.loads(tables[name].table())["cluster"], public_key, layout)
         for number, name in enumerate(names, start=1)
@@ -214,7 +214,7 @@ class EmulatedMember:
         self.machine.qmp.wait_event("WATCHDOG", RESET_TIMEOUT * self.installed.spec.slowness)
 
 
-def install_fleet(
+def install_fleet_from_iso(
     specs: Sequence[VmSpec],
     answers: Sequence[AnswerTables],
     image: Path,
@@ -223,7 +223,7 @@ def install_fleet(
     folder: Path,
     on_line: FleetConsoleListener = lambda _name, _line: None,
 ) -> AbstractContextManager[tuple[EmulatedMember, ...]]:
-    """Power on blank servers together, and install them from the ISO image. See `run_fleet`."""
+    """Power on blank servers together, and install them from the ISO image."""
 
     def installed(spec: VmSpec, wanted: AnswerTables) -> tuple[InstalledNode, float]:
         listener = partial(on_line, spec.name)
@@ -231,11 +231,11 @@ def install_fleet(
             spec, wanted, image, key, accelerator, folder / spec.name, on_line=listener
         )
 
-    return run_fleet(specs, answers, installed, accelerator, on_line)
+    return install_and_boot_fleet(specs, answers, installed, accelerator, on_line)
 
 
 @contextmanager
-def run_fleet(
+def install_and_boot_fleet(
     specs: Sequence[VmSpec],
     answers: Sequence[AnswerTables],
     installed: Callable[[VmSpec, AnswerTables], tuple[InstalledNode, float | None]],
@@ -247,7 +247,7 @@ def run_fleet(
     Their `seconds` are host time since power-on. VMs without `outlive` are powered off at the end
     of the block. Raises LabError.
     """
-    dilation = start_dilation(accelerator, DILATION_FACTOR)
+    dilation = create_slowed_vm_clock(accelerator, DILATION_FACTOR)
     with ExitStack() as running, ThreadPoolExecutor(len(specs)) as pool:
 
         def bring_up(spec: VmSpec, wanted: AnswerTables) -> EmulatedMember:

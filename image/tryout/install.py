@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from image.tryout.accelerator import with_dilation
+from image.tryout.accelerator import add_slowed_clock_to_spec
 from image.tryout.answer_volume import create_fat_volume
 from image.tryout.answers import AnswerTables, format_answer_toml
 from image.tryout.errors import EmulationTimeoutError
@@ -19,9 +19,9 @@ from image.tryout.serial import ConsoleLine, SerialConsole
 from image.tryout.spec import (
     DiskSpec,
     FirmwareName,
-    MediumSpec,
     NicSpec,
     PortForward,
+    RemovableDriveSpec,
     UserNetwork,
     VmSpec,
 )
@@ -40,7 +40,7 @@ SCREENSHOT_SECONDS = 5.0
 
 
 @dataclass(frozen=True)
-class Milestone:
+class ExpectedConsoleLine:
     """An expected console line of the installer or the agent. `limit` is its timeout in seconds."""
 
     name: str
@@ -49,17 +49,17 @@ class Milestone:
 
 
 INSTALLER_MILESTONES = (
-    Milestone("installer_started", "slipway-installer: started", 600),
-    Milestone("plan_made", "slipway-installer: plan made", 300),
-    Milestone("disks_ready", "slipway-installer: disks ready", 600),
-    Milestone("image_unpacked", "slipway-installer: image unpacked", 1800),
-    Milestone("installed", "slipway-installer: installed", 600),
+    ExpectedConsoleLine("installer_started", "slipway-installer: started", 600),
+    ExpectedConsoleLine("plan_made", "slipway-installer: plan made", 300),
+    ExpectedConsoleLine("disks_ready", "slipway-installer: disks ready", 600),
+    ExpectedConsoleLine("image_unpacked", "slipway-installer: image unpacked", 1800),
+    ExpectedConsoleLine("installed", "slipway-installer: installed", 600),
 )
 LAST_MENU_ENTRY = "shell, nothing is installed"
 INSTALLER_FAILED = r"slipway-installer: failed: .*|Kernel panic"
 AGENT_MILESTONES = (
-    Milestone("agent_started", "slipway-agent: started", 1200),
-    Milestone("ready", "slipway-agent: ready", 1200),
+    ExpectedConsoleLine("agent_started", "slipway-agent: started", 1200),
+    ExpectedConsoleLine("ready", "slipway-agent: ready", 1200),
 )
 AGENT_FAILED = r"slipway-agent: (failed|not ready): .*|Kernel panic"
 
@@ -113,7 +113,10 @@ class InstalledNode:
 
 
 def wait_for_milestones(
-    serial: SerialConsole, milestones: tuple[Milestone, ...], failed: str, patience: float = 1.0
+    serial: SerialConsole,
+    milestones: tuple[ExpectedConsoleLine, ...],
+    failed: str,
+    patience: float = 1.0,
 ) -> dict[str, float]:
     """Wait for each milestone in turn, and return its seconds since power-on by name.
 
@@ -167,10 +170,13 @@ def install_node(
             is one, and otherwise its first entry.
     """
     volume = create_fat_volume(folder / "answer.img", {"answer.toml": format_answer_toml(answer)})
-    media = (MediumSpec(iso), MediumSpec(volume, "usb", boot=False))
+    media = (RemovableDriveSpec(iso), RemovableDriveSpec(volume, "usb", boot=False))
     home = folder / "disks"
     live = replace(
-        with_dilation(spec, accelerator), media=media, stop_at_reboot=True, write_cache=False
+        add_slowed_clock_to_spec(spec, accelerator),
+        media=media,
+        stop_at_reboot=True,
+        write_cache=False,
     )
     with QemuVm(live, home, folder / "install", accelerator, on_line=on_line) as machine:
         if menu_key:

@@ -16,7 +16,7 @@ from types import TracebackType
 from typing import Self
 
 from agent.core.process import run
-from image.tryout.dilation import wrap_with_dilation
+from image.tryout.dilation import wrap_with_slowed_clock
 from image.tryout.errors import EmulationError
 from image.tryout.qemu_command import FIRMWARE, Accelerator, make_qemu_command, make_rtc_arguments
 from image.tryout.qmp import QmpClient
@@ -71,7 +71,7 @@ class QemuVm:
         )
         now = datetime.now(UTC)
         argv = make_qemu_command(spec, self.paths, accelerator) + make_rtc_arguments(spec, now)
-        argv = wrap_with_dilation(argv, spec.dilation, now)
+        argv = wrap_with_slowed_clock(argv, spec.dilation, now)
         if not spec.outlive:
             argv = ["setpriv", "--pdeathsig", "KILL", "--", *argv]
         self._process = self._start(argv)

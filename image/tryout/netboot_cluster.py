@@ -14,8 +14,8 @@ from typing import Any
 
 from image.serve.paths import OUT
 from image.tryout import fleet
-from image.tryout.accelerator import detect_accelerator, start_dilation
-from image.tryout.cluster import SETTLE_TIMEOUT, make_completeness_check, print_console_line
+from image.tryout.accelerator import create_slowed_vm_clock, detect_accelerator
+from image.tryout.cluster import SETTLE_TIMEOUT, make_cluster_ready_predicate, print_console_line
 from image.tryout.dilation import DILATION_FACTOR
 from image.tryout.install import INSTALLER_MILESTONES, LOGIN_TIMEOUT, SSH_PORT, wait_for_milestones
 from image.tryout.machine import QemuVm
@@ -25,10 +25,10 @@ from image.tryout.netboot_server import (
     REPORT_TIMEOUT,
     SERVER_URL,
     TIMEOUT_FACTOR,
-    read_server_states,
+    read_machine_install_states,
     run_netboot_server,
 )
-from image.tryout.segment import BRIDGE, HOST_ADDRESS, LEASES, NETWORK, enter_private_segment
+from image.tryout.segment import BRIDGE, HOST_ADDRESS, LEASES, NETWORK, enter_test_network_namespace
 from image.tryout.single_node import describe_host
 from image.tryout.spec import DiskSpec, FirmwareName, NicSpec, TapNetwork, VmSpec
 from image.tryout.ssh import SshLogin, ensure_key_pair
@@ -97,13 +97,13 @@ def wait_until_ready(machine: QemuVm) -> dict[str, float]:
     )
 
 
-def wait_until_complete(node: SshLogin, count: int) -> dict[str, Any]:
+def wait_for_ha_and_all_members(node: SshLogin, count: int) -> dict[str, Any]:
     """Wait until the node reports HA and `count` online members. Raises LabTimeout."""
     node.wait_until_up(LOGIN_TIMEOUT)
 
     def attempt() -> dict[str, Any] | None:
         state = fleet.read_cluster_status(node)
-        return state if state and make_completeness_check(count)(state) else None
+        return state if state and make_cluster_ready_predicate(count)(state) else None
 
     limit, interval = (int(node.patience * x) for x in (SETTLE_TIMEOUT, fleet.POLL_INTERVAL))
     return wait_until(attempt, limit, "all members, and HA", where=node.host, interval=interval)
@@ -123,12 +123,12 @@ def run_netboot_cluster(
     accelerator = detect_accelerator(OUT / "netboot/live/vmlinuz")
     text = make_site_file(count, key.public)
     print(f"netboot: {firmware}, {count} servers, {accelerator.name}\n\n{text}", flush=True)
-    dilation = start_dilation(accelerator, DILATION_FACTOR)
+    dilation = create_slowed_vm_clock(accelerator, DILATION_FACTOR)
     specs = [replace(spec, dilation=dilation) for spec in make_netboot_specs(count, firmware)]
     networks = (nic.network for spec in specs for nic in spec.nics)
     with ExitStack() as stack:
         stack.enter_context(
-            enter_private_segment([x.tap for x in networks if isinstance(x, TapNetwork)])
+            enter_test_network_namespace([x.tap for x in networks if isinstance(x, TapNetwork)])
         )
         stack.enter_context(run_netboot_server(folder / "server", text))
         running = [
@@ -145,14 +145,14 @@ def run_netboot_cluster(
         ]
         seconds = {machine.spec.name: wait_until_ready(machine) for machine in running}
         wait_until(
-            lambda: read_server_states() == ["ready"] * count or None,
+            lambda: read_machine_install_states() == ["ready"] * count or None,
             REPORT_TIMEOUT * specs[0].slowness,
             "every node to report that it is ready",
             where=SERVER_URL,
             interval=2,
         )
         first = SshLogin(SSH_PORT, key, make_node_address(0), patience=specs[0].slowness)
-        state = wait_until_complete(first, count)
+        state = wait_for_ha_and_all_members(first, count)
         print(first.output("slipway", "cluster", "status"))
         yield {
             "firmware": firmware,

@@ -66,7 +66,7 @@ def run_netboot_server(folder: Path, site: str) -> Iterator[Path]:
             raise
 
 
-def read_server_states() -> list[str] | None:
+def read_machine_install_states() -> list[str] | None:
     """Return the state of each server that has booted, or None while the API is unavailable."""
     body = _get("/api/machines")
     return [server["state"] for server in json.loads(body)["machines"]] if body else None

@@ -11,8 +11,8 @@ from pathlib import Path
 from image.tryout.spec import (
     DiskSpec,
     FirmwareName,
-    MediumSpec,
     NicSpec,
+    RemovableDriveSpec,
     TapNetwork,
     UserNetwork,
     VmPaths,
@@ -157,7 +157,7 @@ def _disk(number: int, disk: DiskSpec, paths: VmPaths, spec: VmSpec) -> Iterator
     )
 
 
-def _medium(number: int, medium: MediumSpec) -> Iterator[str]:
+def _medium(number: int, medium: RemovableDriveSpec) -> Iterator[str]:
     name = f"medium{number}"
     image = f"format=raw,readonly=on,file={_quoted(medium.image)}"
     device = {"cdrom": "ide-cd", "usb": "usb-storage,bus=usb.0"}[medium.kind]

@@ -19,7 +19,7 @@ LEASES = ("192.0.2.100", "192.0.2.120")
 
 
 @contextmanager
-def enter_private_segment(taps: Sequence[str], idle: Sequence[str] = ()) -> Iterator[None]:
+def enter_test_network_namespace(taps: Sequence[str], idle: Sequence[str] = ()) -> Iterator[None]:
     """Create the segment, and move this thread into its namespace for the block. Needs root.
 
     Args:

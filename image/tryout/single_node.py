@@ -12,7 +12,7 @@ from pathlib import Path
 
 from image.tryout import accelerator, iso
 from image.tryout.answers import make_answer
-from image.tryout.awkward import make_awkward, poll_until_ready
+from image.tryout.awkward import make_quirky_hardware_spec, poll_until_ready
 from image.tryout.install import (
     LOGIN_TIMEOUT,
     InstalledNode,
@@ -52,7 +52,7 @@ def try_single_node(
     print(f"{image.name}: {firmware}, {layout}, {chosen.name}", flush=True)
     spec = replace(make_node_spec("try", firmware, LAYOUTS[layout]), outlive=keep)
     if awkward:
-        spec = make_awkward(spec)
+        spec = make_quirky_hardware_spec(spec)
         print(f"The server has no serial port. See {folder}/install/screen.png", flush=True)
     wanted = make_answer(LAYOUTS[layout], key.public, dhcp=awkward)
     node, power_on = install_node(spec, wanted, image, key, chosen, folder, on_line=_show)

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
-from image.tryout.dilation import Dilation
+from image.tryout.dilation import SlowedVmClock
 
 MIB = 1 << 20
 GIB = 1 << 30
@@ -99,7 +99,7 @@ class NicSpec:
 
 
 @dataclass(frozen=True)
-class MediumSpec:
+class RemovableDriveSpec:
     """A read-only CD or USB drive. With `boot`, the firmware boots from it."""
 
     image: Path
@@ -141,7 +141,7 @@ class VmSpec:
     cpus: int = 1
     disks: tuple[DiskSpec, ...] = ()
     nics: tuple[NicSpec, ...] = ()
-    media: tuple[MediumSpec, ...] = ()
+    media: tuple[RemovableDriveSpec, ...] = ()
     kernel: DirectKernel | None = None
     stop_at_reboot: bool = False
     incoming: Path | None = None
@@ -149,7 +149,7 @@ class VmSpec:
     serial_port: bool = True
     rtc_offset: int = 0
     outlive: bool = False
-    dilation: Dilation | None = None
+    dilation: SlowedVmClock | None = None
     write_cache: bool = False
     extra: tuple[str, ...] = ()
 

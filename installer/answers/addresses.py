@@ -66,7 +66,7 @@ def parse_subnet(value: object) -> IpNetwork:
         raise invalid_value_error('a network without host bits, like "10.0.0.0/8"') from error
 
 
-def check_link_name(name: str) -> str:
+def check_interface_name(name: str) -> str:
     """Return the interface name, or raise PydanticCustomError if it is reserved."""
     if name in RESERVED_LINK_NAMES:
         raise invalid_value_error(f"another name; {name} is reserved")
@@ -99,7 +99,7 @@ RouteDestination = Annotated[IpNetwork, *_parsed(parse_subnet, "ip-network")]
 LinkName = Annotated[
     str,
     Field(pattern=LINK_NAME_PATTERN, max_length=MAX_LINK_NAME_LENGTH),
-    AfterValidator(check_link_name),
+    AfterValidator(check_interface_name),
 ]
 MacAddress = Annotated[str, Field(pattern=MAC_PATTERN), AfterValidator(str.lower)]
 Domain = Annotated[str, AfterValidator(check_domain)]

@@ -11,7 +11,7 @@ from agent.core.field_types import ClusterName, Host, Name, invalid_value_error,
 from installer.answers.addresses import (
     LINK_NAME_PATTERN,
     MAX_LINK_NAME_LENGTH,
-    check_link_name,
+    check_interface_name,
     parse_subnet,
 )
 from installer.answers.table import AnswerTable, HttpUrl, SingleLine, conflict_error
@@ -26,7 +26,7 @@ LINK_NAME_REGEX = re.compile(LINK_NAME_PATTERN)
 def _normalize_link(value: str) -> str:
     """Normalize an IP address, a network or an interface name. Raises PydanticCustomError."""
     if LINK_NAME_REGEX.fullmatch(value) and len(value) <= MAX_LINK_NAME_LENGTH:
-        return check_link_name(value)
+        return check_interface_name(value)
     for parse in (parse_address, parse_subnet):
         try:
             return str(parse(value))

@@ -50,7 +50,9 @@ def _decode(value: str) -> str:
     return text.strip("\0 \n")
 
 
-def query_dns_records(resolver: dns.resolver.Resolver | None = None) -> DiscoveredServer | None:
+def discover_answer_server_by_dns(
+    resolver: dns.resolver.Resolver | None = None,
+) -> DiscoveredServer | None:
     """Query the TXT records in each search domain. A failed query counts as a missing record.
 
     Args:

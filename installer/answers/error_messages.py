@@ -8,14 +8,20 @@ from typing import Any
 from pydantic_core import ErrorDetails
 
 from installer.answers.positions import KeyPath
-from installer.answers.problems import KeyProblem, format_given_value, suggest_close_match
+from installer.answers.problems import (
+    KeyValidationProblem,
+    format_value_hiding_secrets,
+    suggest_close_match,
+)
 from installer.answers.schema_index import SchemaIndex, collect_choices, describe_allowed_values
 
 # An unknown-key error lists the valid keys only if there are at most this many.
 MAX_LISTED_KEYS = 20
 
 
-def explain_validation_error(error: ErrorDetails, data: object, allowed: SchemaIndex) -> KeyProblem:
+def explain_validation_error(
+    error: ErrorDetails, data: object, allowed: SchemaIndex
+) -> KeyValidationProblem:
     """Describe an error: its key in `data`, the given value, and the allowed values."""
     explainer = EXPLAINERS_BY_ERROR_TYPE.get(error["type"], _explain_value)
     if error["loc"][-1:] == ("[key]",):
@@ -37,62 +43,76 @@ def find_key_path(data: object, location: tuple[str | int, ...]) -> KeyPath:
     return path
 
 
-def _explain_missing(error: ErrorDetails, data: object, allowed: SchemaIndex) -> KeyProblem:
+def _explain_missing(
+    error: ErrorDetails, data: object, allowed: SchemaIndex
+) -> KeyValidationProblem:
     path = (*find_key_path(data, error["loc"][:-1]), error["loc"][-1])
     return _missing(path, allowed)
 
 
-def _explain_missing_tag(error: ErrorDetails, data: object, allowed: SchemaIndex) -> KeyProblem:
+def _explain_missing_tag(
+    error: ErrorDetails, data: object, allowed: SchemaIndex
+) -> KeyValidationProblem:
     tag = error["ctx"]["discriminator"].strip("'")
     return _missing((*find_key_path(data, error["loc"]), tag), allowed)
 
 
-def _missing(path: KeyPath, allowed: SchemaIndex) -> KeyProblem:
+def _missing(path: KeyPath, allowed: SchemaIndex) -> KeyValidationProblem:
     meaning = allowed.meaning(path)
     expected = describe_allowed_values(allowed.at(path)) + (f" ({meaning})" if meaning else "")
-    return KeyProblem(path, f"is missing, expected {expected}")
+    return KeyValidationProblem(path, f"is missing, expected {expected}")
 
 
-def _explain_unknown_tag(error: ErrorDetails, data: object, allowed: SchemaIndex) -> KeyProblem:
+def _explain_unknown_tag(
+    error: ErrorDetails, data: object, allowed: SchemaIndex
+) -> KeyValidationProblem:
     tag = error["ctx"]["discriminator"].strip("'")
     path = (*find_key_path(data, error["loc"]), tag)
     return _invalid_value(path, error["ctx"]["tag"], allowed)
 
 
-def _explain_unknown(error: ErrorDetails, data: object, allowed: SchemaIndex) -> KeyProblem:
+def _explain_unknown(
+    error: ErrorDetails, data: object, allowed: SchemaIndex
+) -> KeyValidationProblem:
     path = find_key_path(data, error["loc"])
     key, known = str(path[-1]), allowed.keys(path[:-1])
     members = [str(step) for step in error["loc"] if step not in path]
     if key.replace("_", "-") != key and key.replace("_", "-") in known:
-        return KeyProblem(path, f"is given twice, also as {key.replace('_', '-')}")
+        return KeyValidationProblem(path, f"is given twice, also as {key.replace('_', '-')}")
     if key in known:
-        return KeyProblem(
+        return KeyValidationProblem(
             path, f'is not allowed with "{members[-1]}"' if members else "is given twice"
         )
     if key.partition(".")[0] in known:
-        return KeyProblem(path, f"is one key because of its quotes: write {key} without them")
+        return KeyValidationProblem(
+            path, f"is one key because of its quotes: write {key} without them"
+        )
     hint = suggest_close_match(key, known)
     if not hint and len(known) <= MAX_LISTED_KEYS:
         hint = f", expected one of {', '.join(sorted(known))}"
-    return KeyProblem(path, f"is not a known key{hint}")
+    return KeyValidationProblem(path, f"is not a known key{hint}")
 
 
-def _explain_conflict(error: ErrorDetails, data: object, allowed: SchemaIndex) -> KeyProblem:
-    return KeyProblem(find_key_path(data, error["loc"]), str(error["ctx"]["message"]))
+def _explain_conflict(
+    error: ErrorDetails, data: object, allowed: SchemaIndex
+) -> KeyValidationProblem:
+    return KeyValidationProblem(find_key_path(data, error["loc"]), str(error["ctx"]["message"]))
 
 
-def _explain_refused(error: ErrorDetails, data: object, allowed: SchemaIndex) -> KeyProblem:
+def _explain_refused(
+    error: ErrorDetails, data: object, allowed: SchemaIndex
+) -> KeyValidationProblem:
     path = find_key_path(data, error["loc"])
     return _invalid_value(path, error["input"], allowed, str(error["ctx"]["allowed"]))
 
 
-def _explain_name(error: ErrorDetails, data: object, allowed: SchemaIndex) -> KeyProblem:
-    return KeyProblem(
+def _explain_name(error: ErrorDetails, data: object, allowed: SchemaIndex) -> KeyValidationProblem:
+    return KeyValidationProblem(
         find_key_path(data, error["loc"][:-1]), f"cannot be a name here: {error['msg']}"
     )
 
 
-def _explain_value(error: ErrorDetails, data: object, allowed: SchemaIndex) -> KeyProblem:
+def _explain_value(error: ErrorDetails, data: object, allowed: SchemaIndex) -> KeyValidationProblem:
     path = find_key_path(data, error["loc"])
     return _invalid_value(
         path, error["input"], allowed, describe_allowed_values(allowed.at(path)) or error["msg"]
@@ -101,18 +121,21 @@ def _explain_value(error: ErrorDetails, data: object, allowed: SchemaIndex) -> K
 
 def _invalid_value(
     path: KeyPath, given: Any, allowed: SchemaIndex, expected: str = ""
-) -> KeyProblem:
+) -> KeyValidationProblem:
     nodes = allowed.at(path)
     secret = allowed.is_secret(path)
     choices = [str(choice) for choice in collect_choices(nodes)]
     hint = "" if secret or len(choices) < 2 else suggest_close_match(given, choices)
     expected = expected or describe_allowed_values(nodes)
-    return KeyProblem(
-        path, f"{format_given_value(given, nodes, secret)} is given, expected {expected}{hint}"
+    return KeyValidationProblem(
+        path,
+        f"{format_value_hiding_secrets(given, nodes, secret)} is given, expected {expected}{hint}",
     )
 
 
-EXPLAINERS_BY_ERROR_TYPE: dict[str, Callable[[ErrorDetails, object, SchemaIndex], KeyProblem]] = {
+EXPLAINERS_BY_ERROR_TYPE: dict[
+    str, Callable[[ErrorDetails, object, SchemaIndex], KeyValidationProblem]
+] = {
     "missing": _explain_missing,
     "extra_forbidden": _explain_unknown,
     "union_tag_not_found": _explain_missing_tag,

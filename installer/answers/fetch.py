@@ -30,7 +30,7 @@ ALREADY_INSTALLED_STATUS = HTTPStatus.CONFLICT
 BOOT_FROM_DISK_BODY = {"start": "disk"}
 
 
-class BootFromDiskError(SlipwayError):
+class BootFromDiskRequested(SlipwayError):
     """The answer server told this host to boot the node that is installed on its disks."""
 
 
@@ -69,7 +69,7 @@ def _request_answer(place: AnswerServer, identity: Mapping[str, object]) -> Http
         if reply.status == ALREADY_INSTALLED_STATUS and _has_json_fields(
             reply.content, BOOT_FROM_DISK_BODY
         ):
-            raise BootFromDiskError(
+            raise BootFromDiskRequested(
                 "this host is already installed and must boot from its disk", where=str(place)
             )
         if reply.status not in POST_UNSUPPORTED_STATUSES:

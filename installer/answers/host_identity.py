@@ -29,7 +29,7 @@ DMI_FILES = {
 }
 
 
-def build_host_identity(inventory: Inventory) -> dict[str, object]:
+def build_answer_request_body(inventory: Inventory) -> dict[str, object]:
     """Build the request body for this host. Disk sizes are in bytes, and memory is in MiB."""
     return {
         "$schema": {"version": "1.0"},

@@ -21,7 +21,7 @@ from installer.answers.parse import (
     too_large_error,
 )
 from installer.answers.positions import DocumentFormat, KeyPath
-from installer.answers.problems import AnswerError, KeyProblem
+from installer.answers.problems import AnswerError, KeyValidationProblem
 from installer.answers.schema import Answer, answer_json_schema
 from installer.answers.schema_index import SchemaIndex
 from installer.answers.system import SSH_KEY_PATTERN
@@ -60,9 +60,13 @@ def load_answer(text: bytes, name: str, format: DocumentFormat = "toml") -> Load
     except ValidationError as error:
         raise build_answer_error(error, document, allowed) from None
     spellings = list(_other_spellings(document.data, allowed))
-    if surplus := [KeyProblem(path, "is not a known key") for path, key in spellings if not key]:
+    if surplus := [
+        KeyValidationProblem(path, "is not a known key") for path, key in spellings if not key
+    ]:
         raise document.error(surplus)
-    warnings = [KeyProblem(path, f"is the older spelling of {key}") for path, key in spellings]
+    warnings = [
+        KeyValidationProblem(path, f"is the older spelling of {key}") for path, key in spellings
+    ]
     return LoadedAnswer(answer, tuple(document.lines([*warnings, *_collect_warnings(answer)])))
 
 
@@ -113,18 +117,22 @@ def _other_spellings(
             yield from _other_spellings(value, allowed, (*path, key))
 
 
-def _collect_warnings(answer: Answer) -> Iterator[KeyProblem]:
+def _collect_warnings(answer: Answer) -> Iterator[KeyValidationProblem]:
     if answer.global_.subscription_key is not None:
-        yield KeyProblem(("global", "subscription-key"), "is not used: there are no subscriptions")
+        yield KeyValidationProblem(
+            ("global", "subscription-key"), "is not used: there are no subscriptions"
+        )
     for number, key in enumerate(answer.global_.root_ssh_keys):
         if not SSH_KEY_PATTERN.search(key):
-            yield KeyProblem(("global", "root-ssh-keys", number), "does not look like an SSH key")
+            yield KeyValidationProblem(
+                ("global", "root-ssh-keys", number), "does not look like an SSH key"
+            )
     program, hook = answer.first_boot, answer.post_installation_webhook
     if program and program.url and program.url.startswith("http:"):
-        yield KeyProblem(
+        yield KeyValidationProblem(
             ("first-boot", "url"), "is plain HTTP: the program can be modified in transit"
         )
     if hook and hook.auth_token and hook.url.startswith("http:"):
-        yield KeyProblem(
+        yield KeyValidationProblem(
             ("post-installation-webhook", "url"), "is plain HTTP: the token is sent unencrypted"
         )

@@ -18,7 +18,12 @@ from installer.answers.positions import (
     find_key_positions,
     offset_to_line_and_column,
 )
-from installer.answers.problems import MAX_SHOWN_PROBLEMS, AnswerError, KeyProblem, format_key_path
+from installer.answers.problems import (
+    MAX_SHOWN_PROBLEMS,
+    AnswerError,
+    KeyValidationProblem,
+    format_key_path,
+)
 from installer.answers.text_encoding import decode_text
 
 MAX_ANSWER_BYTES = 1 << 20
@@ -51,11 +56,11 @@ class ParsedDocument:
     data: Any
     positions: KeyPositions
 
-    def error(self, problems: Sequence[KeyProblem], total: int = 0) -> AnswerError:
+    def error(self, problems: Sequence[KeyValidationProblem], total: int = 0) -> AnswerError:
         """Build an error for these problems. `total` is the full count if the list is truncated."""
         return AnswerError(self.name, self.lines(problems), total or len(problems), problems)
 
-    def lines(self, problems: Sequence[KeyProblem]) -> list[str]:
+    def lines(self, problems: Sequence[KeyValidationProblem]) -> list[str]:
         """Format one line per problem, in file order. Long lists are truncated."""
         formatted = []
         ordered = sorted(problems, key=lambda problem: self.positions.offset(problem.path))
@@ -89,9 +94,11 @@ def parse_document(
     data = _parse_toml(text, name) if format == "toml" else _parse_json(text, name)
     document = ParsedDocument(name, data, KeyPositions(text, {}, ()))
     if _too_deep(data):
-        raise document.error([KeyProblem((), TOO_DEEP_MESSAGE)])
+        raise document.error([KeyValidationProblem((), TOO_DEEP_MESSAGE)])
     document = ParsedDocument(name, data, find_key_positions(text, format))
-    problems = [KeyProblem(path, "is given twice") for path in document.positions.repeated]
+    problems = [
+        KeyValidationProblem(path, "is given twice") for path in document.positions.repeated
+    ]
     problems += _check_values(data)
     if problems:
         raise document.error(problems)
@@ -172,19 +179,19 @@ def _values(value: object) -> Sequence[object]:
     return value if isinstance(value, list) else ()
 
 
-def _check_values(data: object) -> Iterator[KeyProblem]:
+def _check_values(data: object) -> Iterator[KeyValidationProblem]:
     """Yield the values that are valid TOML or JSON but that no answer file key accepts."""
     waiting: list[tuple[KeyPath, object]] = [((), data)]
     while waiting:
         path, value = waiting.pop()
         if message := _check_value(value):
-            yield KeyProblem(path, message)
+            yield KeyValidationProblem(path, message)
         if isinstance(value, list):
             waiting += [((*path, number), item) for number, item in enumerate(value)]
         elif isinstance(value, dict):
             for key, item in value.items():
                 if CONTROL_CHARACTERS.search(key):
-                    yield KeyProblem((*path, key), "has a control character in its name")
+                    yield KeyValidationProblem((*path, key), "has a control character in its name")
                 waiting.append(((*path, key), item))
 
 

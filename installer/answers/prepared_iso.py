@@ -20,11 +20,11 @@ MAXIMUM_PROGRAM_BYTES = 1 << 20
 PROGRAM_MAGIC_BYTES = (b"#!", b"\x7fELF")
 
 
-def read_prepared_source(path: Path = SOURCE_PATH) -> PreparedSource:
+def read_embedded_answer_location(path: Path = SOURCE_PATH) -> PreparedSource:
     """Read the prepared answer location, which is empty without the file. Raises SourceError."""
     try:
         return (
-            parse_prepared_source(path.read_bytes(), str(path))
+            parse_embedded_answer_location(path.read_bytes(), str(path))
             if path.exists()
             else PreparedSource()
         )
@@ -32,7 +32,7 @@ def read_prepared_source(path: Path = SOURCE_PATH) -> PreparedSource:
         raise AnswerSourceError(f"cannot be read: {error.strerror}", where=str(path)) from None
 
 
-def parse_prepared_source(content: bytes, name: str) -> PreparedSource:
+def parse_embedded_answer_location(content: bytes, name: str) -> PreparedSource:
     """Parse source.toml. `name` identifies the file in messages. Raises SourceError."""
     try:
         return PreparedSource.model_validate(tomllib.loads(content.decode()))

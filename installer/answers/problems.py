@@ -19,7 +19,7 @@ MAX_SHOWN_PROBLEMS = 40
 
 
 @dataclass(frozen=True)
-class KeyProblem:
+class KeyValidationProblem:
     """One problem at a key of the document."""
 
     path: KeyPath
@@ -35,7 +35,11 @@ class AnswerError(SlipwayError):
     """
 
     def __init__(
-        self, name: str, lines: Sequence[str], total: int, problems: Sequence[KeyProblem] = ()
+        self,
+        name: str,
+        lines: Sequence[str],
+        total: int,
+        problems: Sequence[KeyValidationProblem] = (),
     ) -> None:
         self.problems = tuple(problems)
         self.lines = tuple(lines)
@@ -65,7 +69,7 @@ def _shorten(text: str) -> str:
     return shown if len(shown) <= MAX_SHOWN_CHARACTERS else f"{shown[:MAX_SHOWN_CHARACTERS]}…"
 
 
-def format_given_value(value: object, nodes: Sequence[SchemaNode], secret: bool) -> str:
+def format_value_hiding_secrets(value: object, nodes: Sequence[SchemaNode], secret: bool) -> str:
     """Format a value for an error message, hiding secrets."""
     if isinstance(value, dict):
         return "a table"

@@ -13,9 +13,13 @@ from tempfile import TemporaryDirectory
 from agent.core.errors import CommandFailed, ToolMissing
 from agent.core.process import run
 from installer.answers import prepared_iso
-from installer.answers.discovery import DiscoveredServer, parse_dhcp_options, query_dns_records
+from installer.answers.discovery import (
+    DiscoveredServer,
+    discover_answer_server_by_dns,
+    parse_dhcp_options,
+)
 from installer.answers.fetch import fetch_answer
-from installer.answers.host_identity import build_host_identity
+from installer.answers.host_identity import build_answer_request_body
 from installer.answers.load import LoadedAnswer, load_answer
 from installer.answers.locations import (
     ANSWER_FILE_NAME,
@@ -46,10 +50,10 @@ ANSWER_FILE_NAMES = (ANSWER_FILE_NAME, ANSWER_FILE_NAME[:-1])
 MOUNT_OPTIONS = "nodev,nosuid,noexec,loop"
 
 
-def read_host_identity() -> Mapping[str, object]:
+def read_hardware_and_installed_nodes() -> Mapping[str, object]:
     """Describe this host and the nodes that are installed on its disks."""
     _settle()
-    return build_host_identity(read_inventory())
+    return build_answer_request_body(read_inventory())
 
 
 def _settle() -> None:
@@ -64,7 +68,7 @@ def wait_for_network(seconds: int = DHCP_TIMEOUT_SECONDS) -> None:
         run(waiting, check=False)
 
 
-def query_dhcp_options() -> DiscoveredServer | None:
+def discover_answer_server_by_dhcp() -> DiscoveredServer | None:
     """Wait for NetworkManager, then return the answer server that a DHCP lease names."""
     wait_for_network()
     try:
@@ -86,9 +90,9 @@ class SearchEnvironment:
     preparation: Path = prepared_iso.SOURCE_PATH
     labels: Path = Path("/dev/disk/by-label")
     device: Path = ANSWER_DEVICE_LINK
-    identity: Callable[[], Mapping[str, object]] = read_host_identity
-    dhcp: Callable[[], DiscoveredServer | None] = query_dhcp_options
-    dns: Callable[[], DiscoveredServer | None] = query_dns_records
+    identity: Callable[[], Mapping[str, object]] = read_hardware_and_installed_nodes
+    dhcp: Callable[[], DiscoveredServer | None] = discover_answer_server_by_dhcp
+    dns: Callable[[], DiscoveredServer | None] = discover_answer_server_by_dns
     patience: RetryPolicy = RetryPolicy()
 
 
@@ -119,7 +123,7 @@ def find_answer(
         surroundings,
     )
     for place in list_answer_locations(
-        search.request, prepared_iso.read_prepared_source(surroundings.preparation)
+        search.request, prepared_iso.read_embedded_answer_location(surroundings.preparation)
     ):
         found = search.look(place)
         if found is not None:
@@ -143,7 +147,9 @@ class _Search:
             return self._read_file(place)
         if isinstance(place, LabelledVolume):
             return self._read_volume(place)
-        if self.surroundings.dhcp is query_dhcp_options and isinstance(place, DhcpDiscovery):
+        if self.surroundings.dhcp is discover_answer_server_by_dhcp and isinstance(
+            place, DhcpDiscovery
+        ):
             self.report(f"waiting up to {DHCP_TIMEOUT_SECONDS} seconds for DHCP")
         discover = (
             self.surroundings.dhcp if isinstance(place, DhcpDiscovery) else self.surroundings.dns

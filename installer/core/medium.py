@@ -46,7 +46,7 @@ class MediumFile(BaseModel):
     unpacked_bytes: int = 0
 
 
-class InstallationMedium(BaseModel):
+class MediumManifest(BaseModel):
     """The builder's manifest of the medium. `source` is the URL of a netboot tree, or empty."""
 
     model_config = ConfigDict(frozen=True)
@@ -124,15 +124,15 @@ class InstallationMedium(BaseModel):
         part.rename(path)
 
 
-def read_medium(
+def read_medium_manifest(
     path: Path = MANIFEST_PATH, command_line: Path = CMDLINE_PATH
-) -> InstallationMedium:
+) -> MediumManifest:
     """Read the medium's manifest. Raises SlipwayError outside the live system."""
     source = find_kernel_parameter(
         command_line.read_text(errors="replace"), NETBOOT_URL_PARAMETER
     ).rstrip("/")
     try:
-        return InstallationMedium.model_validate_json(path.read_text()).model_copy(
+        return MediumManifest.model_validate_json(path.read_text()).model_copy(
             update={"source": source}
         )
     except OSError as error:

@@ -12,7 +12,7 @@ from agent.core.process import run
 from installer.plan.model import AddUser
 
 
-def check_accounts(users: Iterable[AddUser]) -> None:
+def check_accounts_can_be_created(users: Iterable[AddUser]) -> None:
     """Raise SlipwayError if one of the accounts could not be created.
 
     The live system is the node image plus the installer, so it has the same accounts and groups.

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from pydantic import SecretStr
 
-from installer.core.medium import NODE_IMAGE, InstallationMedium
+from installer.core.medium import NODE_IMAGE, MediumManifest
 from installer.execute import accounts, files, target
 from installer.execute.storage import EXECUTORS as STORAGE
 from installer.execute.storage.disk_identity import verify_planned_disks
@@ -17,7 +17,7 @@ from installer.plan.model import (
     AddUser,
     CopyKernel,
     CopyLog,
-    GenerateIdentity,
+    GenerateMachineIdAndHostKeys,
     InstallationPlan,
     InstallBootLoader,
     PlanAction,
@@ -26,7 +26,7 @@ from installer.plan.model import (
     Unmount,
     UnpackImage,
     WriteFiles,
-    WriteFirstBoot,
+    WriteFirstBootProgram,
     WriteSecret,
 )
 from installer.report.events import EventReporter, ProgressCallback
@@ -46,7 +46,7 @@ class PlanExecutor:
     """
 
     plan: InstallationPlan
-    medium: InstallationMedium
+    medium: MediumManifest
     secrets: Mapping[str, SecretStr]
     report: EventReporter
     log: Path
@@ -81,8 +81,8 @@ class PlanExecutor:
                 target.copy_kernel(self.medium, self.root)
             case WriteFiles():
                 files.write_files(self.plan.files, self.root)
-            case WriteFirstBoot():
-                files.write_private_program(self.first_boot, action.path, self.root)
+            case WriteFirstBootProgram():
+                files.write_root_only_executable(self.first_boot, action.path, self.root)
             case WriteSecret():
                 secret = self.secrets[action.secret].get_secret_value()
                 files.write_secret(secret, action.path, self.root)
@@ -91,7 +91,7 @@ class PlanExecutor:
                 accounts.set_password(self.root, action.user, secret, hashed=action.hashed)
             case AddUser():
                 accounts.add_user(action, self.root)
-            case GenerateIdentity():
+            case GenerateMachineIdAndHostKeys():
                 files.generate_node_identity(self.root)
             case InstallBootLoader():
                 verify_planned_disks(self.plan.disks)

@@ -34,7 +34,7 @@ def write_files(files: Iterable[PlannedFile], target: Path) -> None:
             ) from error
 
 
-def write_private_program(content: bytes, path: str, target: Path) -> None:
+def write_root_only_executable(content: bytes, path: str, target: Path) -> None:
     """Write an executable that only root can access. Raises SlipwayError."""
     _write_private(content, path, target, 0o700)
 

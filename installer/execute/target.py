@@ -11,9 +11,9 @@ from pathlib import Path
 from agent.core.errors import SlipwayError
 from agent.core.process import Argument, run
 from agent.node import config
-from agent.node.boot.esp import Esp, add_firmware_entry, update_esp
+from agent.node.boot.esp import Esp, add_uefi_boot_entry, update_esp
 from agent.node.boot.kernels import list_bootable_kernels
-from installer.core.medium import INITRD, KERNEL, InstallationMedium
+from installer.core.medium import INITRD, KERNEL, MediumManifest
 from installer.plan.model import InstallBootLoader
 
 UnpackProgress = Callable[[int, int], None]
@@ -26,7 +26,7 @@ log = logging.getLogger("installer")
 
 
 def unpack_image(
-    medium: InstallationMedium, image: str, target: Path, progress: UnpackProgress
+    medium: MediumManifest, image: str, target: Path, progress: UnpackProgress
 ) -> None:
     """Unpack one of the medium's images over the target."""
     if not target.is_mount():
@@ -42,13 +42,13 @@ def unpack_image(
     run(["unsquashfs", "-percentage", *buffers, *where], on_line=report_percentage)
 
 
-def copy_kernel(medium: InstallationMedium, target: Path) -> None:
+def copy_kernel(medium: MediumManifest, target: Path) -> None:
     """Put the medium's kernel and initrd into the target's /boot."""
     for name, stem in ((KERNEL, "vmlinuz"), (INITRD, "initrd.img")):
         shutil.copyfile(medium.path(name), target / "boot" / f"{stem}-{medium.kernel_version}")
 
 
-def install_boot_loader(action: InstallBootLoader, medium: InstallationMedium, target: Path) -> str:
+def install_boot_loader(action: InstallBootLoader, medium: MediumManifest, target: Path) -> str:
     """Install the boot loader and kernels on the disk's ESP. Return a warning or an empty string.
 
     Kernels and parameters are read from the target, because the answer file's commands may have
@@ -61,7 +61,7 @@ def install_boot_loader(action: InstallBootLoader, medium: InstallationMedium, t
     update_esp(esp, list_bootable_kernels(target, parameters), parameters, target)
     if not action.firmware_entry:
         return ""
-    return add_firmware_entry(esp, stay_first=bool(medium.source))
+    return add_uefi_boot_entry(esp, stay_first=bool(medium.source))
 
 
 def run_in_target(argv: tuple[Argument, ...], target: Path) -> None:

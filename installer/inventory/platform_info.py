@@ -8,14 +8,14 @@ from collections.abc import Callable
 from pathlib import Path
 
 from agent.core.errors import SlipwayError
-from agent.node.secure_boot import is_enabled, trusts_site_modules
+from agent.node.secure_boot import is_enabled, is_module_signing_key_trusted
 from installer.inventory.model import SERIAL_CONSOLE_PREFIX, FirmwareInfo
 
 LSCPU_COMMAND = ("lscpu", "--json", "--hierarchic=never")
 
 
-def read_firmware(
-    sys: Path, takes_modules: Callable[[], bool] = trusts_site_modules
+def read_boot_mode_and_secure_boot(
+    sys: Path, takes_modules: Callable[[], bool] = is_module_signing_key_trusted
 ) -> FirmwareInfo:
     """Read the boot mode and the Secure Boot state. `sys` is the mount point of sysfs."""
     if not (sys / "firmware/efi").is_dir():

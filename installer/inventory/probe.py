@@ -27,8 +27,8 @@ from installer.inventory.platform_info import (
     parse_consoles,
     parse_cpu,
     parse_memory_mib,
+    read_boot_mode_and_secure_boot,
     read_dmi,
-    read_firmware,
 )
 from installer.inventory.signatures import (
     WIPEFS_COLUMNS,
@@ -53,7 +53,7 @@ def read_inventory() -> Inventory:
     cpu_model, cpu_threads, cpu_virtualization = parse_cpu(run(LSCPU_COMMAND).stdout)
     command_line = (PROC_DIR / "cmdline").read_text()
     return Inventory(
-        firmware=read_firmware(SYS_DIR),
+        firmware=read_boot_mode_and_secure_boot(SYS_DIR),
         memory_mib=parse_memory_mib((PROC_DIR / "meminfo").read_text()),
         cpu_model=cpu_model,
         cpu_threads=cpu_threads,

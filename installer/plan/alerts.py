@@ -14,7 +14,7 @@ from installer.plan.model import WriteSecret
 SECRET_NAME = "alerts"
 
 
-def build_alerts_secret(alerts: Alerts | None) -> Mapping[str, SecretStr]:
+def serialize_alert_settings(alerts: Alerts | None) -> Mapping[str, SecretStr]:
     """Return the settings as JSON, under the name that the WriteSecret action uses."""
     if alerts is None:
         return {}

@@ -9,7 +9,7 @@ from ipaddress import ip_interface
 
 from pydantic import SecretStr
 
-from agent.cluster.network.links import Addresses, match_addresses, parse_network
+from agent.cluster.network.links import Addresses, find_matching_local_addresses, parse_network
 from agent.core import ports
 from agent.core.errors import SlipwayError
 from agent.core.field_types import NODE_NAME
@@ -17,10 +17,10 @@ from agent.node import config
 from installer.answers.cluster import Cluster
 from installer.answers.schema import Answer
 from installer.plan.join import (
-    check_name_server,
-    check_token_node,
+    check_join_token_matches_node,
     decode_join_token,
     parse_token_records,
+    require_dns_if_join_needs_it,
 )
 from installer.plan.model import WriteSecret
 from installer.plan.network.model import NetworkPlan
@@ -45,7 +45,7 @@ def plan_cluster(cluster: Cluster, network: NetworkPlan) -> config.ClusterConfig
     if cluster.mode == "none":
         return config.ClusterConfig()
     _check_member(cluster, network.fqdn)
-    check_name_server(cluster, has_name_server=_has_name_server(network))
+    require_dns_if_join_needs_it(cluster, has_name_server=_has_name_server(network))
     _check_links(cluster.links, network)
     places = cluster.links or (network.management_interface,)
     return config.ClusterConfig(
@@ -65,7 +65,7 @@ def check_cluster(answer: Answer) -> None:
     if cluster.mode != "none" and isinstance(answer.global_.fqdn, str):
         _check_member(cluster, answer.global_.fqdn)
     if network.source == "from-answer" and not any(link.dhcp for link in network.links):
-        check_name_server(cluster, has_name_server=bool(network.dns))
+        require_dns_if_join_needs_it(cluster, has_name_server=bool(network.dns))
 
 
 def _check_member(cluster: Cluster, fqdn: str) -> None:
@@ -75,7 +75,7 @@ def _check_member(cluster: Cluster, fqdn: str) -> None:
             f"{name} is not a valid name for a cluster member",
             hint="use lower-case letters, digits and hyphens in global.fqdn",
         )
-    check_token_node(cluster, name)
+    check_join_token_matches_node(cluster, name)
 
 
 def _has_name_server(network: NetworkPlan) -> bool:
@@ -95,7 +95,9 @@ def collect_cluster_warnings(cluster: Cluster, network: NetworkPlan) -> Iterator
             "reserve it in the DHCP server"
         )
     static = _static_addresses(network)
-    own = {address for place in used for address in match_addresses(place, static)[:1]}
+    own = {
+        address for place in used for address in find_matching_local_addresses(place, static)[:1]
+    }
     for interface in (x for link in static.values() for x in link if str(x.ip) in own):
         if interface.network.num_addresses == 1:
             yield (
@@ -160,7 +162,7 @@ def _check_links(places: tuple[str, ...], network: NetworkPlan) -> None:
             raise ClusterPlanError(
                 f"the node has no interface {place}", hint=f"it has {', '.join(sorted(static))}"
             )
-        found = match_addresses(place, static)
+        found = find_matching_local_addresses(place, static)
         if parse_network(place) and len(found) > 1:
             raise ClusterPlanError(
                 f"the node has several addresses in {place}",

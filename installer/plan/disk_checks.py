@@ -15,7 +15,7 @@ from installer.inventory.disks import (
     format_firmware_raid_reason,
 )
 from installer.inventory.model import Disk, Inventory
-from installer.plan.disk_match import has_name, list_stable_names
+from installer.plan.disk_match import disk_matches_name, list_stable_names
 
 GIB = 2**30
 # A smaller disk cannot hold the system, its updates and its logs.
@@ -202,6 +202,6 @@ def _consent_hints(
 def _unique_name(disk: Disk, machine: Sequence[Disk]) -> str:
     """Return the most readable stable name that matches only this disk."""
     for name in list_stable_names(disk):
-        if sum(has_name(other, name) for other in machine) == 1:
+        if sum(disk_matches_name(other, name) for other in machine) == 1:
             return name
     return ""

@@ -24,7 +24,7 @@ BY_ID_PREFIX = "/dev/disk/by-id/"
 UDEV_IDENTITY_KEYS = ("ID_SERIAL", "ID_SERIAL_SHORT", "SCSI_IDENT_SERIAL", "ID_WWN")
 
 
-def has_name(disk: Disk, entry: str) -> bool:
+def disk_matches_name(disk: Disk, entry: str) -> bool:
     """Return whether a disk-list entry is a kernel name or a stable name of this disk."""
     by_name = entry in (disk.name, disk.path, *disk.links) or disk.path == f"/dev/{entry}"
     return by_name or is_stable_name(disk, entry)

@@ -19,8 +19,8 @@ from installer.plan.disk_checks import (
     suggest_remedy,
 )
 from installer.plan.disk_match import (
+    disk_matches_name,
     format_udev_properties,
-    has_name,
     is_stable_name,
     matches_conditions,
     matches_filter,
@@ -159,7 +159,7 @@ def _names_in_match(match: DiskMatch) -> Iterator[str]:
 
 
 def _refers_to(name: str, disk: Disk) -> bool:
-    return name == disk.bus or has_name(disk, name)
+    return name == disk.bus or disk_matches_name(disk, name)
 
 
 def _by_name(
@@ -184,7 +184,7 @@ def _by_name(
 
 
 def _find_named_disk(entry: str, machine: list[Disk], where: str) -> Disk:
-    found = [disk for disk in machine if has_name(disk, entry)]
+    found = [disk for disk in machine if disk_matches_name(disk, entry)]
     if not found:
         reasons = {disk.path: find_unusable_reason(disk, machine=machine) for disk in machine}
         raise SlipwayError(

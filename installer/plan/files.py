@@ -59,14 +59,14 @@ def plan_node_files(
     files = (
         *plan_network_files(network),
         *_disk_files(storage),
-        *plan_answer_files(answer),
+        *plan_hardware_independent_files(answer),
         *_lease_files(answer, network),
         _file("/etc/slipway/node.toml", config=config.model_dump(mode="json")),
     )
     return tuple(sorted(files, key=lambda file: file.path))
 
 
-def plan_answer_files(answer: Answer) -> Iterator[PlannedFile]:
+def plan_hardware_independent_files(answer: Answer) -> Iterator[PlannedFile]:
     """The files that depend on the answer alone. Raises SlipwayError, as `plan_node_files` does."""
     yield from _system_files(answer)
     yield from _apt_files(answer.system)

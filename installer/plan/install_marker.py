@@ -44,7 +44,7 @@ def count_attempts(disk: Disk, installation: str) -> int:
     return int(tries) if installation and name == installation and tries.isdecimal() else 0
 
 
-def make_next_marker(disks: Sequence[Disk], installation: str) -> str:
+def make_install_attempt_marker(disks: Sequence[Disk], installation: str) -> str:
     """Return the marker for the next attempt, or an empty string without an installation ID."""
     tries = max((count_attempts(disk, installation) for disk in disks), default=0) + 1
     return f"{UNFINISHED}{installation}-{tries}" if installation else ""

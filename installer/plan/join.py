@@ -33,7 +33,7 @@ def parse_token_records(cluster: Cluster) -> tuple[TokenRecord, ...]:
     return records
 
 
-def check_token_node(cluster: Cluster, node: str) -> None:
+def check_join_token_matches_node(cluster: Cluster, node: str) -> None:
     """Raise SlipwayError if the [cluster] table was made for another node than this one."""
     token = decode_join_token(cluster)
     if token and token.node not in (None, node):
@@ -58,7 +58,7 @@ def list_required_dns_names(cluster: Cluster) -> tuple[str, ...]:
     return () if any(map(_is_address, hosts)) else hosts
 
 
-def check_name_server(cluster: Cluster, *, has_name_server: bool) -> None:
+def require_dns_if_join_needs_it(cluster: Cluster, *, has_name_server: bool) -> None:
     """Raise SlipwayError if the node needs DNS to find its cluster and has no name server."""
     names = list_required_dns_names(cluster)
     if names and not has_name_server:

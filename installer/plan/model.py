@@ -57,7 +57,7 @@ class WriteFiles(Model):
     kind: Literal["write-files"] = "write-files"
 
 
-class WriteFirstBoot(Model):
+class WriteFirstBootProgram(Model):
     """Write the first-boot program to this path. `source` describes its origin, for display."""
 
     kind: Literal["write-first-boot"] = "write-first-boot"
@@ -105,7 +105,7 @@ class CopyLog(Model):
     path: str
 
 
-class GenerateIdentity(Model):
+class GenerateMachineIdAndHostKeys(Model):
     """Generate a new machine ID and new SSH host keys."""
 
     kind: Literal["write-identity"] = "write-identity"
@@ -141,12 +141,12 @@ PlanAction = Annotated[
     | UnpackImage
     | CopyKernel
     | WriteFiles
-    | WriteFirstBoot
+    | WriteFirstBootProgram
     | WriteSecret
     | SetPassword
     | AddUser
     | RunInTarget
-    | GenerateIdentity
+    | GenerateMachineIdAndHostKeys
     | InstallBootLoader
     | CopyLog
     | Unmount,

@@ -13,7 +13,7 @@ from installer.answers.cluster import Stack
 from installer.answers.schema import Answer
 from installer.core.medium import NODE_IMAGE, TEMPLATE_IMAGE, ZFS_IMAGE
 from installer.inventory.model import Inventory
-from installer.plan.alerts import build_alerts_secret, plan_alerts_file
+from installer.plan.alerts import plan_alerts_file, serialize_alert_settings
 from installer.plan.answer_warnings import collect_answer_warnings
 from installer.plan.cluster import (
     build_cluster_secrets,
@@ -23,13 +23,13 @@ from installer.plan.cluster import (
     plan_cluster_secret_files,
 )
 from installer.plan.consoles import inherit_console_parameters
-from installer.plan.files import plan_answer_files, plan_node_files
+from installer.plan.files import plan_hardware_independent_files, plan_node_files
 from installer.plan.install_marker import derive_installation_id, plan_marker_removal
 from installer.plan.model import (
     AddUser,
     CopyKernel,
     CopyLog,
-    GenerateIdentity,
+    GenerateMachineIdAndHostKeys,
     InstallationPlan,
     InstallBootLoader,
     PlanAction,
@@ -39,7 +39,7 @@ from installer.plan.model import (
     Unmount,
     UnpackImage,
     WriteFiles,
-    WriteFirstBoot,
+    WriteFirstBootProgram,
     WriteSecret,
 )
 from installer.plan.network import check_network, plan_network
@@ -58,7 +58,7 @@ from installer.plan.storages import (
     plan_storage_secret_files,
 )
 from installer.plan.templates import build_template_secrets, plan_template_secret_files
-from installer.plan.webhook import build_webhook_secret, plan_webhook_file
+from installer.plan.webhook import plan_webhook_file, serialize_webhook_settings
 
 NODE_LOG_PATH = "/var/log/slipway/installer.log"
 
@@ -108,7 +108,7 @@ def make_plan(answer: Answer, inventory: Inventory) -> InstallationPlan:
             *_first_boot(answer),
             *_secret_files(answer),
             *plan_pam_commands(answer.sign_in),
-            GenerateIdentity(),
+            GenerateMachineIdAndHostKeys(),
             *(RunInTarget(argv=argv) for argv in answer.system.commands),
             # Before this point, a power failure leaves the disks unbootable, so the installation
             # restarts.
@@ -148,7 +148,7 @@ def _first_boot(answer: Answer) -> Iterator[PlanAction]:
     if answer.first_boot:
         fetched = answer.first_boot.source == "from-url" and answer.first_boot.url
         source = urlsplit(fetched).hostname if fetched else "the installation medium"
-        yield WriteFirstBoot(path=str(FIRST_BOOT), source=source or "")
+        yield WriteFirstBootProgram(path=str(FIRST_BOOT), source=source or "")
 
 
 def _secret_files(answer: Answer) -> Iterator[WriteSecret]:
@@ -169,8 +169,14 @@ def collect_secrets(answer: Answer) -> Mapping[str, SecretStr]:
         **build_cluster_secrets(answer.cluster),
         **collect_storage_secrets(answer.storage),
     }
-    secrets |= {**build_webhook_secret(answer.webhook), **build_sign_in_secrets(answer.sign_in)}
-    secrets |= {**build_alerts_secret(answer.alerts), **build_template_secrets(answer.templates)}
+    secrets |= {
+        **serialize_webhook_settings(answer.webhook),
+        **build_sign_in_secrets(answer.sign_in),
+    }
+    secrets |= {
+        **serialize_alert_settings(answer.alerts),
+        **build_template_secrets(answer.templates),
+    }
     return {name: value for name, value in secrets.items() if value}
 
 
@@ -204,7 +210,7 @@ def check_answer(answer: Answer) -> None:
     pools = {LIBVIRT_POOL, *(pool.name for pool in answer.disk_setup.data)}
     check_storages(answer.storage, pools | {ZFS_POOL} if answer.disk_setup.zfs else pools)
     check_cluster(answer)
-    for file in plan_answer_files(answer):
+    for file in plan_hardware_independent_files(answer):
         check_agent_can_parse(file.path, file.content)
     secrets = collect_secrets(answer)
     for action in _secret_files(answer):

@@ -14,7 +14,7 @@ from installer.plan.model import WriteSecret
 SECRET_NAME = "webhook"
 
 
-def build_webhook_secret(hook: Webhook | None) -> Mapping[str, SecretStr]:
+def serialize_webhook_settings(hook: Webhook | None) -> Mapping[str, SecretStr]:
     """Return the settings as JSON, under the name that the WriteSecret action uses."""
     if hook is None:
         return {}

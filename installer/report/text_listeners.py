@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Collection
 
-from agent.core.consoles import Consoles
+from agent.core.consoles import MultiConsoleWriter
 from installer.report.events import FIRST_BOOT_STEP, PLANNING_STEP, Event
 
 # Other programs read the step names in event paths, so these are reworded only for display.
@@ -49,7 +49,7 @@ class ConsoleListener:
     """A listener that writes events to every console, omitting redundant ones."""
 
     def __init__(
-        self, consoles: Consoles, taken: Callable[[], Collection[str]] = frozenset
+        self, consoles: MultiConsoleWriter, taken: Callable[[], Collection[str]] = frozenset
     ) -> None:
         """`taken` returns the consoles that front ends are using. Those are skipped."""
         self.consoles = consoles

@@ -14,7 +14,7 @@ from pathlib import Path
 from agent import __version__
 from agent.core.process import run
 from installer.answers.disks import DiskSetup
-from installer.answers.host_identity import build_host_identity
+from installer.answers.host_identity import build_answer_request_body
 from installer.answers.schema import Answer
 from installer.inventory.model import Disk, Inventory, NetworkInterface
 from installer.inventory.platform_info import LSCPU_COMMAND, parse_lscpu_fields
@@ -70,7 +70,7 @@ def build_node_payload(
     system: LiveSystemInfo,
 ) -> Document:
     """Return the payload for this node, without a token. Sizes are in bytes."""
-    machine = build_host_identity(inventory)
+    machine = build_answer_request_body(inventory)
     network = plan_network(answer.network, answer.global_.fqdn, inventory)
     system_disks = {disk.path for disk in plan.disks if disk.use == "system"}
     return {

@@ -11,7 +11,7 @@ from typing import Any
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.process import run
 from agent.node import config
-from agent.node.boot.esp import add_firmware_entry, find_esp, update_esp
+from agent.node.boot.esp import add_uefi_boot_entry, find_esp, update_esp
 from agent.node.boot.kernels import list_bootable_kernels
 from installer.execute.accounts import set_password
 from installer.rescue.plan import (
@@ -78,13 +78,13 @@ def _import_pool(action: ImportPool, place: Path) -> None:
     # node would refuse to import it at boot. The live system therefore adopts the node's host ID.
     devices = run(["zpool", "list", "-vHPL", action.name]).stdout.split()
     device = next(word for word in devices if word.startswith("/dev/"))
-    if host := parse_host_id(run(["zdb", "-l", device], check=False).stdout):
+    if host := parse_zfs_host_id(run(["zdb", "-l", device], check=False).stdout):
         ZFS_HOST_ID_PATH.write_text(f"{host}\n")
     run(["zpool", "export", action.name])
     run(["zpool", "import", "-f", "-N", "-R", place, action.name])
 
 
-def parse_host_id(label: str) -> int:
+def parse_zfs_host_id(label: str) -> int:
     """Parse the ID of the pool's host from the output of `zdb -l`. Return 0 if there is none."""
     match = re.search(r"^ +hostid: (\d+)$", label, re.MULTILINE)
     return int(match[1]) if match else 0
@@ -118,7 +118,7 @@ def unmount_system(place: Path = MOUNT_POINT) -> None:
         run(["umount", "--recursive", place])
 
 
-def release_disks() -> None:
+def unmount_and_deactivate_storage() -> None:
     """Unmount and deactivate all storage, so that the system can boot. Raises CommandFailed."""
     unmount_system()
     pools = run(["zpool", "list", "-H", "-o", "name"], check=False).stdout.split()
@@ -213,7 +213,7 @@ def reinstall_boot_loader(place: Path = MOUNT_POINT) -> list[str]:
         parameters = node.boot.kernel_parameters
         changes = update_esp(esp, kernels, parameters, place, boot_sector=True)
         messages.append(f"{esp.disk}: {changes or 'no'} changes")
-        if EFI_FIRMWARE_DIR.is_dir() and (warning := add_firmware_entry(esp)):
+        if EFI_FIRMWARE_DIR.is_dir() and (warning := add_uefi_boot_entry(esp)):
             messages.append(warning)
     if not any("changes" in message for message in messages):
         raise SlipwayError("none of the node's EFI system partitions was found", where=str(place))

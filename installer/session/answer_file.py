@@ -5,7 +5,7 @@ from __future__ import annotations
 import tomlkit
 
 from installer.inventory.model import Inventory
-from installer.plan.disk_match import has_name
+from installer.plan.disk_match import disk_matches_name
 from installer.session.draft import Document, value_at, with_value
 
 HEADER_COMMENTS = (
@@ -33,4 +33,4 @@ def format_answer_file(draft: Document, inventory: Inventory) -> str:
 
 
 def _short_name(name: str, inventory: Inventory) -> str:
-    return next((disk.name for disk in inventory.disks if has_name(disk, name)), name)
+    return next((disk.name for disk in inventory.disks if disk_matches_name(disk, name)), name)

@@ -16,18 +16,18 @@ from installer.session.draft import value_at
 from installer.session.protocol import (
     AttachFrontEnd,
     Command,
-    EditSettings,
     ExportAnswerFile,
-    ImportKeys,
+    ImportSshKeys,
     ListUsbDrives,
     ProbeHardware,
+    RebootOrPowerOff,
     RescueCommand,
     RetryInstallation,
+    ReturnToSettings,
     SendLog,
     SetDraftValue,
     SetLanguage,
     SetPassword,
-    ShutDown,
     StartInstallation,
 )
 from installer.session.shared_state import SharedState
@@ -51,9 +51,9 @@ def execute_command(session: SharedState, client: int, command: Command) -> Resu
             session.update(language=command.language)
         case StartInstallation() | RetryInstallation():
             session.order(command)
-        case ShutDown():
+        case RebootOrPowerOff():
             _leave(session, command)
-        case EditSettings():
+        case ReturnToSettings():
             _choose(session)
         case ProbeHardware():
             session.probe()
@@ -64,7 +64,7 @@ def execute_command(session: SharedState, client: int, command: Command) -> Resu
 
 def _run_with_result(session: SharedState, client: int, command: Command) -> Result:
     match command:
-        case ImportKeys():
+        case ImportSshKeys():
             return _import_keys(session, client, command)
         case ExportAnswerFile():
             return _answer_file(session, command)
@@ -94,21 +94,21 @@ def _choose(session: SharedState) -> None:
     if session.state.stage not in ("failed", "rescue"):
         raise SlipwayError("the settings cannot be changed at this stage")
     if session.state.stage == "rescue":
-        rescue.release_installed_system(session)
+        rescue.unmount_rescued_system(session)
     session.choose()
 
 
-def _leave(session: SharedState, command: ShutDown) -> None:
+def _leave(session: SharedState, command: RebootOrPowerOff) -> None:
     if session.state.stage == "rescue":
         try:
-            rescue.release_installed_system(session)
+            rescue.unmount_rescued_system(session)
         except SlipwayError as error:
             # The reboot or power-off releases whatever is still in use.
             log.warning("%s", error)
     session.order(command)
 
 
-def _import_keys(session: SharedState, client: int, command: ImportKeys) -> Result:
+def _import_keys(session: SharedState, client: int, command: ImportSshKeys) -> Result:
     path = ("global", "root-ssh-keys")
     added = session.machine.public_keys(command.source)
     existing = value_at(session.draft, path) or []

@@ -17,7 +17,7 @@ from agent.core.urls import mask_credentials
 from installer.answers.disks import DiskSetup
 from installer.answers.error_messages import explain_validation_error
 from installer.answers.load import answer_schema_index as allowed
-from installer.answers.problems import KeyProblem
+from installer.answers.problems import KeyValidationProblem
 from installer.answers.schema import Answer
 
 Document = dict[str, Any]
@@ -42,7 +42,7 @@ def with_value(document: Document, path: Sequence[str], value: object) -> Docume
     return copy
 
 
-def with_main_console(document: Document, parameter: str) -> Document:
+def add_default_console_parameter(document: Document, parameter: str) -> Document:
     """Return a copy with this console= kernel parameter added, unless one is already set."""
     path = ("system", "kernel-parameters")
     words = value_at(document, path) or []
@@ -62,7 +62,7 @@ def value_at(document: Document, path: Sequence[str | int]) -> Any:
     return value
 
 
-def validate_draft(document: Document) -> tuple[Answer | None, tuple[KeyProblem, ...]]:
+def validate_draft(document: Document) -> tuple[Answer | None, tuple[KeyValidationProblem, ...]]:
     """Validate the draft. Return the answer if it is valid, otherwise None and the problems."""
     try:
         return Answer.model_validate_json(json.dumps(document), strict=True), ()

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from agent.core.errors import SlipwayError
 from agent.node.address import web_url
-from installer.answers.problems import KeyProblem
+from installer.answers.problems import KeyValidationProblem
 from installer.answers.schema import Answer
 from installer.inventory.model import Inventory
 from installer.plan.formatting import format_action, format_binary_size, format_installation_plan
@@ -82,7 +82,7 @@ def _plan_disks(draft: Document, inventory: Inventory) -> tuple[tuple[PlannedDis
         return (), str(error)
 
 
-def _to_field_problem(problem: KeyProblem, draft: Document) -> FieldProblem:
+def _to_field_problem(problem: KeyValidationProblem, draft: Document) -> FieldProblem:
     given = value_at(draft, problem.path) not in (None, "", [])
     return FieldProblem(path=problem.path, message=problem.message, given=given)
 

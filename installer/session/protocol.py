@@ -71,7 +71,7 @@ class ProbeHardware(Model):
     command: Literal["probe"] = "probe"
 
 
-class ImportKeys(Model):
+class ImportSshKeys(Model):
     """Add a user's public SSH keys from GitHub ("gh:NAME") or GitLab ("gl:NAME")."""
 
     command: Literal["import-keys"] = "import-keys"
@@ -98,7 +98,7 @@ class RetryInstallation(Model):
     begin: Literal["failed", "beginning"] = "failed"
 
 
-class EditSettings(Model):
+class ReturnToSettings(Model):
     """Return from a failure or from rescue mode to editing the draft."""
 
     command: Literal["choose"] = "choose"
@@ -129,7 +129,7 @@ class SendLog(Model):
     device: str = ""
 
 
-class ShutDown(Model):
+class RebootOrPowerOff(Model):
     """End the session by rebooting or powering off the server."""
 
     command: Literal["leave"] = "leave"
@@ -155,14 +155,14 @@ Command = Annotated[
     | SetPassword
     | SetLanguage
     | ProbeHardware
-    | ImportKeys
+    | ImportSshKeys
     | StartInstallation
     | RetryInstallation
-    | EditSettings
+    | ReturnToSettings
     | ExportAnswerFile
     | ListUsbDrives
     | SendLog
-    | ShutDown
+    | RebootOrPowerOff
     | RescueCommand,
     Field(discriminator="command"),
 ]

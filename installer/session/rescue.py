@@ -32,7 +32,7 @@ def execute_rescue_command(session: SharedState, command: RescueCommand) -> dict
             return {"said": "; ".join(execute.reinstall_boot_loader())}
         case "password":
             return _set_password(session, command.password.get_secret_value())
-    release_installed_system(session)
+    unmount_rescued_system(session)
     return {}
 
 
@@ -95,7 +95,7 @@ def _set_password(session: SharedState, password: str) -> dict[str, Any]:
     return {"said": f"the root password was changed in {system.name}"}
 
 
-def release_installed_system(session: SharedState) -> None:
+def unmount_rescued_system(session: SharedState) -> None:
     """Unmount the installed system and deactivate its storage. Raises SlipwayError."""
-    execute.release_disks()
+    execute.unmount_and_deactivate_storage()
     session.update(systems=(), found=False)

@@ -13,23 +13,28 @@ from queue import SimpleQueue
 from agent.core.errors import SlipwayError
 from installer.inventory.model import SERIAL_CONSOLE_PREFIX, Inventory
 from installer.session.defaults import make_default_draft, make_default_network
-from installer.session.draft import Document, mask_draft_secrets, with_main_console, with_value
+from installer.session.draft import (
+    Document,
+    add_default_console_parameter,
+    mask_draft_secrets,
+    with_value,
+)
 from installer.session.host import LiveHost
 from installer.session.preview import InstallationPreview
 from installer.session.protocol import (
     CONFIRMATION_WORD,
     DraftChange,
     InstallationFailure,
+    RebootOrPowerOff,
     RetryInstallation,
     SessionStage,
     SessionState,
     SetDraftValue,
-    ShutDown,
     StartInstallation,
 )
 
 # A request that the engine executes. Orders are queued and run one at a time.
-EngineOrder = StartInstallation | RetryInstallation | ShutDown
+EngineOrder = StartInstallation | RetryInstallation | RebootOrPowerOff
 
 
 class SharedState:
@@ -90,7 +95,7 @@ class SharedState:
             self._versions[command.path] = version
             self.draft = with_value(self.draft, command.path, command.value)
             if serial := self._find_serial_console(client):
-                self.draft = with_main_console(self.draft, serial)
+                self.draft = add_default_console_parameter(self.draft, serial)
             self.update(
                 version=version,
                 draft=mask_draft_secrets(self.draft),
@@ -113,7 +118,7 @@ class SharedState:
             self._check_order(order)
             self.orders.put(order)
             # Changing the stage now rejects the same order from a second front end.
-            stage: SessionStage = "leaving" if isinstance(order, ShutDown) else "installing"
+            stage: SessionStage = "leaving" if isinstance(order, RebootOrPowerOff) else "installing"
             self.update(stage=stage, failure=None)
 
     def _check_order(self, order: EngineOrder) -> None:
@@ -122,7 +127,7 @@ class SharedState:
             raise SlipwayError("the installer is running unattended and accepts no orders")
         if isinstance(order, RetryInstallation) and not (state.stage == "failed" and state.failure):
             raise SlipwayError("there is no failed installation to retry")
-        if isinstance(order, ShutDown) and state.stage in ("installing", "leaving"):
+        if isinstance(order, RebootOrPowerOff) and state.stage in ("installing", "leaving"):
             raise SlipwayError("an installation or a shutdown is in progress")
         if isinstance(order, StartInstallation):
             if state.stage != "choosing" or state.plan is None:

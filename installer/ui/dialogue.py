@@ -19,10 +19,10 @@ from installer.session.protocol import (
     encode_command,
 )
 from installer.ui.i18n import set_language
-from installer.ui.page import Effects, GoToPage, LocalAction, Page, SetLocalValue
+from installer.ui.page import Effects, FrontEndOnlyAction, GoToPage, Page, SetFrontEndOnlyValue
 from installer.ui.pages import MENU_PAGES, SETTINGS_PAGES, build_current_page
 from installer.ui.progress import InstallationProgress
-from installer.ui.view import View
+from installer.ui.view import PageContext
 
 
 class PageController:
@@ -35,9 +35,9 @@ class PageController:
     """
 
     def __init__(
-        self, send: Callable[[bytes], None], do: Callable[[LocalAction], None], name: str
+        self, send: Callable[[bytes], None], do: Callable[[FrontEndOnlyAction], None], name: str
     ) -> None:
-        self.view = View()
+        self.view = PageContext()
         self.name = name
         self._send = send
         self._do = do
@@ -102,9 +102,9 @@ class PageController:
             match effect:
                 case GoToPage():
                     self._go(effect.page)
-                case SetLocalValue():
+                case SetFrontEndOnlyValue():
                     self.view = self.view.remember(effect.name, effect.value)
-                case LocalAction():
+                case FrontEndOnlyAction():
                     self._do(effect)
                 case _:
                     self._send_command(effect)

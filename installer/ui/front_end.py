@@ -13,7 +13,7 @@ import urwid
 from installer.ui.connection import ConnectionFactory, EngineConnection
 from installer.ui.dialogue import PageController
 from installer.ui.i18n import _
-from installer.ui.page import LocalAction
+from installer.ui.page import FrontEndOnlyAction
 from installer.ui.screen import PALETTE, Screen
 from installer.ui.terminal import Terminal
 
@@ -29,7 +29,7 @@ class FullScreenFrontEnd:
         self._terminal = terminal
         self._connection: EngineConnection | None = None
         self._watched: object = None
-        self._exit_action: LocalAction | None = None
+        self._exit_action: FrontEndOnlyAction | None = None
         self.dialogue = PageController(self._send, self._do, terminal.name)
         self._resize((terminal.columns, terminal.rows))
         self.screen = Screen(self.dialogue)
@@ -42,7 +42,7 @@ class FullScreenFrontEnd:
             input_filter=self._filter,
         )
 
-    def run(self) -> LocalAction | None:
+    def run(self) -> FrontEndOnlyAction | None:
         """Run until the user requests a shell or the terminal closes. Return the request."""
         self._loop.screen.set_terminal_properties(colors=16)
         self._try_connect()
@@ -84,7 +84,7 @@ class FullScreenFrontEnd:
         if self._connection:
             self._connection.send(line)
 
-    def _do(self, action: LocalAction) -> None:
+    def _do(self, action: FrontEndOnlyAction) -> None:
         if action.what == "show-log":
             self.screen.show_log()
         else:

@@ -15,8 +15,8 @@ from installer.ui.page import (
     Button,
     Effects,
     Field,
+    FrontEndOnlyAction,
     GoToPage,
-    LocalAction,
     MultiChoice,
     Page,
     PreformattedText,
@@ -47,12 +47,12 @@ class LineModeFrontEnd:
     def __init__(self, connection: EngineConnection, terminal: Terminal) -> None:
         self._connection = connection
         self._typed = b""
-        self._exit_action: LocalAction | None = None
+        self._exit_action: FrontEndOnlyAction | None = None
         self._printed_lines = 0
         self.dialogue = PageController(connection.send, self._do, terminal.name)
         self.dialogue.connected(terminal.console)
 
-    def run(self) -> LocalAction | None:
+    def run(self) -> FrontEndOnlyAction | None:
         """Run until the user requests a shell or the terminal closes. Return the request."""
         try:
             while True:
@@ -209,7 +209,7 @@ class LineModeFrontEnd:
         field = next((x for x in self.dialogue.page().fields if x.name == name), None)
         return getattr(field, "problem", "") if field else ""
 
-    def _do(self, action: LocalAction) -> None:
+    def _do(self, action: FrontEndOnlyAction) -> None:
         if action.what == "show-log":
             self._print(*self.dialogue.view.progress.log)
         else:

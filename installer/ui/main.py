@@ -14,7 +14,7 @@ from installer.report.server import SOCKET_PATH
 from installer.ui.connection import EngineConnection
 from installer.ui.front_end import FullScreenFrontEnd, exec_shell
 from installer.ui.line_mode import LineModeFrontEnd
-from installer.ui.page import LocalAction
+from installer.ui.page import FrontEndOnlyAction
 from installer.ui.terminal import Terminal, detect_terminal
 from installer.ui.unattended import UnattendedWatcher
 
@@ -60,7 +60,7 @@ def main(*, plain: bool, login: bool, path: Path = SOCKET_PATH) -> int:
 
 def _run_front_end(
     connection: EngineConnection, terminal: Terminal, path: Path, plain: bool
-) -> tuple[str, LocalAction | None]:
+) -> tuple[str, FrontEndOnlyAction | None]:
     """Run the front end. Return the rescued system's mount point and the user's exit action."""
     if plain:
         front = LineModeFrontEnd(connection, terminal)

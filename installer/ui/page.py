@@ -20,7 +20,7 @@ class GoToPage:
 
 
 @dataclass(frozen=True)
-class SetLocalValue:
+class SetFrontEndOnlyValue:
     """Store a value in this front end only, such as a password that is not yet confirmed."""
 
     name: str
@@ -28,13 +28,13 @@ class SetLocalValue:
 
 
 @dataclass(frozen=True)
-class LocalAction:
+class FrontEndOnlyAction:
     """An action that the front end performs without the engine."""
 
     what: Literal["shell", "show-log"]
 
 
-Effect = Command | GoToPage | SetLocalValue | LocalAction
+Effect = Command | GoToPage | SetFrontEndOnlyValue | FrontEndOnlyAction
 Effects = Sequence[Effect]
 
 

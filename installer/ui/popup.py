@@ -8,7 +8,7 @@ import urwid
 
 from installer.ui.i18n import _
 from installer.ui.page import Effects, SingleChoice
-from installer.ui.view import View
+from installer.ui.view import PageContext
 from installer.ui.widgets import PressableLine, SelectableLine
 
 WIDTH, MARGIN = 70, 4
@@ -47,7 +47,7 @@ class ListPopup:
     def refresh(self, _log: Sequence[str]) -> None:
         """Do nothing, because an option list does not show the log."""
 
-    def over(self, below: urwid.Widget, view: View) -> urwid.Widget:
+    def over(self, below: urwid.Widget, view: PageContext) -> urwid.Widget:
         """Return the list as an overlay on a page."""
         frame = urwid.Frame(self._list, header=urwid.AttrMap(self._search, "popup"))
         rows = min(len(self._field.options) + 3, view.height - MARGIN)
@@ -93,7 +93,7 @@ class TextPopup:
         if self._log and len(log) != self._length:
             self._show(log)
 
-    def over(self, below: urwid.Widget, view: View) -> urwid.Widget:
+    def over(self, below: urwid.Widget, view: PageContext) -> urwid.Widget:
         """Return the text as an overlay on a page."""
         columns = view.width - 2 if self._log else min(WIDTH, view.width - MARGIN)
         needed = sum(x.base_widget.rows((columns - 2,)) for x in self._walker) + 2

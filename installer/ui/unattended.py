@@ -7,7 +7,7 @@ import select
 
 from installer.ui.connection import EngineConnection
 from installer.ui.dialogue import PageController
-from installer.ui.page import LocalAction
+from installer.ui.page import FrontEndOnlyAction
 
 CHUNK_BYTES = 1024
 
@@ -35,5 +35,5 @@ class UnattendedWatcher:
                     self._dialogue.receive(line)
 
 
-def _ignore_action(_wanted: LocalAction) -> None:
+def _ignore_action(_wanted: FrontEndOnlyAction) -> None:
     """Ignore a local action. No page is displayed, so none can occur."""

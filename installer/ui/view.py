@@ -13,7 +13,7 @@ from installer.ui.progress import InstallationProgress
 
 
 @dataclass(frozen=True)
-class View:
+class PageContext:
     """All the data that pages are built from.
 
     Attributes:
@@ -33,7 +33,7 @@ class View:
     height: int = 24
     ascii: bool = False
 
-    def remember(self, name: str, value: str) -> View:
+    def remember(self, name: str, value: str) -> PageContext:
         return replace(self, memory={**self.memory, name: value})
 
     def at(self, *path: str) -> Any:
@@ -59,11 +59,11 @@ class View:
         return ""
 
 
-def split_list(text: str) -> list[str]:
+def split_on_commas_and_spaces(text: str) -> list[str]:
     """Split a line at commas and spaces."""
     return text.replace(",", " ").split()
 
 
 def normalize_list(text: str) -> str:
     """Normalize a list separated by commas or spaces to its displayed form."""
-    return ", ".join(split_list(text))
+    return ", ".join(split_on_commas_and_spaces(text))

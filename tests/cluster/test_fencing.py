@@ -93,7 +93,7 @@ def cluster(lab: Laboratory) -> Iterator[Cluster]:
     members = first, second, third = lab.machine(1), lab.machine(2), lab.machine(3)
     names = [node.name for node in members]
     addresses = {node.name: node.addresses[0] for node in members}
-    made = kit.create_kit("lab", names, addresses, datetime.now(UTC))
+    made = kit.create_answer_cluster_sections("lab", names, addresses, datetime.now(UTC))
     with ExitStack() as stack:
         seconds = choose_timeouts(len(members)).watchdog
         resets = {node.name: stack.enter_context(watchdog(node, seconds)) for node in members}
@@ -115,8 +115,8 @@ def cluster(lab: Laboratory) -> Iterator[Cluster]:
         yield Cluster(members, resets)
 
 
-def token_of(ticket: kit.CreateTable | kit.JoinTable) -> JoinToken:
-    assert isinstance(ticket, kit.JoinTable)
+def token_of(ticket: kit.FirstNodeClusterSection | kit.JoiningNodeClusterSection) -> JoinToken:
+    assert isinstance(ticket, kit.JoiningNodeClusterSection)
     return ticket.token
 
 

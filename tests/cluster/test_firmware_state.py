@@ -144,7 +144,9 @@ def guest(lab: Laboratory, tmp_path_factory: pytest.TempPathFactory) -> Iterator
     nas.mkdir()
     members = first, second, third = host(lab, 1, nas), host(lab, 2, nas), host(lab, 3, nas)
     addresses = {node.name: node.addresses[0] for node in members}
-    tickets = kit.create_kit("lab", list(addresses), addresses, datetime.now(UTC))
+    tickets = kit.create_answer_cluster_sections(
+        "lab", list(addresses), addresses, datetime.now(UTC)
+    )
     lab.create(1, f"{tickets[first.name].table()}ha = true\n")
     joining = [(lab.start_join(n, tickets[n.name].token.encode()), n) for n in (second, third)]
     for process, node in joining:

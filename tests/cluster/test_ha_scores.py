@@ -16,10 +16,10 @@ import pytest
 
 from agent.core.command_plan import Command
 from agent.core.process import run
-from agent.guests.definitions.model import Claim
+from agent.guests.definitions.model import OwnershipClaim
 from agent.guests.ha import plan
 from agent.guests.ha.model import HaGroup, parse_ha_groups, parse_ha_resources
-from agent.guests.ha.plan import HaCandidate, HaSituation
+from agent.guests.ha.plan import HaCandidate, HaClusterState
 from agent.guests.ha.transaction import AFTER
 from tests.cluster.tree import CACHE, shared_tree
 
@@ -40,7 +40,7 @@ EMPTY = f"""\
 <nodes>{"".join(f'<node id="{n}" uname="{name}"/>' for n, name in enumerate(NODES, 1))}</nodes>
 <resources/><constraints/></configuration><status>{STATES}</status></cib>
 """
-WEB = HaCandidate("vm-web", Claim("node1", ("1" * 64,)))
+WEB = HaCandidate("vm-web", OwnershipClaim("node1", ("1" * 64,)))
 PROD = HaGroup(name="prod", nodes={"node1": 100, "node3": 300, "node2": 200}, restricted=False)
 ONLY = HaGroup(name="only", nodes={"node2": 200, "node1": 100}, restricted=True)
 
@@ -55,10 +55,10 @@ class Offline:
     def file(self) -> Path:
         return self.root / AFTER.relative_to("/")
 
-    def situation(self) -> HaSituation:
+    def situation(self) -> HaClusterState:
         """As `slipway ha` sees it on node1, with fencing on."""
         cib = ElementTree.parse(self.file).getroot()
-        return HaSituation(
+        return HaClusterState(
             "node1",
             frozenset(NODES),
             groups=parse_ha_groups(cib),

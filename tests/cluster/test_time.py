@@ -104,7 +104,7 @@ class Host:
     def share_time(self) -> bool:
         """One run of slipway-clock.service; returns whether it succeeded."""
         try:
-            self.call(peers.share_time, self.chrony, self.sources)
+            self.call(peers.sync_clock_and_serve_ntp, self.chrony, self.sources)
         except TransientError:
             return False
         return True

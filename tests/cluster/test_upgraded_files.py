@@ -11,7 +11,7 @@ import pytest
 
 from agent.core.template import TEMPLATES
 from agent.node.stack import load
-from agent.upgrade.restore import list_owned
+from agent.upgrade.restore import list_dpkg_owned_paths
 from image.core.chroot import mount_overlay, mount_system_filesystems, run_in_chroot
 from image.core.site_keys import SiteKeys
 from image.packaging import agent_deb
@@ -71,7 +71,7 @@ def test_slipways_files_belong_to_its_package(built: Path) -> None:
     debian = layers()[1]
     added = {x for x in list_files(built / "layer") if not os.path.lexists(debian / x)}
     files = {x for x in added if (built / "layer" / x).is_file() and "/.updated" not in x}
-    unowned = files - set(list_owned(built / "layer")) - STATE
+    unowned = files - set(list_dpkg_owned_paths(built / "layer")) - STATE
     assert {x for x in unowned if not (built / "layer" / x).is_symlink()} == set()
     assert {x.removesuffix(".link") for x in list_files(TEMPLATES / "image")} - {
         "etc/iscsi"

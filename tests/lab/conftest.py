@@ -14,9 +14,9 @@ import pytest
 
 from image.tryout import accelerator as accelerators
 from image.tryout import iso
-from image.tryout.accelerator import start_dilation, with_dilation
+from image.tryout.accelerator import add_slowed_clock_to_spec, create_slowed_vm_clock
 from image.tryout.answers import make_answer
-from image.tryout.fleet import EmulatedMember, install_fleet, make_fleet_answers
+from image.tryout.fleet import EmulatedMember, install_fleet_from_iso, make_fleet_answers
 from image.tryout.install import (
     LOGIN_TIMEOUT,
     InstalledNode,
@@ -114,7 +114,9 @@ def installed(
 ) -> Iterator[RunningNode]:
     """One node for each firmware, installed once for all tests; see `node`."""
     logs = empty_folder(f"node-{request.param}")
-    spec = with_dilation(with_guests(make_node_spec(logs.name, request.param, LAYOUT)), accelerator)
+    spec = add_slowed_clock_to_spec(
+        with_guests(make_node_spec(logs.name, request.param, LAYOUT)), accelerator
+    )
     made, _ = install_node(spec, make_answer(LAYOUT, key.public), built_iso, key, accelerator, logs)
     with made.boot(logs / "boot") as machine:
         wait_until_ready(machine)
@@ -157,7 +159,7 @@ HOST_DILATION = 2
 
 def host_spec(spec: VmSpec, accelerator: Accelerator) -> VmSpec:
     """The machine of a node that carries guests."""
-    dilation = start_dilation(accelerator, HOST_DILATION)
+    dilation = create_slowed_vm_clock(accelerator, HOST_DILATION)
     spec = replace(spec, memory_mib=4096, cpus=2, extra=NUMA, dilation=dilation)
     return with_guests(replace(spec, write_cache=True))
 
@@ -177,7 +179,7 @@ def host(
 @pytest.fixture(scope="session")
 def home_host(installer: Installer) -> Iterator[InstalledHost]:
     """A node with LVM and the ZFS pool `tank`, where no guest runs."""
-    with _installed_host("home", HOME_CLUSTER_LAYOUT, installer, with_dilation) as host:
+    with _installed_host("home", HOME_CLUSTER_LAYOUT, installer, add_slowed_clock_to_spec) as host:
         yield host
 
 
@@ -220,7 +222,7 @@ def fleet(
     folder = empty_folder("fleet")
     specs = home_specs()
     answers = make_fleet_answers(3, key.public, HOME_CLUSTER_LAYOUT)
-    with install_fleet(specs, answers, built_iso, key, accelerator, folder) as made:
+    with install_fleet_from_iso(specs, answers, built_iso, key, accelerator, folder) as made:
         seconds = {member.name: member.installed.seconds for member in made}
         report = {"dilation": made[0].installed.spec.slowness, "seconds": seconds}
         (folder / "report.json").write_text(json.dumps(report, indent=2) + "\n")

@@ -6,7 +6,7 @@ import shutil
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from image.tryout.accelerator import with_dilation
+from image.tryout.accelerator import add_slowed_clock_to_spec
 from image.tryout.answer_volume import create_fat_volume
 from image.tryout.answers import AnswerTables, format_answer_toml
 from image.tryout.install import (
@@ -20,7 +20,7 @@ from image.tryout.install import (
 from image.tryout.layouts import DISK_NAMES, DiskLayout
 from image.tryout.machine import QemuVm
 from image.tryout.qemu_command import Accelerator
-from image.tryout.spec import FirmwareName, MediumSpec, VmSpec
+from image.tryout.spec import FirmwareName, RemovableDriveSpec, VmSpec
 from image.tryout.ssh import SshKeyPair
 from tests.lab.live import RUN, leave_for_shell, plug_in
 
@@ -68,7 +68,7 @@ class Installer:
         volume = create_fat_volume(
             folder / "answer.img", {"answer.toml": format_answer_toml(wanted)}
         )
-        spec = with_dilation(make_node_spec(name, firmware, layout), self.accelerator)
+        spec = add_slowed_clock_to_spec(make_node_spec(name, firmware, layout), self.accelerator)
         with self.live(spec, home, folder / "install") as machine:
             plug_in(machine, volume)
             machine.serial.send(f"{RUN}\n")
@@ -115,5 +115,7 @@ class Installer:
     def _live(self, spec: VmSpec, iso: Path) -> VmSpec:
         """The same hardware for every layout: a state fits no other."""
         disks = make_node_spec(spec.name, spec.firmware, DiskLayout(DISK_NAMES, {})).disks
-        spec = replace(spec, disks=disks, media=(MediumSpec(iso, "usb"),), stop_at_reboot=True)
-        return with_dilation(spec, self.accelerator)
+        spec = replace(
+            spec, disks=disks, media=(RemovableDriveSpec(iso, "usb"),), stop_at_reboot=True
+        )
+        return add_slowed_clock_to_spec(spec, self.accelerator)

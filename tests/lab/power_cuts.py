@@ -11,7 +11,7 @@ from image.tryout.answers import AnswerTables, format_answer_toml
 from image.tryout.install import INSTALLER_FAILED, INSTALLER_MILESTONES, wait_for_milestones
 from image.tryout.machine import QemuVm
 from image.tryout.qemu_command import Accelerator
-from image.tryout.spec import MediumSpec, VmSpec
+from image.tryout.spec import RemovableDriveSpec, VmSpec
 from image.tryout.wait import wait_until
 from tests.lab.installer import START_LIMIT
 from tests.lab.live import RUN, SHORT, leave_for_shell, plug_in
@@ -57,7 +57,7 @@ def cut_off(
     """
     home, memory = folder / "disks", folder / "memory"
     volume = create_fat_volume(folder / "answer.img", {"answer.toml": format_answer_toml(wanted)})
-    live = replace(spec, media=(MediumSpec(iso),), stop_at_reboot=True, write_cache=True)
+    live = replace(spec, media=(RemovableDriveSpec(iso),), stop_at_reboot=True, write_cache=True)
     with QemuVm(live, home, folder / "live", accelerator) as machine:
         leave_for_shell(machine, START_LIMIT * spec.slowness)
         machine.save_memory(memory)

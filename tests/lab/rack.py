@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
-from image.tryout.accelerator import with_dilation
+from image.tryout.accelerator import add_slowed_clock_to_spec
 from image.tryout.answers import AnswerTables, make_answer
 from image.tryout.install import (
     AGENT_FAILED,
@@ -25,7 +25,7 @@ from image.tryout.layouts import DiskLayout
 from image.tryout.machine import QemuVm
 from image.tryout.netboot_server import FAILURE_PATTERN, REPORT_TIMEOUT, SERVER_URL, TIMEOUT_FACTOR
 from image.tryout.qemu_command import Accelerator
-from image.tryout.segment import HOST_ADDRESS, enter_private_segment
+from image.tryout.segment import HOST_ADDRESS, enter_test_network_namespace
 from image.tryout.spec import DirectKernel, DiskSpec, FirmwareName, NicSpec, TapNetwork, VmSpec
 from image.tryout.ssh import SshKeyPair, SshLogin
 from tests.lab.memory import MemoryWatch, balloon, monitor_socket
@@ -161,14 +161,14 @@ def rack(
             kernel=kernel,
             extra=("-smbios", f"type=1,serial={SERIAL}", *balloon(monitor), *extra),
         )
-        stack.enter_context(enter_private_segment(["tap0"], idle=["tap1"]))
+        stack.enter_context(enter_test_network_namespace(["tap0"], idle=["tap1"]))
         if dhcp == "proxy":
             stack.enter_context(dhcp_server(folder / "dhcp"))
         text = site(content, MAC, dhcp)
         server = stack.enter_context(netboot_server(folder / "server", text))
         browser = stack.enter_context(browsing(SERVER_URL, folder / "page"))
         # After the server has made its certificate.
-        spec = with_dilation(spec, accelerator)
+        spec = add_slowed_clock_to_spec(spec, accelerator)
         machine = stack.enter_context(QemuVm(spec, folder / "disks", folder / "logs", accelerator))
         if firmware != "bios":
             # It would wait for minutes for an answer at the card that leads nowhere.

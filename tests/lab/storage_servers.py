@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from agent.core.process import run
-from image.tryout.dilation import Dilation, wrap_with_dilation
+from image.tryout.dilation import SlowedVmClock, wrap_with_slowed_clock
 from image.tryout.wait import wait_until
 
 # Where QEMU's user network leads to this host's loopback.
@@ -94,7 +94,7 @@ end-volume
 
 
 @contextmanager
-def nfs(folder: Path, dilation: Dilation | None = None) -> Iterator[Path]:
+def nfs(folder: Path, dilation: SlowedVmClock | None = None) -> Iterator[Path]:
     """An NFS server (nfs-ganesha); gives the folder that it exports.
 
     dilation: of the time of its clients, whose leases and locks it would take away too early.
@@ -108,7 +108,7 @@ def nfs(folder: Path, dilation: Dilation | None = None) -> Iterator[Path]:
     with (
         _running(["rpcbind", "-f"], folder / "rpcbind.log", 111),
         _running(
-            wrap_with_dilation(server, dilation, datetime.now(UTC)), folder / "output", NFS_PORT
+            wrap_with_slowed_clock(server, dilation, datetime.now(UTC)), folder / "output", NFS_PORT
         ),
     ):
         yield files

@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 
 from image.tryout.answers import PASSWORD
-from image.tryout.cluster import SETTLE_TIMEOUT, make_completeness_check
+from image.tryout.cluster import SETTLE_TIMEOUT, make_cluster_ready_predicate
 from image.tryout.fleet import JOIN_TIMEOUT, EmulatedMember, link_address
 from image.tryout.install import WEB_PORT
 from tests.cluster.cockpit import PHONE, Cockpit, browsing
@@ -99,7 +99,7 @@ class Home:
         """Wait until all members are online, with HA."""
         what = "all members to be online"
         self.members[seen_from].wait_for(
-            make_completeness_check(len(self.members)), JOIN_TIMEOUT, what
+            make_cluster_ready_predicate(len(self.members)), JOIN_TIMEOUT, what
         )
 
     def known(self, node: str, *names: str) -> None:
@@ -165,7 +165,9 @@ def home(members: tuple[EmulatedMember, ...], guest_initrd: Path) -> Iterator[Ho
         stack.enter_context(servers.smb(folder / "smb"))
         for member in members:
             member.wait_for(
-                make_completeness_check(len(members)), SETTLE_TIMEOUT, "a whole cluster with HA"
+                make_cluster_ready_predicate(len(members)),
+                SETTLE_TIMEOUT,
+                "a whole cluster with HA",
             )
             Guests(member.ssh).prepare(guest_initrd)
         home = Home({member.name: member for member in members}, nas)

@@ -22,7 +22,15 @@ from image.tryout.answers import format_answer_toml, make_answer
 from image.tryout.install import INSTALLER_MILESTONES, find_free_port
 from image.tryout.machine import QemuVm
 from image.tryout.qemu_command import Accelerator
-from image.tryout.spec import GIB, DirectKernel, DiskSpec, MediumSpec, NicSpec, UserNetwork, VmSpec
+from image.tryout.spec import (
+    GIB,
+    DirectKernel,
+    DiskSpec,
+    NicSpec,
+    RemovableDriveSpec,
+    UserNetwork,
+    VmSpec,
+)
 from image.tryout.ssh import SshKeyPair
 from tests.lab.conftest import LAB, LAYOUT, empty_folder
 from tests.lab.live import leave_for_shell, run_installer
@@ -121,7 +129,7 @@ def live(
             "answer-service",
             disks=(DISK,),
             nics=(NicSpec("52:54:00:00:00:01", UserNetwork()),),
-            media=(MediumSpec(built_iso, boot=False),),
+            media=(RemovableDriveSpec(built_iso, boot=False),),
             kernel=DirectKernel(kernel, line, initrd),
         )
         with QemuVm(spec, home, folder, accelerator) as machine:

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from image.tryout.answers import make_answer
-from image.tryout.awkward import CLOCK_ERROR_SECONDS, make_awkward, poll_until_ready
+from image.tryout.awkward import CLOCK_ERROR_SECONDS, make_quirky_hardware_spec, poll_until_ready
 from image.tryout.install import install_node, make_node_spec
 from image.tryout.qemu_command import Accelerator
 from image.tryout.ssh import SshKeyPair
@@ -21,7 +21,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 def test_no_serial_port_a_fast_clock_no_time_server_and_the_network_of_lxc(
     built_iso: Path, accelerator: Accelerator, key: SshKeyPair, folder: Path
 ) -> None:
-    spec = make_awkward(make_node_spec("awkward", "uefi", LAYOUT))
+    spec = make_quirky_hardware_spec(make_node_spec("awkward", "uefi", LAYOUT))
     wanted = make_answer(LAYOUT, key.public, dhcp=True)
     node, _ = install_node(spec, wanted, built_iso, key, accelerator, folder)
     with node.boot(folder / "boot") as machine:

@@ -10,7 +10,7 @@ from xml.etree import ElementTree
 import pytest
 
 from agent.cluster.pacemaker.crm_mon import PacemakerView, parse_status
-from image.tryout.cluster import SETTLE_TIMEOUT, make_completeness_check
+from image.tryout.cluster import SETTLE_TIMEOUT, make_cluster_ready_predicate
 from image.tryout.fleet import JOIN_TIMEOUT, EmulatedMember, link_address
 from tests.cluster.members import domain
 from tests.lab.containers import COMMAND_LIMIT, Containers
@@ -29,7 +29,7 @@ SECRETS = "/var/lib/slipway/secrets"
 def test_one_cluster_with_fencing_everywhere(members: tuple[EmulatedMember, ...]) -> None:
     for member in members:
         state = member.wait_for(
-            make_completeness_check(COUNT), SETTLE_TIMEOUT, "a whole cluster with HA"
+            make_cluster_ready_predicate(COUNT), SETTLE_TIMEOUT, "a whole cluster with HA"
         )
         assert state["quorum"]["quorate"] is True
         assert state["quorum"]["may_fail"] == 1
@@ -55,7 +55,7 @@ def test_the_secrets_are_gone(members: tuple[EmulatedMember, ...]) -> None:
 def test_guests_start_where_they_belong(members: tuple[EmulatedMember, ...]) -> None:
     """A machine and a container of the first member; AppArmor is around the hooks."""
     first, other = members[0], members[-1]
-    before = first.wait_for(make_completeness_check(COUNT), SETTLE_TIMEOUT, "a whole cluster")[
+    before = first.wait_for(make_cluster_ready_predicate(COUNT), SETTLE_TIMEOUT, "a whole cluster")[
         "guests"
     ]["known"]
     define = ["virsh", "define", "/dev/stdin"]
@@ -95,7 +95,7 @@ def test_a_node_without_network_resets_itself(members: tuple[EmulatedMember, ...
     first.wait_for(missed, FENCED_LIMIT, f"{alone.name} to be missed")
     alone.plug_links(plugged=True)
     first.wait_for(
-        make_completeness_check(COUNT), JOIN_TIMEOUT, f"{alone.name} to come back by itself"
+        make_cluster_ready_predicate(COUNT), JOIN_TIMEOUT, f"{alone.name} to come back by itself"
     )
 
 
@@ -124,7 +124,7 @@ def test_a_node_without_power_is_fenced_and_comes_back(members: tuple[EmulatedMe
     ]
     lost.switch_on()
     first.wait_for(
-        make_completeness_check(COUNT), JOIN_TIMEOUT, f"{lost.name} to come back by itself"
+        make_cluster_ready_predicate(COUNT), JOIN_TIMEOUT, f"{lost.name} to come back by itself"
     )
     first.ssh.run(["pcs", "resource", "delete", "probe"], limit=300)
 

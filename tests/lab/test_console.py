@@ -21,7 +21,7 @@ from image.tryout.install import (
 from image.tryout.layouts import LAYOUTS, DiskLayout
 from image.tryout.machine import QemuVm
 from image.tryout.qemu_command import Accelerator
-from image.tryout.spec import MIB, MediumSpec
+from image.tryout.spec import MIB, RemovableDriveSpec
 from image.tryout.ssh import SshKeyPair
 from image.tryout.wait import wait_until
 from tests.lab.installer import START_LIMIT
@@ -59,7 +59,7 @@ def live(
 ) -> Iterator[Live]:
     spec = make_node_spec(name, "uefi", layout)
     home = folder / "disks"
-    started = replace(spec, media=(MediumSpec(iso),), stop_at_reboot=True)
+    started = replace(spec, media=(RemovableDriveSpec(iso),), stop_at_reboot=True)
     with QemuVm(started, home, folder / "install", accelerator) as machine:
         yield Live(machine, InstalledNode(spec, home, key, accelerator, {}), layout)
 

@@ -12,12 +12,12 @@ from pathlib import Path
 import pytest
 
 from image.tryout.answers import AnswerTables
-from image.tryout.cluster import SETTLE_TIMEOUT, make_completeness_check
-from image.tryout.fleet import EmulatedMember, make_fleet_answers, run_fleet
+from image.tryout.cluster import SETTLE_TIMEOUT, make_cluster_ready_predicate
+from image.tryout.fleet import EmulatedMember, install_and_boot_fleet, make_fleet_answers
 from image.tryout.install import InstalledNode, install_node
 from image.tryout.layouts import HOME_CLUSTER_LAYOUT
 from image.tryout.qemu_command import Accelerator
-from image.tryout.spec import MediumSpec, VmSpec
+from image.tryout.spec import RemovableDriveSpec, VmSpec
 from image.tryout.ssh import SshKeyPair
 from tests.lab.conftest import empty_folder
 from tests.lab.nodes import NODE_ENTRY, home_specs
@@ -55,11 +55,11 @@ def fleet(
         cut_off(spec, wanted, CUTS[spec.name], built_iso, accelerator, own)
         if CUTS[spec.name][-1] == END:
             return InstalledNode(spec, own / "disks", key, accelerator, {}), None
-        left_in = replace(spec, media=(MediumSpec(built_iso),))
+        left_in = replace(spec, media=(RemovableDriveSpec(built_iso),))
         return install_node(left_in, wanted, built_iso, key, accelerator, own)
 
     answers = make_fleet_answers(len(CUTS), key.public, HOME_CLUSTER_LAYOUT)
-    with run_fleet(home_specs(), answers, installed, accelerator) as made:
+    with install_and_boot_fleet(home_specs(), answers, installed, accelerator) as made:
         yield made
     for member in made:
         shutil.rmtree(member.installed.home)
@@ -67,7 +67,7 @@ def fleet(
 
 def test_they_are_one_cluster_with_all_their_pools(fleet: tuple[EmulatedMember, ...]) -> None:
     fleet[0].wait_for(
-        make_completeness_check(len(fleet)), SETTLE_TIMEOUT, "a whole cluster with HA"
+        make_cluster_ready_predicate(len(fleet)), SETTLE_TIMEOUT, "a whole cluster with HA"
     )
     for member in fleet:
         assert member.ssh.output("zpool", "list", "-H", "-o", "name,health") == "tank\tONLINE"

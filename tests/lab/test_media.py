@@ -14,20 +14,20 @@ from typing import Literal
 import pytest
 
 from image.media.prepare import PrepareOptions, prepare_iso
-from image.tryout.accelerator import with_dilation
+from image.tryout.accelerator import add_slowed_clock_to_spec
 from image.tryout.answers import format_answer_toml, make_answer
 from image.tryout.install import (
     INSTALLER_FAILED,
     INSTALLER_MILESTONES,
     MENU_TIMEOUT,
-    Milestone,
+    ExpectedConsoleLine,
     install_node,
     make_node_spec,
     wait_until_ready,
 )
 from image.tryout.machine import QemuVm
 from image.tryout.qemu_command import Accelerator
-from image.tryout.spec import FirmwareName, MediumSpec, VmSpec
+from image.tryout.spec import FirmwareName, RemovableDriveSpec, VmSpec
 from image.tryout.ssh import SshKeyPair
 from tests.lab.conftest import LAYOUT
 from tests.lab.copied_stick import copied_stick
@@ -35,7 +35,7 @@ from tests.lab.nodes import NODE_ENTRY, SECOND_LINE_KEY
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
-STARTED: Milestone = INSTALLER_MILESTONES[0]
+STARTED: ExpectedConsoleLine = INSTALLER_MILESTONES[0]
 
 
 @pytest.mark.parametrize("kind", ["cdrom", "usb"])
@@ -47,8 +47,10 @@ def test_the_installer_starts(
     accelerator: Accelerator,
     folder: Path,
 ) -> None:
-    spec = VmSpec("media", firmware, media=(MediumSpec(built_iso, kind),))
-    with QemuVm(with_dilation(spec, accelerator), folder / "disks", folder, accelerator) as machine:
+    spec = VmSpec("media", firmware, media=(RemovableDriveSpec(built_iso, kind),))
+    with QemuVm(
+        add_slowed_clock_to_spec(spec, accelerator), folder / "disks", folder, accelerator
+    ) as machine:
         machine.serial.wait_for(STARTED.line, STARTED.limit, repr(STARTED.line))
         if firmware == "uefi-sb":
             log = [line.text for line in machine.serial.lines]
@@ -61,8 +63,10 @@ def test_its_files_start_from_a_stick_with_fat(
 ) -> None:
     (folder / "disks").mkdir()
     stick = copied_stick(built_iso, folder / "disks" / "stick.img")
-    spec = VmSpec("copied", firmware, media=(MediumSpec(stick, "usb"),))
-    with QemuVm(with_dilation(spec, accelerator), folder / "disks", folder, accelerator) as machine:
+    spec = VmSpec("copied", firmware, media=(RemovableDriveSpec(stick, "usb"),))
+    with QemuVm(
+        add_slowed_clock_to_spec(spec, accelerator), folder / "disks", folder, accelerator
+    ) as machine:
         machine.serial.wait_for(STARTED.line, STARTED.limit, repr(STARTED.line))
 
 
@@ -78,9 +82,12 @@ def test_a_stick_of_another_site_is_left_alone(
         content["disk-setup"]["disk-list"] = [f"disk-of-the-{site}-site"]
         (home / f"{site}.toml").write_text(format_answer_toml(content))
         prepare_iso(built_iso, PrepareOptions(home / f"{site}.toml"), home / f"{site}.iso")
-    media = (MediumSpec(home / "old.iso", "usb", boot=False), MediumSpec(home / "new.iso", "usb"))
+    media = (
+        RemovableDriveSpec(home / "old.iso", "usb", boot=False),
+        RemovableDriveSpec(home / "new.iso", "usb"),
+    )
     spec = replace(make_node_spec("two-sites", firmware, LAYOUT), media=media)
-    with QemuVm(with_dilation(spec, accelerator), home, folder, accelerator) as machine:
+    with QemuVm(add_slowed_clock_to_spec(spec, accelerator), home, folder, accelerator) as machine:
         limit = STARTED.limit + INSTALLER_MILESTONES[1].limit
         found = machine.serial.wait_for(INSTALLER_FAILED, limit, "the missing disk")
         assert "disk-of-the-new-site" in found.match[0]
@@ -92,10 +99,10 @@ def test_a_cd_that_stays_in_the_machine_starts_the_node(
     firmware: FirmwareName, built_iso: Path, accelerator: Accelerator, key: SshKeyPair, folder: Path
 ) -> None:
     """The firmware is told to start from the CD each time, and the answer would let it erase."""
-    spec = with_dilation(make_node_spec("left", firmware, LAYOUT), accelerator)
+    spec = add_slowed_clock_to_spec(make_node_spec("left", firmware, LAYOUT), accelerator)
     wanted = make_answer(LAYOUT, key.public) | {"wipe": "selected"}
     node, _ = install_node(spec, wanted, built_iso, key, accelerator, folder)
-    left = replace(node, spec=replace(spec, media=(MediumSpec(built_iso),)))
+    left = replace(node, spec=replace(spec, media=(RemovableDriveSpec(built_iso),)))
     with left.boot(folder / "boot") as machine:
         machine.serial.wait_for(NODE_ENTRY, MENU_TIMEOUT, "the boot menu")
         wait_until_ready(machine)

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from agent.node.storage import MOUNTS
-from image.tryout.cluster import SETTLE_TIMEOUT, make_completeness_check
+from image.tryout.cluster import SETTLE_TIMEOUT, make_cluster_ready_predicate
 from image.tryout.fleet import FAILURE_PATTERN, JOIN_TIMEOUT, EmulatedMember
 from image.tryout.install import AGENT_MILESTONES, LOGIN_TIMEOUT, wait_for_milestones
 from tests.lab import storage_servers as servers
@@ -81,7 +81,9 @@ def all_are_home(members: Members, *, stops: int) -> None:
 
 def test_machines(members: Members, nas: Path) -> None:
     first = members[0]
-    first.wait_for(make_completeness_check(len(members)), SETTLE_TIMEOUT, "a whole cluster with HA")
+    first.wait_for(
+        make_cluster_ready_predicate(len(members)), SETTLE_TIMEOUT, "a whole cluster with HA"
+    )
     share = ("--server", servers.ADDRESS, "--export", servers.EXPORT, "--version", "4.2")
     with ThreadPoolExecutor() as pool:
         list(pool.map(lambda one: slipway(one, "storage", "add", "nfs", "nas", *share), members))
@@ -150,6 +152,6 @@ def test_the_stack_is_installed_again_below_its_guests(members: Members) -> None
     """Pacemaker restarts, and its guests leave in order; all others run on."""
     install_again(members[0].ssh)
     members[2].wait_for(
-        make_completeness_check(len(members)), JOIN_TIMEOUT, "all members to be online"
+        make_cluster_ready_predicate(len(members)), JOIN_TIMEOUT, "all members to be online"
     )
     assert writers.starts([member.ssh for member in members], *ALL) == [1, 1, 6, 5, 3, 3]

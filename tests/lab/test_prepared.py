@@ -21,7 +21,7 @@ from image.tryout.install import (
 )
 from image.tryout.machine import QemuVm
 from image.tryout.qemu_command import Accelerator
-from image.tryout.spec import MediumSpec
+from image.tryout.spec import RemovableDriveSpec
 from image.tryout.ssh import SshKeyPair
 from tests.lab.conftest import LAYOUT
 
@@ -39,7 +39,7 @@ def test_a_stick_with_its_answer_installs_a_node(
     file.write_text(format_answer_toml(make_answer(LAYOUT, key.public)))
     prepare_iso(built_iso, PrepareOptions(file), stick)
     spec = make_node_spec("prepared", "uefi", LAYOUT)
-    live = replace(spec, media=(MediumSpec(stick, "usb"),), stop_at_reboot=True)
+    live = replace(spec, media=(RemovableDriveSpec(stick, "usb"),), stop_at_reboot=True)
     with QemuVm(live, home, folder / "install", accelerator) as machine:
         seconds = wait_for_milestones(machine.serial, INSTALLER_MILESTONES, INSTALLER_FAILED)
         machine.wait_for_reset(REBOOT_TIMEOUT)

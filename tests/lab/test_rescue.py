@@ -13,7 +13,7 @@ from image.tryout.answers import FQDN
 from image.tryout.install import LOGIN_TIMEOUT, MENU_TIMEOUT, REBOOT_TIMEOUT, wait_until_ready
 from image.tryout.layouts import LAYOUTS
 from image.tryout.machine import QemuVm
-from image.tryout.spec import FirmwareName, MediumSpec
+from image.tryout.spec import FirmwareName, RemovableDriveSpec
 from tests.lab.cells import Cell, Start, install_cell
 from tests.lab.conftest import empty_folder
 from tests.lab.installer import START_LIMIT, Installer
@@ -54,7 +54,7 @@ def choose_rescue(serial: AtSerialLine, screen: AtScreen) -> None:
 def mend(start: Start, iso: Path) -> None:
     """Start the medium on the node's disks; damage them there, and have the damage mended."""
     node = start.node
-    spec = replace(node.spec, media=(MediumSpec(iso),), stop_at_reboot=True)
+    spec = replace(node.spec, media=(RemovableDriveSpec(iso),), stop_at_reboot=True)
     with QemuVm(spec, node.home, start.folder / "rescue", node.accelerator) as machine:
         serial, screen = AtSerialLine(machine), AtScreen(machine)
         choose_rescue(serial, screen)

@@ -15,7 +15,7 @@ from agent.upgrade.rollback import REPLACED
 from image.core.site_keys import SiteKeys
 from image.packaging.deb import MAINTAINER, build_deb
 from image.packaging.repository import build_release
-from image.tryout.accelerator import with_dilation
+from image.tryout.accelerator import add_slowed_clock_to_spec
 from image.tryout.answers import make_answer
 from image.tryout.install import LOGIN_TIMEOUT, install_node, make_node_spec, wait_until_ready
 from image.tryout.layouts import LAYOUTS
@@ -73,7 +73,7 @@ def node(
     layout: str, built_iso: Path, accelerator: Accelerator, key: SshKeyPair
 ) -> Iterator[RunningNode]:
     logs, disks = empty_folder(f"rollback-{layout}"), LAYOUTS[layout]
-    spec = with_dilation(make_node_spec(logs.name, "uefi", disks), accelerator)
+    spec = add_slowed_clock_to_spec(make_node_spec(logs.name, "uefi", disks), accelerator)
     made, _ = install_node(spec, make_answer(disks, key.public), built_iso, key, accelerator, logs)
     with made.boot(logs / "boot") as machine:
         wait_until_ready(machine)

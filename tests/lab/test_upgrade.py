@@ -22,7 +22,7 @@ from image.core.site_keys import SiteKeys
 from image.packaging.agent_deb import agent_deb_path
 from image.packaging.deb import MAINTAINER, build_deb
 from image.packaging.repository import build_release
-from image.tryout.accelerator import with_dilation
+from image.tryout.accelerator import add_slowed_clock_to_spec
 from image.tryout.answers import make_answer
 from image.tryout.install import LOGIN_TIMEOUT, install_node, make_node_spec, wait_until_ready
 from image.tryout.iso import OUT
@@ -78,7 +78,7 @@ def node(
     """Installed from the ISO of 0.1.0."""
     logs, layout = empty_folder(f"upgrade-{request.param}"), LAYOUTS[request.param]
     iso = released_iso("0.1.0")
-    spec = with_dilation(make_node_spec(logs.name, "uefi", layout), accelerator)
+    spec = add_slowed_clock_to_spec(make_node_spec(logs.name, "uefi", layout), accelerator)
     made, _ = install_node(spec, make_answer(layout, key.public), iso, key, accelerator, logs)
     with made.boot(logs / "boot") as machine:
         wait_until_ready(machine)

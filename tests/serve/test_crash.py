@@ -13,7 +13,7 @@ import httpx
 import pytest
 from pydantic import SecretStr
 
-from installer.answers.fetch import BootFromDiskError, fetch_answer
+from installer.answers.fetch import BootFromDiskRequested, fetch_answer
 from installer.answers.locations import AnswerServer
 from tests.serve.process import (
     STOP_SECONDS,
@@ -146,6 +146,6 @@ def test_the_state_is_lost(tmp_path: Path, client: httpx.Client) -> None:
         place = AnswerServer(
             told["answer"], told["answer-fingerprint"], SecretStr(told["answer-token"])
         )
-        with pytest.raises(BootFromDiskError):
+        with pytest.raises(BootFromDiskRequested):
             fetch_answer(place, identity(1, *machine.nodes), print)
         assert machine.understand(client.get(machine.boot_url()).text) == "disk"

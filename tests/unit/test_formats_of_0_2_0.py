@@ -102,7 +102,7 @@ def test_maintenance():
         )
     }
     assert maintenance.parse_home_nodes(records) == {"vm-web": "node2"}
-    assert maintenance.parse_stop_rules(records) == {"vm-db"}
+    assert maintenance.parse_guests_to_stop_on_drain(records) == {"vm-db"}
     assert unavailable_nodes.parse_leaving_nodes(records) == {"node3": 1790000200}
 
 

@@ -23,7 +23,7 @@ from agent.cluster.join import joined_node_name, read_pending_join
 from agent.cluster.membership_lock import lock_membership
 from agent.cluster.pacemaker.cib import Cib, extract_records
 from agent.cluster.trust import authority, identity
-from agent.cluster.trust.records import Enrolment, IssuedCertificate, TrustRecords
+from agent.cluster.trust.records import IssuedCertificate, PendingEnrolment, TrustRecords
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.cluster.trust.token import JoinToken, TokenRecord, is_secret_accepted
 from agent.core import process
@@ -45,9 +45,9 @@ from agent.guests.definitions.model import parse_claims, parse_copy_requests
 from agent.guests.definitions.replication_records import (
     ReplicationJob,
     ReplicationOutcome,
-    parse_outcomes,
     parse_replica_nodes,
     parse_replication_jobs,
+    parse_replication_outcomes,
 )
 from agent.guests.ha import model as ha
 from agent.guests.replication import ssh_keys
@@ -133,7 +133,7 @@ def test_inventory_and_plan() -> None:
 
 
 def test_a_prepared_iso() -> None:
-    source = prepared_iso.read_prepared_source(SAMPLES / "source.toml")
+    source = prepared_iso.read_embedded_answer_location(SAMPLES / "source.toml")
     assert source.token and source.token.get_secret_value() == "made-up"
     assert (source.url, source.fingerprint) == ("https://install.example.org/answer", "0f" * 32)
 
@@ -150,7 +150,7 @@ def test_a_site_and_what_it_gives_to_machines() -> None:
 
 def test_files_of_a_netboot_server(tmp_path: Path) -> None:
     shutil.copytree(SAMPLES / "server", tmp_path, dirs_exist_ok=True)
-    sessions, new = session.load(tmp_path, None)
+    sessions, new = session.load_sessions_and_password(tmp_path, None)
     assert new == "" and sessions.right(SERVER_PASSWORD)
     # Computers that are being installed trust no other.
     fingerprint = "87dafffdb2001ec08409f99b139d87798e4bcf5e799d40a5392500a39e713570"
@@ -221,7 +221,7 @@ def test_membership() -> None:
         certificate_ and certificate_.public_key() == identity.ensure_node_key(folder).public_key()
     )
     own = authority.CertificateAuthority.load(folder.authority_secret.read_text())
-    authority.check_issued(certificate_, own.certificate)
+    authority.check_signed_by_ca(certificate_, own.certificate)
     assert authority.load_certificate(folder.authority.read_text()) == own.certificate
     assert authority.node_addresses(certificate_) == ("192.0.2.11", "203.0.113.11")
     known = TrustRecords(Cib().texts())
@@ -236,8 +236,8 @@ def test_what_members_know_of_tokens_and_certificates() -> None:
     assert made == [("*", False), ("node2", False), ("node3", False), ("node3", True)]
     used = {each.node: each for each in known.enrolments().values()}
     assert used == {
-        "node2": Enrolment("node2", "5" * 64, used["node2"].expires, replace=False),
-        "node3": Enrolment("node3", "6" * 64, used["node3"].expires, replace=True),
+        "node2": PendingEnrolment("node2", "5" * 64, used["node2"].expires, replace=False),
+        "node3": PendingEnrolment("node3", "6" * 64, used["node3"].expires, replace=True),
     }
     own = identity.read_node_certificate(ClusterStateDir())
     assert own
@@ -265,7 +265,7 @@ def test_what_members_know_of_guests() -> None:
         "vm-web": ReplicationJob(900, ("node1", "node2", "node3")),
         "container-mail": ReplicationJob(60, ("node1", "node3")),
     }
-    assert parse_outcomes(texts) == {
+    assert parse_replication_outcomes(texts) == {
         ("vm-web", "node2"): ReplicationOutcome("node1", 1790000000, 123456789),
         ("vm-web", "node3"): ReplicationOutcome(
             "node1", 1790000000, 5, "cannot receive: out of space"

@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from agent.cluster.clock.sntp import read_clock
-from agent.cluster.clock.vote import Reading, elect_offset
+from agent.cluster.clock.vote import MemberClockSample, elect_offset
 from agent.core.errors import TransientError
 from agent.core.files import write_atomically
 from agent.core.process import run
@@ -48,7 +48,7 @@ def remove_sources(path: Path = SOURCES) -> None:
         run(["systemctl", "try-restart", "chrony.service"], timeout=TIMEOUT_SECONDS)
 
 
-def share_time(chrony: Chrony = Chrony(), path: Path = SOURCES) -> None:
+def sync_clock_and_serve_ntp(chrony: Chrony = Chrony(), path: Path = SOURCES) -> None:
     """Verify or correct this node's clock, then serve it to the other members.
 
     Raises Retry while the cluster's time cannot be determined, CommandFailed, OSError.
@@ -63,7 +63,7 @@ def share_time(chrony: Chrony = Chrony(), path: Path = SOURCES) -> None:
     chrony.send(f"local stratum {ORPHAN_STRATUM} orphan", f"makestep {STEP_SECONDS} -1")
 
 
-def _adopt_cluster_time(chrony: Chrony, own: Reading, others: Sequence[str]) -> None:
+def _adopt_cluster_time(chrony: Chrony, own: MemberClockSample, others: Sequence[str]) -> None:
     with ThreadPoolExecutor(len(others) + 1) as pool:
         readings = [own, *filter(None, pool.map(read_clock, others))]
     if abs(_read_own_clock().offset - own.offset) > TOLERANCE_SECONDS:
@@ -84,7 +84,7 @@ def _adopt_cluster_time(chrony: Chrony, own: Reading, others: Sequence[str]) -> 
         )
 
 
-def _read_own_clock() -> Reading:
+def _read_own_clock() -> MemberClockSample:
     own = read_clock(LOOPBACK)
     if own is None:
         raise TransientError(

@@ -10,7 +10,7 @@ import socket
 import struct
 import time
 
-from agent.cluster.clock.vote import Reading
+from agent.cluster.clock.vote import MemberClockSample
 from agent.core import ports
 
 TIMEOUT_SECONDS = 2.0
@@ -21,7 +21,7 @@ UNIX_EPOCH = 2_208_988_800
 ERA = 2**32
 
 
-def read_clock(address: str) -> Reading | None:
+def read_clock(address: str) -> MemberClockSample | None:
     """The clock of the NTP server at an IP address, or None if it does not answer."""
     nonce = secrets.randbits(64)
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
@@ -39,4 +39,4 @@ def read_clock(address: str) -> Reading | None:
         return None
     offset = sum(stamps) / 2 / ERA - UNIX_EPOCH - here
     # NTP's seconds wrap around in 2036.
-    return Reading((offset + ERA / 2) % ERA - ERA / 2, stratum)
+    return MemberClockSample((offset + ERA / 2) % ERA - ERA / 2, stratum)

@@ -11,7 +11,7 @@ AGREEMENT_SECONDS = 60.0
 
 
 @dataclass(frozen=True)
-class Reading:
+class MemberClockSample:
     """One member's clock. offset: seconds ahead of this node's system time; stratum: NTP's
     distance from a reference clock, 0 for a member that neither follows a time source nor has
     passed this vote.
@@ -21,7 +21,7 @@ class Reading:
     stratum: int
 
 
-def elect_offset(readings: Sequence[Reading], members: int) -> float | None:
+def elect_offset(readings: Sequence[MemberClockSample], members: int) -> float | None:
     """The offset of the cluster's time, or None while too few members answer to tell.
 
     Verified clocks decide. Without any, as after a power failure, a majority of all members must

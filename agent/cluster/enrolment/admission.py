@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from agent.cluster.enrolment_protocol import EnrolCommand, EnrolmentResponse
-from agent.cluster.trust.authority import pem_digest
-from agent.cluster.trust.records import OPEN_SECONDS, Enrolment, TrustRecords
+from agent.cluster.trust.authority import hash_public_key_pem
+from agent.cluster.trust.records import OPEN_SECONDS, PendingEnrolment, TrustRecords
 from agent.cluster.trust.token import is_secret_accepted
-from agent.cluster.view import MemberView
+from agent.cluster.view import MembershipSnapshot
 
 REFUSED = EnrolmentResponse(status=403, error="the token is refused")
 NO_QUORUM = EnrolmentResponse(status=503, error="the cluster has no quorum", quorate=False)
 
 
-def check_can_sign(view: MemberView, records: TrustRecords) -> EnrolmentResponse | None:
+def check_can_sign(view: MembershipSnapshot, records: TrustRecords) -> EnrolmentResponse | None:
     """Return None if this member may enrol nodes, or else a redirect or a transient error."""
     if not view.quorate:
         return NO_QUORUM
@@ -30,7 +30,7 @@ def check_can_sign(view: MemberView, records: TrustRecords) -> EnrolmentResponse
     )
 
 
-def check_can_add(view: MemberView) -> EnrolmentResponse | None:
+def check_can_add(view: MembershipSnapshot) -> EnrolmentResponse | None:
     """Return None if this member may add nodes, or else a redirect or a transient error."""
     if not view.quorate:
         return NO_QUORUM
@@ -48,8 +48,8 @@ def check_can_add(view: MemberView) -> EnrolmentResponse | None:
 
 
 def decide_enrolment(
-    view: MemberView, records: TrustRecords, request: EnrolCommand, now: float
-) -> EnrolmentResponse | Enrolment:
+    view: MembershipSnapshot, records: TrustRecords, request: EnrolCommand, now: float
+) -> EnrolmentResponse | PendingEnrolment:
     """Return the enrolment to record for this request, or the rejection.
 
     An unknown, wrong, expired or revoked token and a wrong node name all get the same response.
@@ -68,12 +68,12 @@ def decide_enrolment(
             status=409,
             error=f"the cluster has {max(links)} links, the node has {len(request.addresses)}",
         )
-    digest = pem_digest(request.key)
-    return Enrolment(request.node, digest, int(now) + OPEN_SECONDS, record.replace)
+    digest = hash_public_key_pem(request.key)
+    return PendingEnrolment(request.node, digest, int(now) + OPEN_SECONDS, record.replace)
 
 
-def decide_addition(
-    view: MemberView, records: TrustRecords, token_id: str, node: str, digest: str
+def decide_add_node_request(
+    view: MembershipSnapshot, records: TrustRecords, token_id: str, node: str, digest: str
 ) -> EnrolmentResponse | bool:
     """Return True if the node must be added, False if it is a member already, or the rejection."""
     if node in view.members and node in view.online:

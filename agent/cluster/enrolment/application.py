@@ -27,14 +27,14 @@ from agent.cluster.enrolment.rate_limit import REFUSED_COST, RateLimit
 from agent.cluster.enrolment_protocol import (
     MAXIMUM_BYTES,
     AddNodeCommand,
-    CheckGuestsCommand,
-    DeviceCertificateCommand,
+    CheckGuestNamesCommand,
     EnrolCommand,
     EnrolmentMessage,
     EnrolmentResponse,
     EnrolRequest,
-    GuestsRequest,
-    ReadyRequest,
+    GuestNameCheckRequest,
+    QdeviceCertificateCommand,
+    ReadyToJoinRequest,
     RenewCommand,
     RenewRequest,
 )
@@ -62,7 +62,7 @@ AnyMessage = TypeVar("AnyMessage", bound=EnrolmentMessage)
 log = logging.getLogger(__name__)
 
 
-class RequestQueue:
+class ConcurrencyLimiter:
     """Limits the number of concurrent and of waiting requests."""
 
     def __init__(self) -> None:
@@ -90,10 +90,10 @@ class EnrolmentEndpoint:
         self._ask = ask
         self._limit = limit
         # A separate queue keeps unauthenticated clients from crowding out enrolled nodes.
-        self._unauthenticated = RequestQueue()
-        self._known = RequestQueue()
+        self._unauthenticated = ConcurrencyLimiter()
+        self._known = ConcurrencyLimiter()
         # pcs calls while a node is being added, which already occupies a worker of that queue.
-        self._pcs = RequestQueue()
+        self._pcs = ConcurrencyLimiter()
 
     def application(self) -> Starlette:
         """The ASGI application."""
@@ -141,8 +141,10 @@ class EnrolmentEndpoint:
         return await self._ask_unauthenticated(command, request)
 
     async def _guests(self, request: Request) -> Response:
-        asked = await _read(request, GuestsRequest)
-        return await self._ask_unauthenticated(CheckGuestsCommand(**asked.model_dump()), request)
+        asked = await _read(request, GuestNameCheckRequest)
+        return await self._ask_unauthenticated(
+            CheckGuestNamesCommand(**asked.model_dump()), request
+        )
 
     async def _ask_unauthenticated(self, command: EnrolmentMessage, request: Request) -> Response:
         answer = await self._unauthenticated.run(self._ask(command))
@@ -152,7 +154,7 @@ class EnrolmentEndpoint:
 
     async def _ready(self, request: Request) -> Response:
         certificate = _peer(request)
-        asked = await _read(request, ReadyRequest)
+        asked = await _read(request, ReadyToJoinRequest)
         command = AddNodeCommand(id=asked.id, pcsd_token=asked.pcsd_token, certificate=certificate)
         return _respond(await self._known.run(self._ask(command)))
 
@@ -165,7 +167,7 @@ class EnrolmentEndpoint:
         if _host(request) != LOOPBACK:
             raise _Refused(Response(status_code=404))
         which = PCS_ASKS[request.method, request.url.path]
-        answer = await self._pcs.run(self._ask(DeviceCertificateCommand(which=which)))
+        answer = await self._pcs.run(self._ask(QdeviceCertificateCommand(which=which)))
         if not answer.certificate:
             return _respond(answer)
         return PlainTextResponse(base64.b64encode(answer.certificate.encode()))

@@ -21,11 +21,11 @@ from agent.cluster import qdevice_certificates
 from agent.cluster.enrolment import admission, socket_rpc
 from agent.cluster.enrolment_protocol import (
     AddNodeCommand,
-    CheckGuestsCommand,
-    DeviceCertificateCommand,
+    CheckGuestNamesCommand,
     EncryptCaKeyCommand,
     EnrolCommand,
     EnrolmentResponse,
+    QdeviceCertificateCommand,
     RenewCommand,
     SignCommand,
 )
@@ -41,12 +41,16 @@ from agent.cluster.trust.records import (
 )
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.cluster.trust.token import is_secret_accepted
-from agent.cluster.view import MemberView
+from agent.cluster.view import MembershipSnapshot
 from agent.core.errors import SlipwayError, TransientError
 from agent.core.wait import poll_until
 
 Command = (
-    EnrolCommand | CheckGuestsCommand | AddNodeCommand | RenewCommand | DeviceCertificateCommand
+    EnrolCommand
+    | CheckGuestNamesCommand
+    | AddNodeCommand
+    | RenewCommand
+    | QdeviceCertificateCommand
 )
 COMMAND: TypeAdapter[Command] = TypeAdapter(Annotated[Command, Field(discriminator="command")])
 ONLINE_SECONDS = 60.0
@@ -70,7 +74,7 @@ class PrivilegedHelper:
     folder: ClusterStateDir
     pcsd: Pcsd
     shared: RecordStore
-    look: Callable[[], MemberView]
+    look: Callable[[], MembershipSnapshot]
     lock: Path = FILE
     signer: Path = socket_rpc.SIGNER
     clashes: Callable[[str, Mapping[str, str]], Sequence[str]] = lambda node, guests: ()
@@ -81,13 +85,13 @@ class PrivilegedHelper:
         match command:
             case EnrolCommand():
                 return self._enrol(command)
-            case CheckGuestsCommand():
+            case CheckGuestNamesCommand():
                 return self._guests(command)
             case AddNodeCommand():
                 return self._ready(command)
             case RenewCommand():
                 return self._renew(command)
-            case DeviceCertificateCommand():
+            case QdeviceCertificateCommand():
                 return self._device_certificate(command)
 
     def _enrol(self, request: EnrolCommand) -> EnrolmentResponse:
@@ -107,7 +111,7 @@ class PrivilegedHelper:
             return admission.REFUSED
         return self._sign(request.node, request.addresses, request.key)
 
-    def _guests(self, request: CheckGuestsCommand) -> EnrolmentResponse:
+    def _guests(self, request: CheckGuestNamesCommand) -> EnrolmentResponse:
         record = TrustRecords(self.shared.texts()).tokens().get(request.id)
         if not is_secret_accepted(record, request.secret, request.node, time.time()):
             return admission.REFUSED
@@ -128,7 +132,7 @@ class PrivilegedHelper:
         with lock_membership(self.shared, before.own, file=self.lock):
             view = self.look()
             known = TrustRecords(self.shared.texts())
-            decision = admission.check_can_add(view) or admission.decide_addition(
+            decision = admission.check_can_add(view) or admission.decide_add_node_request(
                 view, known, request.id, node, digest
             )
             if isinstance(decision, EnrolmentResponse):
@@ -167,7 +171,7 @@ class PrivilegedHelper:
         shared = self._share_key(known, node, request.certificate)
         return made.model_copy(update={"authority": shared.authority})
 
-    def _device_certificate(self, request: DeviceCertificateCommand) -> EnrolmentResponse:
+    def _device_certificate(self, request: QdeviceCertificateCommand) -> EnrolmentResponse:
         certificate = qdevice_certificates.provide_certificate(request.which, self.folder)
         return EnrolmentResponse(certificate=certificate)
 
@@ -179,7 +183,9 @@ class PrivilegedHelper:
             record_issued(self.shared, authority.load_certificate(made.certificate))
         return made
 
-    def _add(self, view: MemberView, certificate: x509.Certificate, pcsd_token: str) -> None:
+    def _add(
+        self, view: MembershipSnapshot, certificate: x509.Certificate, pcsd_token: str
+    ) -> None:
         node = authority.node_name(certificate)
         addresses = authority.node_addresses(certificate)
         # First, as pcs can only remove a node whose token it knows or that does not answer.
@@ -202,7 +208,7 @@ class PrivilegedHelper:
     def _share_key(self, known: TrustRecords, node: str, certificate: str) -> EnrolmentResponse:
         if node in known.signers() or len(known.signers()) >= SIGNERS:
             return EnrolmentResponse()
-        own = renewal.is_signer(self.folder, known)
+        own = renewal.has_current_ca_key(self.folder, known)
         return (
             socket_rpc.send_request(self.signer, EncryptCaKeyCommand(certificate=certificate))
             if own
@@ -213,11 +219,13 @@ class PrivilegedHelper:
         """Parse a certificate, and verify that this cluster's CA issued it. Raises SlipwayError."""
         certificate = authority.load_certificate(pem)
         issuer = authority.load_certificate(self.folder.authority.read_text())
-        authority.check_issued(certificate, issuer)
+        authority.check_signed_by_ca(certificate, issuer)
         return certificate
 
 
-def respond_safely(answer: Callable[[bytes], EnrolmentResponse], line: bytes) -> EnrolmentResponse:
+def respond_with_masked_errors(
+    answer: Callable[[bytes], EnrolmentResponse], line: bytes
+) -> EnrolmentResponse:
     """Run a command, and turn errors into responses that reveal no details to the client."""
     try:
         return answer(line)

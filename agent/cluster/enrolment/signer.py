@@ -10,9 +10,9 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from pydantic import Field, TypeAdapter
 
 from agent.cluster.enrolment_protocol import (
+    CreateCrlCommand,
     EncryptCaKeyCommand,
     EnrolmentResponse,
-    RevokeCommand,
     SignCommand,
 )
 from agent.cluster.trust import authority
@@ -20,8 +20,8 @@ from agent.cluster.trust.authority import CertificateAuthority, RevokedCertifica
 from agent.cluster.trust.envelope import encrypt_for_certificate
 from agent.core.errors import SlipwayError
 
-COMMAND: TypeAdapter[SignCommand | RevokeCommand | EncryptCaKeyCommand] = TypeAdapter(
-    Annotated[SignCommand | RevokeCommand | EncryptCaKeyCommand, Field(discriminator="command")]
+COMMAND: TypeAdapter[SignCommand | CreateCrlCommand | EncryptCaKeyCommand] = TypeAdapter(
+    Annotated[SignCommand | CreateCrlCommand | EncryptCaKeyCommand, Field(discriminator="command")]
 )
 
 
@@ -34,14 +34,14 @@ def handle_command(
         case SignCommand():
             made = own.sign(_key(command.key), command.node, command.addresses, now)
             return EnrolmentResponse(certificate=authority.to_pem(made))
-        case RevokeCommand():
+        case CreateCrlCommand():
             revoked = [
                 RevokedCertificate(serial, _time(since)) for serial, since in command.revoked
             ]
             return EnrolmentResponse(revocations=own.revocation_list(revoked, now))
         case EncryptCaKeyCommand():
             certificate = authority.load_certificate(command.certificate)
-            authority.check_issued(certificate, own.certificate)
+            authority.check_signed_by_ca(certificate, own.certificate)
             return EnrolmentResponse(
                 authority=encrypt_for_certificate(own.text(), command.certificate)
             )

@@ -34,7 +34,7 @@ def parse_network(place: str) -> IPv4Network | IPv6Network | None:
         return None
 
 
-def match_addresses(place: str, addresses: Addresses) -> tuple[str, ...]:
+def find_matching_local_addresses(place: str, addresses: Addresses) -> tuple[str, ...]:
     """Return this node's addresses that match an entry, IPv4 first, without prefixes."""
     network = parse_network(place)
     if network is None:
@@ -55,7 +55,7 @@ def resolve_link_addresses(
     """
     chosen = []
     for place in places:
-        found = match_addresses(place, addresses)
+        found = find_matching_local_addresses(place, addresses)
         if not found:
             raise TransientError(
                 f"the node has no address on the cluster's link {place}",

@@ -95,14 +95,14 @@ class Cib:
             return current is None or text not in (None, current)
 
         argv = ["cibadmin", "--delete", "--xpath", xpath]
-        guard.guarded_write(
+        guard.write_cib_with_quorum_check(
             lambda: run(argv, env=guard.UTF8_ARGUMENTS, timeout=SECONDS), is_deleted
         )
 
     def _write(self, xpath: str, name: str, text: str, *, check: bool = False) -> bool:
         update = ElementTree.Element("crm_config")
         guard.add_property(update, PREFIX + name, text)
-        return guard.guarded_write(
+        return guard.write_cib_with_quorum_check(
             lambda: guard.modify_cib(xpath, update, check=check),
             lambda: self.texts().get(name) == text,
         )

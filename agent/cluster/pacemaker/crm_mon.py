@@ -75,14 +75,14 @@ def read_pacemaker() -> PacemakerView | None:
         return None
 
 
-def mark_halted_offline(view: PacemakerView, now: float) -> PacemakerView:
+def mark_corosync_only_nodes_offline(view: PacemakerView, now: float) -> PacemakerView:
     """Mark nodes that run Corosync but not Pacemaker as offline.
 
     crm_mon reports them as pending indefinitely. `now` is seconds since 1970. Raises CommandFailed.
     """
     if not any(node.pending for node in view.nodes):
         return view
-    gone = find_halted_nodes(
+    gone = find_nodes_without_pacemaker(
         run_query("cibadmin", "--query", "--xpath", "//node_state", "--no-children"), now
     )
     nodes = (
@@ -92,7 +92,7 @@ def mark_halted_offline(view: PacemakerView, now: float) -> PacemakerView:
     return replace(view, nodes=tuple(nodes))
 
 
-def find_halted_nodes(states: str, now: float) -> frozenset[str]:
+def find_nodes_without_pacemaker(states: str, now: float) -> frozenset[str]:
     """Return the nodes whose Pacemaker has had time to start but has not.
 
     `states` is the XML of the CIB's node_state elements, which record since when Corosync and

@@ -72,7 +72,9 @@ class Membership:
     quorate: bool
 
 
-def guarded_write(write: Callable[[], T], verify: Callable[[], bool] = lambda: False) -> T:
+def write_cib_with_quorum_check(
+    write: Callable[[], T], verify: Callable[[], bool] = lambda: False
+) -> T:
     """Run a CIB write, and return its result only if no later merge can revert it.
 
     verify: reports whether the CIB contains the change. It is called if the membership changed
@@ -93,9 +95,9 @@ def guarded_write(write: Callable[[], T], verify: Callable[[], bool] = lambda: F
     return result
 
 
-def pcs_change(*words: Argument, undo: tuple[str, ...] = ()) -> Command:
+def plan_pcs_cib_write(*words: Argument, undo: tuple[str, ...] = ()) -> Command:
     """Plan a pcs command that writes to the live CIB."""
-    return replace(command("pcs", *words, undo=undo), guard=guarded_write)
+    return replace(command("pcs", *words, undo=undo), guard=write_cib_with_quorum_check)
 
 
 def read_membership() -> Membership | None:
@@ -107,7 +109,7 @@ def read_membership() -> Membership | None:
     return Membership(int(ring[1], 16) if ring else 0, quorate=result.status == 0)
 
 
-def plan_epoch_step(ring: int, recorded_ring: int) -> int:
+def compute_admin_epoch_increment(ring: int, recorded_ring: int) -> int:
     """Return how much admin_epoch grows in a new membership.
 
     A node that has not detected its isolation yet may also raise admin_epoch, for the previous
@@ -177,7 +179,9 @@ def _controller_has_joined() -> bool:
 
 def _raise_admin_epoch(ring: int, recorded_ring: int) -> bool:
     # Each node applies this to its own copy. A relative step keeps diverged copies in order.
-    update = Element("cib", admin_epoch=f"admin_epoch+={plan_epoch_step(ring, recorded_ring)}")
+    update = Element(
+        "cib", admin_epoch=f"admin_epoch+={compute_admin_epoch_increment(ring, recorded_ring)}"
+    )
     crm_config = SubElement(SubElement(update, "configuration"), "crm_config")
     add_property(crm_config, RING_PROPERTY, str(ring))
     return modify_cib(QUORATE_CIB, update)

@@ -21,7 +21,7 @@ from typing import Any
 
 from agent.cluster.pacemaker import cib
 from agent.cluster.pacemaker.corosync_conf import READER
-from agent.cluster.pacemaker.guard import guarded_write
+from agent.cluster.pacemaker.guard import write_cib_with_quorum_check
 from agent.core import ports
 from agent.core.errors import SlipwayError
 from agent.core.process import run
@@ -188,19 +188,19 @@ def new_token() -> str:
     return "".join(secrets.choice(letters) for _ in range(TOKEN_CHARACTERS))
 
 
-def accept_token(token: str) -> None:
+def add_pcsd_token(token: str) -> None:
     """Make the local pcsd accept this token. Raises CommandFailed."""
     with _token_file(token) as file:
         run(["pcs", "pcsd", "accept_token", file.name], timeout=COMMAND_SECONDS)
 
 
-def accept_only_token(token: str) -> None:
+def replace_all_pcsd_tokens(token: str) -> None:
     """Make the local pcsd accept only this token.
 
     The old tokens are not passed by name, because every local user can see arguments.
     """
     run(["pcs", "pcsd", "deauth"], timeout=COMMAND_SECONDS)
-    accept_token(token)
+    add_pcsd_token(token)
 
 
 def authenticate_local_pcs(name: str, address: str, token: str) -> None:
@@ -212,7 +212,7 @@ def authenticate_local_pcs(name: str, address: str, token: str) -> None:
         )
 
 
-def list_rejecting_members() -> tuple[str, ...]:
+def list_members_rejecting_token() -> tuple[str, ...]:
     """Return the members whose pcsd rejects this node's token."""
     output = run(["pcs", "pcsd", "status"], check=False, timeout=COMMAND_SECONDS).stdout
     lines = (line.strip().partition(": ") for line in output.splitlines())
@@ -241,10 +241,10 @@ def _set_standby(node: str, *, standby: bool) -> None:
         return ("on" in states) == standby
 
     argv = ["pcs", "node", "standby" if standby else "unstandby", node]
-    guarded_write(lambda: run(argv, timeout=SETUP_SECONDS), is_applied)
+    write_cib_with_quorum_check(lambda: run(argv, timeout=SETUP_SECONDS), is_applied)
 
 
-def send_configuration() -> None:
+def distribute_corosync_conf() -> None:
     """Copy this node's corosync.conf to all members. Raises CommandFailed if one is offline."""
     run(["pcs", "cluster", "sync", "corosync"], timeout=TASK_SECONDS)
 

@@ -57,7 +57,7 @@ def count_tolerated_failures(votes: Votes) -> int:
     return max(0, votes.online - count_required_nodes(votes))
 
 
-def count_tie_breaker_bonus(votes: Votes) -> int:
+def count_extra_tolerated_failures(votes: Votes) -> int:
     """Return how many more may fail if the node with the lowest id survives."""
     tied = votes.tie_breaker and votes.device == "none" and not votes.two_node
     return 1 if tied and votes.nodes % 2 == 0 and votes.online > votes.nodes // 2 else 0
@@ -67,7 +67,7 @@ def format_failure_tolerance(votes: Votes) -> str:
     """Format how many nodes may fail now."""
     count = count_tolerated_failures(votes)
     text = f"{count or 'none'} of the {votes.online} online nodes may fail now"
-    if count_tie_breaker_bonus(votes):
+    if count_extra_tolerated_failures(votes):
         text += f", {count + 1} if the one with the lowest id is not among them"
     return text
 

@@ -224,7 +224,7 @@ def is_crl_signed_by(text: str, by: x509.Certificate) -> bool:
     return not text or x509.load_pem_x509_crl(text.encode()).is_signature_valid(key)
 
 
-def check_issued(certificate: x509.Certificate, by: x509.Certificate) -> None:
+def check_signed_by_ca(certificate: x509.Certificate, by: x509.Certificate) -> None:
     """Raise SlipwayError unless the CA `by` signed the certificate."""
     try:
         certificate.verify_directly_issued_by(by)
@@ -243,7 +243,7 @@ def public_pem(key: ec.EllipticCurvePublicKey) -> str:
     return key.public_bytes(serialization.Encoding.PEM, form).decode()
 
 
-def pem_digest(public: str) -> str:
+def hash_public_key_pem(public: str) -> str:
     """Return the same digest as `key_digest` for a public key in PEM, without parsing the key."""
     body = "".join(public.strip().splitlines()[1:-1])
     return hashlib.sha256(base64.b64decode(body)).hexdigest()

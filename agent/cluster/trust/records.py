@@ -82,7 +82,7 @@ class RecordStore(Protocol):
 
 
 @dataclass(frozen=True)
-class Enrolment:
+class PendingEnrolment:
     """A token that was exchanged for a certificate by a node that is not a member yet."""
 
     node: str
@@ -95,7 +95,7 @@ class Enrolment:
         return f"{self.node}:{self.key_digest}:{self.expires}:{mode}"
 
     @classmethod
-    def parse(cls, text: str) -> Enrolment:
+    def parse(cls, text: str) -> PendingEnrolment:
         """Parse a `used-ID` record. Raises SlipwayError."""
         match = _USED.fullmatch(text)
         if not match:
@@ -137,14 +137,14 @@ class TrustRecords:
             record.id: record for record in map(_record, self._under("token-").values()) if record
         }
 
-    def enrolment(self, token_id: str) -> Enrolment | None:
+    def enrolment(self, token_id: str) -> PendingEnrolment | None:
         """The enrolment that a token was exchanged for."""
         text = self.texts.get(f"used-{token_id}")
-        return Enrolment.parse(text) if text else None
+        return PendingEnrolment.parse(text) if text else None
 
-    def enrolments(self) -> dict[str, Enrolment]:
+    def enrolments(self) -> dict[str, PendingEnrolment]:
         """All open enrolments by their tokens' ids."""
-        return {id: Enrolment.parse(text) for id, text in self._under("used-").items()}
+        return {id: PendingEnrolment.parse(text) for id, text in self._under("used-").items()}
 
     def certificates(self) -> tuple[IssuedCertificate, ...]:
         """Certificates that were issued and not revoked."""
@@ -164,7 +164,7 @@ class TrustRecords:
         return bool(own) and not any(each.serial == serial or each.key == key for each in own)
 
     def abandoned(
-        self, enrolment: Enrolment, members: Collection[str]
+        self, enrolment: PendingEnrolment, members: Collection[str]
     ) -> tuple[IssuedCertificate, ...]:
         """Return the certificates of a server that enrolled but did not become a member."""
         own = [each for each in self.certificates() if each.node == enrolment.node]
@@ -218,7 +218,7 @@ def find_leaving_members(texts: Mapping[str, str]) -> frozenset[str]:
     return frozenset(name.removeprefix(PARTING) for name in texts if name.startswith(PARTING))
 
 
-def consume_token(shared: RecordStore, token_id: str, enrolment: Enrolment) -> bool:
+def consume_token(shared: RecordStore, token_id: str, enrolment: PendingEnrolment) -> bool:
     """Use up a token for this node and key, and return whether that succeeded.
 
     It also succeeds if the same node and key used the token before. Of several concurrent attempts
@@ -230,7 +230,7 @@ def consume_token(shared: RecordStore, token_id: str, enrolment: Enrolment) -> b
     now = shared.texts().get(name)
     if now is None:
         return False
-    owner = Enrolment.parse(now)
+    owner = PendingEnrolment.parse(now)
     return (owner.node, owner.key_digest) == (enrolment.node, enrolment.key_digest)
 
 

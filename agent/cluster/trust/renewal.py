@@ -23,7 +23,7 @@ AUTHORITY, REQUEST, ANSWER = "authority", "renew-", "renewed-"
 log = logging.getLogger(__name__)
 
 
-def is_signer(folder: ClusterStateDir, known: TrustRecords) -> bool:
+def has_current_ca_key(folder: ClusterStateDir, known: TrustRecords) -> bool:
     """Return whether this member has the key of the current CA."""
     text = folder.read(folder.authority_secret)
     return text is not None and _is_current_ca(authority.load_certificate(text), known)
@@ -79,7 +79,7 @@ def answer_renewal_requests(folder: ClusterStateDir, shared: RecordStore) -> Non
 def _is_current(certificate: x509.Certificate, own: CertificateAuthority) -> bool:
     """Whether this CA has issued the certificate, and by this node's clock it needs no renewal."""
     try:
-        authority.check_issued(certificate, own.certificate)
+        authority.check_signed_by_ca(certificate, own.certificate)
     except SlipwayError:
         return False
     return not authority.is_renewal_due(certificate, datetime.datetime.now(datetime.UTC))

@@ -34,12 +34,12 @@ def renew_server_certificate(folder: ClusterStateDir, shared: RecordStore) -> bo
     key = identity.ensure_key(folder, folder.serving_key)
     made = _obtain(folder, shared, own, key)
     if made is None:
-        return use_node_certificate(folder)
+        return fall_back_to_node_certificate(folder)
     folder.write(folder.serving, authority.to_pem(made) + authority.key_pem(key))
     return True
 
 
-def use_node_certificate(folder: ClusterStateDir) -> bool:
+def fall_back_to_node_certificate(folder: ClusterStateDir) -> bool:
     """Use the node certificate until there is a server certificate. Returns whether that is new."""
     key, before = folder.key.read_text(), folder.read(folder.serving)
     text = folder.certificate.read_text() + key
@@ -72,7 +72,7 @@ def _obtain(
 ) -> x509.Certificate | None:
     """Return a new server certificate, or None until a signer has issued it."""
     texts, node = shared.texts(), authority.node_name(own)
-    if renewal.is_signer(folder, TrustRecords(texts)):
+    if renewal.has_current_ca_key(folder, TrustRecords(texts)):
         return _sign(folder, shared, own, key.public_key())
     if given := texts.get(ANSWER + node):
         shared.delete(ANSWER + node)

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from agent.first_boot.step import Step
 from agent.first_boot.steps.cluster import ClusterStep
-from agent.first_boot.steps.first_boot import FirstBootStep
+from agent.first_boot.steps.first_boot import FirstBootScriptStep
 from agent.first_boot.steps.network import NetworkStep
-from agent.first_boot.steps.secrets import SecretsStep
+from agent.first_boot.steps.secrets import DeleteInstallSecretsStep
 from agent.first_boot.steps.services import ServicesStep
-from agent.first_boot.steps.storage import StorageStep
-from agent.first_boot.steps.storages import StoragesStep
+from agent.first_boot.steps.storage import LocalStorageStep
+from agent.first_boot.steps.storages import NetworkStorageStep
 from agent.first_boot.steps.templates import TemplatesStep
 from agent.first_boot.steps.time import TimeStep
 from agent.guests.templates.store import TemplateStore
@@ -35,12 +35,12 @@ def build_steps(config: NodeConfig, stack: SoftwareStack) -> tuple[Step, ...]:
     work = (
         NetworkStep(config.management_interface),
         TimeStep(systemd, clock.is_synchronized, required=False, wait_seconds=clock_seconds),
-        StorageStep(config.storage, config.data_pools, systemd),
-        StoragesStep(systemd),
+        LocalStorageStep(config.storage, config.data_pools, systemd),
+        NetworkStorageStep(systemd),
         ClusterStep(config, systemd),
         ServicesStep(stack, systemd),
         TemplatesStep(config.templates, systemd, TemplateStore()),
     )
     names = tuple(step.name for step in work)
-    last = (FirstBootStep(config.first_boot, systemd, names),) if config.first_boot else ()
-    return (*work, *last, SecretsStep(needs=names))
+    last = (FirstBootScriptStep(config.first_boot, systemd, names),) if config.first_boot else ()
+    return (*work, *last, DeleteInstallSecretsStep(needs=names))

@@ -6,9 +6,9 @@ import logging
 from pathlib import Path
 
 from agent.cluster import local_daemons, peer_config, status, units
-from agent.cluster.create import NewCluster, create_cluster
+from agent.cluster.create import ClusterSpec, create_cluster
 from agent.cluster.join import JoinRequest, join, joined_node_name, read_pending_join
-from agent.cluster.kit import parse_secret
+from agent.cluster.kit import parse_ca_and_token_records
 from agent.cluster.network.links import read_local_addresses, resolve_link_addresses
 from agent.cluster.pacemaker import fencing, sbd
 from agent.cluster.trust import server_certificate
@@ -75,7 +75,7 @@ class ClusterStep(Step):
             self._become_member()
         else:
             # A node that was upgraded from an older version lacks this certificate.
-            server_certificate.use_node_certificate(self.folder)
+            server_certificate.fall_back_to_node_certificate(self.folder)
         peer_config.refresh_peer_config(self.systemd)
         self.systemd.bring_up((*local_daemons.UNITS, *units.SERVICES))
 
@@ -119,7 +119,7 @@ class ClusterStep(Step):
             join(request, self.systemd, self.folder, log_progress)
             return
         authority, tokens = self._kit()
-        new = NewCluster(cluster.name, self.config.name, links, authority, tokens, cluster.ha)
+        new = ClusterSpec(cluster.name, self.config.name, links, authority, tokens, cluster.ha)
         create_cluster(new, self.systemd, self.folder, log_progress)
 
     def _token(self) -> JoinToken:
@@ -133,7 +133,7 @@ class ClusterStep(Step):
 
     def _kit(self) -> tuple[str | None, tuple[TokenRecord, ...]]:
         try:
-            return parse_secret(self.kit.read_text())
+            return parse_ca_and_token_records(self.kit.read_text())
         except FileNotFoundError:
             return None, ()
 

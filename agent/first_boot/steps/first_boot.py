@@ -16,7 +16,7 @@ from agent.node.systemd import Systemd
 UNITS = (FIRST_BOOT_UNIT,)
 
 
-class FirstBootStep(Step):
+class FirstBootScriptStep(Step):
     """Done when the program has been deleted, which means that it succeeded."""
 
     name = "first-boot"

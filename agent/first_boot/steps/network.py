@@ -27,11 +27,11 @@ class NetworkStep(Step):
         return {"interface": self.interface}
 
     def observe(self) -> tuple[str, ...]:
-        return tuple(map(str, nics.read_pending_takeovers()))
+        return tuple(map(str, nics.read_pending_reassignments()))
 
     def act(self) -> None:
         """Update the installer's NetworkManager profiles for replaced NICs."""
-        for each in nics.read_pending_takeovers():
+        for each in nics.read_pending_reassignments():
             log.info("network: %s", each)
             run_plan(each.commands, undo=False)
 

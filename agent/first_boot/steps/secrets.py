@@ -10,7 +10,7 @@ from agent.first_boot.step import Step
 from agent.node.config import SECRETS
 
 
-class SecretsStep(Step):
+class DeleteInstallSecretsStep(Step):
     """Done when no secret from the answer file is left on the node."""
 
     name = "secrets"

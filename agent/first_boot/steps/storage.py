@@ -8,7 +8,7 @@ from typing import assert_never
 
 from agent.core.errors import OperatorRequiredError
 from agent.core.files import write_atomically
-from agent.core.obstacle import obstacle_from_error
+from agent.core.obstacle import describe_error_with_remedy
 from agent.core.process import run
 from agent.core.template import render
 from agent.first_boot.step import Step
@@ -21,7 +21,7 @@ from agent.storages import data_pools
 from agent.storages import operations as storages_operations
 from agent.storages import system_space, thin, zvols
 from agent.storages.data_pools import DATA_POOLS
-from agent.storages.images import POOL_PATH, ImageFilesystem
+from agent.storages.images import POOL_PATH, VmImageDirectoryMount
 
 # The socket is enough: systemd starts libvirt on the first connection.
 UNITS = ("libvirtd.socket",)
@@ -31,7 +31,7 @@ ZFS_TIMERS = ("zfs-scrub-monthly@{}.timer", "zfs-trim-monthly@{}.timer")
 LXC_CONFIGURATION = Path("/etc/lxc/lxc.conf")
 
 
-class StorageStep(Step):
+class LocalStorageStep(Step):
     """Defines libvirt's pools on the local storage, and sets LXC's default backing store."""
 
     name = "storage"
@@ -49,7 +49,7 @@ class StorageStep(Step):
         self.systemd = systemd
         self.lxc_configuration = lxc_configuration
         path = storage.path if isinstance(storage, Directory) else POOL_PATH
-        self.images = (ImageFilesystem(path, storage), *_thin_pools(data_pools))
+        self.images = (VmImageDirectoryMount(path, storage), *_thin_pools(data_pools))
         self.pools: dict[str, GuestStorage] = {
             LOCAL_POOL: Directory(path=path),
             **({ZFS_POOL: storage} if isinstance(storage, Zfs) else {}),
@@ -74,13 +74,13 @@ class StorageStep(Step):
         missing = [
             f"the pool {name} is not attached"
             for name, pool in self.data_pools.items()
-            if not data_pools.is_attached(pool)
+            if not data_pools.is_imported_or_mounted(pool)
         ]
         missing += [line for images in self.images for line in images.missing()]
         missing += [
             f"volumes of {dataset} are not thin-provisioned"
             for dataset in self.datasets
-            if not zvols.are_thin(dataset)
+            if not zvols.is_thin_for_new_zvols(dataset)
         ]
         system = system_space.system_dataset()
         if system and not system_space.has_reservation(system):
@@ -102,13 +102,13 @@ class StorageStep(Step):
         self.systemd.bring_up(self.units)
         self.systemd.prove(self.units)
         for pool in self.data_pools.values():
-            if not data_pools.is_attached(pool):
+            if not data_pools.is_imported_or_mounted(pool):
                 data_pools.attach_pool(pool)
         late = [images for images in self.images if images.missing()]
         for images in late:
             images.make()
         for dataset in self.datasets:
-            zvols.make_thin(dataset)
+            zvols.enable_thin_for_new_zvols(dataset)
         system = system_space.system_dataset()
         if system and not system_space.has_reservation(system):
             system_space.reserve_space(system)
@@ -132,9 +132,8 @@ class StorageStep(Step):
             return "; ".join(describe_degraded(list_arrays()))
         except Exception as error:
             # This is only a note, and must not keep the node from becoming ready.
-            return (
-                f"the redundancy of the disks cannot be checked: {obstacle_from_error(error).what}"
-            )
+            reason = describe_error_with_remedy(error).what
+            return f"the redundancy of the disks cannot be checked: {reason}"
 
     def _lxc_is_configured(self) -> bool:
         try:
@@ -143,10 +142,10 @@ class StorageStep(Step):
             return False
 
 
-def _thin_pools(data_pools: Mapping[str, GuestStorage]) -> Iterator[ImageFilesystem]:
+def _thin_pools(data_pools: Mapping[str, GuestStorage]) -> Iterator[VmImageDirectoryMount]:
     for name, pool in data_pools.items():
         if isinstance(pool, LvmThin):
-            yield ImageFilesystem(DATA_POOLS / name, pool)
+            yield VmImageDirectoryMount(DATA_POOLS / name, pool)
 
 
 def backing_store_exists(storage: GuestStorage) -> bool:

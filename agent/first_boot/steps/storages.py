@@ -13,7 +13,7 @@ from agent.storages.model import Storage
 RETRY_UNIT = "slipway-storages.service"
 
 
-class StoragesStep(Step):
+class NetworkStorageStep(Step):
     """Connects each storage whose server responds as a libvirt pool.
 
     The node becomes ready without the others and notes them in its status. They are connected when

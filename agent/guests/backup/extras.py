@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from agent.core.command_plan import Command, command, creating_command
+from agent.core.command_plan import Command, command, plan_create_with_undo
 from agent.guest_model import firmware
 from agent.guest_model.vm import Vm
 from agent.guests.backup.files import FIRMWARE_STATE, STORED_DEFINITION, medium_path
@@ -19,7 +19,7 @@ MAX_MEDIUM_BYTES = 64 << 20
 
 
 @dataclass(frozen=True)
-class VmExtras:
+class VmNonDiskData:
     """What a backup saves besides the disks.
 
     Attributes:
@@ -33,10 +33,10 @@ class VmExtras:
     media: Mapping[str, Path] = field(default_factory=dict)
 
 
-def plan_save_extras(extras: VmExtras, folder: Path) -> Iterator[Command]:
+def plan_save_non_disk_data(extras: VmNonDiskData, folder: Path) -> Iterator[Command]:
     """Write the extras into a backup's folder."""
     yield plan_write_secret(folder / STORED_DEFINITION, extras.stored.xml.encode())
-    if firmware.has_state(extras.stored):
+    if firmware.has_uefi_or_tpm_state(extras.stored):
         paths = "\n".join(map(str, firmware.state_files(extras.stored).values()))
         about = f"the UEFI variables and TPM state, where these files exist:\n{paths}"
         yield plan_write_secret(folder / FIRMWARE_STATE, firmware.pack(extras.state), about)
@@ -50,12 +50,12 @@ def plan_write_secret(path: Path, content: bytes, about: str = "") -> Command:
     return Command(argv, input=content, about_input=about, writes=str(path))
 
 
-def plan_restore_extras(
+def plan_restore_non_disk_data(
     vm: Vm, state: Mapping[str, bytes], copies: Mapping[Path, Path]
 ) -> Iterator[Command]:
     """Plan to write a restored VM's files. `copies` maps each new file to its saved file."""
     for new, saved in copies.items():
-        yield creating_command("cp", "--update=none-fail", saved, new, undo=("rm", new))
+        yield plan_create_with_undo("cp", "--update=none-fail", saved, new, undo=("rm", new))
     for name, path in firmware.state_files(vm).items():
         if name in state:
             # State that a deleted VM left behind does not match the restored disks.

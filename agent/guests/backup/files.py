@@ -105,7 +105,7 @@ def _check_header(image: bytes, path: Path) -> None:
         raise UnsafeBackupError("the image has a backing file or an external data file", path)
 
 
-def read_stream_size(path: Path, target: str) -> int | None:
+def read_disk_size_from_stream(path: Path, target: str) -> int | None:
     """Return the size of the disk in a stream; None if virtnbdrestore will reject the file.
 
     virtnbdrestore takes the name and format of the file that it creates from the stream's header.

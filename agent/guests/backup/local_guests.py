@@ -24,8 +24,8 @@ from agent.guests.containers.plan import METADATA_FILE, ContainerState
 from agent.guests.containers.volumes import make_volume_backend
 from agent.guests.definitions.model import (
     SUFFIXES,
-    Claim,
     GuestKind,
+    OwnershipClaim,
     definition_copy_path,
     make_guest_key,
     parse_claims,
@@ -60,7 +60,7 @@ def _list_local_guests() -> dict[str, GuestKind]:
     return machines | {name: "container" for name in containers_query.list_containers()}
 
 
-def _claims() -> dict[str, Claim]:
+def _claims() -> dict[str, OwnershipClaim]:
     """Return the owner of each guest; empty if there is no cluster or it is not running."""
     if not local_daemons.is_cluster_configured():
         return {}
@@ -95,7 +95,7 @@ def list_vms() -> tuple[Vm, ...]:
     return tuple(map(Vm, (*(each.xml for each in hypervisor.list_domain_definitions()), *copies)))
 
 
-def read_vm_activity(name: str, disks: Iterable[str]) -> object:
+def read_vm_start_marker(name: str, disks: Iterable[str]) -> object:
     """Return something that changes when a stopped VM starts on any member, however briefly.
 
     Raises SlipwayError if Pacemaker runs the VM now, or cannot be query.

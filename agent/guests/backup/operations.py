@@ -16,7 +16,7 @@ from agent.core.errors import SlipwayError
 from agent.core.lock import file_lock
 from agent.core.process import run
 from agent.guest_model.container import ContainerConfig
-from agent.guest_model.policy import GuestOperation, apply_policy
+from agent.guest_model.policy import GuestOperation, group_devices_by_action
 from agent.guests.backup import files, local_guests, plan, vms
 from agent.guests.backup.model import (
     KINDS,
@@ -116,7 +116,7 @@ def _plan(name: str, kind: BackupKind, place: Path) -> tuple[Command, ...]:
     seen = local_guests.read_owned_container(name)
     if not seen.configuration:
         raise SlipwayError("its configuration is missing", where=str(container_folder(name)))
-    for part in apply_policy(
+    for part in group_devices_by_action(
         ContainerConfig(seen.configuration).parts, GuestOperation.BACKUP
     ).omitted:
         warn(f"{name}: not in the backup: {part}")

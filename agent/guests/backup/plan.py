@@ -12,10 +12,10 @@ from agent.core.command_plan import (
     EVERY_LINE,
     Command,
     command,
-    creating_command,
     delete_tree_argv,
     destructive_command,
     plan_create_directory,
+    plan_create_with_undo,
     plan_write_file,
 )
 from agent.core.preconditions import require_absent, require_output
@@ -24,9 +24,9 @@ from agent.guest_model.vm import Vm
 from agent.guests.backup import legacy_raw
 from agent.guests.backup.definition import RAW, find_uefi_variables_path
 from agent.guests.backup.extras import (
-    VmExtras,
-    plan_restore_extras,
-    plan_save_extras,
+    VmNonDiskData,
+    plan_restore_non_disk_data,
+    plan_save_non_disk_data,
     plan_write_secret,
 )
 from agent.guests.backup.files import read_firmware_state
@@ -37,7 +37,7 @@ from agent.guests.backup.model import (
     BackupKind,
     guest_backup_dir,
 )
-from agent.guests.backup.virtnbd import show_warnings
+from agent.guests.backup.virtnbd import run_and_print_warnings
 from agent.guests.containers.lxc import make_restored_config
 from agent.guests.containers.model import CONFIG_FILE, ContainerMetadata
 from agent.guests.containers.model import container_dir as container_folder
@@ -72,7 +72,7 @@ def plan_vm_backup(
     raw: Sequence[str] = (),
     *,
     disks: Iterable[str] = (),
-    extras: VmExtras | None = None,
+    extras: VmNonDiskData | None = None,
 ) -> tuple[Command, ...]:
     """Plan a point-in-time backup of all disks of a VM, running or stopped.
 
@@ -85,20 +85,27 @@ def plan_vm_backup(
     partial = Path(_partial_path(end))
     compress = () if raw else ("--compress",)
     options = ("--level", "copy", "--raw", *compress, "--noprogress", "--nocolor")
-    thin = (command("fallocate", "--dig-holes", disk_data_path(partial, disk)) for disk in raw)
+    thin = (
+        command("fallocate", "--dig-holes", get_virtnbdbackup_file_path(partial, disk))
+        for disk in raw
+    )
     scratch = ("--scratchdir", SCRATCH_DIR, "--socketfile", SCRATCH_DIR / f"{guest}.socket")
     copy = command("virtnbdbackup", "--domain", guest, *options, *scratch, "--output", partial)
     saved = tuple(
         require_output(
-            "test", "-s", disk_data_path(partial, disk), says="", otherwise=f"{disk} was not saved"
+            "test",
+            "-s",
+            get_virtnbdbackup_file_path(partial, disk),
+            says="",
+            otherwise=f"{disk} was not saved",
         )
         for disk in disks
     )
     return (
         command("install", "--directory", "--owner", QEMU_USER, "--mode=0700", SCRATCH_DIR),
         *begin,
-        *(plan_save_extras(extras, partial) if extras else ()),
-        replace(copy, guard=functools.partial(show_warnings, guest)),
+        *(plan_save_non_disk_data(extras, partial) if extras else ()),
+        replace(copy, guard=functools.partial(run_and_print_warnings, guest)),
         # Not every file system can punch holes.
         *(replace(each, may_fail=True) for each in thin),
         _flush(end),
@@ -113,7 +120,7 @@ def plan_offline_vm_backup(
     xml: str,
     disks: Mapping[str, tuple[str, str]],
     *,
-    extras: VmExtras | None = None,
+    extras: VmNonDiskData | None = None,
 ) -> tuple[Command, ...]:
     """Plan the backup of a stopped HA-managed VM, which libvirt does not know.
 
@@ -133,7 +140,7 @@ def plan_offline_vm_backup(
     return (
         *begin,
         plan_write_secret(partial / DEFINITION_FILES["vm"], xml.encode()),
-        *(plan_save_extras(extras, partial) if extras else ()),
+        *(plan_save_non_disk_data(extras, partial) if extras else ()),
         *(
             command(*read, "-f", form, path, disk_image_path(partial, disk))
             for disk, (form, path) in disks.items()
@@ -152,7 +159,7 @@ def disk_image_path(folder: Path, disk: str) -> Path:
     return folder / f"{disk}.qcow2"
 
 
-def disk_data_path(folder: Path, disk: str) -> Path:
+def get_virtnbdbackup_file_path(folder: Path, disk: str) -> Path:
     """Return the path of a disk that virtnbdbackup saved. `disk` is its target."""
     return folder / f"{disk}.copy.data"
 
@@ -288,7 +295,7 @@ def plan_vm_restore(
     mine = [
         require_output("virsh", "domblklist", name, says=str(place)) for place in places.values()
     ]
-    defined = creating_command(
+    defined = plan_create_with_undo(
         *("virsh", "define", "/dev/stdin"),
         # The firmware state is undone separately, because older state may have existed.
         undo=("virsh", "undefine", name, "--keep-nvram", "--keep-tpm"),
@@ -302,7 +309,7 @@ def plan_vm_restore(
             for target, form in disks.items()
             for each in _restore_disk(backup, target, form, folder, places[target], new.get(target))
         ),
-        *plan_restore_extras(vm, state, copies or {}),
+        *plan_restore_non_disk_data(vm, state, copies or {}),
         replace(defined, input=xml, proofs=(free,)),
         *([command("virsh", "autostart", name)] if autostart else []),
         replace(remove, may_fail=True),
@@ -316,7 +323,7 @@ def _restore_disk(
 
     The conversion drops zeros, which would otherwise fill the storage.
     """
-    data, whole = disk_data_path(backup.path, target), folder / f"{disk.name}.complete"
+    data, whole = get_virtnbdbackup_file_path(backup.path, target), folder / f"{disk.name}.complete"
     if form == QCOW2_IMAGE_FORMAT:
         data, form = disk_image_path(backup.path, target), "qcow2"
     elif form == LEGACY_LZ4_FORMAT:
@@ -327,13 +334,13 @@ def _restore_disk(
         data = folder / target
     if volume:
         create = ("vol-create-as", volume.pool, volume.name, f"{volume.size}B", "--allocation", "0")
-        yield creating_command(
+        yield plan_create_with_undo(
             "virsh", *create, undo=("virsh", "vol-delete", "--pool", volume.pool, volume.name)
         )
         yield command("qemu-img", "convert", "-n", "-f", form, "-O", RAW, data, disk)
         return
     yield command("qemu-img", "convert", "-f", form, "-O", "qcow2", data, whole)
-    yield creating_command("ln", whole, disk, undo=("rm", disk))
+    yield plan_create_with_undo("ln", whole, disk, undo=("rm", disk))
 
 
 def _restore_stream(guest: str, data: Path, folder: Path) -> Iterator[Command]:
@@ -346,7 +353,7 @@ def _restore_stream(guest: str, data: Path, folder: Path) -> Iterator[Command]:
     yield plan_create_directory(given)
     yield command("ln", "--symbolic", data, given / data.name)
     yield plan_write_file(given / DEFINITION_FILES["vm"], "<domain/>")
-    yield replace(unpack_stream, guard=functools.partial(show_warnings, guest))
+    yield replace(unpack_stream, guard=functools.partial(run_and_print_warnings, guest))
 
 
 def restored_disk_path(

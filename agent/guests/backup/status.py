@@ -25,7 +25,7 @@ CALENDAR_ITERATIONS = 8
 _TIME = re.compile(r"(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d) UTC")
 
 
-class GuestBackups(Model):
+class GuestBackupStatus(Model):
     """The backup status of one guest.
 
     Attributes:
@@ -50,7 +50,7 @@ class GuestBackups(Model):
 class BackupStatus(Model):
     """The output of `slipway backup status`, for the guests that this node owns."""
 
-    guests: tuple[GuestBackups, ...]
+    guests: tuple[GuestBackupStatus, ...]
 
 
 def read_backup_status() -> BackupStatus:
@@ -99,7 +99,7 @@ def build_backup_status(
         pause = min((pauses[name] for name in mine), default=0)
         reasons = (failed.get(place, {}).get(guest) for place in sorted(places))
         rows.append(
-            GuestBackups(
+            GuestBackupStatus(
                 guest=guest,
                 kind=JSON_GUEST_KINDS[kind],
                 schedules=tuple(sorted(mine)),

@@ -23,7 +23,7 @@ WARNING_CONSEQUENCES = {
 }
 
 
-def show_warnings(guest: str, call: Callable[[], object]) -> object:
+def run_and_print_warnings(guest: str, call: Callable[[], object]) -> object:
     """Run one of the tools and print its warnings. This is a `Command.guard`."""
     result = call()
     for match in WARNING_PATTERN.finditer(getattr(result, "stderr", "")):

@@ -10,13 +10,13 @@ from uuid import uuid4
 from agent.core.command_plan import Command, warn
 from agent.core.errors import SlipwayError
 from agent.guest_model import firmware, restore
-from agent.guest_model.parts import PartKind, PartSource
+from agent.guest_model.parts import DeviceKind, DeviceSource
 from agent.guest_model.vm import Vm
 from agent.guests.backup import definition
 from agent.guests.backup import files as backup_files
 from agent.guests.backup import legacy_raw, local_guests, plan
 from agent.guests.backup.definition import RAW
-from agent.guests.backup.extras import MAX_MEDIUM_BYTES, VmExtras
+from agent.guests.backup.extras import MAX_MEDIUM_BYTES, VmNonDiskData
 from agent.guests.backup.model import Backup
 from agent.guests.definitions.disk_dependencies import resolve_disk_path
 
@@ -27,12 +27,12 @@ def plan_backup(name: str, place: Path, time: str) -> tuple[Command, ...]:
     """Plan a backup, and warn about the parts that it will lack. Raises SlipwayError."""
     xml, known = local_guests.read_vm_definition(name)
     vm, formats = Vm(xml), definition.list_disk_formats(xml)
-    extras = VmExtras(
+    extras = VmNonDiskData(
         local_guests.read_stored_definition(name, xml),
         firmware.read_state(vm),
         dict(_find_media(vm)),
     )
-    for part in definition.list_unsaved_parts(vm, extras.media):
+    for part in definition.list_devices_not_backed_up(vm, extras.media):
         warn(f"{name}: not in the backup: {part}")
     if known:
         for disk in (disk for disk, form in formats.items() if form not in (RAW, "qcow2")):
@@ -41,13 +41,13 @@ def plan_backup(name: str, place: Path, time: str) -> tuple[Command, ...]:
         return plan.plan_vm_backup(place, name, time, raw, disks=formats, extras=extras)
     paths = {
         part.name: resolve_disk_path(str(part.source))
-        for part in vm.parts_of(PartKind.DISK, PartKind.LUN)
+        for part in vm.parts_of(DeviceKind.DISK, DeviceKind.LUN)
     }
     disks = {target: (form, paths[target]) for target, form in formats.items()}
-    before = local_guests.read_vm_activity(name, paths.values())
+    before = local_guests.read_vm_start_marker(name, paths.values())
 
     def unless_started(call: Callable[[], object]) -> object:
-        if local_guests.read_vm_activity(name, paths.values()) != before:
+        if local_guests.read_vm_start_marker(name, paths.values()) != before:
             raise SlipwayError(f"{name} has started during the backup", hint="run the backup again")
         return call()
 
@@ -57,7 +57,7 @@ def plan_backup(name: str, place: Path, time: str) -> tuple[Command, ...]:
 
 def _find_media(vm: Vm) -> Iterator[tuple[str, Path]]:
     """Yield the target and file of each medium that is small enough for every backup."""
-    for part in vm.parts_of(PartKind.MEDIA):
+    for part in vm.parts_of(DeviceKind.MEDIA):
         if part.source and not part.source.protocol and part.source.format in ("", RAW):
             path = Path(resolve_disk_path(str(part.source)))
             if path.is_file() and path.stat().st_size <= MAX_MEDIUM_BYTES:
@@ -87,11 +87,11 @@ def plan_restore(
     }
     sources = {target: definition.make_disk_source(place) for target, place in places.items()}
     copies, boot_files = {}, {}
-    for part in running.parts_of(PartKind.MEDIA):
+    for part in running.parts_of(DeviceKind.MEDIA):
         if (saved := backup_files.medium_path(backup.path, part.name)).is_file():
             new = files / f"{name}-{part.name}.iso"
             # QEMU follows no header in a raw file, so this one cannot name other files.
-            copies[new], sources[part.name] = saved, PartSource(str(new), format=RAW)
+            copies[new], sources[part.name] = saved, DeviceSource(str(new), format=RAW)
     for role, path in restore.list_boot_files(running).items():
         if (saved := backup.path / path.name).is_file():
             new = files / f"{name}-{role}"
@@ -107,8 +107,8 @@ def plan_restore(
     state = backup_files.read_firmware_state(backup.path, running)
     notes = [f"left out of the restored VM: {part}" for part in omitted]
     notes += _describe_changes(vm, running, disks, state)
-    if backup_files.is_legacy(backup.path) and restore.has_open_console(vm):
-        vm = restore.close_consoles(vm)
+    if backup_files.is_legacy(backup.path) and restore.has_exposed_passwordless_console(vm):
+        vm = restore.reset_exposed_console_addresses(vm)
         notes.append("this backup has no console password, so the console is now local")
     for note in notes:
         warn(f"{name}: {note}")
@@ -123,9 +123,9 @@ def plan_restore(
 def _find_disks(backup: Backup, vm: Vm) -> dict[str, str]:
     """Return how the backup stores each disk, by its target. Raises SlipwayError."""
     found = {}
-    luns = {part.name for part in vm.parts_of(PartKind.LUN)}
+    luns = {part.name for part in vm.parts_of(DeviceKind.LUN)}
     for target, form in definition.list_disk_formats(vm.xml).items():
-        image, data = plan.disk_image_path(backup.path, target), plan.disk_data_path(
+        image, data = plan.disk_image_path(backup.path, target), plan.get_virtnbdbackup_file_path(
             backup.path, target
         )
         if image.is_file():
@@ -136,7 +136,7 @@ def _find_disks(backup: Backup, vm: Vm) -> dict[str, str]:
             if target not in luns:
                 raise SlipwayError(f"the backup lacks the disk {target}", where=str(backup.path))
         elif form != RAW:
-            backup_files.read_stream_size(data, target)
+            backup_files.read_disk_size_from_stream(data, target)
             found[target] = "qcow2"
         elif backup_files.is_legacy(backup.path) and legacy_raw.is_compressed(data):
             found[target] = plan.LEGACY_LZ4_FORMAT
@@ -163,25 +163,25 @@ def _check_identity(vm: Vm, name: str) -> None:
 def _describe_changes(
     vm: Vm, saved: Vm, disks: Mapping[str, str], state: Mapping[str, bytes]
 ) -> Iterator[str]:
-    for part in saved.parts_of(PartKind.LUN):
+    for part in saved.parts_of(DeviceKind.LUN):
         if part.name in disks:
             yield f"an ordinary disk with the saved data replaces the {part}"
-    if vm.parts_of(PartKind.UEFI_VARIABLES) and firmware.VARIABLES not in state:
+    if vm.parts_of(DeviceKind.UEFI_VARIABLES) and firmware.VARIABLES not in state:
         yield "this backup has no UEFI variables, so the VM's boot entries may be missing"
-    if vm.parts_of(PartKind.TPM_STATE) and not state.keys() & firmware.TPM_FILES:
+    if vm.parts_of(DeviceKind.TPM_STATE) and not state.keys() & firmware.TPM_FILES:
         yield "this backup has no TPM state, so encrypted disks may need their recovery keys"
 
 
 def _read_size(backup: Backup, target: str, form: str) -> int:
     """Return the size of a volume for the disk: bytes, in whole MiB. Raises SlipwayError."""
-    path = plan.disk_data_path(backup.path, target)
+    path = plan.get_virtnbdbackup_file_path(backup.path, target)
     size: int | None
     if form == plan.QCOW2_IMAGE_FORMAT:
         size = backup_files.read_image_size(plan.disk_image_path(backup.path, target))
     elif form in (RAW, plan.LEGACY_LZ4_FORMAT):
         size = path.stat().st_size
     else:
-        size = backup_files.read_stream_size(path, target)
+        size = backup_files.read_disk_size_from_stream(path, target)
     if size is None:
         raise SlipwayError("the backup does not record the disk's size", where=str(path))
     return -(-size // MEGABYTE) * MEGABYTE

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from agent.core.command_plan import Command, command, creating_command, destructive_command
+from agent.core.command_plan import Command, command, destructive_command, plan_create_with_undo
 from agent.core.preconditions import Precondition, require_absent, require_output
 from agent.guests.containers.model import temporary_snapshot_name
 from agent.node.storage import Directory
@@ -38,7 +38,7 @@ class BtrfsVolumes:
     def create(self, name: str, size: int) -> tuple[Command, ...]:
         """Create a subvolume with a limit of `size` bytes."""
         path = self.path(name)
-        made = creating_command("btrfs", "subvolume", "create", path, undo=_delete(path))
+        made = plan_create_with_undo("btrfs", "subvolume", "create", path, undo=_delete(path))
         return (made, *self._limit(name, size))
 
     def limit(self, _name: str, _size: int) -> tuple[Command, ...]:
@@ -67,7 +67,7 @@ class BtrfsVolumes:
         """Replace the subvolume with a snapshot of the snapshot. All snapshots are kept."""
         path, aside = self.path(name), self.path(f"{name}+old")
         return (
-            creating_command(*_rename(path, aside), undo=_rename(aside, path)),
+            plan_create_with_undo(*_rename(path, aside), undo=_rename(aside, path)),
             _snapshot(self.path(f"{name}.{label}"), path),
             *self._limit(name, size),
             *self.forget_aside(name),
@@ -124,7 +124,9 @@ def _snapshot(source: Path, target: Path, *options: str) -> Command:
     argv = ("btrfs", "subvolume", "snapshot", *options)
     # If the target is an existing directory, btrfs would create the snapshot inside it.
     free = require_absent("stat", target, otherwise="a disk of this name already exists")
-    return replace(creating_command(*argv, source, target, undo=_delete(target)), proofs=(free,))
+    return replace(
+        plan_create_with_undo(*argv, source, target, undo=_delete(target)), proofs=(free,)
+    )
 
 
 def _rename(old: Path, new: Path) -> tuple[str, ...]:

@@ -10,8 +10,8 @@ from agent.core.command_plan import (
     THIS_RUN,
     Command,
     command,
-    creating_command,
     destructive_command,
+    plan_create_with_undo,
 )
 from agent.core.preconditions import Precondition, require_output
 from agent.guests.containers.model import ContainerError, rootfs_dir, temporary_snapshot_name
@@ -81,7 +81,7 @@ class LvmVolumes:
         group, volume = self.storage.volume_group, _lv(name)
         aside = f"{volume}+old"
         return (
-            creating_command(
+            plan_create_with_undo(
                 "lvrename", group, volume, aside, undo=("lvrename", group, aside, volume)
             ),
             self._clone(volume, f"{volume}.{label}"),
@@ -165,7 +165,7 @@ class LvmVolumes:
 
     def _make(self, volume: str, *options: str) -> Command:
         made = f"{self.storage.volume_group}/{volume}"
-        return creating_command(
+        return plan_create_with_undo(
             *("lvcreate", "--name", volume, "--addtag", THIS_RUN, *options),
             undo=("lvremove", "--yes", made),
             mine=_created_this_run(made),

@@ -10,7 +10,7 @@ from pathlib import Path
 from agent.core.command_plan import Command, command
 from agent.core.template import render
 from agent.guest_model.container import ContainerConfig
-from agent.guest_model.policy import GuestOperation, apply_policy
+from agent.guest_model.policy import GuestOperation, group_devices_by_action
 from agent.guests.containers.model import (
     CONFIG_FILE,
     SIZE_UNITS,
@@ -123,7 +123,7 @@ def make_clone_config(text: str, name: str, rootfs: str, network: ContainerNetwo
         new[f"lxc.net.0.ipv{version}.address"] = own
         new[f"lxc.net.0.ipv{version}.gateway"] = gateways
     return (
-        source.without(apply_policy(source.parts, GuestOperation.CLONE).omitted)
+        source.without(group_devices_by_action(source.parts, GuestOperation.CLONE).omitted)
         .with_values(new)
         .text
     )

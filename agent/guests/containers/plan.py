@@ -14,7 +14,7 @@ from agent.core.command_plan import (
 )
 from agent.core.preconditions import Precondition, require_absent, require_output
 from agent.guest_model.container import ContainerConfig
-from agent.guest_model.policy import GuestOperation, apply_policy
+from agent.guest_model.policy import GuestOperation, group_devices_by_action
 from agent.guests.containers import lxc, rootfs
 from agent.guests.containers.model import (
     CONFIG_FILE,
@@ -62,7 +62,7 @@ def plan_create(
         *plan_container_dir(container.name, record, volumes),
         *volumes.create(container.name, record.disk_bytes),
         *rootfs.plan_extract_template(template, root),
-        rootfs.plan_write_identity(container, root),
+        rootfs.plan_write_host_settings(container, root),
         *volumes.limit(container.name, record.disk_bytes),
         *volumes.close(container.name),
         *_configure(container.name, lxc.render_config(container, volumes.rootfs(container.name))),
@@ -82,7 +82,7 @@ def plan_clone(
             f"{source.name} is running, and its storage cannot copy a disk that is in use",
             hint=f"run: slipway container stop {source.name}",
         )
-    if refused := apply_policy(
+    if refused := group_devices_by_action(
         ContainerConfig(source.configuration).parts, GuestOperation.CLONE
     ).refused:
         raise ContainerError(
@@ -97,7 +97,7 @@ def plan_clone(
         *plan_container_dir(name, source.record, volumes),
         *copy(source.name, name, size),
         *volumes.open(name),
-        rootfs.plan_write_identity(container, volumes.path(name)),
+        rootfs.plan_write_host_settings(container, volumes.path(name)),
         *volumes.close(name),
         *_configure(name, text),
     )

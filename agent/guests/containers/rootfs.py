@@ -101,7 +101,7 @@ def plan_extract_backup(archive: Path, root: Path) -> tuple[Command, ...]:
     )
 
 
-def plan_write_identity(container: ContainerSpec, root: Path) -> Command:
+def plan_write_host_settings(container: ContainerSpec, root: Path) -> Command:
     """Plan to write the container's host name, machine id and network settings."""
     files = render_identity_files(container)
     about = "\n".join(line for name in files for line in (f"{name}:", *files[name].splitlines()))

@@ -10,8 +10,8 @@ from agent.core.command_plan import (
     THIS_RUN,
     Command,
     command,
-    creating_command,
     destructive_command,
+    plan_create_with_undo,
 )
 from agent.core.preconditions import Precondition, require_output
 from agent.guests.containers.model import CLONE_SNAPSHOT_PREFIX, ContainerError, rootfs_dir
@@ -149,7 +149,7 @@ def _make(verb: str, made: str, *options: str, origin: str = "") -> Command:
         *([origin] if origin else []),
         made,
     )
-    return creating_command(
+    return plan_create_with_undo(
         *words, undo=("zfs", "destroy", "-r", made), mine=_created_this_run(made)
     )
 

@@ -29,7 +29,7 @@ def parse_announced_version(texts: Mapping[str, str], key: str) -> BundleVersion
     return BundleVersion.parse(texts.get(ANNOUNCED_PREFIX + key, ""))
 
 
-def check_current(state: FirmwareState, texts: Mapping[str, str]) -> None:
+def check_firmware_up_to_date(state: FirmwareState, texts: Mapping[str, str]) -> None:
     """Raise SlipwayError if the cluster knows of newer state than this node has."""
     newest = state.newest()
     if parse_announced_version(texts, state.key) > (newest.version if newest else BundleVersion()):

@@ -15,7 +15,7 @@ from pathlib import Path
 from agent.core.files import write_atomically
 from agent.core.lock import file_lock
 from agent.guest_model import firmware
-from agent.guest_model.parts import PartSource
+from agent.guest_model.parts import DeviceSource
 from agent.guest_model.vm import Vm
 from agent.guests.definitions import archive, query
 from agent.guests.definitions.bundles import (
@@ -105,7 +105,7 @@ class FirmwareState:
             self._write(newest.version.next_change(), now)
 
     def _read_files(self) -> dict[str, bytes]:
-        return read_local_state(self.vm)
+        return read_unshared_firmware_files(self.vm)
 
     def _write(self, version: BundleVersion, state: Mapping[str, bytes]) -> None:
         write_bundle(self.key, self.own, self.vm.uuid, version, state)
@@ -121,7 +121,7 @@ class FirmwareState:
             yield self.newest()
 
 
-def read_local_state(vm: Vm) -> dict[str, bytes]:
+def read_unshared_firmware_files(vm: Vm) -> dict[str, bytes]:
     """Return the part of a VM's firmware state that other nodes cannot reach. Raises OSError.
 
     An empty file, as a power cut leaves it, counts as missing.
@@ -130,5 +130,5 @@ def read_local_state(vm: Vm) -> dict[str, bytes]:
     return {
         name: content
         for name, content in firmware.read_state(vm).items()
-        if content and not is_shared(PartSource(str(files[name])), storages)
+        if content and not is_shared(DeviceSource(str(files[name])), storages)
     }

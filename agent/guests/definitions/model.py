@@ -75,7 +75,7 @@ def hash_definition(text: str) -> str:
 
 
 @dataclass(frozen=True)
-class Claim:
+class OwnershipClaim:
     """The owner of a guest, and the digests of its current definitions.
 
     Attributes:
@@ -98,13 +98,13 @@ def format_claim_name(key: str, generation: int) -> str:
     return f"{CLAIM_PREFIX}{key}__{generation}"
 
 
-def parse_claims(texts: Mapping[str, str]) -> dict[str, Claim]:
+def parse_claims(texts: Mapping[str, str]) -> dict[str, OwnershipClaim]:
     """Return the valid claim of each guest, by key, given the CIB records."""
-    found: dict[str, Claim] = {}
+    found: dict[str, OwnershipClaim] = {}
     for name, text in texts.items():
         place, match = _NAME.fullmatch(name), _CLAIM.fullmatch(text)
         if place and match:
-            claim = Claim(match[1], tuple(match[2].split(",")), int(place[2]))
+            claim = OwnershipClaim(match[1], tuple(match[2].split(",")), int(place[2]))
             if claim.generation >= found.get(place[1], claim).generation:
                 found[place[1]] = claim
     return found

@@ -14,7 +14,7 @@ from agent.guest_model.document import InvalidDefinitionError
 from agent.guest_model.vm import Vm
 from agent.guests.definitions import query
 from agent.guests.definitions.model import (
-    Claim,
+    OwnershipClaim,
     definition_copy_path,
     format_guest_key,
     parse_claims,
@@ -43,7 +43,10 @@ def read_local_identities() -> dict[str, str]:
 
 
 def find_name_conflicts(
-    node: str, theirs: Mapping[str, str], ours: Mapping[str, str], owners: Mapping[str, Claim]
+    node: str,
+    theirs: Mapping[str, str],
+    ours: Mapping[str, str],
+    owners: Mapping[str, OwnershipClaim],
 ) -> tuple[str, ...]:
     """Return a message for each guest of a joining node whose name is already in use. Pure.
 

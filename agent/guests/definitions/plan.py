@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
-from agent.guests.definitions.model import Claim
+from agent.guests.definitions.model import OwnershipClaim
 
 
 @dataclass(frozen=True)
@@ -34,7 +34,7 @@ class DefinitionsState:
     online: frozenset[str]
     definitions: Mapping[str, str] = field(default_factory=dict)
     copies: Mapping[str, str] = field(default_factory=dict)
-    claims: Mapping[str, Claim] = field(default_factory=dict)
+    claims: Mapping[str, OwnershipClaim] = field(default_factory=dict)
     same: frozenset[str] = frozenset()
     active: frozenset[str] = frozenset()
     running: frozenset[str] = frozenset()
@@ -55,7 +55,7 @@ class WriteClaim:
     """Write a claim, unless another member has changed it since."""
 
     guest: str
-    claim: Claim
+    claim: OwnershipClaim
 
 
 @dataclass(frozen=True)
@@ -103,7 +103,7 @@ class StartGuest:
 
 
 @dataclass(frozen=True)
-class DeleteLeftover:
+class DeleteLeftoverDefinition:
     """Delete a leftover file, which libvirt would load as a definition at its next start."""
 
     guest: str
@@ -134,7 +134,7 @@ SyncAction = (
     | DeleteCopy
     | RequestCopies
     | StartGuest
-    | DeleteLeftover
+    | DeleteLeftoverDefinition
 )
 
 
@@ -153,7 +153,7 @@ def plan_sync(state: DefinitionsState) -> tuple[SyncAction, ...]:
     asking = tuple(node for node in state.others if node in state.wanting)
     # These start first, because starting them depends on no other member.
     waiting = sorted(state.refused - state.active)
-    actions: list[SyncAction] = [DeleteLeftover(key) for key in sorted(state.left)]
+    actions: list[SyncAction] = [DeleteLeftoverDefinition(key) for key in sorted(state.left)]
     actions += _notes(state)
     actions += [StartGuest(key) for key in waiting if key in kept]
     for key, digest in changed.items():
@@ -257,13 +257,13 @@ def _gone(state: DefinitionsState, key: str) -> bool:
     return key in state.claims and key in state.copies and key not in used
 
 
-def _announced(state: DefinitionsState, key: str, digest: str) -> Claim:
+def _announced(state: DefinitionsState, key: str, digest: str) -> OwnershipClaim:
     """Return the claim that is valid while a definition is being sent."""
     claim = state.claims.get(key)
     if claim is None:
-        return Claim(state.own, (digest,), 1)
+        return OwnershipClaim(state.own, (digest,), 1)
     earlier = tuple(each for each in claim.digests if each != digest)
-    after = Claim(state.own, (*earlier, digest), claim.generation)
+    after = OwnershipClaim(state.own, (*earlier, digest), claim.generation)
     return after if after == claim else replace(after, generation=claim.generation + 1)
 
 
@@ -277,5 +277,5 @@ def _announce(state: DefinitionsState, key: str, digest: str) -> Iterator[SyncAc
 
 def _declare(state: DefinitionsState, key: str, digest: str) -> WriteClaim | None:
     before = _announced(state, key, digest)
-    after = Claim(state.own, (digest,), before.generation + 1)
+    after = OwnershipClaim(state.own, (digest,), before.generation + 1)
     return WriteClaim(key, after) if after != before else None

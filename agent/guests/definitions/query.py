@@ -39,7 +39,7 @@ WATCHED_PATHS = (LIBVIRT_DEFINITIONS_DIR, LXC, COPIES, CIB_FILE)
 TIMEOUT_SECONDS = 120
 
 
-def read_change_stamps(paths: Iterable[Path]) -> tuple[tuple[int, int] | None, ...]:
+def read_inodes_and_mtimes(paths: Iterable[Path]) -> tuple[tuple[int, int] | None, ...]:
     """Return the inode and modification time of each path, in order to detect changes."""
     return tuple(_stamp(path) for path in paths)
 
@@ -86,7 +86,7 @@ def list_ha_guests(folder: Path = COPIES) -> frozenset[str]:
     return frozenset(path.stem for path in paths if path.parent == folder)
 
 
-def select_effective_definitions(
+def exclude_ha_container_configs(
     definitions: Mapping[str, str], managed: Collection[str]
 ) -> dict[str, str]:
     """Return the definitions without the LXC configurations of HA-managed containers.
@@ -153,7 +153,7 @@ def read_definitions_state(refused: Path, folder: Path = COPIES) -> DefinitionsS
     texts = Cib().texts()
     claimed = parse_claims(texts)
     by_pacemaker = list_ha_guests() if claimed else frozenset()
-    defined = select_effective_definitions(found, by_pacemaker)
+    defined = exclude_ha_container_configs(found, by_pacemaker)
     left = list_leftover_definitions(defined, by_pacemaker)
     defined = {name: text for name, text in defined.items() if name not in left}
     active = read_active_guests([*defined, *claimed])

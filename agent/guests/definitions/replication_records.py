@@ -105,7 +105,9 @@ def format_outcome_name(key: str, node: str) -> str:
     return f"{OUTCOME_PREFIX}{key}__{node}"
 
 
-def parse_outcomes(texts: Mapping[str, str]) -> dict[tuple[str, str], ReplicationOutcome]:
+def parse_replication_outcomes(
+    texts: Mapping[str, str],
+) -> dict[tuple[str, str], ReplicationOutcome]:
     """Return all outcomes, by guest key and target node."""
     return {
         place: ReplicationOutcome(match[1], int(match[2]), int(match[3]), match[4])
@@ -151,13 +153,13 @@ def plan_divergence_record(
     job = parse_replication_jobs(texts).get(key)
     if job is None or own not in job.nodes:
         return None
-    done = parse_outcomes(texts).get((key, own))
+    done = parse_replication_outcomes(texts).get((key, own))
     return Divergence(int(now), done.time if done else 0)
 
 
 def parse_replica_nodes(texts: Mapping[str, str]) -> dict[str, frozenset[str]]:
     """Return the members that have a replica of each replicated guest, by guest key."""
-    made = parse_outcomes(texts)
+    made = parse_replication_outcomes(texts)
     return {
         key: frozenset(node for node in job.nodes if (done := made.get((key, node))) and done.time)
         for key, job in parse_replication_jobs(texts).items()

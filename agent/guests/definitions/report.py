@@ -37,7 +37,7 @@ def read_definitions_report(own: str) -> DefinitionsReport:
         managed = query.list_ha_guests() if claimed else frozenset()
     except (CommandFailed, CommandTimeout):
         return DefinitionsReport()
-    defined = dict.fromkeys(query.select_effective_definitions(found, managed), "")
+    defined = dict.fromkeys(query.exclude_ha_container_configs(found, managed), "")
     everyone = frozenset(claim.node for claim in claimed.values())
     return build_definitions_report(
         DefinitionsState(own, everyone, everyone, defined, copies, claimed)

@@ -15,7 +15,7 @@ from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.lock import file_lock
 from agent.guest_model import firmware
-from agent.guest_model.live import follow_disks
+from agent.guest_model.live import copy_disks_from_running_vm
 from agent.guest_model.vm import Vm
 from agent.guests.definitions import archive, firmware_sharing
 from agent.guests.definitions.bundles import list_bundles
@@ -37,7 +37,7 @@ LIBVIRT_STATUS = Path("/run/libvirt/qemu")
 log = logging.getLogger(__name__)
 
 
-def record_managed_vms(state: DefinitionsState, shared: RecordStore) -> bool:
+def save_and_sync_ha_vm_state(state: DefinitionsState, shared: RecordStore) -> bool:
     """Record this node's managed VMs, and exchange bundles. Return whether a copy has changed.
 
     A failure is logged, and holds up neither other VMs nor the definitions: the next run retries.
@@ -48,7 +48,7 @@ def record_managed_vms(state: DefinitionsState, shared: RecordStore) -> bool:
     texts, changed = shared.texts(), False
     for name in sorted(machines & state.copies.keys()):
         try:
-            changed |= record_vm(name, state, texts)
+            changed |= save_vm_definition_and_firmware(name, state, texts)
         except (SlipwayError, OSError) as error:
             log.error("the state of %s was not recorded: %s", format_guest_key(name), error)
     try:
@@ -58,7 +58,9 @@ def record_managed_vms(state: DefinitionsState, shared: RecordStore) -> bool:
     return changed
 
 
-def record_vm(name: str, state: DefinitionsState, texts: Mapping[str, str]) -> bool:
+def save_vm_definition_and_firmware(
+    name: str, state: DefinitionsState, texts: Mapping[str, str]
+) -> bool:
     """Record one VM if it is this node's. Return whether its copy has changed."""
     claim = state.claims.get(name)
     owned = claim is not None and claim.node == state.own
@@ -67,7 +69,7 @@ def record_vm(name: str, state: DefinitionsState, texts: Mapping[str, str]) -> b
     stored = Vm(definition_copy_path(name).read_text())
     files = FirmwareState(stored, state.own)
     if name not in state.active:
-        if firmware.has_state(stored):
+        if firmware.has_uefi_or_tpm_state(stored):
             # Never install here: the VM may be starting, or arriving with newer state.
             files.save_stopped()
         return name not in state.definitions and _update_copy(name, None)
@@ -76,7 +78,7 @@ def record_vm(name: str, state: DefinitionsState, texts: Mapping[str, str]) -> b
     # A paused VM may be arriving, and its migration may still fail.
     if name not in state.running and not owned:
         return False
-    if firmware.has_state(stored):
+    if firmware.has_uefi_or_tpm_state(stored):
         files.save_running(
             firmware_sharing.parse_announced_version(texts, name),
             lambda: hypervisor.list_active_vms().get(stored.name, False),
@@ -87,7 +89,7 @@ def record_vm(name: str, state: DefinitionsState, texts: Mapping[str, str]) -> b
         return xml is not None and _replace_copy(name, Vm(xml))
 
 
-def record_stop(stopped: Vm, own: str) -> None:
+def save_stopped_vm_state(stopped: Vm, own: str) -> None:
     """Record a transient VM that has just stopped, before libvirt deletes anything of it."""
     name = make_guest_key("vm", stopped.name)
     (WATCH_LIST_DIR / name).unlink(missing_ok=True)
@@ -96,12 +98,12 @@ def record_stop(stopped: Vm, own: str) -> None:
         and (stored := Vm(definition_copy_path(name).read_text())).uuid == stopped.uuid
     ):
         try:
-            if firmware.has_state(stopped):
+            if firmware.has_uefi_or_tpm_state(stopped):
                 FirmwareState(stopped, own).save_stopped()
         finally:
             # A failed start ends here too. Only the owner can announce a changed copy, so on
             # another node a needless change would make the copy stale and block the failover.
-            if follow_disks(stored, stopped) != stored:
+            if copy_disks_from_running_vm(stored, stopped) != stored:
                 _update_copy(name, stopped)
 
 
@@ -115,7 +117,7 @@ def _replace_copy(name: str, running: Vm | None) -> bool:
     before = Vm(path.read_text())
     after = before.with_persistent_tpm()
     if running is not None and (not before.uuid or running.uuid == before.uuid):
-        after = follow_disks(after, running)
+        after = copy_disks_from_running_vm(after, running)
     if after == before:
         return False
     log.info(

@@ -22,8 +22,8 @@ from agent.core.wait import Backoff, retry_with_backoff
 from agent.guest_model.vm import Vm
 from agent.guests.definitions import query
 from agent.guests.definitions.model import (
-    Claim,
     GuestKind,
+    OwnershipClaim,
     definition_copy_path,
     format_claim_name,
     format_guest_key,
@@ -37,7 +37,7 @@ from agent.guests.definitions.replication_records import (
     parse_replication_jobs,
     plan_divergence_record,
 )
-from agent.guests.definitions.takeover import prepare_start
+from agent.guests.definitions.takeover import prepare_firmware_for_start
 from agent.guests.definitions.unavailable_nodes import MAINTENANCE_PREFIX
 
 # A file for each guest whose start was refused because the cluster had no quorum.
@@ -60,7 +60,7 @@ class StartRequest:
 
     own: str
     guest: str
-    claim: Claim
+    claim: OwnershipClaim
     members: Collection[str]
     definition: str | None
     copy: str | None
@@ -100,7 +100,7 @@ def must_claim_before_start(asked: StartRequest, *, replicated: bool) -> bool:
     return replicated or not asked.by_pacemaker
 
 
-def check_container(guest: str, source: Path, managed: Collection[str]) -> None:
+def check_ha_container_start(guest: str, source: Path, managed: Collection[str]) -> None:
     """Raise SlipwayError if an HA-managed container is not started by Pacemaker. Pure.
 
     Args:
@@ -140,29 +140,29 @@ def authorize_start(
         return
     managed = query.list_ha_guests()
     if source is not None:
-        check_container(guest, source, managed)
+        check_ha_container_start(guest, source, managed)
     if claim.node != own:
         _take_over(guest, claim, managed, texts, shared)
     elif guest in managed:
         _prepare(guest, claim, texts)
 
 
-def _prepare(guest: str, claim: Claim, texts: Mapping[str, str]) -> None:
+def _prepare(guest: str, claim: OwnershipClaim, texts: Mapping[str, str]) -> None:
     copy = definition_copy_path(guest)
     if guest.startswith("vm-") and copy.exists():
-        prepare_start(Vm(copy.read_text()), local_node_name(), claim.node, texts)
+        prepare_firmware_for_start(Vm(copy.read_text()), local_node_name(), claim.node, texts)
 
 
 def _take_over(
     guest: str,
-    claim: Claim,
+    claim: OwnershipClaim,
     managed: Collection[str],
     texts: Mapping[str, str],
     shared: RecordStore,
 ) -> None:
     own = local_node_name()
     made = corosync_conf.read_corosync_conf()
-    text = query.select_effective_definitions(query.read_local_definitions(), managed).get(guest)
+    text = query.exclude_ha_container_configs(query.read_local_definitions(), managed).get(guest)
     asked = StartRequest(
         own=own,
         guest=guest,
@@ -180,7 +180,7 @@ def _take_over(
         if guest.startswith("vm-"):
             write_atomically(FROM_REPLICA_DIR / guest, "")
     if must_claim_before_start(asked, replicated=guest in parse_replication_jobs(texts)):
-        write_claim(shared, guest, Claim(own, claim.digests, claim.generation + 1))
+        write_claim(shared, guest, OwnershipClaim(own, claim.digests, claim.generation + 1))
 
 
 def transfer_claim(kind: GuestKind, name: str, node: str, shared: RecordStore = Cib()) -> None:
@@ -192,13 +192,13 @@ def transfer_claim(kind: GuestKind, name: str, node: str, shared: RecordStore = 
         if claim is None or claim.node not in (own, node):
             raise SlipwayError(f"{format_guest_key(guest)} does not belong to {own}")
         if claim.node == own:
-            write_claim(shared, guest, Claim(node, claim.digests, claim.generation + 1))
+            write_claim(shared, guest, OwnershipClaim(node, claim.digests, claim.generation + 1))
 
     # A new definition may be announced at the same moment, or the other member may claim it first.
     retry_with_backoff(attempt, TransientError, lambda _error, _wait: None, TRANSFER_RETRIES)
 
 
-def write_claim(shared: RecordStore, guest: str, claim: Claim) -> None:
+def write_claim(shared: RecordStore, guest: str, claim: OwnershipClaim) -> None:
     """Write a claim. Raises Retry when another member has changed it since."""
     if not shared.create(format_claim_name(guest, claim.generation), str(claim)):
         raise TransientError(

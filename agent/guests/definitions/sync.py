@@ -14,7 +14,7 @@ from agent.cluster.trust.records import RecordStore
 from agent.core.errors import TransientError
 from agent.core.files import write_atomically
 from agent.core.process import run
-from agent.guest_model.firmware import has_state
+from agent.guest_model.firmware import has_uefi_or_tpm_state
 from agent.guest_model.vm import Vm
 from agent.guests.containers.model import CONFIG_FILE, container_dir
 from agent.guests.definitions import archive, query, running
@@ -33,7 +33,7 @@ from agent.guests.definitions.plan import (
     DefineFromCopy,
     DeleteClaim,
     DeleteCopy,
-    DeleteLeftover,
+    DeleteLeftoverDefinition,
     RequestCopies,
     SendCopies,
     SetHaMarker,
@@ -103,7 +103,7 @@ class SyncExecutor:
                 self._hand_back(name)
             case StartGuest(guest=name):
                 self._start(name)
-            case DeleteLeftover(guest=name):
+            case DeleteLeftoverDefinition(guest=name):
                 (query.LIBVIRT_DEFINITIONS_DIR / f"{parse_guest_key(name)[1]}.xml").unlink(
                     missing_ok=True
                 )
@@ -116,7 +116,7 @@ class SyncExecutor:
         if kind == "vm":
             run(["virsh", "define", definition_copy_path(name, self.folder)])
             vm = Vm(definition_copy_path(name, self.folder).read_text())
-            if has_state(vm) and plain not in hypervisor.list_active_vms():
+            if has_uefi_or_tpm_state(vm) and plain not in hypervisor.list_active_vms():
                 FirmwareState(vm, self.own).install()
         else:
             text = definition_copy_path(name, self.folder).read_text()
@@ -140,14 +140,14 @@ def sync_definitions() -> None:
     """
     executor = SyncExecutor(local_node_name(), Cib())
     for _ in range(MAX_ROUNDS):
-        before = query.read_change_stamps(query.WATCHED_PATHS)
+        before = query.read_inodes_and_mtimes(query.WATCHED_PATHS)
         state = query.read_definitions_state(REFUSED_START_DIR)
         if state is None:
             raise TransientError("this node is in no cluster with quorum")
-        if running.record_managed_vms(state, executor.shared):
+        if running.save_and_sync_ha_vm_state(state, executor.shared):
             continue
         actions = plan_sync(state)
-        if not actions and query.read_change_stamps(query.WATCHED_PATHS) == before:
+        if not actions and query.read_inodes_and_mtimes(query.WATCHED_PATHS) == before:
             archive.delete_expired_definitions()
             return
         for action in actions:

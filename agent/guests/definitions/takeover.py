@@ -9,34 +9,34 @@ from pathlib import Path
 from agent.core.errors import SlipwayError
 from agent.guest_model import firmware
 from agent.guest_model.images import read_backing_chain
-from agent.guest_model.parts import PartKind
+from agent.guest_model.parts import DeviceKind
 from agent.guest_model.vm import Vm
-from agent.guests.definitions.firmware_sharing import check_current
+from agent.guests.definitions.firmware_sharing import check_firmware_up_to_date
 from agent.guests.definitions.firmware_state import FirmwareState
 
 
-def prepare_start(vm: Vm, own: str, owner: str, texts: Mapping[str, str]) -> None:
+def prepare_firmware_for_start(vm: Vm, own: str, owner: str, texts: Mapping[str, str]) -> None:
     """Give the VM its newest firmware state. Raises SlipwayError if a start here would do harm.
 
     owner: the node that the VM belongs to so far.
     """
     # Releases up to 0.2.0 accepted such VMs for HA.
-    if owner != own and (devices := vm.parts_of(PartKind.HOST_DEVICE)):
+    if owner != own and (devices := vm.parts_of(DeviceKind.HOST_DEVICE)):
         raise SlipwayError(
             f"the VM {vm.name} cannot start on {own}, because it uses devices of {owner}: "
             + "; ".join(map(str, devices)),
             hint=f"run `slipway ha remove {vm.name}`, and remove the devices before adding it",
         )
-    for disk in vm.parts_of(PartKind.DISK):
+    for disk in vm.parts_of(DeviceKind.DISK):
         for overlay in _newer_overlays(Path(disk.source.path if disk.source else "")):
             raise SlipwayError(
                 f"the VM {vm.name} would lose data: {overlay} is based on its {disk} and is newer",
                 hint=f"if the VM wrote to that file last, run `slipway ha remove {vm.name}` and "
                 f"make it the disk with `virsh edit {vm.name}`; otherwise move the file away",
             )
-    if firmware.has_state(vm):
+    if firmware.has_uefi_or_tpm_state(vm):
         state = FirmwareState(vm, own)
-        check_current(state, texts)
+        check_firmware_up_to_date(state, texts)
         state.install()
 
 

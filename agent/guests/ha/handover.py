@@ -20,9 +20,9 @@ from agent.guests.definitions.sync import sync_definitions
 log = logging.getLogger(__name__)
 
 
-def hand_to_ha(key: str) -> None:
+def send_firmware_to_members(key: str) -> None:
     """Send a guest's firmware state to all members, as Pacemaker may start it on any of them."""
-    if parse_guest_key(key)[0] == "vm" and firmware.has_state(
+    if parse_guest_key(key)[0] == "vm" and firmware.has_uefi_or_tpm_state(
         vm := Vm(definition_copy_path(key).read_text())
     ):
         state, shared = _read_state(), Cib()
@@ -32,29 +32,29 @@ def hand_to_ha(key: str) -> None:
         firmware_sharing.publish_bundle(key, state.own, state.others, shared)
 
 
-def take_from_ha(key: str) -> None:
+def refresh_copy_before_ha_removal(key: str) -> None:
     """Update a guest's local copy and firmware files before libvirt manages the guest again."""
     if parse_guest_key(key)[0] != "vm":
         return
     state, texts = _read_state(), Cib().texts()
-    running.record_vm(key, state, texts)
-    if key not in state.active and firmware.has_state(
+    running.save_vm_definition_and_firmware(key, state, texts)
+    if key not in state.active and firmware.has_uefi_or_tpm_state(
         vm := Vm(definition_copy_path(key).read_text())
     ):
         files = FirmwareState(vm, state.own)
         try:
-            firmware_sharing.check_current(files, texts)
+            firmware_sharing.check_firmware_up_to_date(files, texts)
         except SlipwayError as error:
             log.warning("warning: %s; the VM continues with the older state", error.message)
         files.install()
 
 
-def record_and_publish_vm(key: str) -> None:
+def save_and_publish_vm_state(key: str) -> None:
     """Record a managed VM that has stopped or arrived here, and send what has changed."""
     state, shared = _read_state(), Cib()
     if parse_guest_key(key)[0] != "vm" or key not in state.managed & state.copies.keys():
         raise SlipwayError(f"{key} is not an HA-managed VM", hint="see: pcs resource status")
-    running.record_vm(key, state, shared.texts())
+    running.save_vm_definition_and_firmware(key, state, shared.texts())
     files = FirmwareState(Vm(definition_copy_path(key).read_text()), state.own)
     # Backups read the files, and libvirt may have deleted the TPM's at the stop.
     if key not in state.active and (newest := files.newest()) and newest.node == state.own:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from agent.guest_model.images import read_all_parts
-from agent.guest_model.parts import Part, PartKind, PartSource
-from agent.guest_model.policy import GuestOperation, apply_policy
+from agent.guest_model.images import list_devices_with_backing_files
+from agent.guest_model.parts import DeviceKind, DeviceOrSetting, DeviceSource
+from agent.guest_model.policy import GuestOperation, group_devices_by_action
 from agent.guest_model.vm import Vm
 from agent.node import hypervisor
 from agent.node.storage import StorageKind
@@ -19,30 +19,32 @@ HINT = (
 
 
 def describe_node_dependencies(
-    parts: Iterable[Part], operation: GuestOperation, storages: Mapping[str, StorageKind]
+    parts: Iterable[DeviceOrSetting], operation: GuestOperation, storages: Mapping[str, StorageKind]
 ) -> tuple[str, ...]:
     """Return a phrase for each part that the operation refuses. Pure."""
-    refused = apply_policy(parts, operation, lambda source: is_shared(source, storages)).refused
+    refused = group_devices_by_action(
+        parts, operation, lambda source: is_shared(source, storages)
+    ).refused
     return tuple(dict.fromkeys(map(_phrase, refused)))
 
 
-def _phrase(part: Part) -> str:
-    if part.kind is PartKind.MEDIA:
+def _phrase(part: DeviceOrSetting) -> str:
+    if part.kind is DeviceKind.MEDIA:
         return f"its drive {part.name} ({part.source}) has a file of this node"
-    if part.kind is PartKind.UNKNOWN:
+    if part.kind is DeviceKind.UNKNOWN:
         return f"it has the {part}"
     return f"it depends on this node's {part}"
 
 
-def read_vm_parts(definitions: Iterable[str]) -> list[Part]:
+def read_vm_devices_and_settings(definitions: Iterable[str]) -> list[DeviceOrSetting]:
     """Return the parts in the definitions of a local VM, including its images' backing files."""
     return [
         part
         for xml in dict.fromkeys(definitions)
         if xml
-        for part in read_all_parts(Vm(xml), _locate)
+        for part in list_devices_with_backing_files(Vm(xml), _locate)
     ]
 
 
-def _locate(source: PartSource) -> str:
+def _locate(source: DeviceSource) -> str:
     return hypervisor.find_volume_path(source.pool, source.name) if source.pool else source.path

@@ -9,12 +9,12 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from agent.cluster.pacemaker.guard import pcs_change
+from agent.cluster.pacemaker.guard import plan_pcs_cib_write
 from agent.core.command_plan import Command, command
 from agent.core.errors import SlipwayError
 from agent.core.preconditions import require_absent
 from agent.guests.definitions.model import (
-    Claim,
+    OwnershipClaim,
     definition_copy_path,
     format_guest_key,
     parse_guest_key,
@@ -28,7 +28,7 @@ from agent.guests.ha.model import (
     HaResource,
 )
 from agent.guests.ha.node_dependencies import HINT as TIES_HINT
-from agent.guests.ha.transaction import plan_cib_transaction, resource_exists
+from agent.guests.ha.transaction import make_resource_exists_check, plan_cib_transaction
 
 GROUP_NAME_PATTERN = re.compile(r"[a-z][a-z0-9-]{0,40}")
 MAX_PRIORITY = 999
@@ -60,7 +60,7 @@ VM_OPERATIONS = (
 
 
 @dataclass(frozen=True)
-class HaSituation:
+class HaClusterState:
     """The state that HA changes are planned from.
 
     Attributes:
@@ -98,7 +98,7 @@ class HaCandidate:
     """
 
     key: str
-    claim: Claim | None
+    claim: OwnershipClaim | None
     local: tuple[str, ...] = ()
     copied: tuple[str, ...] = ()
     ties: tuple[str, ...] = ()
@@ -107,7 +107,7 @@ class HaCandidate:
 
 
 def plan_ha_add(
-    candidate: HaCandidate, group: str | None, situation: HaSituation, *, failback: bool
+    candidate: HaCandidate, group: str | None, situation: HaClusterState, *, failback: bool
 ) -> tuple[Command, ...]:
     """Plan adding a guest to HA. A running guest keeps running, and a stopped one is started."""
     if situation.why_off:
@@ -138,7 +138,7 @@ def plan_ha_add(
         LIBVIRT_DEFINITIONS_DIR / f"{name}.xml",
         otherwise="libvirt has its definition",
     )
-    undefine = replace(undefine, proofs=(resource_exists(candidate.key),), reached=gone)
+    undefine = replace(undefine, proofs=(make_resource_exists_check(candidate.key),), reached=gone)
     return (
         *plan_cib_transaction(changes),
         *((undefine,) if kind == "vm" and candidate.defined else ()),
@@ -157,7 +157,7 @@ def build_migrate_options(copied: Sequence[str]) -> tuple[str, ...]:
     return "--p2p", "--unsafe", *way
 
 
-def _check_new(candidate: HaCandidate, situation: HaSituation) -> None:
+def _check_new(candidate: HaCandidate, situation: HaClusterState) -> None:
     what, claim = format_guest_key(candidate.key), candidate.claim
     if candidate.key in situation.resources:
         raise SlipwayError(
@@ -181,7 +181,7 @@ def _check_new(candidate: HaCandidate, situation: HaSituation) -> None:
         )
 
 
-def _group(name: str, situation: HaSituation) -> HaGroup:
+def _group(name: str, situation: HaClusterState) -> HaGroup:
     try:
         return situation.groups[name]
     except KeyError:
@@ -191,7 +191,7 @@ def _group(name: str, situation: HaSituation) -> HaGroup:
         ) from None
 
 
-def _check_disks(key: str, which: str, group: HaGroup | None, situation: HaSituation) -> None:
+def _check_disks(key: str, which: str, group: HaGroup | None, situation: HaClusterState) -> None:
     """Require the guest's disks on every node where it may start. `which` is added to the error."""
     bare = sorted(select_allowed_nodes(group, situation) - situation.disks.get(key, frozenset()))
     if bare:
@@ -204,7 +204,7 @@ def _check_disks(key: str, which: str, group: HaGroup | None, situation: HaSitua
         )
 
 
-def _check_replica(candidate: HaCandidate, node: str, situation: HaSituation) -> None:
+def _check_replica(candidate: HaCandidate, node: str, situation: HaClusterState) -> None:
     """An earlier success is not enough: the node's replica must have the guest's current disks."""
     what, sent = format_guest_key(candidate.key), situation.sent.get(candidate.key)
     hint = f"run: slipway replicate run {parse_guest_key(candidate.key)[1]}"
@@ -215,7 +215,7 @@ def _check_replica(candidate: HaCandidate, node: str, situation: HaSituation) ->
         raise SlipwayError(f"the last replication of {what} to {node} failed: {error}", hint=hint)
 
 
-def select_allowed_nodes(group: HaGroup | None, situation: HaSituation) -> frozenset[str]:
+def select_allowed_nodes(group: HaGroup | None, situation: HaClusterState) -> frozenset[str]:
     """Return the nodes where Pacemaker may start guests of a group, or guests without a group."""
     restricted = group is not None and group.restricted
     return frozenset(group.nodes) if group and restricted else situation.members
@@ -285,7 +285,7 @@ class HaRemovalPlan:
 
 
 def plan_ha_remove(
-    key: str, situation: HaSituation, *, node: str | None, copied: bool
+    key: str, situation: HaClusterState, *, node: str | None, copied: bool
 ) -> HaRemovalPlan:
     """Plan removing a guest from HA. It keeps running, as an ordinary guest of this node.
 
@@ -307,9 +307,9 @@ def plan_ha_remove(
     resource = situation.resources[key].id
     # By default Pacemaker stops a running resource that is missing from its configuration.
     usual = ("pcs", "property", "set", f"{STOP_ORPHANS_PROPERTY}=")
-    keep = pcs_change("property", "set", f"{STOP_ORPHANS_PROPERTY}=false", undo=usual)
+    keep = plan_pcs_cib_write("property", "set", f"{STOP_ORPHANS_PROPERTY}=false", undo=usual)
     # From here on the resource may be deleted, so a rollback would make Pacemaker stop the guest.
-    delete = replace(pcs_change("resource", "delete", "--force", resource), final=True)
+    delete = replace(plan_pcs_cib_write("resource", "delete", "--force", resource), final=True)
     return HaRemovalPlan(
         begin=(
             *(plan_define_from_copy(key) if kind == "vm" else _restore_container(key)),
@@ -319,7 +319,7 @@ def plan_ha_remove(
         # The order matters: Pacemaker would stop the guest while it still has its history.
         finish=(
             command("crm_resource", "--refresh", "--resource", resource),
-            pcs_change(*usual[1:]),
+            plan_pcs_cib_write(*usual[1:]),
         ),
     )
 
@@ -339,7 +339,7 @@ def _restore_container(key: str) -> tuple[Command, ...]:
     )
 
 
-def plan_set_group(group: HaGroup, situation: HaSituation) -> tuple[Command, ...]:
+def plan_set_group(group: HaGroup, situation: HaClusterState) -> tuple[Command, ...]:
     """Plan creating or changing a group. Its guests move if the new priorities require it."""
     _check_group(group, situation)
     before = situation.groups.get(group.name)
@@ -356,7 +356,7 @@ def plan_set_group(group: HaGroup, situation: HaSituation) -> tuple[Command, ...
     return plan_cib_transaction(_attributes(before, group))
 
 
-def _check_group(group: HaGroup, situation: HaSituation) -> None:
+def _check_group(group: HaGroup, situation: HaClusterState) -> None:
     if not GROUP_NAME_PATTERN.fullmatch(group.name):
         raise SlipwayError(
             f"a group cannot be called {group.name!r}", hint="use a-z, 0-9 and -, a letter first"
@@ -388,7 +388,7 @@ def _attributes(before: HaGroup | None, after: HaGroup) -> Iterator[tuple[str, .
         yield "node", "attribute", node, f"{after.attribute}={priority}"
 
 
-def plan_remove_group(name: str, situation: HaSituation) -> tuple[Command, ...]:
+def plan_remove_group(name: str, situation: HaClusterState) -> tuple[Command, ...]:
     """Plan deleting a group that has no guests."""
     group = _group(name, situation)
     users = _users(name, situation)
@@ -402,7 +402,7 @@ def plan_remove_group(name: str, situation: HaSituation) -> tuple[Command, ...]:
     )
 
 
-def _users(name: str, situation: HaSituation) -> list[str]:
+def _users(name: str, situation: HaClusterState) -> list[str]:
     return [
         parse_guest_key(key)[1] for key, one in situation.resources.items() if one.group == name
     ]

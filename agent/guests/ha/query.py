@@ -16,11 +16,16 @@ from agent.guest_model.container import ContainerConfig
 from agent.guest_model.policy import GuestOperation
 from agent.guests.containers import query as containers
 from agent.guests.definitions import query as definitions
-from agent.guests.definitions.model import Claim, make_guest_key, parse_claims, parse_guest_key
+from agent.guests.definitions.model import (
+    OwnershipClaim,
+    make_guest_key,
+    parse_claims,
+    parse_guest_key,
+)
 from agent.guests.definitions.replication_records import (
-    parse_outcomes,
     parse_replica_nodes,
     parse_replicated_disks,
+    parse_replication_outcomes,
 )
 from agent.guests.ha.model import (
     HaOverview,
@@ -30,8 +35,11 @@ from agent.guests.ha.model import (
     parse_ha_groups,
     parse_ha_resources,
 )
-from agent.guests.ha.node_dependencies import describe_node_dependencies, read_vm_parts
-from agent.guests.ha.plan import HaCandidate, HaSituation
+from agent.guests.ha.node_dependencies import (
+    describe_node_dependencies,
+    read_vm_devices_and_settings,
+)
+from agent.guests.ha.plan import HaCandidate, HaClusterState
 from agent.node import config, hypervisor
 from agent.node.storage import StorageKind
 from agent.storages import registry
@@ -70,12 +78,12 @@ def require_quorate_cluster(own: str) -> tuple[ClusterState, PacemakerView]:
     return state, view
 
 
-def read_ha_situation(own: str) -> HaSituation:
+def read_ha_cluster_state(own: str) -> HaClusterState:
     """Read the state that HA changes are planned from. Raises SlipwayError, CommandFailed."""
     state, _ = require_quorate_cluster(own)
     whole, texts = read_cib(), Cib().texts()
     copied = parse_replica_nodes(texts)
-    return HaSituation(
+    return HaClusterState(
         own=own,
         members=frozenset(member.name for member in state.members),
         why_off=state.why_off,
@@ -87,11 +95,15 @@ def read_ha_situation(own: str) -> HaSituation:
         },
         properties=parse_cluster_properties(whole),
         sent={key: parse_replicated_disks(texts, key) for key in copied},
-        failures={place: done.error for place, done in parse_outcomes(texts).items() if done.error},
+        failures={
+            place: done.error
+            for place, done in parse_replication_outcomes(texts).items()
+            if done.error
+        },
     )
 
 
-def find_guest_claim(name: str) -> tuple[str, Claim]:
+def find_guest_claim(name: str) -> tuple[str, OwnershipClaim]:
     """Return the key and claim of a guest. Raises SlipwayError unless exactly one has the name."""
     claimed = parse_claims(Cib().texts())
     found = [
@@ -141,13 +153,15 @@ def read_ha_candidate(name: str) -> HaCandidate:
     ), read_storage_kinds()
     every = (disk for xml in both if xml for disk in list_vm_disks(xml, known_storages))
     disks = dict.fromkeys(disk for disk in every if disk.disk and not disk.shared)
-    ties = describe_node_dependencies(read_vm_parts(both), GuestOperation.FAILOVER, known_storages)
+    ties = describe_node_dependencies(
+        read_vm_devices_and_settings(both), GuestOperation.FAILOVER, known_storages
+    )
     return HaCandidate(
         key=found,
         claim=claim,
         local=tuple(map(str, disks)),
         copied=tuple(dict.fromkeys(disk.target for disk in disks)),
-        ties=(*ties, *hypervisor.list_node_local_state(plain)),
+        ties=(*ties, *hypervisor.list_vm_snapshots_and_saved_state(plain)),
         datasets={str(disk): disk.dataset for disk in disks},
     )
 

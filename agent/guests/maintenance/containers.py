@@ -23,14 +23,14 @@ from agent.guests import shutdown
 from agent.guests.containers.model import CONFIG_FILE, container_dir
 from agent.guests.containers.plan import METADATA_FILE
 from agent.guests.definitions.model import (
-    Claim,
+    OwnershipClaim,
     definition_copy_path,
     format_guest_key,
     hash_definition,
     parse_claims,
     parse_guest_key,
 )
-from agent.guests.definitions.replication_records import parse_outcomes
+from agent.guests.definitions.replication_records import parse_replication_outcomes
 from agent.guests.definitions.start_guard import write_claim
 from agent.guests.replication.operations import run_final_replication, run_job
 
@@ -115,7 +115,7 @@ def _reaches(key: str, node: str, shared: RecordStore, replicate: Callable[[], N
         replicate()
     except SlipwayError as error:
         log.warning("%s", error)
-    last = parse_outcomes(shared.texts()).get((key, node))
+    last = parse_replication_outcomes(shared.texts()).get((key, node))
     return last is not None and not last.error and last.time >= begin
 
 
@@ -140,5 +140,5 @@ def accept_containers(own: str, shared: RecordStore, stopped: Path) -> None:
         if arrival.starts:
             write_atomically(stopped / key, "")
         if claim.node != own:
-            write_claim(shared, key, Claim(own, claim.digests, claim.generation + 1))
+            write_claim(shared, key, OwnershipClaim(own, claim.digests, claim.generation + 1))
         shared.delete(ARRIVING_PREFIX + key)

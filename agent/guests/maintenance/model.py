@@ -89,7 +89,7 @@ def parse_home_nodes(texts: Mapping[str, str]) -> dict[str, str]:
     }
 
 
-def parse_stop_rules(texts: Mapping[str, str]) -> frozenset[str]:
+def parse_guests_to_stop_on_drain(texts: Mapping[str, str]) -> frozenset[str]:
     """Return the keys of the guests that are shut down instead of moved."""
     return frozenset(
         name.removeprefix(RULE_PREFIX)

@@ -17,7 +17,7 @@ from agent.cluster.pacemaker import pcs
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.trust.records import RecordStore
 from agent.core.errors import CommandFailed, SlipwayError, TransientError
-from agent.core.obstacle import obstacle_from_error
+from agent.core.obstacle import describe_error_with_remedy
 from agent.core.process import run
 from agent.core.wait import Backoff, retry_with_backoff, wait_until
 from agent.guests import shutdown
@@ -92,7 +92,7 @@ def has_pending_work(
     return bool(waiting) or not package_holds.are_held()
 
 
-def trigger_maintenance(own: str, texts: Mapping[str, str]) -> None:
+def start_maintenance_if_needed(own: str, texts: Mapping[str, str]) -> None:
     """Start the maintenance service if it has work and is not running. Raises CommandFailed."""
     if has_pending_work(texts, own):
         run(["systemctl", "start", "--no-block", UNIT])
@@ -109,7 +109,7 @@ def run_maintenance(own: str, shared: RecordStore = Cib()) -> None:
         except CommandFailed as error:
             log.warning("cannot hold packages yet, apt may be running: %s", error)
         containers.accept_containers(own, shared, STOPPED_GUESTS_DIR)
-        shutdown.resume_later(STOPPED_GUESTS_DIR)
+        shutdown.schedule_guest_restart(STOPPED_GUESTS_DIR)
         for one, home in _returning(shared.texts(), own).items():
             # The claim may lag behind Pacemaker. Only the node that has the guest sends it.
             if home != own or query.is_on_node(one, own):
@@ -120,7 +120,7 @@ def run_maintenance(own: str, shared: RecordStore = Cib()) -> None:
     try:
         _empty(own, state, shared)
     except SlipwayError as error:
-        why = obstacle_from_error(error).what[:MAX_REASON_LENGTH]
+        why = describe_error_with_remedy(error).what[:MAX_REASON_LENGTH]
         _write_state(own, MaintenanceRecord("emptying", state.time, state.stay, why), shared)
         raise
 
@@ -268,6 +268,6 @@ def _send_home(one: str, home: str, own: str, shared: RecordStore) -> None:
             retry_with_backoff(go, passing, log_retry, RETURN_RETRIES)
     except SlipwayError as error:
         log.error("%s stays on %s: %s", format_guest_key(one), own, error)
-        shutdown.resume_later(STOPPED_GUESTS_DIR)
+        shutdown.schedule_guest_restart(STOPPED_GUESTS_DIR)
     finally:
         shared.delete(MOVED_PREFIX + one)

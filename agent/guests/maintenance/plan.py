@@ -7,7 +7,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from agent.core.errors import SlipwayError
-from agent.core.obstacle import Obstacle
+from agent.core.obstacle import ProblemWithRemedy
 from agent.guests.definitions.model import JSON_GUEST_KINDS, parse_guest_key
 from agent.guests.maintenance.model import DrainPlan, DrainPlanRow
 
@@ -26,7 +26,7 @@ class GuestToDrain:
     key: str
     managed: bool = False
     stops: bool = False
-    barred: Mapping[str, Obstacle] = field(default_factory=dict)
+    barred: Mapping[str, ProblemWithRemedy] = field(default_factory=dict)
     copied: Collection[str] = ()
 
 

@@ -7,7 +7,7 @@ from collections.abc import Collection, Mapping
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.core.errors import SlipwayError
-from agent.core.obstacle import Obstacle, obstacle_from_error
+from agent.core.obstacle import ProblemWithRemedy, describe_error_with_remedy
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.policy import GuestOperation
 from agent.guests.definitions import query as definitions
@@ -17,7 +17,7 @@ from agent.guests.definitions.unavailable_nodes import parse_unavailable_nodes
 from agent.guests.ha import query as ha
 from agent.guests.ha.model import build_ha_status, parse_ha_resources
 from agent.guests.ha.node_dependencies import describe_node_dependencies
-from agent.guests.maintenance.model import DrainPlan, parse_stop_rules
+from agent.guests.maintenance.model import DrainPlan, parse_guests_to_stop_on_drain
 from agent.guests.maintenance.plan import GuestToDrain, plan_drain
 from agent.guests.migration import plan as migration
 from agent.guests.migration.operations import (
@@ -59,7 +59,7 @@ def read_drain_plan(own: str) -> DrainPlan:
     free = select_target_nodes(own, members.nodes, parse_unavailable_nodes(texts))
     managed, stops, replicated = (
         list_local_ha_guests(own),
-        parse_stop_rules(texts),
+        parse_guests_to_stop_on_drain(texts),
         parse_replica_nodes(texts),
     )
     others = (
@@ -83,12 +83,12 @@ def read_drain_plan(own: str) -> DrainPlan:
     return plan_drain(own, residents, free)
 
 
-def _tied(key: str, nodes: Collection[str]) -> dict[str, Obstacle]:
+def _tied(key: str, nodes: Collection[str]) -> dict[str, ProblemWithRemedy]:
     """Return the reason, for each node, why Pacemaker could not move a guest as it is."""
     try:
         migration.check_no_node_dependencies(read_migrating_guest(parse_guest_key(key)[1]))
     except SlipwayError as error:
-        return dict.fromkeys(nodes, obstacle_from_error(error))
+        return dict.fromkeys(nodes, describe_error_with_remedy(error))
     return {}
 
 
@@ -98,18 +98,18 @@ def _has_local_mounts(key: str) -> bool:
     return bool(describe_node_dependencies(parts, GuestOperation.FAILOVER, ha.read_storage_kinds()))
 
 
-def _target(node: str) -> MigrationTarget | Obstacle:
+def _target(node: str) -> MigrationTarget | ProblemWithRemedy:
     try:
         return read_migration_target(node)
     except SlipwayError as error:
-        return obstacle_from_error(error)
+        return describe_error_with_remedy(error)
 
 
 def _barred(
-    key: str, members: MigrationMembers, targets: Mapping[str, MigrationTarget | Obstacle]
-) -> dict[str, Obstacle]:
+    key: str, members: MigrationMembers, targets: Mapping[str, MigrationTarget | ProblemWithRemedy]
+) -> dict[str, ProblemWithRemedy]:
     """Return the members that a VM cannot migrate to, with the reasons from `slipway migrate`."""
-    found = {node: there for node, there in targets.items() if isinstance(there, Obstacle)}
+    found = {node: there for node, there in targets.items() if isinstance(there, ProblemWithRemedy)}
     for node, there in targets.items():
         if isinstance(there, MigrationTarget):
             try:
@@ -117,5 +117,5 @@ def _barred(
                     read_migrating_guest(parse_guest_key(key)[1]), node, members, there
                 )
             except SlipwayError as error:
-                found[node] = obstacle_from_error(error)
+                found[node] = describe_error_with_remedy(error)
     return found

@@ -6,9 +6,9 @@ from agent.cluster.network import libvirt
 from agent.core.errors import SlipwayError
 from agent.guest_model.firmware import state_files
 from agent.guest_model.vm import Vm
-from agent.guests.definitions.firmware_state import read_local_state
+from agent.guests.definitions.firmware_state import read_unshared_firmware_files
 from agent.node import hypervisor
-from agent.node.upload import upload
+from agent.node.upload import write_file_via_libvirt
 
 
 def send_firmware(name: str, node: str) -> None:
@@ -27,5 +27,5 @@ def send_firmware(name: str, node: str) -> None:
                 hint=f"if it is a leftover, run on {node}: virsh undefine --nvram {other.name}",
             )
     files = state_files(vm)
-    for part, content in read_local_state(vm).items():
-        upload(there, files[part], content)
+    for part, content in read_unshared_firmware_files(vm).items():
+        write_file_via_libvirt(there, files[part], content)

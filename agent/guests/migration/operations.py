@@ -16,7 +16,7 @@ from agent.core.command_plan import format_plan, run_plan
 from agent.core.errors import CommandFailed, SlipwayError, TransientError
 from agent.core.process import Argument, ProcessResult, run
 from agent.guest_model.container import ContainerConfig
-from agent.guest_model.firmware import has_state
+from agent.guest_model.firmware import has_uefi_or_tpm_state
 from agent.guest_model.policy import GuestOperation
 from agent.guest_model.vm import Vm
 from agent.guests.definitions import query as definitions
@@ -25,7 +25,10 @@ from agent.guests.definitions.model import definition_copy_path, parse_guest_key
 from agent.guests.definitions.replication_records import parse_replication_jobs
 from agent.guests.ha import query as ha
 from agent.guests.ha.model import build_ha_status, parse_ha_groups, parse_ha_resources
-from agent.guests.ha.node_dependencies import describe_node_dependencies, read_vm_parts
+from agent.guests.ha.node_dependencies import (
+    describe_node_dependencies,
+    read_vm_devices_and_settings,
+)
 from agent.guests.migration.plan import (
     MigratingGuest,
     MigrationMembers,
@@ -82,15 +85,15 @@ def read_migrating_guest(name: str) -> MigratingGuest:
         },
         ties=(
             *describe_node_dependencies(
-                read_vm_parts((stored, current)), GuestOperation.MIGRATION, storages
+                read_vm_devices_and_settings((stored, current)), GuestOperation.MIGRATION, storages
             ),
             *(f"its disk {disk} is attached only from its next start" for disk in left),
-            *hypervisor.list_node_local_state(name),
+            *hypervisor.list_vm_snapshots_and_saved_state(name),
             # A replica stays on this node; any other volume is deleted, which snapshots prevent.
             *(() if claim.node in keeps else _zfs_snapshots(disks)),
         ),
         keeps=keeps,
-        firmware=has_state(Vm(current)),
+        firmware=has_uefi_or_tpm_state(Vm(current)),
     )
 
 
@@ -109,7 +112,7 @@ def _managed_ties(key: str, node: str) -> tuple[str, ...]:
     ties = describe_node_dependencies(
         Vm(xml).parts, GuestOperation.MIGRATION, ha.read_storage_kinds()
     )
-    return (*ties, *hypervisor.list_node_local_state(name, there))
+    return (*ties, *hypervisor.list_vm_snapshots_and_saved_state(name, there))
 
 
 def _zfs_snapshots(disks: Sequence[VmDisk]) -> Iterator[str]:

@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 
 from agent.cluster.network.libvirt import member_uri
 from agent.cluster.pacemaker.crm_mon import NodeState
-from agent.core.command_plan import Command, command, creating_command
+from agent.core.command_plan import Command, command, plan_create_with_undo
 from agent.core.errors import SlipwayError
-from agent.guests.definitions.model import Claim, format_guest_key, parse_guest_key
+from agent.guests.definitions.model import OwnershipClaim, format_guest_key, parse_guest_key
 from agent.guests.ha.model import HaGroup, HaResource
 from agent.guests.ha.node_dependencies import HINT as TIES_HINT
 from agent.guests.ha.plan import MIGRATION_URI, build_migrate_options
@@ -40,7 +40,7 @@ class MigratingGuest:
     """
 
     key: str
-    claim: Claim
+    claim: OwnershipClaim
     runs: bool = True
     autostart: bool = False
     disks: tuple[VmDisk, ...] = ()
@@ -284,7 +284,7 @@ def _label(moving: MigratingGuest, disk: VmDisk) -> str:
 def _create(volume: Volume, node: str) -> Command:
     there = ("virsh", "--connect", member_uri(node))
     form = ("--format", volume.format) if volume.format == "qcow2" else ()
-    return creating_command(
+    return plan_create_with_undo(
         *(*there, "vol-create-as", "--pool", volume.pool, "--name", volume.name),
         *("--capacity", str(volume.size), "--allocation", "0", *form),
         undo=(*there, "vol-delete", "--pool", volume.pool, volume.name),

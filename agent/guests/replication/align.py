@@ -58,7 +58,7 @@ def _roll_back(dataset: str, instant: str) -> tuple[Command, ...]:
     )
 
 
-def align_disks(datasets: Sequence[str]) -> None:
+def roll_back_to_common_snapshot(datasets: Sequence[str]) -> None:
     """Bring the replicas of one VM to the same instant. Safe to repeat. Raises SlipwayError."""
     if len(datasets) < 2:
         return

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 
-from agent.core.command_plan import Command, command, creating_command, run_plan
+from agent.core.command_plan import Command, command, plan_create_with_undo, run_plan
 from agent.core.process import run
 
 VOLUME = "volume"
@@ -33,7 +33,7 @@ class DatasetState:
     properties: Mapping[str, str] = field(default_factory=dict)
 
 
-def plan_set_aside(
+def plan_rename_diverged_disk(
     dataset: str, kept: str, seen: Mapping[str, DatasetState], known: Collection[str]
 ) -> tuple[Command, ...]:
     """Plan to rename a diverged disk to `kept`. The plan is empty if it has not diverged.
@@ -67,7 +67,9 @@ def _rename(dataset: str, kept: str, disk: DatasetState) -> tuple[Command, ...]:
     )
     return (
         *(() if disk.kind == VOLUME else mounted),
-        creating_command("zfs", "rename", dataset, kept, undo=("zfs", "rename", kept, dataset)),
+        plan_create_with_undo(
+            "zfs", "rename", dataset, kept, undo=("zfs", "rename", kept, dataset)
+        ),
     )
 
 
@@ -79,7 +81,7 @@ def _clone_from(dataset: str, snapshot: str, disk: DatasetState) -> tuple[Comman
         for word in ("-o", f"{name}={value}")
     ]
     return (
-        creating_command(
+        plan_create_with_undo(
             "zfs", "clone", *options, snapshot, dataset, undo=("zfs", "destroy", dataset)
         ),
         command("zfs", "promote", dataset),
@@ -109,10 +111,10 @@ def list_snapshots(dataset: str) -> tuple[tuple[str, str], ...]:
     return tuple((name.partition("@")[2], guid) for name, guid in parted)
 
 
-def set_aside(dataset: str, suffix: str, known: Collection[str]) -> str:
+def rename_diverged_disk(dataset: str, suffix: str, known: Collection[str]) -> str:
     """Rename the disk if it has diverged, and return its new name or "". Safe to repeat."""
     kept = f"{dataset}.{suffix}"
     seen = {name: found for name in (dataset, kept) if (found := read_dataset(name))}
-    commands = plan_set_aside(dataset, kept, seen, known)
+    commands = plan_rename_diverged_disk(dataset, kept, seen, known)
     run_plan(commands)
     return kept if commands or kept in seen else ""

@@ -26,7 +26,7 @@ from agent.guests.containers.model import container_dir
 from agent.guests.containers.plan import METADATA_FILE
 from agent.guests.definitions import query as definitions
 from agent.guests.definitions.model import (
-    Claim,
+    OwnershipClaim,
     definition_copy_path,
     format_guest_key,
     parse_claims,
@@ -40,15 +40,15 @@ from agent.guests.definitions.replication_records import (
     format_divergence_name,
     format_outcome_name,
     parse_divergences,
-    parse_outcomes,
     parse_replicated_disks,
     parse_replication_jobs,
+    parse_replication_outcomes,
 )
 from agent.guests.definitions.unavailable_nodes import parse_unavailable_nodes
 from agent.guests.ha import query as ha
 from agent.guests.ha.plan import select_allowed_nodes
 from agent.guests.replication import diverged_disks, plan, snapshots
-from agent.guests.replication.plan import GuestDisks, ReplicationMembers
+from agent.guests.replication.plan import GuestDisks, ReplicationClusterState
 from agent.guests.replication.reconcile import reconcile_replication
 from agent.guests.replication.transfer import update_replica
 from agent.node import config
@@ -111,10 +111,10 @@ class ReplicationStatus(BaseModel):
     newer: tuple[DivergedDisks, ...] = ()
 
 
-def read_replication_members(own: str) -> ReplicationMembers:
+def read_replication_cluster_state(own: str) -> ReplicationClusterState:
     """Read the cluster state that jobs depend on. Raises SlipwayError without quorum."""
-    seen = ha.read_ha_situation(own)
-    return ReplicationMembers(
+    seen = ha.read_ha_cluster_state(own)
+    return ReplicationClusterState(
         own=own,
         members=seen.members,
         jobs=parse_replication_jobs(Cib().texts()),
@@ -136,16 +136,16 @@ def read_guest_disks(name: str) -> GuestDisks:
     if kind == "vm":
         vm = Vm(text or definition_copy_path(key).read_text())
         what = plan.classify_vm_disks(key, claim, list_vm_disks(vm.xml, storages))
-        return plan.add_unreplicated_parts(what, vm.parts, storages)
+        return plan.add_unreplicated_devices(what, vm.parts, storages)
     text = text or (
         definition_copy_path(key).read_text() if definition_copy_path(key).exists() else ""
     )
-    return plan.add_unreplicated_parts(
+    return plan.add_unreplicated_devices(
         _container_disks(key, claim), ContainerConfig(text).parts, storages
     )
 
 
-def _container_disks(key: str, claim: Claim) -> GuestDisks:
+def _container_disks(key: str, claim: OwnershipClaim) -> GuestDisks:
     plain = parse_guest_key(key)[1]
     # An HA-managed container's metadata stays on its first node. Elsewhere its disk is the replica.
     made_here = (container_dir(plain) / METADATA_FILE).exists()
@@ -164,12 +164,12 @@ def add_job(
 ) -> None:
     """Add or change a job. Raises SlipwayError."""
     own = local_node_name()
-    here, what = read_replication_members(own), read_guest_disks(name)
+    here, what = read_replication_cluster_state(own), read_guest_disks(name)
     made = plan.plan_job(what, nodes, every, here)
     _warn_of_omissions(what)
     if show:
         units = plan.render_units({what.key: made}, {what.key: what.claim}, own)
-        print(format_plan((*plan.plan_unit_changes({}, units), *_copies(what, made, own))))
+        print(format_plan((*plan.plan_systemd_timer_changes({}, units), *_copies(what, made, own))))
         return
     shared.replace(JOB_PREFIX + what.key, str(made))
     _delete_records(what.key, here.jobs.get(what.key), made, shared)
@@ -180,12 +180,14 @@ def remove_job(name: str, *, show: bool, shared: RecordStore = Cib()) -> None:
     """Remove a job. Its replicas are not deleted. Raises SlipwayError."""
     own = local_node_name()
     key, claim = ha.find_guest_claim(name)
-    here = read_replication_members(own)
-    job = plan.check_removal(key, here)
+    here = read_replication_cluster_state(own)
+    job = plan.require_removable_job(key, here)
     if show:
         print(
             format_plan(
-                plan.plan_unit_changes(plan.render_units({key: job}, {key: claim}, own), {})
+                plan.plan_systemd_timer_changes(
+                    plan.render_units({key: job}, {key: claim}, own), {}
+                )
             )
         )
         return
@@ -223,8 +225,8 @@ def _run_job(name: str, *, show: bool) -> None:
     own = local_node_name()
     key, _ = ha.find_guest_claim(name)
     with nullcontext() if show else file_lock(TRANSFER_LOCKS / key):
-        here, what = read_replication_members(own), read_guest_disks(name)
-        job = plan.check_run(what, here, ha.read_placement(what.key))
+        here, what = read_replication_cluster_state(own), read_guest_disks(name)
+        job = plan.require_runnable_job(what, here, ha.read_placement(what.key))
         if show:
             print(format_plan(_copies(what, job, own)))
             return
@@ -264,7 +266,7 @@ def _announce_disks(what: GuestDisks, own: str, shared: RecordStore) -> None:
     if texts.get(DISKS_PREFIX + what.key) == record:
         return
     if not set(what.datasets) <= set(parse_replicated_disks(texts, what.key)):
-        for key, node in parse_outcomes(texts):
+        for key, node in parse_replication_outcomes(texts):
             if key == what.key:
                 shared.delete(format_outcome_name(key, node))
     shared.replace(DISKS_PREFIX + what.key, record)
@@ -283,7 +285,9 @@ def run_final_replication(key: str, shared: RecordStore = Cib()) -> None:
         # A run that began before the stop may have reported its success meanwhile.
         _mark_unfinished(key, own, shared)
         what = read_guest_disks(parse_guest_key(key)[1])
-        failed = _run(what, plan.check_run(what, read_replication_members(own)), own, shared)
+        failed = _run(
+            what, plan.require_runnable_job(what, read_replication_cluster_state(own)), own, shared
+        )
     if failed:
         raise SlipwayError("\n".join(failed))
 
@@ -295,7 +299,7 @@ def _mark_unfinished(key: str, own: str, shared: RecordStore) -> None:
     if job is None or claim is None or claim.node != own:
         return
     for node in set(job.targets(own)) - parse_unavailable_nodes(texts):
-        last = parse_outcomes(texts).get((key, node), ReplicationOutcome(own))
+        last = parse_replication_outcomes(texts).get((key, node), ReplicationOutcome(own))
         if last.error != UNFINISHED_MESSAGE:
             failed = replace(last, source=own, error=UNFINISHED_MESSAGE)
             shared.replace(format_outcome_name(key, node), str(failed))
@@ -307,7 +311,7 @@ def _keep_newer(what: GuestDisks, node: str, shared: RecordStore) -> None:
     if left is None or left.kept:
         return
     asked = [
-        plan.plan_remote_set_aside(
+        plan.plan_remote_diverged_rename(
             node, dataset, left.suffix, [guid for _, guid in diverged_disks.list_snapshots(dataset)]
         )
         for dataset in what.datasets
@@ -321,7 +325,7 @@ def _keep_newer(what: GuestDisks, node: str, shared: RecordStore) -> None:
 
 def _replicate(what: GuestDisks, node: str, own: str, shared: RecordStore) -> str:
     """Replicate to one target and record the result. Return a message if it failed."""
-    last = parse_outcomes(shared.texts()).get((what.key, node), ReplicationOutcome(own))
+    last = parse_replication_outcomes(shared.texts()).get((what.key, node), ReplicationOutcome(own))
     begin = int(time.time())
     try:
         # If one disk can no longer be replicated, the replicas of the others are useless.
@@ -344,7 +348,7 @@ def _replicate(what: GuestDisks, node: str, own: str, shared: RecordStore) -> st
 def read_replication_status(shared: RecordStore = Cib()) -> ReplicationStatus:
     """Return the status of every replica in the cluster."""
     texts = shared.texts()
-    owners, known = parse_claims(texts), parse_outcomes(texts)
+    owners, known = parse_claims(texts), parse_replication_outcomes(texts)
     return ReplicationStatus(
         jobs=tuple(
             _row(key, job, owners[key].node, target, known.get((key, target)))

@@ -10,10 +10,15 @@ from pathlib import Path
 from agent.core.command_plan import THIS_RUN, Command, command, plan_write_file
 from agent.core.errors import SlipwayError
 from agent.core.template import render
-from agent.guest_model.parts import Part, PartKind
-from agent.guest_model.policy import GuestOperation, apply_policy
+from agent.guest_model.parts import DeviceKind, DeviceOrSetting
+from agent.guest_model.policy import GuestOperation, group_devices_by_action
 from agent.guests.containers.model import SYNC_SNAPSHOT_PREFIX
-from agent.guests.definitions.model import Claim, check_name, format_guest_key, parse_guest_key
+from agent.guests.definitions.model import (
+    OwnershipClaim,
+    check_name,
+    format_guest_key,
+    parse_guest_key,
+)
 from agent.guests.definitions.replication_records import ReplicationJob
 from agent.guests.ha.model import HaPlacement
 from agent.node.storage import StorageKind
@@ -53,7 +58,7 @@ class GuestDisks:
     """
 
     key: str
-    claim: Claim
+    claim: OwnershipClaim
     datasets: tuple[str, ...] = ()
     others: tuple[str, ...] = ()
     refused: tuple[str, ...] = ()
@@ -61,7 +66,7 @@ class GuestDisks:
 
 
 @dataclass(frozen=True)
-class ReplicationMembers:
+class ReplicationClusterState:
     """The cluster state that replication depends on.
 
     Attributes:
@@ -76,7 +81,7 @@ class ReplicationMembers:
     needed: Mapping[str, frozenset[str]] = field(default_factory=dict)
 
 
-def classify_vm_disks(key: str, claim: Claim, found: Sequence[VmDisk]) -> GuestDisks:
+def classify_vm_disks(key: str, claim: OwnershipClaim, found: Sequence[VmDisk]) -> GuestDisks:
     """Sort a VM's local disks into ZFS datasets and others. Media are not replicated."""
     local = [disk for disk in found if disk.disk and not disk.shared]
     return GuestDisks(
@@ -87,18 +92,18 @@ def classify_vm_disks(key: str, claim: Claim, found: Sequence[VmDisk]) -> GuestD
     )
 
 
-def add_unreplicated_parts(
-    what: GuestDisks, parts: Iterable[Part], storages: Mapping[str, StorageKind]
+def add_unreplicated_devices(
+    what: GuestDisks, parts: Iterable[DeviceOrSetting], storages: Mapping[str, StorageKind]
 ) -> GuestDisks:
     """Add the parts of the guest that replication refuses or omits."""
-    verdict = apply_policy(
+    verdict = group_devices_by_action(
         parts, GuestOperation.REPLICATION, lambda source: is_shared(source, storages)
     )
     # A shared disk is never rolled back, so it is newer than the replica after a failover.
     shared = (
         part
         for part in verdict.carried
-        if part.kind in (PartKind.DISK, PartKind.NETWORK_DISK, PartKind.LUN)
+        if part.kind in (DeviceKind.DISK, DeviceKind.NETWORK_DISK, DeviceKind.LUN)
         and part.source
         and is_shared(part.source, storages)
     )
@@ -107,7 +112,7 @@ def add_unreplicated_parts(
 
 
 def plan_job(
-    what: GuestDisks, nodes: Sequence[str], every: int, cluster: ReplicationMembers
+    what: GuestDisks, nodes: Sequence[str], every: int, cluster: ReplicationClusterState
 ) -> ReplicationJob:
     """Return a job that replicates to `nodes` every `every` seconds. Raises SlipwayError."""
     _check_here(what, cluster.own)
@@ -155,7 +160,7 @@ def _check_here(what: GuestDisks, own: str) -> None:
         )
 
 
-def _check_nodes(nodes: Sequence[str], cluster: ReplicationMembers) -> None:
+def _check_nodes(nodes: Sequence[str], cluster: ReplicationClusterState) -> None:
     unknown = sorted(set(nodes) - cluster.members)
     if unknown:
         raise SlipwayError(
@@ -166,7 +171,7 @@ def _check_nodes(nodes: Sequence[str], cluster: ReplicationMembers) -> None:
         raise SlipwayError("a replica must be on another node", hint="name at least one other node")
 
 
-def _check_needed(key: str, nodes: Sequence[str], cluster: ReplicationMembers) -> None:
+def _check_needed(key: str, nodes: Sequence[str], cluster: ReplicationClusterState) -> None:
     without_replica = sorted(cluster.needed.get(key, frozenset()) - set(nodes))
     if without_replica:
         raise SlipwayError(
@@ -176,7 +181,7 @@ def _check_needed(key: str, nodes: Sequence[str], cluster: ReplicationMembers) -
         )
 
 
-def check_removal(key: str, cluster: ReplicationMembers) -> ReplicationJob:
+def require_removable_job(key: str, cluster: ReplicationClusterState) -> ReplicationJob:
     """Return the job to remove. Raises SlipwayError if there is none, or HA needs it."""
     found = cluster.jobs.get(key)
     if found is None:
@@ -187,8 +192,8 @@ def check_removal(key: str, cluster: ReplicationMembers) -> ReplicationJob:
     return found
 
 
-def check_run(
-    what: GuestDisks, cluster: ReplicationMembers, place: HaPlacement | None = None
+def require_runnable_job(
+    what: GuestDisks, cluster: ReplicationClusterState, place: HaPlacement | None = None
 ) -> ReplicationJob:
     """Return the job to run. Raises SlipwayError if it cannot run on this node.
 
@@ -259,7 +264,9 @@ def plan_send(what: GuestDisks, node: str) -> tuple[Command, ...]:
     )
 
 
-def plan_remote_set_aside(node: str, dataset: str, suffix: str, guids: Sequence[str]) -> Command:
+def plan_remote_diverged_rename(
+    node: str, dataset: str, suffix: str, guids: Sequence[str]
+) -> Command:
     """Plan to have a member rename its disk if it has diverged from the snapshots `guids`."""
     return make_ssh_command(node, f"set-aside '{dataset}' {suffix} {','.join(guids)}")
 
@@ -282,7 +289,7 @@ def parse_failure_reason(said: str) -> str:
 
 
 def render_units(
-    jobs: Mapping[str, ReplicationJob], claims: Mapping[str, Claim], own: str
+    jobs: Mapping[str, ReplicationJob], claims: Mapping[str, OwnershipClaim], own: str
 ) -> dict[str, str]:
     """Return the contents of the units for the guests that this member owns, by file name."""
     found = {}
@@ -296,7 +303,9 @@ def render_units(
     return found
 
 
-def plan_unit_changes(before: Mapping[str, str], after: Mapping[str, str]) -> tuple[Command, ...]:
+def plan_systemd_timer_changes(
+    before: Mapping[str, str], after: Mapping[str, str]
+) -> tuple[Command, ...]:
     """Plan to create, change and remove timers. The plan is empty if they are current."""
     gone = sorted(before.keys() - after.keys())
     new = sorted(name for name, text in after.items() if before.get(name) != text)

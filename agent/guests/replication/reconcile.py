@@ -17,7 +17,12 @@ from agent.guests.definitions.replication_records import (
     parse_replication_jobs,
 )
 from agent.guests.replication import diverged_disks, ssh_keys
-from agent.guests.replication.plan import UNIT_DIR, UNIT_PREFIX, plan_unit_changes, render_units
+from agent.guests.replication.plan import (
+    UNIT_DIR,
+    UNIT_PREFIX,
+    plan_systemd_timer_changes,
+    render_units,
+)
 
 
 def reconcile_replication(shared: RecordStore = Cib()) -> None:
@@ -40,5 +45,6 @@ def reconcile_replication(shared: RecordStore = Cib()) -> None:
             shared.delete(format_divergence_name(key, node))
     before = {path.name: path.read_text() for path in UNIT_DIR.glob(f"{UNIT_PREFIX}*")}
     run_plan(
-        plan_unit_changes(before, render_units(all_jobs, parse_claims(texts), own)), undo=False
+        plan_systemd_timer_changes(before, render_units(all_jobs, parse_claims(texts), own)),
+        undo=False,
     )

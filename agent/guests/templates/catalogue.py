@@ -90,7 +90,7 @@ def check_name(name: str) -> None:
         )
 
 
-def expand_name(name: str) -> tuple[str, ...]:
+def expand_with_default_arch(name: str) -> tuple[str, ...]:
     """Return the name as given and with the default architecture. Raises TemplateError."""
     check_name(name)
     return (name, f"{name}/{ARCHITECTURE}")
@@ -99,4 +99,6 @@ def expand_name(name: str) -> tuple[str, ...]:
 def find_template(templates: Iterable[Template], name: str) -> Template | None:
     """Return the template of this name, whose architecture is optional. Raises TemplateError."""
     by_name = {known: template for template in templates for known in reversed(template.names)}
-    return next((by_name[wanted] for wanted in expand_name(name) if wanted in by_name), None)
+    return next(
+        (by_name[wanted] for wanted in expand_with_default_arch(name) if wanted in by_name), None
+    )

@@ -10,7 +10,12 @@ from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from agent.guests.templates.catalogue import Template, TemplateError, expand_name, find_template
+from agent.guests.templates.catalogue import (
+    Template,
+    TemplateError,
+    expand_with_default_arch,
+    find_template,
+)
 from agent.guests.templates.download import DownloadRetryPolicy, HttpClient
 from agent.guests.templates.free_space import NoSpaceError, reserve_space
 from agent.guests.templates.sources import read_catalogue
@@ -166,4 +171,4 @@ def copy_local_template(source: Path, target: Path) -> None:
 
 def _kept_name(template: Template, wanted: str) -> str:
     """Return the requested name as the catalogue has it, with its architecture."""
-    return next(name for name in expand_name(wanted) if name in template.names)
+    return next(name for name in expand_with_default_arch(wanted) if name in template.names)

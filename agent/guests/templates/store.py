@@ -21,7 +21,7 @@ from agent.guests.templates import sha256sums
 from agent.guests.templates.catalogue import (
     TemplateError,
     check_name,
-    expand_name,
+    expand_with_default_arch,
     find_archive_suffix,
 )
 
@@ -63,7 +63,10 @@ class TemplateStore:
     def find(self, name: str) -> StoredTemplate | None:
         """Return the named template or None; the architecture is optional. Raises TemplateError."""
         known = {entry.name: entry for entry in self.entries()}
-        return next((known[spelling] for spelling in expand_name(name) if spelling in known), None)
+        return next(
+            (known[spelling] for spelling in expand_with_default_arch(name) if spelling in known),
+            None,
+        )
 
     def get(self, name: str) -> StoredTemplate:
         """Return the named template. Raises TemplateError if it is not stored."""

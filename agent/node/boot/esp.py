@@ -30,7 +30,7 @@ from agent.node.boot.layout import (
     DeleteFile,
     EspFile,
     esp_files,
-    sync_actions,
+    plan_esp_file_sync,
 )
 from agent.node.boot.partition import BIOS_BOOT_TYPE
 from agent.node.boot.sbat import is_downgrade
@@ -98,7 +98,7 @@ def plan_esp_changes(
         if path.is_file():
             name = str(path.relative_to(folder))
             same[name] = name in by_path and _is_same(by_path[name], path, root)
-    return sync_actions(wanted, same)
+    return plan_esp_file_sync(wanted, same)
 
 
 def _is_same(file: EspFile, path: Path, root: Path) -> bool:
@@ -187,7 +187,7 @@ def install_boot_sector(esp: Esp, folder: Path, root: Path) -> None:
     run(["grub-install", "--target=i386-pc", "--no-floppy", *where, esp.disk])
 
 
-def add_firmware_entry(esp: Esp, *, stay_first: bool = False) -> str:
+def add_uefi_boot_entry(esp: Esp, *, stay_first: bool = False) -> str:
     """Create a UEFI boot entry for this ESP, replacing older entries for it and for missing ESPs.
 
     With `stay_first`, the current boot entry stays first in the order, as a netboot server must be

@@ -98,7 +98,7 @@ def esp_files(kernels: Sequence[str], parameters: Sequence[str], uuid: str) -> l
     ]
 
 
-def sync_actions(
+def plan_esp_file_sync(
     wanted: Sequence[EspFile], same: Mapping[str, bool]
 ) -> list[CopyFile | DeleteFile]:
     """Return the actions that make an ESP hold the wanted files.

@@ -29,7 +29,7 @@ ParentDisks = Mapping[str, str]
 
 def list_arrays() -> tuple[DiskArray, ...]:
     """Return every ZFS pool, md array and btrfs file system of the node."""
-    parents = read_parent_disks()
+    parents = map_partitions_to_disks()
     return (*list_zfs_pools(parents), *list_md_arrays(parents), *list_btrfs_filesystems(parents))
 
 
@@ -42,7 +42,7 @@ def describe_degraded(sets: tuple[DiskArray, ...]) -> tuple[str, ...]:
     )
 
 
-def read_parent_disks() -> ParentDisks:
+def map_partitions_to_disks() -> ParentDisks:
     """Map each partition to its whole disk, and each disk to itself."""
     columns = ["--json", "--list", "--paths", "--output", "NAME,PKNAME,TYPE"]
     rows = json.loads(run(["lsblk", *columns]).stdout)["blockdevices"]
@@ -97,10 +97,10 @@ def _zfs_member(vdev: Mapping[str, Any], role: str, parents: ParentDisks) -> Arr
 
 def list_md_arrays(parents: ParentDisks, block: Path = Path("/sys/block")) -> Iterator[DiskArray]:
     """Yield the running md arrays."""
-    return filter(None, (md_set(folder, parents) for folder in sorted(block.glob("md*/md"))))
+    return filter(None, (read_md_array(folder, parents) for folder in sorted(block.glob("md*/md"))))
 
 
-def md_set(folder: Path, parents: ParentDisks) -> DiskArray | None:
+def read_md_array(folder: Path, parents: ParentDisks) -> DiskArray | None:
     """Read the array with this sysfs directory; None if it is inactive, as a container is.
 
     Spares are not members, and neither is a failed disk that a spare has replaced.

@@ -11,7 +11,7 @@ from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.process import run
 from agent.node import config
-from agent.node.boot.esp import add_firmware_entry, find_esp, update_esp
+from agent.node.boot.esp import add_uefi_boot_entry, find_esp, update_esp
 from agent.node.boot.kernels import list_bootable_kernels
 from agent.node.boot.partition import esp_options, partition_device
 from agent.node.disk import progress
@@ -23,8 +23,8 @@ from agent.node.disk.model import (
     MakeBootable,
     MakeEsp,
     PartitionEntry,
-    RecordEsps,
     ReplaceMember,
+    SaveEspUuids,
     WriteTable,
 )
 from agent.node.disk.wipe import zero_ends
@@ -38,20 +38,20 @@ def execute(action: Action) -> None:
     """Execute one action. Raises SlipwayError."""
     match action:
         case WriteTable():
-            write_table(action)
+            wipe_and_partition_disk(action)
         case MakeEsp(partition, uuid, sector_bytes):
             volume = [*esp_options(sector_bytes), "-i", uuid.replace("-", "")]
             run(["mkfs.vfat", *volume, partition])
             run(["udevadm", "trigger", "--settle", partition])
-        case RecordEsps(uuids):
-            record_esps(uuids)
+        case SaveEspUuids(uuids):
+            save_esp_uuids(uuids)
         case MakeBootable(uuid):
             make_bootable(uuid)
         case ReplaceMember(group, member, partition):
             replace_member(group, member, partition)
 
 
-def write_table(action: WriteTable) -> None:
+def wipe_and_partition_disk(action: WriteTable) -> None:
     """Wipe the disk and its partitions, and write the new partition table. The ends of the new
     partitions are wiped too, so that no stale signature becomes active in them.
     """
@@ -60,7 +60,7 @@ def write_table(action: WriteTable) -> None:
     for slot in action.slots:
         zero_ends(action.disk, slot.start * action.sector_bytes, slot.size * action.sector_bytes)
     options = ["--quiet", "--wipe", "always", "--wipe-partitions", "always"]
-    run(["sfdisk", *options, action.disk], input=table_script(action.slots))
+    run(["sfdisk", *options, action.disk], input=render_sfdisk_script(action.slots))
     numbers = [slot.number for slot in action.slots]
     wait_for_devices([partition_device(action.disk, number) for number in numbers])
 
@@ -70,7 +70,7 @@ def read_device_size(device: str) -> int:
     return int(run(["lsblk", "--bytes", "--nodeps", "--noheadings", "-o", "SIZE", device]).stdout)
 
 
-def table_script(slots: tuple[PartitionEntry, ...]) -> str:
+def render_sfdisk_script(slots: tuple[PartitionEntry, ...]) -> str:
     """sfdisk's input for a GPT with these partitions. The BIOS boot partition begins before the
     first mebibyte, which sfdisk would leave free.
     """
@@ -90,7 +90,7 @@ def _escaped(name: str) -> str:
     return re.sub(r"[^A-Za-z0-9 _.-]", escape, name)
 
 
-def record_esps(uuids: tuple[str, ...], path: Path = config.PATH) -> None:
+def save_esp_uuids(uuids: tuple[str, ...], path: Path = config.PATH) -> None:
     """Store the ESP UUIDs in node.toml. Raises SlipwayError if the result is invalid."""
     line = f"esps = {json.dumps(list(uuids))}"
     text = re.sub(r"^esps = \[[^]]*\]", line, path.read_text(), count=1, flags=re.MULTILINE)
@@ -107,7 +107,7 @@ def make_bootable(uuid: str) -> None:
     node = config.load()
     parameters = node.boot.kernel_parameters
     update_esp(esp, list_bootable_kernels(ROOT, parameters), parameters, ROOT)
-    if UEFI.exists() and (warning := add_firmware_entry(esp, stay_first=True)):
+    if UEFI.exists() and (warning := add_uefi_boot_entry(esp, stay_first=True)):
         print(f"slipway disk: {warning}")
 
 
@@ -115,7 +115,7 @@ def replace_member(group: DiskArray, member: ArrayMember, partition: str) -> Non
     """Replace the member with the partition, and wait until the rebuild is complete."""
     match group.kind:
         case "zfs":
-            run(["zpool", "replace", group.name, member.key, stable_link(partition)])
+            run(["zpool", "replace", group.name, member.key, find_by_id_path(partition)])
             progress.print_progress(lambda: progress.read_zfs_progress(group.name))
             # The resilver may not have started when its progress was first read.
             run(["zpool", "wait", "-t", "replace", group.name])
@@ -156,7 +156,7 @@ def _spread_again(group: DiskArray) -> None:
         run(["btrfs", "balance", "start", "--force", *targets, group.name])
 
 
-def stable_link(partition: str, links: Path = LINKS) -> str:
+def find_by_id_path(partition: str, links: Path = LINKS) -> str:
     """Return the partition's best /dev/disk/by-id link, or its kernel name if it has none."""
     there = [link for link in links.glob("*-part*") if str(link.resolve()) == partition]
     # Names with the model and serial number match the label on the physical disk.

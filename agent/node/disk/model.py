@@ -109,7 +109,7 @@ class MakeEsp:
 
 
 @dataclass(frozen=True)
-class RecordEsps:
+class SaveEspUuids:
     """An action that stores the node's new list of ESPs."""
 
     uuids: tuple[str, ...]
@@ -140,4 +140,4 @@ class ReplaceMember:
         return f"{self.partition} takes its place in {self.set.name}"
 
 
-Action = WriteTable | MakeEsp | RecordEsps | MakeBootable | ReplaceMember
+Action = WriteTable | MakeEsp | SaveEspUuids | MakeBootable | ReplaceMember

@@ -15,8 +15,8 @@ from agent.node.disk.model import (
     MakeBootable,
     MakeEsp,
     PartitionEntry,
-    RecordEsps,
     ReplaceMember,
+    SaveEspUuids,
     WriteTable,
 )
 
@@ -95,7 +95,7 @@ def _describe(sets: Sequence[DiskArray]) -> str:
     )
 
 
-def select_peer_disk(group: DiskArray, member: ArrayMember) -> str:
+def select_partition_source_disk(group: DiskArray, member: ArrayMember) -> str:
     """Return the disk whose partition table is copied. Raises SlipwayError if none is left."""
     alike = (other for other in group.members if other.role == member.role)
     others = [other.disk for other in alike if other.disk and other is not member]
@@ -163,5 +163,5 @@ def _make_bootable(
     yield MakeEsp(partition_device(new.path, esp.number), new_esp, new.sector_bytes)
     # An interrupted earlier attempt may have recorded the new disk already.
     kept = (uuid for uuid in esps if uuid not in (old_esp, new.esp))
-    yield RecordEsps((*kept, new_esp))
+    yield SaveEspUuids((*kept, new_esp))
     yield MakeBootable(new_esp)

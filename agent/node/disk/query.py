@@ -21,7 +21,7 @@ def disk_path(name: str) -> str:
     return str(path.resolve()) if path.exists() else name
 
 
-def read_disk_sequence(path: str) -> str:
+def read_kernel_diskseq(path: str) -> str:
     """Return the disk's kernel sequence number, which a later disk with the same name never reuses;
     empty if it has none.
     """

@@ -6,13 +6,13 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 from agent.cluster.pacemaker.corosync_conf import NO_CLUSTER
-from agent.core.obstacle import obstacle_from_error
+from agent.core.obstacle import describe_error_with_remedy
 from agent.overview.model import NodeReport, Overview, Problem
 from agent.overview.problems.cluster import evaluate_cluster
 from agent.overview.problems.common import (
     EVALUATION_FAILED_SUFFIX,
     get_section_value,
-    parse_obstacle,
+    parse_structured_error,
     problem_from_obstacle,
 )
 from agent.overview.problems.node import evaluate_node
@@ -43,7 +43,11 @@ def _isolate(source: Iterable[Problem], name: str, node: str = "") -> Iterator[P
     except Exception as error:
         prefix = f"the report of {name} cannot be evaluated: "
         yield problem_from_obstacle(
-            f"{name}{EVALUATION_FAILED_SUFFIX}", "warning", prefix, obstacle_from_error(error), node
+            f"{name}{EVALUATION_FAILED_SUFFIX}",
+            "warning",
+            prefix,
+            describe_error_with_remedy(error),
+            node,
         )
 
 
@@ -56,7 +60,7 @@ def _since(known: dict[str, Any], problem: Problem) -> float | None:
 def is_standalone(cluster: NodeReport) -> bool:
     """Return whether this cluster report comes from a standalone node."""
     part = cluster.parts.get("cluster")
-    return part is not None and parse_obstacle(part.obstacle, part.error).what.startswith(
+    return part is not None and parse_structured_error(part.obstacle, part.error).what.startswith(
         NO_CLUSTER
     )
 

@@ -10,7 +10,7 @@ from agent.overview.model import AlertLevel, Overview, Problem
 from agent.overview.problems.common import (
     format_guest,
     get_section_value,
-    parse_obstacle,
+    parse_structured_error,
     problem_from_obstacle,
 )
 
@@ -34,7 +34,7 @@ def evaluate_cluster(found: Overview) -> Iterator[Problem]:
     for name, part in found.cluster.parts.items():
         if part.error and name in ("cluster", "ha"):
             yield problem_from_obstacle(
-                f"cluster/{name}", "warning", "", parse_obstacle(part.obstacle, part.error)
+                f"cluster/{name}", "warning", "", parse_structured_error(part.obstacle, part.error)
             )
     planned = get_section_value(found.cluster, "maintenance") or {}
     maintained, leaving = planned.get("nodes", {}), planned.get("leaving", {})
@@ -83,7 +83,7 @@ def _evaluate_quorum(state: dict[str, Any], level: AlertLevel) -> Iterator[Probl
         what = "no redundancy: one more node failure will lose quorum"
         yield Problem(name="cluster/quorum", level=level, what=what)
     if not state["ha"]:
-        off = parse_obstacle(state.get("obstacle"), state["why_off"])
+        off = parse_structured_error(state.get("obstacle"), state["why_off"])
         yield problem_from_obstacle("cluster/fencing", "warning", "HA is disabled: ", off)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from agent.core.obstacle import Obstacle
+from agent.core.obstacle import ProblemWithRemedy
 from agent.overview.model import AlertLevel, NodeReport, Problem
 
 # The usage that causes a warning and a critical alert.
@@ -36,13 +36,15 @@ def get_section_value(answer: NodeReport, name: str) -> Any:
     return part.value if part else None
 
 
-def parse_obstacle(told: Obstacle | dict[str, str] | None, line: str) -> Obstacle:
+def parse_structured_error(
+    told: ProblemWithRemedy | dict[str, str] | None, line: str
+) -> ProblemWithRemedy:
     """Return the structured error `told`, or build one from `line`, which older versions send."""
-    return Obstacle.model_validate(told) if told else Obstacle(what=line)
+    return ProblemWithRemedy.model_validate(told) if told else ProblemWithRemedy(what=line)
 
 
 def problem_from_obstacle(
-    name: str, level: AlertLevel, of: str, found: Obstacle, node: str = ""
+    name: str, level: AlertLevel, of: str, found: ProblemWithRemedy, node: str = ""
 ) -> Problem:
     """Build a problem from an error. `of` is a prefix for its description, such as "node1: "."""
     return Problem(name=name, level=level, what=f"{of}{found.what}", todo=found.todo, node=node)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from agent.health.model import DAY, ChannelBacklog, HealthReport
+from agent.health.model import DAY, HealthReport, NotificationBacklog
 from agent.overview.model import AlertLevel
 from agent.overview.problems.common import Findings
 
@@ -10,7 +10,7 @@ from agent.overview.problems.common import Findings
 OUTBOX_OVERDUE, SPOOL_OVERDUE = 300.0, 3600.0
 
 
-def evaluate_delivery(seen: HealthReport) -> Findings:
+def find_notification_problems(seen: HealthReport) -> Findings:
     """Yield problems for stuck queues, rejected messages and ignored settings."""
     delivery = seen.delivery
     for backlog in delivery.backlogs:
@@ -24,7 +24,7 @@ def evaluate_delivery(seen: HealthReport) -> Findings:
         yield "alerts/settings", "warning", what, "slipway alerts set KEY VALUE"
 
 
-def _evaluate_backlog(backlog: ChannelBacklog, now: float) -> Findings:
+def _evaluate_backlog(backlog: NotificationBacklog, now: float) -> Findings:
     name, channel = f"alerts/{backlog.channel}", backlog.channel
     # After the clock was set back, an old message lies in the future.
     if backlog.since is not None and abs(now - backlog.since) >= OUTBOX_OVERDUE:

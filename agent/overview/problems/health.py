@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from datetime import UTC, datetime
 
-from agent.core.obstacle import obstacle_from_error
+from agent.core.obstacle import describe_error_with_remedy
 from agent.health.model import DAY, DiskHealth, HealthReport, PoolHealth, Uplink
 from agent.overview.model import AlertLevel, Problem
 from agent.overview.problems.common import EVALUATION_FAILED_SUFFIX, Findings, classify_usage
-from agent.overview.problems.delivery import evaluate_delivery
+from agent.overview.problems.delivery import find_notification_problems
 
 HOUR = 3600.0
 # Percentages of a disk's rated endurance.
@@ -48,7 +48,7 @@ def _evaluate(part: Callable[[HealthReport], Findings], health: HealthReport) ->
         yield from part(health)
     except Exception as error:
         name = part.__name__.rpartition("_")[2]
-        yield f"health/{name}{EVALUATION_FAILED_SUFFIX}", "warning", obstacle_from_error(
+        yield f"health/{name}{EVALUATION_FAILED_SUFFIX}", "warning", describe_error_with_remedy(
             error
         ).what, "slipway watch show"
 
@@ -247,6 +247,6 @@ EVALUATORS = (
     _evaluate_clock,
     _evaluate_ends,
     _evaluate_updates,
-    evaluate_delivery,
+    find_notification_problems,
     _evaluate_failures,
 )

@@ -8,7 +8,7 @@ from typing import Any
 
 from pydantic import ValidationError
 
-from agent.core.obstacle import obstacle_from_error
+from agent.core.obstacle import describe_error_with_remedy
 from agent.health.model import HealthReport
 from agent.overview.model import AlertLevel, NodeReport, Problem
 from agent.overview.problems.common import (
@@ -16,7 +16,7 @@ from agent.overview.problems.common import (
     classify_usage,
     format_guest,
     get_section_value,
-    parse_obstacle,
+    parse_structured_error,
     problem_from_obstacle,
 )
 from agent.overview.problems.health import evaluate_health
@@ -32,14 +32,14 @@ def evaluate_node(node: str, answer: NodeReport, state: str) -> Iterator[Problem
         return
     for name, part in answer.parts.items():
         if part.error:
-            why = parse_obstacle(part.obstacle, part.error)
+            why = parse_structured_error(part.obstacle, part.error)
             yield problem_from_obstacle(f"{node}/{name}", "warning", f"{node}: ", why, node)
     status = get_section_value(answer, "status") or {}
     yield from _evaluate_agent(node, status)
     try:
         health = HealthReport.model_validate(get_section_value(answer, "health") or {})
     except ValidationError as error:
-        health, why = HealthReport(), obstacle_from_error(error)
+        health, why = HealthReport(), describe_error_with_remedy(error)
         yield problem_from_obstacle(
             f"{node}/health{EVALUATION_FAILED_SUFFIX}", "warning", f"{node}: ", why, node
         )
@@ -86,12 +86,14 @@ def _evaluate_agent(node: str, status: dict[str, Any]) -> Iterator[Problem]:
     level: AlertLevel = "danger" if status.get("stage") == "failed" else "warning"
     steps = status.get("steps", {})
     for line in () if steps else status.get("unmet", ()):
-        why = parse_obstacle(status.get("obstacle"), line)
+        why = parse_structured_error(status.get("obstacle"), line)
         yield problem_from_obstacle(f"{node}/agent", level, f"{node}: ", why, node)
     for step, progress in steps.items():
         # A pending step only waits for another step, which is reported instead.
         if progress["state"] not in ("done", "pending"):
-            why = parse_obstacle(progress.get("obstacle"), progress["reason"] or progress["state"])
+            why = parse_structured_error(
+                progress.get("obstacle"), progress["reason"] or progress["state"]
+            )
             worst: AlertLevel = "danger" if progress["state"] == "waiting" else level
             # First attempts are normal during every boot.
             if progress["state"] == "in progress" and not progress.get("obstacle"):

@@ -56,7 +56,7 @@ def is_applicable(button: Button, machine: Machine) -> bool:
     return button in list_allowed_commands(machine.state)
 
 
-def list_confirmations(
+def list_required_confirmations(
     db: sqlite3.Connection, button: Button, chosen: Sequence[Machine]
 ) -> tuple[Confirmation, ...]:
     """Return a confirmation for each machine, if any of them needs one."""
@@ -106,7 +106,7 @@ def _text(button: Button, machine: Machine) -> str:
 
 
 def _disks(db: sqlite3.Connection, machine: Machine) -> tuple[str, ...]:
-    disks = (machines.read_identity(db, machine) or {}).get("disks")
+    disks = (machines.read_installer_host_report(db, machine) or {}).get("disks")
     return tuple(_disk(x) for x in disks if isinstance(x, dict)) if isinstance(disks, list) else ()
 
 

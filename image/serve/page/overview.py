@@ -20,7 +20,7 @@ UNDER_WAY = ("installing", "installed")
 
 
 @dataclass(frozen=True)
-class Stage:
+class MachineStateDuration:
     """How long a machine was, or is, in a state; seconds."""
 
     state: State
@@ -51,7 +51,7 @@ class MachineRow:
     """What is shown of one machine. logs: the numbers of its logs, newest first."""
 
     machine: Machine
-    stages: Sequence[Stage]
+    stages: Sequence[MachineStateDuration]
     last: HistoryEntry | None
     logs: Sequence[int]
 
@@ -178,12 +178,14 @@ def _entry(item: sqlite3.Row) -> HistoryEntry:
     return HistoryEntry(item["at"], item["kind"], item["text"])
 
 
-def _stages(machine: Machine, entries: Sequence[HistoryEntry], now: float) -> list[Stage]:
+def _stages(
+    machine: Machine, entries: Sequence[HistoryEntry], now: float
+) -> list[MachineStateDuration]:
     """Return the time spent in each state. The last one is still running, unless it is final."""
     ended = machine.state in ("ready", "failed")
     ends = [entry.at for entry in entries[1:]] + [now]
     spans = [
-        Stage(state, max(0.0, end - entry.at))
+        MachineStateDuration(state, max(0.0, end - entry.at))
         for entry, end in zip(entries, ends, strict=True)
         for state in STATES
         if state == entry.kind

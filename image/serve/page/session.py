@@ -111,7 +111,7 @@ class Sessions:
         return hmac.new(self._key, text.encode(errors="replace"), hashlib.sha256).hexdigest()
 
 
-def load(state: Path, password_file: Path | None) -> tuple[Sessions, str]:
+def load_sessions_and_password(state: Path, password_file: Path | None) -> tuple[Sessions, str]:
     """The sessions of this state folder, and the password if it has just been made.
 
     Raises SlipwayError when the password cannot be read.

@@ -29,7 +29,7 @@ from image.serve.machines import Machine, MachineNotFoundError
 from image.serve.page import buttons, metrics, overview
 from image.serve.page.listing import list_machines
 from image.serve.page.session import COOKIE, SESSION_SECONDS, LoginRateLimiter, Sessions
-from image.serve.store import Store
+from image.serve.store import StateDatabase
 from image.serve.web import (
     BadRequest,
     NotAuthorizedError,
@@ -68,7 +68,7 @@ def require_session(handler: Handler) -> Handler:
     """Require a session, and redirect other clients to the login."""
 
     @functools.wraps(handler)
-    async def guarded(page: Page, request: Request) -> Response:
+    async def guarded(page: WebUiHandlers, request: Request) -> Response:
         if not page.cookie(request):
             return RedirectResponse("/login", 303)
         return await handler(page, request)
@@ -76,10 +76,10 @@ def require_session(handler: Handler) -> Handler:
     return guarded
 
 
-class Page:
+class WebUiHandlers:
     """The web UI. Reads use their own connection, which never waits for the writer."""
 
-    def __init__(self, store: Store, sessions: Sessions) -> None:
+    def __init__(self, store: StateDatabase, sessions: Sessions) -> None:
         self._store = store
         self._sessions = sessions
         self._guesses = LoginRateLimiter()
@@ -191,7 +191,7 @@ class Page:
         button = _button(request)
         chosen = self._chosen(button, frozenset(form.getlist("machine")))
         if not form.get("sure") and (
-            asked := buttons.list_confirmations(self._store.reader, button, chosen)
+            asked := buttons.list_required_confirmations(self._store.reader, button, chosen)
         ):
             return self._html(request, "question.html", button=button, asked=asked)
         who = client_address(request)

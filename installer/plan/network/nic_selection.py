@@ -96,7 +96,9 @@ def assign_nic_names(
     return tuple(nics)
 
 
-def find_unknown_macs(nics: Sequence[Nic], pinning: InterfaceNamePinning | None) -> tuple[str, ...]:
+def find_pinned_macs_without_nic(
+    nics: Sequence[Nic], pinning: InterfaceNamePinning | None
+) -> tuple[str, ...]:
     """Return the MAC addresses in the mapping that no NIC of this server has."""
     known = {nic.hardware.mac.lower() for nic in nics}
     return tuple(mac for mac in (pinning.mapping if pinning else {}) if mac not in known)
@@ -110,7 +112,7 @@ def filter_management_candidates(nics: Iterable[Nic], globs: Iterable[str] = ())
     return [nic for nic in _without_bmc(nics, tuple(globs)) if nic.bridgeable]
 
 
-def select_port_nics(nics: Iterable[Nic], match: InterfaceMatch) -> list[Nic]:
+def select_bond_or_bridge_ports(nics: Iterable[Nic], match: InterfaceMatch) -> list[Nic]:
     """The NICs that a match selects as ports of a bond or bridge.
 
     A wildcard never selects the BMC's USB NIC. It selects InfiniBand and Wi-Fi only if it matches

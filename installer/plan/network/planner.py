@@ -40,13 +40,17 @@ from installer.plan.network.nic_selection import (
     filter_by_match,
     filter_by_udev,
     filter_management_candidates,
-    find_unknown_macs,
+    find_pinned_macs_without_nic,
     format_nic_list,
     format_nic_properties,
     pick_nic_by_link_state,
 )
 from installer.plan.network.profiles import make_profiles
-from installer.plan.network.topology import NetworkTopology, build_topology, check_bridge
+from installer.plan.network.topology import (
+    NetworkTopology,
+    build_topology,
+    check_bridge_type_supported,
+)
 from installer.plan.network.warnings import collect_lease_warnings, collect_link_warnings
 
 
@@ -100,7 +104,7 @@ def plan_network(
         warnings=(
             *(
                 f"interface-name-pinning names {mac}, which no NIC of this server has"
-                for mac in find_unknown_macs(nics, network.interface_name_pinning)
+                for mac in find_pinned_macs_without_nic(nics, network.interface_name_pinning)
             ),
             *collect_link_warnings(topology, name),
             *collect_lease_warnings(
@@ -121,7 +125,7 @@ def check_network(network: AnyNetworkTable) -> None:
     for link in by_link.values():
         build_ip_configs(link)
     for bridge in network.bridges:
-        check_bridge(bridge)
+        check_bridge_type_supported(bridge)
 
 
 def _all_links(

@@ -20,7 +20,7 @@ from installer.plan.network.nic_selection import (
     Nic,
     find_nic_by_name,
     format_nic_list,
-    select_port_nics,
+    select_bond_or_bridge_ports,
 )
 
 # The kernel's limit for stacked interfaces (MAX_NEST_DEV in include/linux/netdevice.h).
@@ -155,7 +155,7 @@ def _resolve_choice(
     choice: InterfaceSelector, link: LinkTable, links: Mapping[str, LinkTable], nics: Sequence[Nic]
 ) -> list[str]:
     if isinstance(choice, InterfaceMatch):
-        found = select_port_nics(nics, choice)
+        found = select_bond_or_bridge_ports(nics, choice)
         if not found:
             raise NetworkPlanError(
                 f"no NIC matches a port of {link.name}", hint=format_nic_list(nics)
@@ -199,7 +199,7 @@ def _check_port(topology: NetworkTopology, name: str) -> None:
         )
 
 
-def check_bridge(bridge: Bridge) -> None:
+def check_bridge_type_supported(bridge: Bridge) -> None:
     """Raise NetworkError for a bridge type that NetworkManager cannot create."""
     if bridge.kind == "openvswitch":
         raise NetworkPlanError(
@@ -210,7 +210,7 @@ def check_bridge(bridge: Bridge) -> None:
 
 def _check_link(topology: NetworkTopology, link: LinkTable) -> None:
     if isinstance(link, Bridge):
-        check_bridge(link)
+        check_bridge_type_supported(link)
         for nic in topology.nics_below(link.name):
             if not nic.bridgeable:
                 raise NetworkPlanError(

@@ -66,7 +66,9 @@ def find_existing_storage(inventory: Inventory) -> tuple[ExistingStorage, ...]:
     )
 
 
-def check_all_members_selected(sets: Collection[ExistingStorage], chosen: Collection[str]) -> None:
+def reject_partly_selected_storage(
+    sets: Collection[ExistingStorage], chosen: Collection[str]
+) -> None:
     """Raise SlipwayError if the `chosen` disk paths cover only part of an existing storage."""
     for old in sets:
         left_out = old.disks.difference(chosen)
@@ -121,7 +123,7 @@ def plan_renames(
             )
 
 
-def check_no_name_conflicts(
+def reject_renames_on_unselected_disks(
     sets: Collection[ExistingStorage], renamed: Collection[PlanAction]
 ) -> None:
     """Raise SlipwayError if a rename would write to unselected disks."""

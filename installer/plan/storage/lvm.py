@@ -19,11 +19,11 @@ from installer.plan.storage.lvm_sizes import (
     calculate_thin_pool_size,
 )
 from installer.plan.storage.partitions import (
+    calculate_space_after_esp_kib,
     disk_limit_kib,
     partition_size_kib,
     plan_data_partitions,
     plan_system_partitions,
-    system_size_kib,
 )
 from installer.plan.storage.raid import check_disk_count, check_similar_sizes
 from installer.plan.storage_actions import (
@@ -65,7 +65,7 @@ def plan_lvm(
     partition_type = _partition_type(options, disks, "disk-setup.lvm")
     limit = disk_limit_kib(options.hdsize, disks)
     partitions = {disk.path: plan_system_partitions(disk, partition_type, limit) for disk in disks}
-    space_kib = min(system_size_kib(disk, limit) for disk in disks)
+    space_kib = min(calculate_space_after_esp_kib(disk, limit) for disk in disks)
     if options.raid:
         space_kib -= RAID_OVERHEAD_KIB
     sizes = calculate_lvm_sizes(space_kib, memory_mib, options)

@@ -33,7 +33,7 @@ def disk_limit_kib(hdsize_gib: float | None, disks: Sequence[Disk]) -> int:
     return disks[0].size_bytes // 1024 if hdsize_gib is None else int(hdsize_gib * KIB_PER_GIB)
 
 
-def usable_kib(disk: Disk, limit: int) -> int:
+def cap_disk_size_kib(disk: Disk, limit: int) -> int:
     """Return the disk's size, capped at `limit` KiB."""
     return min(disk.size_bytes // 1024, limit)
 
@@ -43,12 +43,12 @@ def esp_size_mib(disk: Disk) -> int:
     return LARGE_ESP_MIB if disk.size_bytes // 1024 > LARGE_DISK_KIB else SMALL_ESP_MIB
 
 
-def system_size_kib(disk: Disk, limit: int) -> int:
+def calculate_space_after_esp_kib(disk: Disk, limit: int) -> int:
     """Return the space after the ESP, which the Proxmox size calculation starts from.
 
     The real partition is up to 1 MiB smaller, because it ends before the backup GPT.
     """
-    return usable_kib(disk, limit) - (esp_size_mib(disk) + 1) * 1024
+    return cap_disk_size_kib(disk, limit) - (esp_size_mib(disk) + 1) * 1024
 
 
 def plan_system_partitions(
@@ -86,7 +86,7 @@ def partition_size_kib(disk: Disk, partition: Partition) -> int:
 
 
 def _check_size(disk: Disk, limit: int) -> None:
-    used_kib = usable_kib(disk, limit)
+    used_kib = cap_disk_size_kib(disk, limit)
     if used_kib < MINIMUM_SYSTEM_DISK_GIB * KIB_PER_GIB:
         raise SlipwayError(
             f"{used_kib / KIB_PER_GIB:.1f} GiB are too small for a node",
@@ -100,7 +100,7 @@ def _end_mib(disk: Disk, limit: int) -> int:
     # The backup GPT: one header and 16 KiB of table.
     backup_bytes = disk.logical_sector_bytes + 16 * 1024
     disk_end_mib = (disk.size_bytes - backup_bytes) // MIB
-    return min(disk_end_mib, usable_kib(disk, limit) // 1024)
+    return min(disk_end_mib, cap_disk_size_kib(disk, limit) // 1024)
 
 
 def _partition(

@@ -11,16 +11,16 @@ from agent.node.storage import Zfs
 from installer.answers.disks import DataPool, DiskSetup, LvmOptions
 from installer.inventory.model import Disk, Inventory
 from installer.plan.disk_selection import DiskSelection, disk_sort_key, select_disks
-from installer.plan.install_marker import make_next_marker
+from installer.plan.install_marker import make_install_attempt_marker
 from installer.plan.model import PlanAction, PlannedDisk, StoragePlan
 from installer.plan.storage import lvm, zfs
 from installer.plan.storage.btrfs import plan_btrfs, plan_btrfs_data
 from installer.plan.storage.existing_storage import (
-    check_all_members_selected,
     check_no_active_bcache,
-    check_no_name_conflicts,
     find_existing_storage,
     plan_renames,
+    reject_partly_selected_storage,
+    reject_renames_on_unselected_disks,
 )
 from installer.plan.storage.layout import StorageLayout, derive_fat_volume_id
 from installer.plan.storage.layout_warnings import collect_layout_warnings
@@ -131,14 +131,14 @@ def _prepare(
     paths = {disk.path for disk in disks}
     create = [action for layout in layouts for action in layout.create]
     sets = find_existing_storage(inventory)
-    check_all_members_selected(sets, paths)
+    reject_partly_selected_storage(sets, paths)
     check_no_active_bcache(sets, paths)
     renamed = tuple(plan_renames(sets, paths, create))
     if not rename_old:
-        check_no_name_conflicts(sets, renamed)
+        reject_renames_on_unselected_disks(sets, renamed)
     yield from renamed
     yield from (_wipe(disk) for disk in disks)
-    mark = make_next_marker(disks, installation)
+    mark = make_install_attempt_marker(disks, installation)
     for layout in layouts:
         for device, partitions in layout.partitions.items():
             yield PartitionDisk(device=device, partitions=partitions, mark=mark)

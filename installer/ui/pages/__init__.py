@@ -8,14 +8,14 @@ from dataclasses import replace
 from installer.ui.page import GoToPage, Page
 from installer.ui.pages.cluster import cluster_page
 from installer.ui.pages.disks import disks_page
-from installer.ui.pages.export import qr_page, save_page, send_log_page
+from installer.ui.pages.export import build_save_answer_file_page, build_send_log_page, qr_page
 from installer.ui.pages.hardware import hardware_page
 from installer.ui.pages.installing import installing_page
 from installer.ui.pages.location import location_page
 from installer.ui.pages.menu import menu_page
 from installer.ui.pages.network import network_page
 from installer.ui.pages.rescue import rescue_page
-from installer.ui.pages.root_account import root_page
+from installer.ui.pages.root_account import build_root_account_page
 from installer.ui.pages.status import (
     answer_search_page,
     failure_page,
@@ -23,15 +23,15 @@ from installer.ui.pages.status import (
     shutdown_page,
 )
 from installer.ui.pages.summary import summary_page
-from installer.ui.view import View
+from installer.ui.view import PageContext
 
-PageBuilder = Callable[[View], Page]
+PageBuilder = Callable[[PageContext], Page]
 # The settings pages, in order.
 SETTINGS_PAGES: dict[str, PageBuilder] = {
     "hardware": hardware_page,
     "disks": disks_page,
     "location": location_page,
-    "root": root_page,
+    "root": build_root_account_page,
     "network": network_page,
     "cluster": cluster_page,
     "summary": summary_page,
@@ -48,13 +48,13 @@ STAGE_PAGES: dict[str, PageBuilder] = {
 # The menu and its subpages, which return to the page that they were opened from.
 MENU_PAGES: dict[str, PageBuilder] = {
     "menu": menu_page,
-    "save": save_page,
+    "save": build_save_answer_file_page,
     "qr": qr_page,
-    "send-log": send_log_page,
+    "send-log": build_send_log_page,
 }
 
 
-def build_current_page(view: View) -> Page:
+def build_current_page(view: PageContext) -> Page:
     """Return the page to display for this view."""
     if view.page in MENU_PAGES and view.state.stage not in ("looking", "leaving"):
         return MENU_PAGES[view.page](view)
@@ -64,7 +64,7 @@ def build_current_page(view: View) -> Page:
     return _settings_page(name, view)
 
 
-def _settings_page(name: str, view: View) -> Page:
+def _settings_page(name: str, view: PageContext) -> Page:
     names = list(SETTINGS_PAGES)
     number = names.index(name)
     page = SETTINGS_PAGES[name](view)

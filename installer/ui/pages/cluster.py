@@ -6,11 +6,19 @@ from collections.abc import Iterator
 
 from installer.session.draft import SECRET_PLACEHOLDER
 from installer.ui.i18n import _
-from installer.ui.page import Effects, Field, Option, Page, SetLocalValue, SingleChoice, TextField
-from installer.ui.view import View
+from installer.ui.page import (
+    Effects,
+    Field,
+    Option,
+    Page,
+    SetFrontEndOnlyValue,
+    SingleChoice,
+    TextField,
+)
+from installer.ui.view import PageContext
 
 
-def cluster_page(view: View) -> Page:
+def cluster_page(view: PageContext) -> Page:
     mode = view.text_at("cluster", "mode") or "none"
     return Page(
         "cluster",
@@ -27,7 +35,7 @@ def cluster_page(view: View) -> Page:
     )
 
 
-def _fields(view: View, mode: str) -> Iterator[Field]:
+def _fields(view: PageContext, mode: str) -> Iterator[Field]:
     yield SingleChoice(
         "mode",
         _("Cluster"),
@@ -55,7 +63,7 @@ def _fields(view: View, mode: str) -> Iterator[Field]:
             view.memory.get("token", ""),
             # The state masks the token, so the field needs a local copy to keep its text.
             lambda text: (
-                SetLocalValue("token", text),
+                SetFrontEndOnlyValue("token", text),
                 view.set(("cluster", "token"), text.strip() or None),
             ),
             view.problem("cluster", "token"),
@@ -64,12 +72,12 @@ def _fields(view: View, mode: str) -> Iterator[Field]:
         )
 
 
-def _choose(view: View, mode: str) -> Effects:
+def _choose(view: PageContext, mode: str) -> Effects:
     table = None if mode == "none" else {"mode": mode}
-    return (SetLocalValue("token", ""), view.set(("cluster",), table))
+    return (SetFrontEndOnlyValue("token", ""), view.set(("cluster",), table))
 
 
-def _blocked(view: View, mode: str) -> str:
+def _blocked(view: PageContext, mode: str) -> str:
     if mode == "create" and not view.at("cluster", "name"):
         return _("enter a cluster name")
     if mode == "join" and not view.at("cluster", "token"):

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from installer.inventory.model import Disk, Inventory
 from installer.plan.disk_checks import find_unusable_reason
-from installer.plan.disk_match import has_name
+from installer.plan.disk_match import disk_matches_name
 from installer.plan.disk_selection import disk_sort_key
 from installer.plan.formatting import format_binary_size
 from installer.plan.storage.layout import stable_disk_path
@@ -25,7 +25,7 @@ from installer.ui.page import (
     TextField,
 )
 from installer.ui.storage_choices import LAYOUTS, StorageChoices, from_table, to_table
-from installer.ui.view import View
+from installer.ui.view import PageContext
 
 ZFS_COMPRESSIONS = ("", "on", "off", "lz4", "zstd")
 BTRFS_COMPRESSIONS = ("", "off", "zlib", "lzo", "zstd")
@@ -59,7 +59,7 @@ def option_labels() -> dict[str, str]:
     }
 
 
-def disks_page(view: View) -> Page:
+def disks_page(view: PageContext) -> Page:
     table = view.at("disk-setup") or {}
     choices = from_table(table)
 
@@ -82,7 +82,9 @@ def disks_page(view: View) -> Page:
     )
 
 
-def _fields(view: View, choices: StorageChoices, change: Callable[..., Effects]) -> Iterator[Field]:
+def _fields(
+    view: PageContext, choices: StorageChoices, change: Callable[..., Effects]
+) -> Iterator[Field]:
     names = layout_names()
     yield SingleChoice(
         "layout",
@@ -106,14 +108,14 @@ def _disks_for_layout(choices: StorageChoices, layout: str) -> tuple[str, ...]:
 
 
 def _disk_field(
-    inventory: Inventory, choices: StorageChoices, view: View, change: Callable[..., Effects]
+    inventory: Inventory, choices: StorageChoices, view: PageContext, change: Callable[..., Effects]
 ) -> MultiChoice:
     disks = usable_disks(inventory)
     named = {
         stable_disk_path(disk): name
         for name in choices.disks
         for disk in disks
-        if has_name(disk, name)
+        if disk_matches_name(disk, name)
     }
     single_disk = not LAYOUTS[choices.layout].raid
 
@@ -150,7 +152,7 @@ def format_disk_contents(disk: Disk) -> str:
 
 
 def _option_field(
-    name: str, choices: StorageChoices, view: View, change: Callable[..., Effects]
+    name: str, choices: StorageChoices, view: PageContext, change: Callable[..., Effects]
 ) -> Field:
     table = LAYOUTS[choices.layout].table
     value = choices.options.get(name, "")
@@ -180,7 +182,7 @@ def _unusable(inventory: Inventory | None) -> Iterator[str]:
             yield f"{disk.path}  {format_binary_size(disk.size_bytes)}: {reason}"
 
 
-def _blocked(view: View, choices: StorageChoices) -> str:
+def _blocked(view: PageContext, choices: StorageChoices) -> str:
     wanted = LAYOUTS[choices.layout].disks
     if len(choices.disks) < wanted:
         return _("select {wanted} or more disks").format(wanted=wanted)

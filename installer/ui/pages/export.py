@@ -13,18 +13,18 @@ from installer.ui.page import (
     GoToPage,
     Page,
     PreformattedText,
-    SetLocalValue,
+    SetFrontEndOnlyValue,
     TextField,
 )
 from installer.ui.qr import render_qr_code
-from installer.ui.view import View
+from installer.ui.view import PageContext
 
 CLOSE_MENU = GoToPage("")
 # The rows needed around the QR code: title, Back button, status and key hints.
 RESERVED_ROWS = 4
 
 
-def save_page(view: View) -> Page:
+def build_save_answer_file_page(view: PageContext) -> Page:
     return Page(
         "save",
         _("Answer file"),
@@ -42,7 +42,7 @@ def save_page(view: View) -> Page:
     )
 
 
-def _save_fields(view: View) -> Iterator[Field]:
+def _save_fields(view: PageContext) -> Iterator[Field]:
     for device in _sticks(view):
         label = _("Save to the USB drive {device}").format(device=device)
         yield Button(device, label, (ExportAnswerFile(device=device),))
@@ -54,7 +54,7 @@ def _save_fields(view: View) -> Iterator[Field]:
     yield Button("back", _("Back"), (CLOSE_MENU,))
 
 
-def qr_page(view: View) -> Page:
+def qr_page(view: PageContext) -> Page:
     # Without comments, the code fits 160x50 characters, a common size of virtual terminals.
     content = [line for line in _text(view).splitlines() if line and not line.startswith("#")]
     lines = render_qr_code("\n".join(content), ascii=view.ascii)
@@ -76,7 +76,7 @@ def qr_page(view: View) -> Page:
     )
 
 
-def send_log_page(view: View) -> Page:
+def build_send_log_page(view: PageContext) -> Page:
     url = view.memory.get("log-url", "")
     fields: list[Field] = [
         Button(
@@ -88,7 +88,9 @@ def send_log_page(view: View) -> Page:
     ]
     fields += [
         Button("sticks", _("Scan for USB drives"), (ListUsbDrives(),)),
-        TextField("url", _("URL"), url, lambda text: (SetLocalValue("log-url", text.strip()),)),
+        TextField(
+            "url", _("URL"), url, lambda text: (SetFrontEndOnlyValue("log-url", text.strip()),)
+        ),
         Button("send", _("Send to this URL"), (SendLog(url=url),)),
         Button("back", _("Back"), (CLOSE_MENU,)),
     ]
@@ -105,17 +107,17 @@ def send_log_page(view: View) -> Page:
     )
 
 
-def _sticks(view: View) -> list[str]:
+def _sticks(view: PageContext) -> list[str]:
     reply = view.replies.get("sticks")
     return list(reply.result.get("sticks", ())) if reply else []
 
 
-def _text(view: View) -> str:
+def _text(view: PageContext) -> str:
     reply = view.replies.get("answer-file")
     return str(reply.result.get("text", "")) if reply else ""
 
 
-def _result_lines(view: View, command: str, success: str) -> Iterator[str]:
+def _result_lines(view: PageContext, command: str, success: str) -> Iterator[str]:
     reply = view.replies.get(command)
     if reply:
         yield reply.error or success

@@ -9,13 +9,13 @@ from installer.plan.disk_checks import find_unusable_reason
 from installer.session.protocol import SetLanguage
 from installer.ui.i18n import LANGUAGES, _
 from installer.ui.page import Option, Page, PreformattedText, SingleChoice
-from installer.ui.view import View
+from installer.ui.view import PageContext
 
 # With less RAM, the node itself leaves none for guests.
 RECOMMENDED_RAM_MIB = 2000
 
 
-def hardware_page(view: View) -> Page:
+def hardware_page(view: PageContext) -> Page:
     language = SingleChoice(
         "language",
         _("Language"),

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from installer.report.text_listeners import format_step
 from installer.ui.i18n import _
-from installer.ui.page import LocalAction, Page, PreformattedText, ProgressBar
-from installer.ui.view import View
+from installer.ui.page import FrontEndOnlyAction, Page, PreformattedText, ProgressBar
+from installer.ui.view import PageContext
 
 # The rows needed around the step list: title, bar, current step and key hints.
 RESERVED_ROWS = 11
 
 
-def installing_page(view: View) -> Page:
+def installing_page(view: PageContext) -> Page:
     progress, rows = view.progress, max(4, view.height - RESERVED_ROWS)
     finished = [
         f"{stage.seconds:7.1f} s  {format_step(stage.text)}"
@@ -30,6 +30,6 @@ def installing_page(view: View) -> Page:
             ProgressBar("bar", progress.done(view.state.steps)),
             PreformattedText("stages", tuple(finished)),
         ),
-        next=(LocalAction("show-log"),),
+        next=(FrontEndOnlyAction("show-log"),),
         next_label=_("Log"),
     )

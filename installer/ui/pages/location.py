@@ -6,9 +6,9 @@ from typing import get_args
 
 from installer.answers.system import KeyboardCode, list_timezones
 from installer.ui.i18n import _
-from installer.ui.page import Effects, Option, Page, SetLocalValue, SingleChoice, TextField
+from installer.ui.page import Effects, Option, Page, SetFrontEndOnlyValue, SingleChoice, TextField
 from installer.ui.timezones import country_names, country_timezones, default_keyboard
-from installer.ui.view import View
+from installer.ui.view import PageContext
 
 KEYBOARD_CODES: tuple[str, ...] = get_args(KeyboardCode)
 
@@ -43,7 +43,7 @@ def keyboard_names() -> dict[str, str]:
     }
 
 
-def location_page(view: View) -> Page:
+def location_page(view: PageContext) -> Page:
     country = view.text_at("global", "country")
     names = keyboard_names()
     zones = dict.fromkeys([*country_timezones(country), *list_timezones()])
@@ -85,7 +85,7 @@ def location_page(view: View) -> Page:
                 "try",
                 _("Test the keyboard"),
                 view.memory.get("try", ""),
-                lambda text: (SetLocalValue("try", text),),
+                lambda text: (SetFrontEndOnlyValue("try", text),),
                 normal=str,
             ),
         ),
@@ -93,7 +93,7 @@ def location_page(view: View) -> Page:
     )
 
 
-def _choose_country(view: View, country: str) -> Effects:
+def _choose_country(view: PageContext, country: str) -> Effects:
     zone = next(iter(country_timezones(country)), "UTC")
     return (
         view.set(("global", "country"), country),

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from installer.session.protocol import ListUsbDrives, ProbeHardware, RescueCommand, ShutDown
+from installer.session.protocol import ListUsbDrives, ProbeHardware, RebootOrPowerOff, RescueCommand
 from installer.ui.i18n import _
-from installer.ui.page import Button, Field, GoToPage, LocalAction, Page
-from installer.ui.view import View
+from installer.ui.page import Button, Field, FrontEndOnlyAction, GoToPage, Page
+from installer.ui.view import PageContext
 
 CLOSE_MENU = GoToPage("")
 
 
-def menu_page(view: View) -> Page:
+def menu_page(view: PageContext) -> Page:
     return Page(
         "menu",
         _("Menu"),
@@ -26,7 +26,7 @@ def menu_page(view: View) -> Page:
     )
 
 
-def _ssh_lines(view: View) -> Iterator[str]:
+def _ssh_lines(view: PageContext) -> Iterator[str]:
     access = view.state.access
     leases = view.inventory.leases if view.inventory else ()
     if access:
@@ -35,10 +35,10 @@ def _ssh_lines(view: View) -> Iterator[str]:
             yield f"SSH: {access.user}@{address}  {_('password')}: {access.password}"
 
 
-def _buttons(view: View) -> Iterator[Field]:
+def _buttons(view: PageContext) -> Iterator[Field]:
     stage = view.state.stage
-    yield Button("shell", _("Shell"), (LocalAction("shell"),))
-    yield Button("log", _("Show the log"), (LocalAction("show-log"),))
+    yield Button("shell", _("Shell"), (FrontEndOnlyAction("shell"),))
+    yield Button("log", _("Show the log"), (FrontEndOnlyAction("show-log"),))
     yield Button("send", _("Send the log"), (ListUsbDrives(), GoToPage("send-log")))
     if stage in ("choosing", "failed", "installed"):
         yield Button(
@@ -50,6 +50,6 @@ def _buttons(view: View) -> Iterator[Field]:
         )
         yield Button("probe", _("Rescan the hardware"), (ProbeHardware(), CLOSE_MENU))
     if stage != "installing":
-        yield Button("reboot", _("Reboot"), (ShutDown(mode="reboot"),))
-        yield Button("power-off", _("Power off"), (ShutDown(mode="power-off"),))
+        yield Button("reboot", _("Reboot"), (RebootOrPowerOff(mode="reboot"),))
+        yield Button("power-off", _("Power off"), (RebootOrPowerOff(mode="power-off"),))
     yield Button("back", _("Back"), (CLOSE_MENU,))

@@ -22,10 +22,10 @@ from installer.ui.page import (
     TextField,
 )
 from installer.ui.pages.hardware import format_link_state
-from installer.ui.view import View, normalize_list, split_list
+from installer.ui.view import PageContext, normalize_list, split_on_commas_and_spaces
 
 
-def network_page(view: View) -> Page:
+def network_page(view: PageContext) -> Page:
     table = view.at("network") or {}
     choices = from_table(table)
 
@@ -49,7 +49,9 @@ def network_page(view: View) -> Page:
     )
 
 
-def _fields(view: View, choices: NetworkChoices, change: Callable[..., Effects]) -> Iterator[Field]:
+def _fields(
+    view: PageContext, choices: NetworkChoices, change: Callable[..., Effects]
+) -> Iterator[Field]:
     yield TextField(
         "fqdn",
         _("Hostname (FQDN)"),
@@ -90,7 +92,7 @@ def _fields(view: View, choices: NetworkChoices, change: Callable[..., Effects])
 
 
 def _address_fields(
-    view: View, choices: NetworkChoices, change: Callable[..., Effects]
+    view: PageContext, choices: NetworkChoices, change: Callable[..., Effects]
 ) -> Iterator[Field]:
     offered = [x for x in (view.inventory.leases if view.inventory else ()) if x.gateway]
     for lease in offered[:1]:
@@ -109,13 +111,17 @@ def _address_fields(
 
 
 def _addresses(
-    name: str, label: str, view: View, choices: NetworkChoices, change: Callable[..., Effects]
+    name: str,
+    label: str,
+    view: PageContext,
+    choices: NetworkChoices,
+    change: Callable[..., Effects],
 ) -> TextField:
     return TextField(
         name,
         label,
         ", ".join(getattr(choices, name)),
-        lambda text: change(**{name: tuple(split_list(text))}),
+        lambda text: change(**{name: tuple(split_on_commas_and_spaces(text))}),
         view.problem("network", name),
         normal=normalize_list,
     )
@@ -132,7 +138,7 @@ def _mode(nics: tuple[str, ...], mode: str) -> str:
     return (mode or DEFAULT_BOND_MODE) if len(nics) > 1 else ""
 
 
-def _nics(view: View) -> tuple[NetworkInterface, ...]:
+def _nics(view: PageContext) -> tuple[NetworkInterface, ...]:
     return view.inventory.interfaces if view.inventory else ()
 
 
@@ -144,7 +150,7 @@ def _option(nic: NetworkInterface, inventory: Inventory | None) -> Option:
     return Option(nic.name, f"{nic.name}  {nic.mac}  {format_link_state(nic)}{offered}")
 
 
-def _blocked(view: View, choices: NetworkChoices) -> str:
+def _blocked(view: PageContext, choices: NetworkChoices) -> str:
     if not choices.nics:
         return _("select a network interface")
     if choices.source == "from-answer" and not choices.cidr:

@@ -5,13 +5,21 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from installer.rescue.plan import InstalledSystem
-from installer.session.protocol import EditSettings, RescueCommand, ShutDown
+from installer.session.protocol import RebootOrPowerOff, RescueCommand, ReturnToSettings
 from installer.ui.i18n import _
-from installer.ui.page import Button, Field, GoToPage, LocalAction, Page, SetLocalValue, TextField
-from installer.ui.view import View
+from installer.ui.page import (
+    Button,
+    Field,
+    FrontEndOnlyAction,
+    GoToPage,
+    Page,
+    SetFrontEndOnlyValue,
+    TextField,
+)
+from installer.ui.view import PageContext
 
 
-def rescue_page(view: View) -> Page:
+def rescue_page(view: PageContext) -> Page:
     return Page(
         "rescue",
         _("Rescue mode"),
@@ -25,7 +33,7 @@ def rescue_page(view: View) -> Page:
     )
 
 
-def _lines(view: View) -> Iterator[str]:
+def _lines(view: PageContext) -> Iterator[str]:
     if view.state.busy:
         yield view.state.busy
     reply = view.replies.get("rescue")
@@ -37,7 +45,7 @@ def _lines(view: View) -> Iterator[str]:
         yield _("No installed system was found.")
 
 
-def _fields(view: View) -> Iterator[Field]:
+def _fields(view: PageContext) -> Iterator[Field]:
     mounted = next((x for x in view.state.systems if x.place), None)
     if mounted:
         yield from _mounted(view, mounted)
@@ -49,13 +57,15 @@ def _fields(view: View) -> Iterator[Field]:
             )
             yield Button(f"mount-{number}", label, (RescueCommand(action="mount", system=number),))
     yield Button(
-        "choose", _("Leave rescue mode and install"), (EditSettings(), GoToPage("hardware"))
+        "choose", _("Leave rescue mode and install"), (ReturnToSettings(), GoToPage("hardware"))
     )
-    yield Button("reboot", _("Reboot"), (ShutDown(mode="reboot"),))
+    yield Button("reboot", _("Reboot"), (RebootOrPowerOff(mode="reboot"),))
 
 
-def _mounted(view: View, system: InstalledSystem) -> Iterator[Field]:
-    yield Button("shell", _("Shell in {name}").format(name=system.name), (LocalAction("shell"),))
+def _mounted(view: PageContext, system: InstalledSystem) -> Iterator[Field]:
+    yield Button(
+        "shell", _("Shell in {name}").format(name=system.name), (FrontEndOnlyAction("shell"),)
+    )
     if system.slipway:
         yield Button("boot", _("Reinstall the boot loader"), (RescueCommand(action="boot-loader"),))
     typed = view.memory.get("new-password", "")
@@ -63,14 +73,14 @@ def _mounted(view: View, system: InstalledSystem) -> Iterator[Field]:
         "new-password",
         _("New root password"),
         typed,
-        lambda text: (SetLocalValue("new-password", text),),
+        lambda text: (SetFrontEndOnlyValue("new-password", text),),
         secret=True,
         normal=str,
     )
     if typed:
         command = RescueCommand.model_validate({"action": "password", "password": typed})
         yield Button(
-            "password", _("Set the password"), (command, SetLocalValue("new-password", ""))
+            "password", _("Set the password"), (command, SetFrontEndOnlyValue("new-password", ""))
         )
     yield Button(
         "release", _("Unmount {name}").format(name=system.name), (RescueCommand(action="release"),)

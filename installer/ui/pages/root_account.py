@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from installer.answers.system import MIN_PASSWORD_LENGTH, SSH_KEY_PATTERN, is_valid_password
-from installer.session.protocol import ImportKeys, SetPassword
+from installer.session.protocol import ImportSshKeys, SetPassword
 from installer.ui.i18n import _
 from installer.ui.page import (
     Button,
@@ -14,16 +14,16 @@ from installer.ui.page import (
     MultiChoice,
     Option,
     Page,
-    SetLocalValue,
+    SetFrontEndOnlyValue,
     TextField,
 )
-from installer.ui.view import View
+from installer.ui.view import PageContext
 
 SSH_KEYS_PATH = ("global", "root-ssh-keys")
 KEY_SUFFIX_LENGTH = 24
 
 
-def root_page(view: View) -> Page:
+def build_root_account_page(view: PageContext) -> Page:
     return Page(
         "root",
         _("Root password and SSH keys"),
@@ -38,7 +38,7 @@ def root_page(view: View) -> Page:
     )
 
 
-def _fields(view: View) -> Iterator[Field]:
+def _fields(view: PageContext) -> Iterator[Field]:
     first, second = view.memory.get("password", ""), view.memory.get("repeat", "")
     yield TextField(
         "password",
@@ -77,7 +77,7 @@ def _fields(view: View) -> Iterator[Field]:
     yield from _key_fields(view, known)
 
 
-def _key_fields(view: View, known: list[str]) -> Iterator[Field]:
+def _key_fields(view: PageContext, known: list[str]) -> Iterator[Field]:
     typed = view.memory.get("key", "").strip()
     is_key = bool(SSH_KEY_PATTERN.search(typed))
     is_source = typed[:3] in ("gh:", "gl:")
@@ -91,17 +91,17 @@ def _key_fields(view: View, known: list[str]) -> Iterator[Field]:
         "key",
         _("Add an SSH key"),
         view.memory.get("key", ""),
-        lambda text: (SetLocalValue("key", text),),
+        lambda text: (SetFrontEndOnlyValue("key", text),),
         problem or (reply.error if reply and is_source else ""),
     )
     if is_key:
         added = view.set(SSH_KEYS_PATH, list(dict.fromkeys([*known, typed])))
-        yield Button("add", _("Add this key"), (added, SetLocalValue("key", "")))
+        yield Button("add", _("Add this key"), (added, SetFrontEndOnlyValue("key", "")))
     if is_source:
-        yield Button("import", _("Import the keys"), (ImportKeys(source=typed),))
+        yield Button("import", _("Import the keys"), (ImportSshKeys(source=typed),))
 
 
-def _is_online(view: View) -> bool:
+def _is_online(view: PageContext) -> bool:
     """Return whether a DHCP lease provides a gateway."""
     return any(lease.gateway for lease in (view.inventory.leases if view.inventory else ()))
 
@@ -114,7 +114,7 @@ def _key_label(key: str) -> str:
 
 def _on_password_input(text: str, other: str, name: str, value: str) -> Effects:
     """Store the typed text, and set the password as soon as both fields match."""
-    remembered = SetLocalValue(name, value)
+    remembered = SetFrontEndOnlyValue(name, value)
     if text == other and is_valid_password(text):
         return (remembered, SetPassword.model_validate({"password": text}))
     return (remembered,)
@@ -129,7 +129,7 @@ def _problem(first: str, second: str) -> tuple[str, str]:
     return "", ""
 
 
-def _blocked(view: View) -> str:
+def _blocked(view: PageContext) -> str:
     first, second = view.memory.get("password", ""), view.memory.get("repeat", "")
     errors = [text for text in _problem(first, second) if text]
     is_set = view.at("global", "root-password-hashed") or view.at("global", "root-password")

@@ -6,17 +6,17 @@ from collections.abc import Iterator
 
 from installer.report.events import LOG_PATH
 from installer.session.protocol import (
-    EditSettings,
     InstallationFailure,
+    RebootOrPowerOff,
     RetryInstallation,
-    ShutDown,
+    ReturnToSettings,
 )
 from installer.ui.i18n import _
-from installer.ui.page import Button, Field, GoToPage, LocalAction, Page, PreformattedText
-from installer.ui.view import View
+from installer.ui.page import Button, Field, FrontEndOnlyAction, GoToPage, Page, PreformattedText
+from installer.ui.view import PageContext
 
 
-def answer_search_page(view: View) -> Page:
+def answer_search_page(view: PageContext) -> Page:
     return Page(
         "looking",
         _("Starting"),
@@ -29,7 +29,7 @@ def answer_search_page(view: View) -> Page:
     )
 
 
-def installed_page(view: View) -> Page:
+def installed_page(view: PageContext) -> Page:
     seconds = sum(stage.seconds for stage in view.progress.stages)
     lines = [_("The node was installed in {seconds:.0f} seconds.").format(seconds=seconds)]
     if view.state.address:
@@ -44,14 +44,14 @@ def installed_page(view: View) -> Page:
         ),
         lines=tuple(lines),
         fields=(
-            Button("reboot", _("Reboot"), (ShutDown(mode="reboot"),)),
-            Button("power-off", _("Power off"), (ShutDown(mode="power-off"),)),
+            Button("reboot", _("Reboot"), (RebootOrPowerOff(mode="reboot"),)),
+            Button("power-off", _("Power off"), (RebootOrPowerOff(mode="power-off"),)),
             Button("save", _("Save the settings as an answer file"), (GoToPage("save"),)),
         ),
     )
 
 
-def shutdown_page(view: View) -> Page:
+def shutdown_page(view: PageContext) -> Page:
     return Page(
         "leaving",
         _("Shutting down"),
@@ -60,7 +60,7 @@ def shutdown_page(view: View) -> Page:
     )
 
 
-def failure_page(view: View) -> Page:
+def failure_page(view: PageContext) -> Page:
     failure = view.state.failure or InstallationFailure(message=_("unknown"))
     return Page(
         "failed",
@@ -90,8 +90,8 @@ def _failure_buttons(failure: InstallationFailure) -> Iterator[Field]:
     if failure.retry:
         yield Button("retry", _("Retry the failed step"), (RetryInstallation(),))
         yield Button("over", _("Start over"), (RetryInstallation(begin="beginning"),))
-    yield Button("choose", _("Change the settings"), (EditSettings(), GoToPage("hardware")))
-    yield Button("log", _("Show the log"), (LocalAction("show-log"),))
+    yield Button("choose", _("Change the settings"), (ReturnToSettings(), GoToPage("hardware")))
+    yield Button("log", _("Show the log"), (FrontEndOnlyAction("show-log"),))
     yield Button("send", _("Send the log"), (GoToPage("send-log"),))
-    yield Button("shell", _("Shell"), (LocalAction("shell"),))
-    yield Button("reboot", _("Reboot"), (ShutDown(mode="reboot"),))
+    yield Button("shell", _("Shell"), (FrontEndOnlyAction("shell"),))
+    yield Button("reboot", _("Reboot"), (RebootOrPowerOff(mode="reboot"),))

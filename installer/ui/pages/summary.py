@@ -13,13 +13,13 @@ from installer.ui.page import (
     GoToPage,
     Page,
     PreformattedText,
-    SetLocalValue,
+    SetFrontEndOnlyValue,
     TextField,
 )
-from installer.ui.view import View
+from installer.ui.view import PageContext
 
 
-def summary_page(view: View) -> Page:
+def summary_page(view: PageContext) -> Page:
     plan = view.state.plan
     if plan is None:
         lines, warning = tuple(_missing(view)), ""
@@ -44,7 +44,7 @@ def summary_page(view: View) -> Page:
     )
 
 
-def _fields(view: View, plan: PlanView) -> Iterator[Field]:
+def _fields(view: PageContext, plan: PlanView) -> Iterator[Field]:
     yield PreformattedText("plan", tuple(plan.text.splitlines()), long=True)
     typed = view.memory.get("confirmation", "")
     reply = view.replies.get("start")
@@ -54,16 +54,16 @@ def _fields(view: View, plan: PlanView) -> Iterator[Field]:
         "confirmation",
         _('Type "{word}" to confirm').format(word=CONFIRMATION_WORD),
         typed,
-        lambda text: (SetLocalValue("confirmation", text.strip()),),
+        lambda text: (SetFrontEndOnlyValue("confirmation", text.strip()),),
         expected if unfinished else (reply.error if reply else ""),
     )
     if typed == CONFIRMATION_WORD:
         start = StartInstallation(confirmation=typed, digest=plan.digest)
-        yield Button("start", _("Install now"), (SetLocalValue("confirmation", ""), start))
+        yield Button("start", _("Install now"), (SetFrontEndOnlyValue("confirmation", ""), start))
     yield _save()
 
 
-def _missing(view: View) -> Iterator[str]:
+def _missing(view: PageContext) -> Iterator[str]:
     if view.state.plan_problem:
         yield view.state.plan_problem
     elif view.state.problems:

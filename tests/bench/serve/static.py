@@ -63,7 +63,7 @@ def plain_nginx(folder: Path) -> Iterator[str]:
     path = folder / "plain.conf"
     path.write_text(
         f"daemon off; pid {folder}/plain.pid; error_log stderr; worker_processes auto;\n"
-        f"user {daemons.web_user(folder / 'netboot')};\n"
+        f"user {daemons.select_nginx_worker_user(folder / 'netboot')};\n"
         "events { worker_connections 768; }\n"
         "http { sendfile on; tcp_nopush on; access_log off;\n"
         f"server {{ listen 127.0.0.1:{port}; root {folder}/netboot; }} }}\n"

@@ -10,7 +10,7 @@ from agent.core.process import run
 from image.core.hard_links import link_tree
 from image.media import netboot
 from image.media.netboot import LIVE_IMAGES, build_netboot_tree
-from image.serve.daemons import fill_tftp
+from image.serve.daemons import copy_boot_files_to_tftp
 from image.serve.netboot_scripts import LIVE_SUMS, read_netboot_tree
 from installer.core.medium import PATHS_ON_MEDIUM
 
@@ -81,7 +81,7 @@ def test_what_firmware_starts_by_tftp_finds_its_other_files_there(
 ) -> None:
     """Shim asks for GRUB, and for what enrols keys, beside itself."""
     (tmp_path / "tftp").mkdir()
-    fill_tftp(tmp_path / "tftp", tree, "http://192.0.2.1")
+    copy_boot_files_to_tftp(tmp_path / "tftp", tree, "http://192.0.2.1")
     sent = {path.name for path in (tmp_path / "tftp").iterdir() if path.is_file()}
     assert sent == netboot.FIRMWARE_FILES.keys() - {"ipxe.efi"}
     assert "mmx64.efi" in sent

@@ -61,7 +61,7 @@ def test_the_installer_reads_the_settings(built: IsoImage, tmp_path: Path) -> No
     arguments = ["prepare", str(built.path), "--fetch", url, "--output", str(iso)]
     assert main([*arguments, "--fingerprint", FINGERPRINT, "--token", "node:secret"]) == 0
     content = read_iso(iso).read("/slipway/source.toml")
-    assert prepared_iso.parse_prepared_source(content, "source.toml") == PreparedSource(
+    assert prepared_iso.parse_embedded_answer_location(content, "source.toml") == PreparedSource(
         url=url, fingerprint="ab" * 32, token=SecretStr("node:secret")
     )
 
@@ -70,7 +70,7 @@ def test_a_label(built: IsoImage, tmp_path: Path) -> None:
     iso = tmp_path / "new.iso"
     assert main(["prepare", str(built.path), "--label", "RACK 7", "--output", str(iso)]) == 0
     content = read_iso(iso).read("/slipway/source.toml")
-    assert prepared_iso.parse_prepared_source(content, "source.toml") == PreparedSource(
+    assert prepared_iso.parse_embedded_answer_location(content, "source.toml") == PreparedSource(
         label="RACK 7"
     )
 

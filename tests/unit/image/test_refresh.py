@@ -48,13 +48,13 @@ def test_a_refresh_takes_effect_only_for_packages_of_the_build(tmp_path: Path) -
     root = build_tree(write_archive(tmp_path, 1, versions))
     assert debian_archive.read_archive_date(root) == 1767225600
     write_archive(tmp_path, 8, versions | {"game": "2"})
-    assert refresh.refresh_packages(cache, root, tmp_path, ["server"]) == []
-    assert refresh.read_digest(cache) == ""
+    assert refresh.record_changed_packages(cache, root, tmp_path, ["server"]) == []
+    assert refresh.read_package_change_digest(cache) == ""
     digests = set()
     for number in ("2", "3"):
         write_archive(tmp_path, 15, versions | {"library": number})
-        assert refresh.refresh_packages(cache, root, tmp_path, ["server"]) == ["library"]
-        digests.add(refresh.read_digest(cache))
+        assert refresh.record_changed_packages(cache, root, tmp_path, ["server"]) == ["library"]
+        digests.add(refresh.read_package_change_digest(cache))
     assert len(digests - {""}) == 2
 
 

@@ -12,7 +12,7 @@ import pytest
 from installer.session.protocol import Command, CommandReply, encode_command
 from installer.session.session import Session
 from installer.ui.dialogue import PageController
-from installer.ui.page import LocalAction
+from installer.ui.page import FrontEndOnlyAction
 from tests.unit.installer.session.machines import FakeMachine
 
 
@@ -26,7 +26,7 @@ class Hall:
     machine: FakeMachine = field(default_factory=FakeMachine)
     told: dict[str, str] = field(default_factory=dict)
     dialogues: list[PageController] = field(default_factory=list)
-    done: list[LocalAction] = field(default_factory=list)
+    done: list[FrontEndOnlyAction] = field(default_factory=list)
     sent: list[bytes] = field(default_factory=list)
 
     def __post_init__(self) -> None:

@@ -69,7 +69,7 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
     run = Run()
     found = {"interfaces": (nic(1),), "cpu_virtualization": True}
     inventory = machine(disk("sda")).model_copy(update=found)
-    empty = medium.InstallationMedium(version="1", kernel_version="6.12", files={}, folder=tmp_path)
+    empty = medium.MediumManifest(version="1", kernel_version="6.12", files={}, folder=tmp_path)
     (tmp_path / "installer.log").write_text("the log\n")
     nobody = {"ACTIVE": tmp_path / "no-consoles", "EventServer": lambda answering: run}
     replaced: dict[object, dict[str, object]] = {
@@ -85,7 +85,7 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
     for where, replacements in replaced.items():
         for name, replacement in replacements.items():
             monkeypatch.setattr(where, name, replacement)
-    monkeypatch.setattr(medium, "read_medium", lambda: empty)
+    monkeypatch.setattr(medium, "read_medium_manifest", lambda: empty)
     monkeypatch.setattr(target, "unmount_target", lambda _target: None)
     monkeypatch.setattr(PlanExecutor, "execute", lambda _installation, _begin: run.execute())
     return run

@@ -15,10 +15,10 @@ from image.media.prepare import read_first_boot_program
 from installer.answers.hooks import FirstBoot
 from installer.answers.prepared_iso import MAXIMUM_PROGRAM_BYTES
 from installer.answers.text_encoding import normalize_script
-from installer.execute.files import write_private_program
-from installer.first_boot import load_program
+from installer.execute.files import write_root_only_executable
+from installer.first_boot import fetch_first_boot_program
 from installer.plan.formatting import format_installation_plan
-from installer.plan.model import InstallationPlan, WriteFirstBoot
+from installer.plan.model import InstallationPlan, WriteFirstBootProgram
 from installer.plan.planner import make_plan
 from tests.unit.installer.answers.files import MINIMAL, load
 from tests.unit.installer.answers.servers import QUICK, cut, make_certificate, reply, serving
@@ -48,7 +48,7 @@ def told() -> list[str]:
 def test_from_the_medium(tmp_path: Path, told: list[str]) -> None:
     file = tmp_path / "first-boot"
     file.write_bytes(PROGRAM)
-    assert load_program(FirstBoot(source="from-iso"), told.append, file) == PROGRAM
+    assert fetch_first_boot_program(FirstBoot(source="from-iso"), told.append, file) == PROGRAM
 
 
 SCRIPT = "#!/bin/sh\necho gr\u00fcn\n"
@@ -66,7 +66,9 @@ SCRIPT = "#!/bin/sh\necho gr\u00fcn\n"
 def test_a_script_that_windows_saved_starts(saved: bytes, tmp_path: Path, told: list[str]) -> None:
     file = tmp_path / "first-boot"
     file.write_bytes(saved)
-    assert load_program(FirstBoot(source="from-iso"), told.append, file) == SCRIPT.encode()
+    assert (
+        fetch_first_boot_program(FirstBoot(source="from-iso"), told.append, file) == SCRIPT.encode()
+    )
     assert told == [f"{file}: converted Windows line endings or encoding"]
     assert read_first_boot_program(file) == SCRIPT.encode()
 
@@ -80,7 +82,7 @@ def test_only_what_is_wrong_is_mended() -> None:
 
 def test_it_must_be_on_the_medium(tmp_path: Path, told: list[str]) -> None:
     with pytest.raises(SlipwayError, match="cannot be read: No such file"):
-        load_program(FirstBoot(source="from-iso"), told.append, tmp_path / "first-boot")
+        fetch_first_boot_program(FirstBoot(source="from-iso"), told.append, tmp_path / "first-boot")
 
 
 def test_from_a_server_that_is_not_there_at_once(tmp_path: Path, told: list[str]) -> None:
@@ -89,7 +91,7 @@ def test_from_a_server_that_is_not_there_at_once(tmp_path: Path, told: list[str]
     replies = (reply(500), cut(PROGRAM), reply(200, PROGRAM))
     with serving(*replies, certificate=certificate) as server:
         table = from_url(f"https://127.0.0.1:{server.port}/p?key=hunter2", fingerprint)
-        assert load_program(table, told.append, patience=QUICK) == PROGRAM
+        assert fetch_first_boot_program(table, told.append, patience=QUICK) == PROGRAM
     assert [request.method for request in server.asked] == ["GET"] * 3
     assert len(told) == 2
     assert "hunter2" not in str(told)
@@ -100,7 +102,7 @@ def test_only_the_pinned_server_is_believed(tmp_path: Path, told: list[str]) -> 
     with serving(reply(200, PROGRAM), certificate=tmp_path / "server.pem") as server:
         table = from_url(f"https://127.0.0.1:{server.port}/", "0" * 64)
         with pytest.raises(SlipwayError, match="not trusted") as caught:
-            load_program(table, told.append, patience=QUICK)
+            fetch_first_boot_program(table, told.append, patience=QUICK)
     assert "first-boot.cert-fingerprint" in str(caught.value.hint)
 
 
@@ -108,7 +110,9 @@ def test_only_the_pinned_server_is_believed(tmp_path: Path, told: list[str]) -> 
 def test_no_program_is_an_error(status: int, told: list[str]) -> None:
     with serving(reply(status)) as server:
         with pytest.raises(SlipwayError):
-            load_program(from_url(f"http://127.0.0.1:{server.port}/"), told.append, patience=QUICK)
+            fetch_first_boot_program(
+                from_url(f"http://127.0.0.1:{server.port}/"), told.append, patience=QUICK
+            )
 
 
 @pytest.mark.parametrize("size", [MAXIMUM_PROGRAM_BYTES, MAXIMUM_PROGRAM_BYTES + 1])
@@ -120,22 +124,25 @@ def test_a_program_that_is_too_large_is_not_cut(size: int, tmp_path: Path, told:
         for table in tables:
             if size > MAXIMUM_PROGRAM_BYTES:
                 with pytest.raises(SlipwayError, match="larger than 1 MiB"):
-                    load_program(table, told.append, tmp_path / "first-boot", QUICK)
+                    fetch_first_boot_program(table, told.append, tmp_path / "first-boot", QUICK)
             else:
-                assert load_program(table, told.append, tmp_path / "first-boot", QUICK) == content
+                assert (
+                    fetch_first_boot_program(table, told.append, tmp_path / "first-boot", QUICK)
+                    == content
+                )
 
 
 def test_a_web_page_is_no_program(tmp_path: Path, told: list[str]) -> None:
     (tmp_path / "first-boot").write_text("<!DOCTYPE html>")
     with pytest.raises(SlipwayError, match="not a program"):
-        load_program(FirstBoot(source="from-iso"), told.append, tmp_path / "first-boot")
+        fetch_first_boot_program(FirstBoot(source="from-iso"), told.append, tmp_path / "first-boot")
 
 
 def test_the_plan_puts_it_on_the_node() -> None:
     made = plan(source="from-url", url="https://user:hunter2@example.com/p?key=hunter2")
     kinds = [action.kind for action in made.actions]
     assert kinds.index("unpack-image") < kinds.index("write-first-boot") < kinds.index("unmount")
-    action = next(action for action in made.actions if isinstance(action, WriteFirstBoot))
+    action = next(action for action in made.actions if isinstance(action, WriteFirstBootProgram))
     assert (action.path, action.source) == (str(FIRST_BOOT), "example.com")
     assert "hunter2" not in made.model_dump_json()
     assert (
@@ -159,13 +166,13 @@ def test_without_a_program_there_is_no_unit() -> None:
     inventory = machine(disk("sda")).model_copy(update={"interfaces": (nic(1),)})
     made = make_plan(load(MINIMAL | {"network": STATIC}).answer, inventory)
     assert not [file.path for file in made.files if FIRST_BOOT_UNIT in file.path]
-    assert not [action for action in made.actions if isinstance(action, WriteFirstBoot)]
+    assert not [action for action in made.actions if isinstance(action, WriteFirstBootProgram)]
 
 
 @pytest.mark.parametrize("ordering", ORDERINGS)
 def test_systemd_understands_the_unit(ordering: str, tmp_path: Path) -> None:
     files = {file.path: file for file in plan(source="from-iso", ordering=ordering).files}
-    write_private_program(PROGRAM, str(FIRST_BOOT), tmp_path)
+    write_root_only_executable(PROGRAM, str(FIRST_BOOT), tmp_path)
     unit = tmp_path / FIRST_BOOT_UNIT
     # The path of a program that exists.
     unit.write_text(files[UNIT].content.replace(str(FIRST_BOOT), f"{tmp_path}{FIRST_BOOT}"))
@@ -174,7 +181,7 @@ def test_systemd_understands_the_unit(ordering: str, tmp_path: Path) -> None:
 
 
 def test_only_root_may_see_the_program(tmp_path: Path) -> None:
-    write_private_program(PROGRAM, str(FIRST_BOOT), tmp_path)
+    write_root_only_executable(PROGRAM, str(FIRST_BOOT), tmp_path)
     program = tmp_path / str(FIRST_BOOT).lstrip("/")
     assert program.read_bytes() == PROGRAM
     for path in (program, program.parent):
@@ -186,5 +193,5 @@ def test_the_program_cannot_leave_the_target(tmp_path: Path) -> None:
     (tmp_path / "outside").mkdir()
     (tmp_path / "target/var/lib/slipway").symlink_to(tmp_path / "outside")
     with pytest.raises(SlipwayError, match="outside of the target"):
-        write_private_program(PROGRAM, str(FIRST_BOOT), tmp_path / "target")
+        write_root_only_executable(PROGRAM, str(FIRST_BOOT), tmp_path / "target")
     assert list((tmp_path / "outside").iterdir()) == []

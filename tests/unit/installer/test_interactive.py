@@ -22,11 +22,11 @@ from installer.report.webhook_payload import NodeIdentity
 from installer.session.preview import make_progress_steps
 from installer.session.protocol import (
     Command,
-    EditSettings,
+    RebootOrPowerOff,
     RetryInstallation,
+    ReturnToSettings,
     SessionStage,
     SetPassword,
-    ShutDown,
     StartInstallation,
     encode_command,
 )
@@ -90,8 +90,8 @@ class Play:
 @pytest.fixture
 def play(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Play]:
     play = Play()
-    empty = medium.InstallationMedium(version="1", kernel_version="6.12", files={}, folder=tmp_path)
-    monkeypatch.setattr(medium, "read_medium", lambda: empty)
+    empty = medium.MediumManifest(version="1", kernel_version="6.12", files={}, folder=tmp_path)
+    monkeypatch.setattr(medium, "read_medium_manifest", lambda: empty)
     monkeypatch.setattr(engine_module, "read_inventory", lambda: play.machine.found)
     monkeypatch.setattr(engine_module, "read_live_system_info", lambda: None)
     monkeypatch.setattr(target, "unmount_target", lambda _target: None)
@@ -124,7 +124,7 @@ def test_from_the_choices_to_the_restart(play: Play) -> None:
     assert play.did[:2] == ["try-storage", "wipe-disk"]
     assert play.did[-2:] == ["unmount", "name-partition"]
     assert play.session.state.address == "https://198.51.100.1:9090/"
-    play.ask(ShutDown(mode="power-off"))
+    play.ask(RebootOrPowerOff(mode="power-off"))
     thread.join(LIMIT)
     assert play.machine.done[-1] == "leave power-off"
 
@@ -181,7 +181,7 @@ def test_after_a_failure_without_people_they_take_over(play: Play) -> None:
     play.wait_for("failed")
     failure = play.session.state.failure
     assert failure and failure.message == "no disk matches" and not failure.retry
-    play.ask(EditSettings())
+    play.ask(ReturnToSettings())
     play.wait_for("choosing")
     assert play.session.draft["global"]["fqdn"] == "node1.example.com"
     assert play.session.draft["global"]["root-password"] == "correct horse"

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from installer import start
-from installer.answers.fetch import BootFromDiskError
+from installer.answers.fetch import BootFromDiskRequested
 from installer.core import medium
 from installer.report.events import Event, EventReporter
 from installer.session.session import Session
@@ -18,10 +18,10 @@ def test_a_machine_whose_node_stays_restarts(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def find_answer(_report: object) -> None:
-        raise BootFromDiskError("this machine has a node")
+        raise BootFromDiskRequested("this machine has a node")
 
-    empty = medium.InstallationMedium(version="1", kernel_version="6.12", files={}, folder=tmp_path)
-    monkeypatch.setattr(medium, "read_medium", lambda: empty)
+    empty = medium.MediumManifest(version="1", kernel_version="6.12", files={}, folder=tmp_path)
+    monkeypatch.setattr(medium, "read_medium_manifest", lambda: empty)
     monkeypatch.setattr(start, "find_answer", find_answer)
     machine, told = FakeMachine(), list[Event]()
     session = Session(machine, lambda _topic, _text: None)

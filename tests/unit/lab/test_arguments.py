@@ -13,9 +13,9 @@ from image.tryout.spec import (
     DirectKernel,
     DiskSpec,
     FirmwareName,
-    MediumSpec,
     NicSpec,
     PortForward,
+    RemovableDriveSpec,
     SocketNetwork,
     TapNetwork,
     UserNetwork,
@@ -114,7 +114,10 @@ def test_disks_on_every_bus() -> None:
 
 
 def test_media_are_read_only_and_only_some_are_started_from() -> None:
-    media = (MediumSpec(Path("/a,b.iso")), MediumSpec(Path("/answer.img"), "usb", boot=False))
+    media = (
+        RemovableDriveSpec(Path("/a,b.iso")),
+        RemovableDriveSpec(Path("/answer.img"), "usb", boot=False),
+    )
     assert added(replace(PLAIN, media=media)) == [
         *USB,
         *("-drive", "if=none,id=medium0,format=raw,readonly=on,file=/a,,b.iso"),

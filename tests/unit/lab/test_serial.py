@@ -10,7 +10,7 @@ from collections.abc import Iterator
 import pytest
 
 from image.tryout.errors import EmulationError, EmulationTimeoutError
-from image.tryout.install import Milestone, wait_for_milestones
+from image.tryout.install import ExpectedConsoleLine, wait_for_milestones
 from image.tryout.serial import ConsoleLine, SerialConsole
 
 # Only a failure takes so long.
@@ -122,8 +122,8 @@ def test_a_command_whose_output_has_no_end_of_line(console: Console) -> None:
 def test_milestones_in_their_order(console: Console) -> None:
     console.says("installer: started\nnoise\ninstaller: done\n")
     milestones = (
-        Milestone("started", "installer: started", 5),
-        Milestone("done", "installer: done", 5),
+        ExpectedConsoleLine("started", "installer: started", 5),
+        ExpectedConsoleLine("done", "installer: done", 5),
     )
     seconds = wait_for_milestones(console.serial, milestones, "installer: failed")
     assert list(seconds) == ["started", "done"]
@@ -133,8 +133,8 @@ def test_milestones_in_their_order(console: Console) -> None:
 def test_a_failure_ends_the_wait_for_a_milestone(console: Console) -> None:
     console.says("installer: started\ninstaller: failed: no disk\n")
     milestones = (
-        Milestone("started", "installer: started", 5),
-        Milestone("done", "installer: done", 5),
+        ExpectedConsoleLine("started", "installer: started", 5),
+        ExpectedConsoleLine("done", "installer: done", 5),
     )
     with pytest.raises(EmulationError, match="installer: failed: no disk"):
         wait_for_milestones(console.serial, milestones, "installer: failed")

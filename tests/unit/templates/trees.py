@@ -20,11 +20,11 @@ from agent.cluster.trust import authority, identity
 from agent.cluster.trust.authority import CertificateAuthority, RevokedCertificate
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.template import render, render_tree
-from agent.first_boot.steps.storage import StorageStep as StorageStep
+from agent.first_boot.steps.storage import LocalStorageStep as StorageStep
 from agent.guests.backup import schedule
 from agent.guests.containers import lxc, rootfs
 from agent.guests.containers.model import ContainerNetwork, ContainerSpec
-from agent.guests.definitions.model import Claim
+from agent.guests.definitions.model import OwnershipClaim
 from agent.guests.definitions.replication_records import ReplicationJob
 from agent.guests.replication import plan as replication
 from agent.node.boot.fallback_menu import render_fallback_menu
@@ -42,7 +42,7 @@ from image.packaging.manpages import write_man_pages
 from image.serve import certificate, daemons
 from image.serve import netboot_scripts as scripts
 from image.serve.site import Dhcp, Server
-from installer.execute.files import write_files, write_private_program, write_secret
+from installer.execute.files import write_files, write_root_only_executable, write_secret
 from installer.plan.model import WriteSecret
 from installer.plan.planner import collect_secrets, make_plan
 from tests.unit.installer.answers.files import MINIMAL, load
@@ -129,7 +129,7 @@ def nodes(folder: Path) -> Iterator[Path]:
         tree = folder / str(number)
         render_package_files(tree)
         write_files((file.model_copy(update={"owner": "root"}) for file in plan.files), tree)
-        write_private_program(b"#!/bin/sh\n", str(FIRST_BOOT), tree)
+        write_root_only_executable(b"#!/bin/sh\n", str(FIRST_BOOT), tree)
         for action in plan.actions:
             if isinstance(action, WriteSecret):
                 secret = collect_secrets(answer)[action.secret].get_secret_value()
@@ -175,7 +175,9 @@ def time_sources(folder: Path) -> Iterator[Path]:
 
 def kits(folder: Path) -> Iterator[Path]:
     """A cluster's kit."""
-    made = kit.create_kit("lab", ["node1", "node2"], {"node1": "2001:db8::1"}, NOW)
+    made = kit.create_answer_cluster_sections(
+        "lab", ["node1", "node2"], {"node1": "2001:db8::1"}, NOW
+    )
     tables = {"agent/kit/create.toml": made["node1"], "agent/kit/join.toml": made["node2"]}
     yield put(folder, {name: table.table() for name, table in tables.items()})
 
@@ -203,7 +205,7 @@ def containers(folder: Path) -> Iterator[Path]:
 def schedules(folder: Path) -> Iterator[Path]:
     """Services and timers around guests."""
     render_package_files(folder)
-    own = Claim("node1", ("1" * 64,))
+    own = OwnershipClaim("node1", ("1" * 64,))
     jobs = {key: ReplicationJob(900, ("node1", "node2")) for key in ("vm-Web_1.x", "container-web")}
     units = replication.render_units(jobs, {key: own for key in jobs}, "node1")
     put(folder / "etc/systemd/system", units)
@@ -291,10 +293,12 @@ def boot_menus(folder: Path) -> Iterator[Path]:
             "boot/old.cfg": render_fallback_menu(
                 "6.12.1+deb13-amd64", ["root=/dev/a/b"], parameters
             ),
-            f"{server}/disk.cfg": scripts.grub_disk(),
-            f"{server}/first.cfg": scripts.grub_first("http://[2001:db8::1]:8080"),
-            f"{server}/install.cfg": scripts.grub_install(tree, ["a=%;/?:@&[x]"]),
-            f"{server}/wait.cfg": scripts.grub_wait(),
+            f"{server}/disk.cfg": scripts.render_grub_disk_boot_script(),
+            f"{server}/first.cfg": scripts.render_grub_bootstrap_config(
+                "http://[2001:db8::1]:8080"
+            ),
+            f"{server}/install.cfg": scripts.render_grub_install_script(tree, ["a=%;/?:@&[x]"]),
+            f"{server}/wait.cfg": scripts.render_grub_wait_script(),
         },
     )
     live = {"parameters": scripts.KERNEL_PARAMETERS, "serial": scripts.SERIAL_LINES}

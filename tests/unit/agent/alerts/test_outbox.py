@@ -9,13 +9,15 @@ import pytest
 from agent.alerts.errors import MessageRejectedError
 from agent.alerts.outbox import Outbox
 from agent.core.errors import TransientError
-from agent.health.model import DAY, DeliveryHealth, HealthReport
+from agent.health.model import DAY, HealthReport, NotificationDeliveryHealth
 from agent.overview.problems.health import evaluate_health
 from tests.unit.agent.alerts.servers import letter
 
 
 def problems(now, **delivery):
-    found = evaluate_health("node1", HealthReport(time=now, delivery=DeliveryHealth(**delivery)))
+    found = evaluate_health(
+        "node1", HealthReport(time=now, delivery=NotificationDeliveryHealth(**delivery))
+    )
     return {each.name: each.level for each in found}
 
 

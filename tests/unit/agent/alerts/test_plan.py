@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from agent.alerts.formatting import format_body, format_subject
 from agent.alerts.model import AlertChanges, AlertState
-from agent.alerts.plan import DAY, find_incomplete_reports, plan_notifications
-from agent.core.obstacle import Obstacle
+from agent.alerts.plan import DAY, find_incompletely_reported_nodes, plan_notifications
+from agent.core.obstacle import ProblemWithRemedy
 from agent.overview.model import AlertLevel, NodeReport, Problem, ReportSection
 from tests.unit.agent.overview.world import about_cluster, node, overview
 
@@ -105,15 +105,15 @@ def test_a_node_that_is_silent_has_not_mended_anything() -> None:
 
 
 def test_who_did_not_say_everything() -> None:
-    assert find_incomplete_reports(overview()) == frozenset()
+    assert find_incompletely_reported_nodes(overview()) == frozenset()
     broken = NodeReport(parts=node().parts | {"storages": ReportSection(error="libvirt failed")})
     found = overview(node2=NodeReport(error="does not respond"), node3=broken)
-    assert find_incomplete_reports(found) == {"node2", "node3"}
-    obstacle = Obstacle(what="pcs failed")
+    assert find_incompletely_reported_nodes(found) == {"node2", "node3"}
+    obstacle = ProblemWithRemedy(what="pcs failed")
     ha = about_cluster().parts | {"ha": ReportSection(error="pcs failed", obstacle=obstacle)}
     half = overview().model_copy(update={"cluster": NodeReport(parts=ha)})
-    assert find_incomplete_reports(half) == {""}
-    assert find_incomplete_reports(half.model_copy(update={"alone": True})) == frozenset()
+    assert find_incompletely_reported_nodes(half) == {""}
+    assert find_incompletely_reported_nodes(half.model_copy(update={"alone": True})) == frozenset()
 
 
 def test_a_message_says_what_to_do_and_since_when() -> None:

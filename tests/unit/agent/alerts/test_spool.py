@@ -33,7 +33,7 @@ def dma(tmp_path, monkeypatch):
     monkeypatch.setattr(mail, "run", inside)
     monkeypatch.setattr(spool, "_read_log", lambda since: ["the last line of dma's log"])
     yield inside
-    spool.stop_retries()
+    spool.terminate_dma_processes()
 
 
 def is_unlocked(path):

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from agent.cluster import create, peer_config, transport, units
-from agent.cluster.create import NewCluster
+from agent.cluster.create import ClusterSpec
 from agent.cluster.pacemaker import corosync_conf, pcs
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.trust import authority, token
@@ -22,7 +22,7 @@ from tests.unit.agent.cluster import pcsd
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.own_node import own_folders
 
-NEW = NewCluster("lab", "node1", ("192.0.2.1", "198.51.100.1"))
+NEW = ClusterSpec("lab", "node1", ("192.0.2.1", "198.51.100.1"))
 
 
 class Lab:
@@ -34,7 +34,7 @@ class Lab:
         self.started: list[str] = []
         self.told: list[str] = []
         self.down = False
-        monkeypatch.setattr(transport, "open_transport", lambda *_: "token")
+        monkeypatch.setattr(transport, "start_tunnel_and_pcsd", lambda *_: "token")
         monkeypatch.setattr(
             pcs, "authenticate_local_pcs", lambda name, *_: self.pcsd.tokens.update({name: ""})
         )
@@ -52,7 +52,7 @@ class Lab:
         if self.down:
             raise TransientError("it does not start")
 
-    def create(self, new: NewCluster = NEW) -> None:
+    def create(self, new: ClusterSpec = NEW) -> None:
         create.create_cluster(new, None, self.folder, self.told.append)
         # pcs has written it.
         corosync_conf.PATH.touch()
@@ -74,7 +74,7 @@ def test_a_cluster_of_one(lab: Lab) -> None:
     assert len(set(filter(None, lab.told))) == 5
     own = CertificateAuthority.load(lab.folder.authority_secret.read_text())
     certificate = authority.load_certificate(lab.folder.certificate.read_text())
-    authority.check_issued(certificate, own.certificate)
+    authority.check_signed_by_ca(certificate, own.certificate)
     known = TrustRecords(lab.shared.texts())
     assert known.signers() == ("node1",)
     shown = authority.load_certificate(lab.folder.serving.read_text())
@@ -108,11 +108,11 @@ def test_a_kit_gives_the_authority_and_lets_the_others_in(lab: Lab) -> None:
         token.issue_token(["192.0.2.1:2226"], "ab" * 32, 2 * 10**9, n) for n in ("b", "c")
     )
     records = tuple(each.record() for each in others)
-    lab.create(NewCluster("lab", "node1", ("192.0.2.1",), own.text(), records, ha=True))
+    lab.create(ClusterSpec("lab", "node1", ("192.0.2.1",), own.text(), records, ha=True))
     assert lab.folder.authority_secret.read_text() == own.text()
     assert set(TrustRecords(lab.shared.texts()).tokens().values()) == set(records)
     assert lab.started[0] == "ha 3" and len(set(filter(None, lab.told))) == 6
-    assert "PRIVATE" not in repr(NewCluster("lab", "node1", (), own.text()))
+    assert "PRIVATE" not in repr(ClusterSpec("lab", "node1", (), own.text()))
     assert int(lab.pcsd.tasks["sbd.enable_sbd"]["sbd_options"]["SBD_WATCHDOG_TIMEOUT"]) > 0
 
 

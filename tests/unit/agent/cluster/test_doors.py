@@ -24,7 +24,7 @@ from agent.cluster.network import libvirt, tunnel
 from agent.cluster.trust import authority, identity, server_certificate, token
 from agent.cluster.trust.authority import CertificateAuthority
 from agent.cluster.trust.records import (
-    Enrolment,
+    PendingEnrolment,
     TrustRecords,
     consume_token,
     delete_expired_records,
@@ -76,7 +76,9 @@ class Cluster:
         key = authority.key_digest(self.certify(name).public_key())
         made = token.issue_token(["192.0.2.1:2226"], "ab" * 32, int(time.time()) + 600)
         self.shared.create(f"token-{made.id}", str(made.record()))
-        consume_token(self.shared, made.id, Enrolment(name, key, int(time.time()) + seconds, False))
+        consume_token(
+            self.shared, made.id, PendingEnrolment(name, key, int(time.time()) + seconds, False)
+        )
         return made.id
 
 

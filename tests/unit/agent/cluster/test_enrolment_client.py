@@ -21,8 +21,8 @@ from agent.cluster.enrolment_protocol import (
     EnrolmentMessage,
     EnrolmentResponse,
     EnrolRequest,
-    GuestsRequest,
-    ReadyRequest,
+    GuestNameCheckRequest,
+    ReadyToJoinRequest,
     RenewRequest,
 )
 from agent.cluster.trust import authority, identity
@@ -183,7 +183,7 @@ def test_a_cluster_that_waits_for_more_of_its_nodes(tmp_path: Path) -> None:
             members(member, closed_port()).ask("/v1/enrol", request(member))
 
 
-READY = ReadyRequest(id="0" * 16, pcsd_token="t" * 64)
+READY = ReadyToJoinRequest(id="0" * 16, pcsd_token="t" * 64)
 
 
 def test_to_be_added_takes_a_certificate_of_the_cluster(tmp_path: Path) -> None:
@@ -249,7 +249,7 @@ def test_a_member_that_dies_in_the_middle_is_noticed(tmp_path: Path, monkeypatch
     ],
 )
 def test_what_else_no_second_try_mends(tmp_path: Path, status: int, error: type, hint: str) -> None:
-    asked = GuestsRequest(id="0" * 16, secret="s" * 43, node="node2", guests={})
+    asked = GuestNameCheckRequest(id="0" * 16, secret="s" * 43, node="node2", guests={})
     with running(tmp_path, answering(EnrolmentResponse(status=status))[0]) as member:
         with pytest.raises(error, match=hint):
             members(member).ask("/v1/guests", asked)

@@ -9,11 +9,11 @@ from pydantic import ValidationError
 
 from agent.cluster import enrolment_protocol
 from agent.cluster.enrolment_protocol import (
+    CreateCrlCommand,
     EnrolmentMessage,
     EnrolmentResponse,
     EnrolRequest,
-    ReadyRequest,
-    RevokeCommand,
+    ReadyToJoinRequest,
 )
 
 PEM = "-----BEGIN CERTIFICATE-----\n"
@@ -49,17 +49,19 @@ def test_what_a_stranger_may_send(key: str, good: list[object], bad: list[object
 
 def test_nothing_is_converted_but_the_spelling_of_addresses() -> None:
     assert not taken(EnrolmentResponse, {"status": "200"})
-    assert not taken(ReadyRequest, READY | {"pcsd_token": "t" * 63})
+    assert not taken(ReadyToJoinRequest, READY | {"pcsd_token": "t" * 63})
     assert EnrolRequest(**ENROL | {"addresses": ["0::1"]}).addresses == ["::1"]
 
 
 def test_secrets_are_in_no_log() -> None:
-    assert "sss" not in repr(EnrolRequest(**ENROL)) and "ttt" not in repr(ReadyRequest(**READY))
+    assert "sss" not in repr(EnrolRequest(**ENROL)) and "ttt" not in repr(
+        ReadyToJoinRequest(**READY)
+    )
 
 
 def test_a_message_stays_what_was_checked() -> None:
     with pytest.raises(ValidationError, match="frozen"):
-        RevokeCommand(revoked=[]).revoked = [(1, 2)]
+        CreateCrlCommand(revoked=[]).revoked = [(1, 2)]
 
 
 def test_each_command_has_a_word_of_its_own() -> None:

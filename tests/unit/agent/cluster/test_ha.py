@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
-from agent.cluster.ha import FencingSituation, plan_enable_ha
+from agent.cluster.ha import EnableHaInputs, plan_enable_ha
 from agent.cluster.pacemaker.sbd import SbdState
 from agent.core.errors import OperatorRequiredError, TransientError
 
 OFF = SbdState(enabled=False, running=False, watchdog_seconds=5, fencing_seconds=0)
-SITUATION = FencingSituation(
+SITUATION = EnableHaInputs(
     told=OFF,
     nodes=3,
     quorate=True,
@@ -24,7 +24,7 @@ SITUATION = FencingSituation(
 )
 
 
-def told(**changes: Any) -> FencingSituation:
+def told(**changes: Any) -> EnableHaInputs:
     return replace(SITUATION, told=replace(OFF, **changes))
 
 

@@ -10,7 +10,7 @@ from cryptography.hazmat.primitives.serialization import load_pem_public_key
 
 from agent.cluster import join as module
 from agent.cluster import local_daemons
-from agent.cluster.enrolment_protocol import CheckGuestsCommand, EnrolmentResponse
+from agent.cluster.enrolment_protocol import CheckGuestNamesCommand, EnrolmentResponse
 from agent.cluster.join import JoinRequest, join
 from agent.cluster.pacemaker import pcs
 from agent.cluster.trust import authority
@@ -102,10 +102,10 @@ def test_the_old_cluster_goes_when_the_new_one_has_taken_the_node_in(
     def begin(*_):
         raise NowTheRestBegins
 
-    monkeypatch.setattr(module.transport, "open_transport", begin)
+    monkeypatch.setattr(module.transport, "start_tunnel_and_pcsd", begin)
 
     async def ask(message):
-        if isinstance(message, CheckGuestsCommand):
+        if isinstance(message, CheckGuestNamesCommand):
             # As of an earlier version.
             return EnrolmentResponse(status=404)
         key, now = load_pem_public_key(message.key.encode()), datetime.datetime.now(datetime.UTC)

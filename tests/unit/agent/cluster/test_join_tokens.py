@@ -13,7 +13,7 @@ from agent.cluster import join_tokens
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.trust import authority, token
 from agent.cluster.trust.authority import CertificateAuthority
-from agent.cluster.trust.records import Enrolment, TrustRecords, consume_token
+from agent.cluster.trust.records import PendingEnrolment, TrustRecords, consume_token
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.errors import SlipwayError, TransientError
 from tests.unit.agent.cluster import pcsd
@@ -91,14 +91,14 @@ def test_tokens_are_shown_while_they_are_good_for_something(member: Member) -> N
         record = made.model_copy(update={"expires": expires}).record()
         member.shared.create(f"token-{made.id}", str(record))
     assert [row.id for row in join_tokens.list_tokens(member.shared)] == [early.id, late.id]
-    consume_token(member.shared, used.id, Enrolment("node3", "0" * 64, now + 900, False))
+    consume_token(member.shared, used.id, PendingEnrolment("node3", "0" * 64, now + 900, False))
     first, *_ = join_tokens.list_tokens(member.shared)
     assert (first.id, first.state) == (used.id, "used by node3")
 
 
 def test_a_revoked_token_opens_nothing(member: Member) -> None:
     made = member.create(None)
-    consume_token(member.shared, made.id, Enrolment("node3", "0" * 64, made.expires, False))
+    consume_token(member.shared, made.id, PendingEnrolment("node3", "0" * 64, made.expires, False))
     join_tokens.revoke_token(member.shared, made.id)
     assert member.shared.texts() == {}
     with pytest.raises(SlipwayError, match="there is no token"):
@@ -108,7 +108,7 @@ def test_a_revoked_token_opens_nothing(member: Member) -> None:
 @pytest.mark.parametrize(("members", "revoked"), [(["node1"], [0xAB]), (["node3"], [])])
 def test_who_is_joining_with_it_loses_its_certificate(member: Member, members, revoked) -> None:
     made = member.create(None)
-    consume_token(member.shared, made.id, Enrolment("node3", "0" * 64, made.expires, False))
+    consume_token(member.shared, made.id, PendingEnrolment("node3", "0" * 64, made.expires, False))
     member.shared.create("issued-ab", f"node3:{made.expires}:{'0' * 64}")
     join_tokens.revoke_token(member.shared, made.id, members)
     assert [each.serial for each in TrustRecords(member.shared.texts()).revocations()] == revoked

@@ -71,7 +71,7 @@ class Node:
 @pytest.fixture
 def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Node]:
     made = Node()
-    monkeypatch.setattr(transport, "open_transport", lambda *_: PCSD_TOKEN)
+    monkeypatch.setattr(transport, "start_tunnel_and_pcsd", lambda *_: PCSD_TOKEN)
     monkeypatch.setattr(local_daemons, "is_cluster_configured", lambda: made.told)
     monkeypatch.setattr(local_daemons, "is_known_to_members", lambda _: made.counted)
     monkeypatch.setattr(local_daemons, "is_online", lambda _: made.takes_part)

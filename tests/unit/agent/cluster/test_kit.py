@@ -25,7 +25,7 @@ ADDRESSES = {"node1": "192.0.2.1", "node2": "192.0.2.2", "node3": "2001:db8::3"}
 
 
 def test_the_first_creates_and_the_others_join() -> None:
-    made = kit.create_kit("lab", NODES, ADDRESSES, NOW)
+    made = kit.create_answer_cluster_sections("lab", NODES, ADDRESSES, NOW)
     tables = {node: tomllib.loads(part.table())["cluster"] for node, part in made.items()}
     assert [tables[node]["mode"] for node in NODES] == ["create", "join", "join"]
     first = tables["node1"]
@@ -41,14 +41,14 @@ def test_the_first_creates_and_the_others_join() -> None:
 
 
 def test_a_node_looks_for_the_first_one_first_and_never_for_itself() -> None:
-    made = kit.create_kit("lab", NODES, ADDRESSES, NOW)["node2"]
-    assert isinstance(made, kit.JoinTable)
+    made = kit.create_answer_cluster_sections("lab", NODES, ADDRESSES, NOW)["node2"]
+    assert isinstance(made, kit.JoiningNodeClusterSection)
     assert made.token.members == ("192.0.2.1:2226", "[2001:db8::3]:2226")
 
 
 def test_without_addresses_nodes_are_looked_for_by_name() -> None:
-    made = kit.create_kit("lab", NODES, {}, NOW)["node3"]
-    assert isinstance(made, kit.JoinTable)
+    made = kit.create_answer_cluster_sections("lab", NODES, {}, NOW)["node3"]
+    assert isinstance(made, kit.JoiningNodeClusterSection)
     assert made.token.members == ("node1:2226", "node2:2226")
 
 
@@ -66,7 +66,7 @@ def test_bad_names_and_addresses_are_refused(
     nodes: tuple[str, ...], addresses: dict[str, str]
 ) -> None:
     with pytest.raises(SlipwayError):
-        kit.create_kit("lab", nodes, addresses, NOW)
+        kit.create_answer_cluster_sections("lab", nodes, addresses, NOW)
 
 
 def test_files_are_for_the_owner_only(tmp_path: Path) -> None:

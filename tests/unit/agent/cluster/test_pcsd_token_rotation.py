@@ -53,7 +53,7 @@ def member(tmp_path: Path) -> Iterator[Member]:
     node1 = Member(tmp_path, made)
     with own_folders(tmp_path / "node"), pcsd.serving(node1.server):
         install("pcs")
-        pcs.accept_token("old0")
+        pcs.add_pcsd_token("old0")
         yield node1
 
 

@@ -12,13 +12,13 @@ from agent.cluster import qdevice, status
 from agent.cluster.pacemaker import fencing, restart
 from agent.cluster.pacemaker.corosync_conf import READER, CorosyncConf
 from agent.cluster.pacemaker.crm_mon import parse_status
-from agent.cluster.qdevice import QuorumDeviceServer, QuorumSituation, plan_add, plan_remove
+from agent.cluster.qdevice import QdevicePlanInputs, QuorumDeviceServer, plan_add, plan_remove
 from agent.core.command_plan import Command, run_plan
 from agent.core.errors import OperatorRequiredError, SlipwayError, TransientError
 from tests.unit.agent.cluster.test_status import HARDWARE, ON, RECORDED
 
 WANTED = QuorumDeviceServer("q.example.org", "ffsplit")
-WITHOUT = QuorumSituation(
+WITHOUT = QdevicePlanInputs(
     running=True,
     device=None,
     tie_breaker=True,
@@ -83,7 +83,7 @@ def test_a_device_that_keeps_pacemaker_from_starting_goes() -> None:
         (replace(WITH, running=False), [START]),
     ],
 )
-def test_an_interrupted_add_goes_on(now: QuorumSituation, left: list[str]) -> None:
+def test_an_interrupted_add_goes_on(now: QdevicePlanInputs, left: list[str]) -> None:
     assert words(plan_add(WANTED, now)) == left
 
 
@@ -95,7 +95,7 @@ def test_an_interrupted_add_goes_on(now: QuorumSituation, left: list[str]) -> No
         (replace(WITHOUT, running=False), [START]),
     ],
 )
-def test_an_interrupted_remove_goes_on(now: QuorumSituation, left: list[str]) -> None:
+def test_an_interrupted_remove_goes_on(now: QdevicePlanInputs, left: list[str]) -> None:
     assert words(plan_remove(now)) == left
 
 
@@ -180,7 +180,7 @@ def test_the_status_names_it(made: CorosyncConf, votes: bool, may: int, said: st
         status.format_cluster_state(state)
     )
     assert any("corosync-qnetd" in line for line in state.advice) is not votes
-    now = qdevice.build_quorum_situation(state, view.resources)
+    now = qdevice.build_qdevice_plan_inputs(state, view.resources)
     assert now.device == WANTED
     assert {"node3", "10.77.1.3"} <= now.members
 

@@ -16,7 +16,7 @@ from agent.cluster import qdevice_certificates
 from agent.cluster.qdevice_certificates import (
     DATABASE,
     DeviceCredentials,
-    check_cluster,
+    check_issued_for_cluster,
     parse_credentials,
 )
 from agent.cluster.trust import authority
@@ -64,7 +64,7 @@ GOOD = DeviceCredentials(AUTHORITY, CLUSTER, private(OWN))
 def test_certificates_and_key_in_any_order(text: str) -> None:
     given = parse_credentials(text)
     assert given == GOOD
-    check_cluster(given, "lab")
+    check_issued_for_cluster(given, "lab")
 
 
 @pytest.mark.parametrize(
@@ -91,7 +91,7 @@ def test_what_does_not_fit_is_named_without_the_key(text: str, said: str) -> Non
 
 def test_a_certificate_for_another_cluster() -> None:
     with pytest.raises(SlipwayError, match="is for lab, and the cluster is rack"):
-        check_cluster(GOOD, "rack")
+        check_issued_for_cluster(GOOD, "rack")
 
 
 def test_the_key_is_not_shown() -> None:

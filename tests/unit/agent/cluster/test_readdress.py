@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from agent.cluster.readdress import Readdressing, check_address_change, plan_address_change
+from agent.cluster.readdress import NodeAddressChange, check_address_change, plan_address_change
 from agent.core.command_plan import format_plan
 from agent.core.errors import SlipwayError
 
@@ -22,14 +22,14 @@ MEMBERS = {"node1": ("192.0.2.1", "fd00::1"), "node2": ("192.0.2.2", "fd00::2")}
 )
 def test_what_cannot_be(node: str, after: tuple[str, ...], said: str) -> None:
     with pytest.raises(SlipwayError, match=f"(?s){said}"):
-        check_address_change(Readdressing(node, after, MEMBERS))
+        check_address_change(NodeAddressChange(node, after, MEMBERS))
 
 
 def test_only_links_that_change_are_touched_while_all_is_stopped() -> None:
-    change = Readdressing("node2", ("192.0.2.2", "fd00::22"), MEMBERS)
+    change = NodeAddressChange("node2", ("192.0.2.2", "fd00::22"), MEMBERS)
     check_address_change(change)
     assert change.both == ("192.0.2.2", "fd00::22", "fd00::2")
     stop, update, start = format_plan(plan_address_change(change)).splitlines()
     assert (stop, start) == ("pcs cluster stop --all", "pcs cluster start --all")
     assert update == "pcs cluster link update 1 node2=fd00::22"
-    assert plan_address_change(Readdressing("node2", MEMBERS["node2"], MEMBERS)) == ()
+    assert plan_address_change(NodeAddressChange("node2", MEMBERS["node2"], MEMBERS)) == ()

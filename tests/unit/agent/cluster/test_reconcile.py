@@ -18,7 +18,7 @@ from agent.cluster.pacemaker.crm_mon import PacemakerView
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.trust import authority, identity, renewal, server_certificate, token
 from agent.cluster.trust.authority import CertificateAuthority
-from agent.cluster.trust.records import Enrolment, TrustRecords, consume_token
+from agent.cluster.trust.records import PendingEnrolment, TrustRecords, consume_token
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.errors import SlipwayError, TransientError
 from agent.node import clock
@@ -326,7 +326,7 @@ def without_key(member: Member, place: Path, *, ended: bool) -> ClusterStateDir:
 
 def is_good(folder: ClusterStateDir, by: x509.Certificate) -> bool:
     made = authority.load_certificate(folder.certificate.read_text())
-    authority.check_issued(made, by)
+    authority.check_signed_by_ca(made, by)
     key = authority.load_key(folder.key.read_text())
     return made.not_valid_after_utc > NOW and made.public_key() == key.public_key()
 
@@ -350,7 +350,7 @@ def test_the_last_member_that_signed_is_lost(member: Member, tmp_path: Path) -> 
     member.refresh()
     made = token.issue_token(["192.0.2.1:2226"], "ab" * 32, ENDS)
     member.shared.create(f"token-{made.id}", str(made.record()))
-    consume_token(member.shared, made.id, Enrolment("node3", "a" * 64, ENDS, False))
+    consume_token(member.shared, made.id, PendingEnrolment("node3", "a" * 64, ENDS, False))
     renewal.replace_authority("lab", "node2", folder, member.shared)
     known = TrustRecords(member.shared.texts())
     assert known.signers() == ("node2",) and not known.tokens() and not known.enrolments()
@@ -362,9 +362,9 @@ def test_the_last_member_that_signed_is_lost(member: Member, tmp_path: Path) -> 
         member.refresh()
     reconcile.reconcile_credentials(folder, member.shared, Pcsd(), member.systemd)
     known = TrustRecords(member.shared.texts())
-    assert not renewal.is_signer(member.folder, known)
+    assert not renewal.has_current_ca_key(member.folder, known)
     assert authority.is_crl_signed_by(known.revocation_list(), new)
-    needed = reconcile.find_pending_work(
+    needed = reconcile.find_pending_credential_updates(
         known, member.folder, identity.read_node_certificate(member.folder), NOW
     )
     assert needed.certificate and not needed.announce

@@ -20,7 +20,7 @@ def test_a_member_that_was_removed_serves_with_its_new_certificate(
 ) -> None:
     """Its programs have read the old one, and their configuration is the same as before."""
     monkeypatch.setattr(libvirt, "reload_certificates", lambda _: None)
-    monkeypatch.setattr(pcs, "accept_token", lambda _: None)
+    monkeypatch.setattr(pcs, "add_pcsd_token", lambda _: None)
     ran: list[list[str]] = []
     monkeypatch.setattr(units, "start_units", lambda *_: ran.append(running()))
     with own_folders(tmp_path):
@@ -31,7 +31,7 @@ def test_a_member_that_was_removed_serves_with_its_new_certificate(
         for _ in range(2):
             for unit in SERVING:
                 (ACTIVE / unit).touch()
-            transport.open_transport(folder, addresses, None)  # type: ignore[arg-type]
+            transport.start_tunnel_and_pcsd(folder, addresses, None)  # type: ignore[arg-type]
     assert ran == [[], sorted(SERVING)]
 
 

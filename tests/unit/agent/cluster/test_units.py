@@ -138,7 +138,7 @@ def test_the_tunnel_starts_anew_with_other_addresses_and_pcsds_token_stays() -> 
     tokens, asked = set(), []
     for address in ("192.0.2.1", "192.0.2.1", "192.0.2.9"):
         systemd = Systemd()
-        tokens.add(transport.open_transport(ClusterStateDir(), [address], systemd))
+        tokens.add(transport.start_tunnel_and_pcsd(ClusterStateDir(), [address], systemd))
         asked.append(systemd.asked)
     start = [f"{verb} {tunnel.UNIT} pcsd.service" for verb in ("start", "prove")]
     anew = [f"restart {tunnel.UNIT}", *start]

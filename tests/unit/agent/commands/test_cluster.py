@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from agent.__main__ import make_parser
-from agent.cluster.create import NewCluster
+from agent.cluster.create import ClusterSpec
 from agent.cluster.network import links
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.trust.state_dir import ClusterStateDir
@@ -30,7 +30,7 @@ kernel_parameters = []
 def test_a_node_that_is_alone_or_was_removed_begins_a_cluster(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    made: list[NewCluster] = []
+    made: list[ClusterSpec] = []
     options = make_parser("cluster").parse_args(["cluster", "create", "lab"])
     monkeypatch.setattr(cluster, "create", lambda new, *_, **__: made.append(new))
     monkeypatch.setattr(cluster, "_print", lambda _: 0)
@@ -50,4 +50,4 @@ def test_a_node_that_is_alone_or_was_removed_begins_a_cluster(
         corosync_conf.PATH.write_text("a cluster")
         with pytest.raises(SlipwayError, match="belongs to a cluster already"):
             options.function(options)
-    assert made == [NewCluster("lab", "node1", ("192.0.2.1",))] * 2
+    assert made == [ClusterSpec("lab", "node1", ("192.0.2.1",))] * 2

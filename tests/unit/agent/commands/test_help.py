@@ -6,7 +6,7 @@ import shlex
 import pytest
 
 from agent.__main__ import make_parser
-from agent.core.audit import is_change
+from agent.core.audit import is_mutating_command
 
 TOP = make_parser()
 # These print their own result, or pass their output to programs.
@@ -76,7 +76,7 @@ def test_internal_commands_are_not_listed():
 
 def test_every_change_is_reported():
     silent = {name for name, parser in LISTED.items() if not parser.get_default("report")}
-    assert {name for name in silent if is_change(name.split())} == OWN_REPORT
+    assert {name for name in silent if is_mutating_command(name.split())} == OWN_REPORT
 
 
 def test_dry_run_and_explain_are_one_option():

@@ -33,7 +33,7 @@ def test_alerts_are_sent_when_the_health_report_cannot_be_saved(tmp_path, monkey
     )
     monkeypatch.setattr(collector, "load", partial(collector.load, tmp_path / "run/health.json"))
     monkeypatch.setattr(collector, "HEALTH_CHECKS", {})
-    monkeypatch.setattr(watch, "check_delivery", lambda before, _now: before.delivery)
+    monkeypatch.setattr(watch, "read_delivery_health", lambda before, _now: before.delivery)
     monkeypatch.setattr(watch, "local_node_name", lambda: "node1")
     monkeypatch.setattr(local_daemons, "is_cluster_configured", lambda: False)
     monkeypatch.setattr(settings, "load", AlertSettings)

@@ -9,11 +9,11 @@ import pytest
 from agent.core.command_plan import (
     THIS_RUN,
     command,
-    creating_command,
     delete_tree_argv,
     destructive_command,
     format_plan,
     plan_create_directory,
+    plan_create_with_undo,
     plan_write_file,
     run_plan,
 )
@@ -87,7 +87,7 @@ def test_a_file_has_its_old_text_again(tmp_path, there):
 
 def marked(path):
     """Makes a file that bears the run's mark, and fails after that, as an interrupted tool does."""
-    return creating_command(
+    return plan_create_with_undo(
         *("sh", "-c", f'[ -e "$1" ] || echo {THIS_RUN} >"$1"; false', "sh", path),
         undo=delete_tree_argv(path),
         mine=require_output("cat", path, says=THIS_RUN),

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from agent.core import consoles
-from agent.core.consoles import Consoles
+from agent.core.consoles import MultiConsoleWriter
 from agent.first_boot.console import ConsoleHandler
 
 
@@ -27,7 +27,7 @@ def test_a_line_reaches_every_console_that_takes_it(tmp_path: Path) -> None:
         os.mkfifo(tmp_path / name)
     # Nobody reads ttyS0: opening it to write fails at once, and must not stop the others.
     readers = [os.open(tmp_path / name, os.O_RDONLY | os.O_NONBLOCK) for name in ("tty0", "ttyS1")]
-    ConsoleHandler(Consoles(active, tmp_path)).handle(record("step storage done (1.2 s)"))
+    ConsoleHandler(MultiConsoleWriter(active, tmp_path)).handle(record("step storage done (1.2 s)"))
     for reader in readers:
         assert os.read(reader, 100) == b"slipway-agent: step storage done (1.2 s)\r\n"
         os.close(reader)
@@ -46,7 +46,7 @@ def busy(tmp_path: Path) -> Iterator[tuple[ConsoleHandler, int]]:
     with suppress(BlockingIOError):
         while True:
             os.write(writer, b".")
-    yield ConsoleHandler(Consoles(tmp_path / "active", tmp_path)), reader
+    yield ConsoleHandler(MultiConsoleWriter(tmp_path / "active", tmp_path)), reader
     os.close(reader)
     os.close(writer)
 
@@ -78,6 +78,6 @@ def test_a_console_that_stays_busy_is_left_out(
 
 
 def test_a_machine_without_consoles(tmp_path: Path) -> None:
-    handler = ConsoleHandler(Consoles(tmp_path / "active", tmp_path))
+    handler = ConsoleHandler(MultiConsoleWriter(tmp_path / "active", tmp_path))
     handler.handle(record("text"))
     assert list(tmp_path.iterdir()) == []

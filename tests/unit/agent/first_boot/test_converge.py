@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from agent.core.errors import CommandFailed, FatalError, OperatorRequiredError, TransientError
-from agent.core.obstacle import Obstacle
+from agent.core.obstacle import ProblemWithRemedy
 from agent.first_boot.converge import format_error
 from agent.first_boot.journal import StepJournal
 from agent.first_boot.plan import StepProgress
@@ -146,7 +146,7 @@ def test_who_waits_for_a_person_keeps_only_those_who_need_it(path: Path) -> None
     )
     assert states(dict(progress)) == {"disk": "waiting", "web": "done", "last": "pending"}
     assert progress["disk"].reason == "no disk - add one"
-    assert progress["disk"].obstacle == Obstacle(what="no disk", todo="add one")
+    assert progress["disk"].obstacle == ProblemWithRemedy(what="no disk", todo="add one")
     assert StepJournal(path).record("disk").state == "waiting"
     after = converge(StepJournal(path), FakeStep("disk", node), FakeStep("web", node))
     assert states(dict(after)) == {"disk": "done", "web": "done"}

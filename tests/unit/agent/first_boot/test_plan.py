@@ -14,7 +14,7 @@ from agent.first_boot.plan import (
     StepProgress,
     choose_next_step,
     compute_backoff_limit,
-    find_reasons_to_act,
+    find_reasons_to_run_step,
 )
 
 ORDERS = (
@@ -74,11 +74,11 @@ def test_no_step_runs_twice_too_early_or_before_what_it_needs(
 
 
 def test_a_done_step_that_still_holds_does_not_act() -> None:
-    assert find_reasons_to_act(StepRecord(state="done", input="abc"), "abc", ()) == ()
+    assert find_reasons_to_run_step(StepRecord(state="done", input="abc"), "abc", ()) == ()
 
 
 def test_a_node_that_is_already_as_desired_is_left_alone() -> None:
-    assert find_reasons_to_act(StepRecord(), "abc", ()) == ()
+    assert find_reasons_to_run_step(StepRecord(), "abc", ()) == ()
 
 
 @pytest.mark.parametrize(
@@ -102,7 +102,7 @@ def test_a_node_that_is_already_as_desired_is_left_alone() -> None:
 def test_reasons_to_act(
     record: StepRecord, missing: tuple[str, ...], reasons: tuple[str, ...]
 ) -> None:
-    assert find_reasons_to_act(record, "abc", missing) == reasons
+    assert find_reasons_to_run_step(record, "abc", missing) == reasons
 
 
 def test_waits_double_up_to_the_cap() -> None:

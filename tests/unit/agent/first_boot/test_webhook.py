@@ -12,7 +12,7 @@ import pytest
 from agent.first_boot.status import NOT_STARTED, AgentStatus
 from agent.first_boot.webhook import WebhookTimeouts, open_webhook
 from installer.execute.files import write_secret
-from installer.plan.webhook import build_webhook_secret, plan_webhook_file
+from installer.plan.webhook import plan_webhook_file, serialize_webhook_settings
 from tests.unit.installer.answers.files import MINIMAL, load
 from tests.unit.installer.answers.servers import make_certificate, reply, serving
 
@@ -31,7 +31,9 @@ def installed(folder: Path, port: int, fingerprint: str) -> Path:
     }
     table = load(MINIMAL | {"webhook": hook}).answer.webhook
     (action,) = plan_webhook_file(table)
-    write_secret(build_webhook_secret(table)[action.secret].get_secret_value(), action.path, folder)
+    write_secret(
+        serialize_webhook_settings(table)[action.secret].get_secret_value(), action.path, folder
+    )
     return folder / action.path.lstrip("/")
 
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from agent.guest_model.live import follow_disks
-from agent.guest_model.parts import PartKind
+from agent.guest_model.live import copy_disks_from_running_vm
+from agent.guest_model.parts import DeviceKind
 from tests.unit.agent.guest_model.samples import VMS, vm_with
 
 SLOT = "<address type='pci' bus='0x05'/>"
@@ -19,7 +19,8 @@ def based_on(path, more="<backingStore/>"):
 
 def sources(vm):
     return [
-        f"{part.name} {part.source}" for part in vm.parts_of(PartKind.DISK, PartKind.BACKING_FILE)
+        f"{part.name} {part.source}"
+        for part in vm.parts_of(DeviceKind.DISK, DeviceKind.BACKING_FILE)
     ]
 
 
@@ -36,10 +37,12 @@ def sources(vm):
     ],
 )
 def test_the_next_start_uses_the_disks_that_were_written_last(stored, running):
-    followed = follow_disks(vm_with(stored + "<!-- mine --><teleporter/>"), vm_with(running))
+    followed = copy_disks_from_running_vm(
+        vm_with(stored + "<!-- mine --><teleporter/>"), vm_with(running)
+    )
     assert sources(followed) == sources(vm_with(running))
     assert "<!-- mine --><teleporter />" in followed.xml and "index=" not in followed.xml
-    assert follow_disks(followed, vm_with(running)) is followed
+    assert copy_disks_from_running_vm(followed, vm_with(running)) is followed
 
 
 @pytest.mark.parametrize(
@@ -58,11 +61,11 @@ def test_the_next_start_uses_the_disks_that_were_written_last(stored, running):
 )
 def test_other_differences_leave_the_definition_alone(stored, running):
     vm = vm_with(stored)
-    assert follow_disks(vm, vm_with(running)) is vm
+    assert copy_disks_from_running_vm(vm, vm_with(running)) is vm
 
 
 def test_a_plugged_disk_brings_its_controller_and_takes_no_used_address():
     stored = vm_with(f"<interface type='user'>{SLOT}</interface>")
     running = vm_with(disk("/a", "sda") + f"<controller type='scsi' index='0'>{SLOT}</controller>")
-    followed = follow_disks(stored, running).xml
+    followed = copy_disks_from_running_vm(stored, running).xml
     assert 'controller type="scsi"' in followed and followed.count("<address") == 1

@@ -7,21 +7,21 @@ import pytest
 
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.document import InvalidDefinitionError
-from agent.guest_model.images import read_all_parts
-from agent.guest_model.parts import PartKind, PartSource
-from agent.guest_model.policy import POLICY_TABLE, GuestOperation, apply_policy
+from agent.guest_model.images import list_devices_with_backing_files
+from agent.guest_model.parts import DeviceKind, DeviceSource
+from agent.guest_model.policy import POLICY_TABLE, GuestOperation, group_devices_by_action
 from agent.guest_model.vm import Vm
 from agent.storages.disks import is_shared
 from tests.unit.agent.guest_model.samples import CONTAINER, STORAGES, VMS, vm_with
 
 
 def refused(parts, operation=GuestOperation.FAILOVER):
-    verdict = apply_policy(parts, operation, lambda source: is_shared(source, STORAGES))
+    verdict = group_devices_by_action(parts, operation, lambda source: is_shared(source, STORAGES))
     return [str(part) for part in verdict.refused]
 
 
 def test_the_table_has_every_kind_and_operation():
-    assert set(POLICY_TABLE) == set(PartKind)
+    assert set(POLICY_TABLE) == set(DeviceKind)
     assert {len(row) for row in POLICY_TABLE.values()} == {len(GuestOperation)}
 
 
@@ -46,27 +46,59 @@ def test_failover_refuses_exactly_the_parts_that_only_one_node_has():
 
 def test_a_windows_vm_has_firmware_state_and_identity():
     assert [part.kind for part in VMS["windows11"].parts] == [
-        *(PartKind.GENERATION_ID, PartKind.SMBIOS, PartKind.UEFI_VARIABLES),
-        *(PartKind.DISK, PartKind.TPM_STATE, PartKind.NIC),
+        *(
+            DeviceKind.GENERATION_ID,
+            DeviceKind.SMBIOS,
+            DeviceKind.UEFI_VARIABLES,
+        ),
+        *(DeviceKind.DISK, DeviceKind.TPM_STATE, DeviceKind.NIC),
     ]
 
 
 @pytest.mark.parametrize(
     ("devices", "settings", "kind"),
     [
-        ("<teleporter/>", "", PartKind.UNKNOWN),
-        ("<disk type='tape'><target dev='sda'/></disk>", "", PartKind.UNKNOWN),
-        ("<serial type='file'><source xmlns:x='x' x:path='/a'/></serial>", "", PartKind.UNKNOWN),
-        ("", "<qemu:commandline><qemu:arg value='-s'/></qemu:commandline>", PartKind.UNKNOWN),
-        ("<serial type='dev'><source path='/dev/ttyS0'/></serial>", "", PartKind.HOST_DEVICE),
-        ("<input type='evdev'><source dev='/dev/input/event1'/></input>", "", PartKind.HOST_DEVICE),
-        ("<tpm><backend type='passthrough'/></tpm>", "", PartKind.HOST_DEVICE),
-        ("<disk type='nvme'><target dev='vdb'/></disk>", "", PartKind.HOST_DEVICE),
-        ("<serial type='pty'><log file='/etc/passwd'/></serial>", "", PartKind.HOST_OUTPUT),
-        ("<emulator>/usr/bin/kvm<!-- -->/../../../tmp/x</emulator>", "", PartKind.HOST_FILE),
-        ("", "<os><kernel>/boot/vmlinuz</kernel></os>", PartKind.HOST_FILE),
-        ("", "<os><loader>/usr/share/OVMF/../../../etc/shadow</loader></os>", PartKind.HOST_FILE),
-        ("", "<seclabel type='none'/>", PartKind.SECURITY_OVERRIDE),
+        ("<teleporter/>", "", DeviceKind.UNKNOWN),
+        ("<disk type='tape'><target dev='sda'/></disk>", "", DeviceKind.UNKNOWN),
+        (
+            "<serial type='file'><source xmlns:x='x' x:path='/a'/></serial>",
+            "",
+            DeviceKind.UNKNOWN,
+        ),
+        (
+            "",
+            "<qemu:commandline><qemu:arg value='-s'/></qemu:commandline>",
+            DeviceKind.UNKNOWN,
+        ),
+        (
+            "<serial type='dev'><source path='/dev/ttyS0'/></serial>",
+            "",
+            DeviceKind.HOST_DEVICE,
+        ),
+        (
+            "<input type='evdev'><source dev='/dev/input/event1'/></input>",
+            "",
+            DeviceKind.HOST_DEVICE,
+        ),
+        ("<tpm><backend type='passthrough'/></tpm>", "", DeviceKind.HOST_DEVICE),
+        ("<disk type='nvme'><target dev='vdb'/></disk>", "", DeviceKind.HOST_DEVICE),
+        (
+            "<serial type='pty'><log file='/etc/passwd'/></serial>",
+            "",
+            DeviceKind.HOST_OUTPUT,
+        ),
+        (
+            "<emulator>/usr/bin/kvm<!-- -->/../../../tmp/x</emulator>",
+            "",
+            DeviceKind.HOST_FILE,
+        ),
+        ("", "<os><kernel>/boot/vmlinuz</kernel></os>", DeviceKind.HOST_FILE),
+        (
+            "",
+            "<os><loader>/usr/share/OVMF/../../../etc/shadow</loader></os>",
+            DeviceKind.HOST_FILE,
+        ),
+        ("", "<seclabel type='none'/>", DeviceKind.SECURITY_OVERRIDE),
     ],
 )
 def test_unusual_parts_are_found_and_can_be_removed(devices, settings, kind):
@@ -78,7 +110,7 @@ def test_unusual_parts_are_found_and_can_be_removed(devices, settings, kind):
 def test_an_unknown_device_is_never_ignored():
     parts = vm_with("<teleporter type='fast'/>").parts
     for operation in GuestOperation:
-        verdict = apply_policy(parts, operation)
+        verdict = group_devices_by_action(parts, operation)
         named = [str(part) for part in verdict.refused + verdict.omitted]
         assert named == ["unknown device or setting <teleporter type='fast'>"]
 
@@ -92,7 +124,9 @@ def test_a_backing_file_that_only_the_image_names_is_a_part(tmp_path):
     disk = f"<disk><driver type='%s'/><source file='{tmp_path}/top'/><target dev='vda'/></disk>"
 
     def chain(image_format):
-        parts = read_all_parts(vm_with(disk % image_format), lambda source: source.path)
+        parts = list_devices_with_backing_files(
+            vm_with(disk % image_format), lambda source: source.path
+        )
         return [Path(part.source.path).name for part in parts]
 
     assert chain("qcow2") == ["top", "middle", "base"]
@@ -104,12 +138,12 @@ def test_changes_keep_unknown_xml():
     vm = Vm(VMS["windows11"].xml.replace("<devices>", f"{unknown}<devices>"))
     changed = (
         vm.with_persistent_tpm()
-        .with_source("sda", PartSource("/dev/zvol/tank/new", format="raw"))
+        .with_source("sda", DeviceSource("/dev/zvol/tank/new", format="raw"))
         .with_variables_at(Path("/srv/vars"))
         .as_clone("copy", "6f1c2a34-5b6d-4e7f-8a90-0000000000ff")
     )
     assert unknown in changed.xml and "<libosinfo:os " in changed.xml
-    assert changed.parts_of(PartKind.DISK)[0].source == PartSource(
+    assert changed.parts_of(DeviceKind.DISK)[0].source == DeviceSource(
         "/dev/zvol/tank/new", format="raw"
     )
 
@@ -118,12 +152,12 @@ def test_a_clone_shares_no_identity_with_its_source():
     clone = VMS["windows11"].as_clone("copy", "6f1c2a34-5b6d-4e7f-8a90-0000000000ff")
     for identity in (VMS["windows11"].uuid, "0b7d3c52", "52:54:00", "windows11_VARS"):
         assert identity not in clone.xml
-    assert clone.name == "copy" and clone.parts_of(PartKind.GENERATION_ID)
+    assert clone.name == "copy" and clone.parts_of(DeviceKind.GENERATION_ID)
 
 
 def test_removing_media_leaves_the_drive():
     vm = VMS["cloud-image"]
-    ejected = vm.without(vm.parts_of(PartKind.MEDIA))
+    ejected = vm.without(vm.parts_of(DeviceKind.MEDIA))
     assert "seed.iso" not in ejected.xml and 'device="cdrom"' in ejected.xml
 
 

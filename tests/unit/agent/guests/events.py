@@ -65,7 +65,7 @@ def replicate_add(world: Years, name: str, guest: str) -> None:
     with world.on(name):
         claim = world.claim(guest)
         what = plan.classify_vm_disks(guest, claim, list_vm_disks(MACHINE.format(guest[3:]), {}))
-        seen = plan.ReplicationMembers(
+        seen = plan.ReplicationClusterState(
             name, frozenset(world.nodes), parse_replication_jobs(world.cib.texts())
         )
         job = plan.plan_job(what, [*world.nodes], 900, seen)
@@ -87,7 +87,7 @@ def ha_add(world: Years, name: str, guest: str) -> None:
         texts = world.cib.texts()
         known = parse_claims(texts)
         copied = parse_replica_nodes(texts)
-        situation = ha.HaSituation(
+        situation = ha.HaClusterState(
             own=name,
             members=frozenset(world.nodes),
             resources={

@@ -67,7 +67,7 @@ def key(tmp_path: Path) -> Iterator[Path]:
         (disaster_recovery.DEFINITIONS_DIR / "vm-web.xml").write_text(WEB)
         with pytest.raises(SlipwayError, match="no backup encryption certificate"):
             disaster_recovery.back_up_configuration(tmp_path, 1)
-        disaster_recovery.set_encryption_certificate(certificate.read_text())
+        disaster_recovery.set_backup_encryption_cert(certificate.read_text())
         corosync_conf.PATH.write_text("a cluster")
         yield made
 
@@ -124,7 +124,7 @@ def test_all_members_encrypt_for_the_same_key(key: Path) -> None:
     disaster_recovery.sync_encryption_certificate(told)
     assert disaster_recovery.CERTIFICATE.read_text() == text
     with pytest.raises(SlipwayError):
-        disaster_recovery.set_encryption_certificate("no certificate")
+        disaster_recovery.set_backup_encryption_cert("no certificate")
 
 
 @pytest.mark.parametrize(

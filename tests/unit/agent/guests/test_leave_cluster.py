@@ -13,22 +13,22 @@ from agent.guests import leave_cluster
 from agent.guests.backup import schedule
 from agent.guests.backup.schedule import BackupSchedule
 from agent.guests.definitions import archive, query
-from agent.guests.definitions.model import Claim, definition_copy_path
+from agent.guests.definitions.model import OwnershipClaim, definition_copy_path
 from agent.guests.definitions.plan import DefinitionsState
 from agent.guests.definitions.replication_records import ReplicationJob
-from agent.guests.leave_cluster import LeavingGuests
+from agent.guests.leave_cluster import GuestStateBeforeLeave
 from agent.guests.replication import ssh_keys
 from tests.unit.agent.own_node import install, own_folders
 
 ALL = frozenset({"node1", "node2", "node3"})
 CLAIMS = {
-    "vm-plain": Claim("node1", ("1",)),
-    "vm-here": Claim("node1", ("2",)),
-    "vm-off": Claim("node1", ("3",)),
-    "vm-there": Claim("node2", ("4",)),
-    "container-there": Claim("node2", ("5",)),
+    "vm-plain": OwnershipClaim("node1", ("1",)),
+    "vm-here": OwnershipClaim("node1", ("2",)),
+    "vm-off": OwnershipClaim("node1", ("3",)),
+    "vm-there": OwnershipClaim("node2", ("4",)),
+    "container-there": OwnershipClaim("node2", ("5",)),
 }
-SEEN = LeavingGuests(
+SEEN = GuestStateBeforeLeave(
     DefinitionsState(
         own="node1",
         members=ALL,
@@ -66,7 +66,7 @@ def test_the_others_keep_their_replicas() -> None:
     }
     seen = replace(SEEN, jobs=jobs)
     leave_cluster.check_guests_can_leave(seen)
-    assert leave_cluster.plan_remaining_jobs(seen) == {
+    assert leave_cluster.plan_remaining_replication_jobs(seen) == {
         "vm-there": ReplicationJob(900, ("node2", "node3"))
     }
 
@@ -76,7 +76,7 @@ def test_what_keeps_it() -> None:
     state = replace(
         SEEN.state,
         definitions={"vm-plain": "1", "vm-there": "9"},
-        claims={**CLAIMS, "vm-lost": Claim("node1", ("6",))},
+        claims={**CLAIMS, "vm-lost": OwnershipClaim("node1", ("6",))},
     )
     seen = replace(
         SEEN, state=state, jobs={"container-there": ReplicationJob(900, ("node1", "node2"))}

@@ -9,7 +9,7 @@ from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.core.command_plan import format_plan
 from agent.core.errors import SlipwayError
 from agent.guests.definitions import query as definitions
-from agent.guests.definitions.model import Claim
+from agent.guests.definitions.model import OwnershipClaim
 from agent.guests.ha import plan as ha_plan
 from agent.guests.ha import query as ha
 from agent.guests.ha.model import HaResource
@@ -51,7 +51,9 @@ def node(monkeypatch):
     here.texts, here.managed, here.cib = dict(TEXTS), {}, {}
 
     def known(name):
-        return next(key for key in TEXTS if key.endswith(f"-{name}")), Claim("node1", ("0" * 64,))
+        return next(key for key in TEXTS if key.endswith(f"-{name}")), OwnershipClaim(
+            "node1", ("0" * 64,)
+        )
 
     def volume(place):
         return hypervisor.Volume("local-zfs", str(place).rpartition("/")[2], 10**12, "raw")
@@ -87,7 +89,7 @@ def node(monkeypatch):
 
 
 def add_to_ha(name):
-    situation = ha_plan.HaSituation("node1", MEMBERS, disks=dict.fromkeys(TEXTS, MEMBERS))
+    situation = ha_plan.HaClusterState("node1", MEMBERS, disks=dict.fromkeys(TEXTS, MEMBERS))
     return format_plan(
         ha_plan.plan_ha_add(ha.read_ha_candidate(name), None, situation, failback=False)
     )

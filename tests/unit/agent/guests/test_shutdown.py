@@ -66,7 +66,7 @@ def test_all_are_asked_and_what_ran_starts_again(disk: Path) -> None:
         if len(pauses) == 2:
             Path("/var/lib/elsewhere").rename(disk)
 
-    shutdown.restart_stopped_guests(tries=Backoff(1, 1, sleep=sleep))
+    shutdown.start_previously_running_guests(tries=Backoff(1, 1, sleep=sleep))
     assert len(pauses) == 2
     assert hypervisor.list_active_vms() == {"web": True}
     assert not list(shutdown.RESUME_DIR.iterdir())
@@ -84,7 +84,7 @@ def test_a_guest_that_arrives_while_others_start_is_started_too(
         (shutdown.RESUME_DIR / "vm-off").touch()
 
     monkeypatch.setattr(shutdown, "run_plan", and_one_arrives)
-    shutdown.restart_stopped_guests()
+    shutdown.start_previously_running_guests()
     assert hypervisor.list_active_vms().keys() == {"web", "db", "off"}
 
 
@@ -104,7 +104,7 @@ def test_who_takes_no_notice_loses_its_power_in_time(disk: Path) -> None:
     assert ending("web") == "destroyed"
     disk.unlink()
     with pytest.raises(TransientError, match="vm web: "):
-        shutdown.restart_stopped_guests(tries=Backoff(1, 1, total=0))
+        shutdown.start_previously_running_guests(tries=Backoff(1, 1, total=0))
     assert not list(shutdown.RESUME_DIR.iterdir())
 
 

@@ -30,7 +30,12 @@ from agent.core.errors import SlipwayError
 from agent.guests.backup import operations as backup
 from agent.guests.containers import query as containers
 from agent.guests.definitions import query, start_guard
-from agent.guests.definitions.model import Claim, definition_copy_path, make_guest_key, parse_claims
+from agent.guests.definitions.model import (
+    OwnershipClaim,
+    definition_copy_path,
+    make_guest_key,
+    parse_claims,
+)
 from agent.guests.definitions.replication_records import parse_replication_jobs
 from agent.guests.ha.model import HaPlacement
 from agent.guests.replication import diverged_disks
@@ -200,7 +205,7 @@ class Years(World):
         if asked.startswith("set-aside"):
             _, _, suffix, guids = asked.split(" ")
             with self.on(host):
-                return diverged_disks.set_aside(dataset, suffix, guids.split(","))
+                return diverged_disks.rename_diverged_disk(dataset, suffix, guids.split(","))
         return "".join(
             node.pool.zfs(*each.replace("'", "").split()[1:]) for each in asked.split("; ")
         )
@@ -252,7 +257,7 @@ class Years(World):
             there = [int((each / "vda.copy.data").read_text()) for each in folders]
             assert there == saved[-KEEP:], f"backups of {guest}"
 
-    def claim(self, guest: str) -> Claim:
+    def claim(self, guest: str) -> OwnershipClaim:
         """To whom a guest belongs. Raises SlipwayError, as commands do."""
         found = parse_claims(self.cib.texts()).get(guest)
         if found is None or not self.quorate(self.here):
@@ -307,8 +312,8 @@ class Years(World):
                 guest, claim, list_vm_disks(MACHINE.format(guest.removeprefix("vm-")), {})
             )
             known = parse_replication_jobs(self.cib.texts())
-            seen = plan.ReplicationMembers(name, frozenset(self.nodes), known)
-            replication._run(what, plan.check_run(what, seen, place), name, self.cib)
+            seen = plan.ReplicationClusterState(name, frozenset(self.nodes), known)
+            replication._run(what, plan.require_runnable_job(what, seen, place), name, self.cib)
 
 
 class Failed(Exception):

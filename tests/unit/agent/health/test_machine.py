@@ -75,18 +75,20 @@ def test_cards_that_have_a_use_and_no_link(tmp_path: Path) -> None:
 
 
 def test_the_clock_remembers_since_when_it_is_alone() -> None:
-    lost = clock.parse_tracking(f"{LOST}Not synchronised\n", None, 100, 0)
+    lost = clock.parse_chrony_tracking(f"{LOST}Not synchronised\n", None, 100, 0)
     assert lost.lost == 100
-    assert clock.parse_tracking(f"{LOST}Not synchronised\n", lost, 160, 0).lost == 100
-    good = clock.parse_tracking(f"{GOOD}Normal\n", lost, 220, 0)
+    assert clock.parse_chrony_tracking(f"{LOST}Not synchronised\n", lost, 160, 0).lost == 100
+    good = clock.parse_chrony_tracking(f"{GOOD}Normal\n", lost, 220, 0)
     assert (good.lost, good.offset) == (None, -0.06)
 
 
 def test_a_clock_that_is_set_shows_until_chrony_has_compared_it() -> None:
-    good = clock.parse_tracking(f"{GOOD}Normal", None, 100, 10)
-    unnoticed = clock.parse_tracking(f"{GOOD}Normal", good, 440, 310)
-    noticed = clock.parse_tracking(f"{LOST}Not synchronised", unnoticed, 480, 310)
-    compared = clock.parse_tracking(f"{GOOD}Normal".replace("312.7", "412.7"), noticed, 520, 310)
+    good = clock.parse_chrony_tracking(f"{GOOD}Normal", None, 100, 10)
+    unnoticed = clock.parse_chrony_tracking(f"{GOOD}Normal", good, 440, 310)
+    noticed = clock.parse_chrony_tracking(f"{LOST}Not synchronised", unnoticed, 480, 310)
+    compared = clock.parse_chrony_tracking(
+        f"{GOOD}Normal".replace("312.7", "412.7"), noticed, 520, 310
+    )
     assert [each.moved for each in (good, unnoticed, noticed, compared)] == [0, 300, 300, 0]
     assert noticed.lost == 180
 
@@ -113,14 +115,16 @@ def tracking(stratum, interval):
 def test_a_clock_whose_servers_are_gone(line, age, reachable, found):
     now = 1000 + age
     assert (
-        levels(HealthReport(time=now, clock=clock.parse_tracking(line, None, now, 0, reachable)))
+        levels(
+            HealthReport(time=now, clock=clock.parse_chrony_tracking(line, None, now, 0, reachable))
+        )
         == found
     )
 
 
 def test_a_cluster_that_has_lost_its_time_servers():
-    before = clock.parse_tracking(tracking(3, 64), None, 1000, 0)
-    after = clock.parse_tracking(f"{GOOD}Normal", before, 2000, 0)
+    before = clock.parse_chrony_tracking(tracking(3, 64), None, 1000, 0)
+    after = clock.parse_chrony_tracking(f"{GOOD}Normal", before, 2000, 0)
     assert after.lost is None and after.internal and after.had_server
     assert levels(HealthReport(clock=after.model_copy(update={"offset": 0}))) == {
         "clock/server": "warning"

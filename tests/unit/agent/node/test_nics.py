@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from agent.node import nics
-from agent.node.nics import NicSlot, PhysicalNic, ProfileTakeover
+from agent.node.nics import NicProfileReassignment, NicSlot, PhysicalNic
 
 LEFT, RIGHT = "pci-0000:01:00.0 0", "pci-0000:02:00.0 0"
 OLD = NicSlot(place=LEFT, mac="52:54:00:00:00:01")
@@ -38,8 +38,8 @@ def test_a_guest_is_no_way_to_the_node(sys: Path) -> None:
 
 
 def test_a_card_in_the_slot_of_one_that_is_gone_takes_over() -> None:
-    (made,) = nics.plan_takeovers(KNOWN, [OTHER, NEW])
-    assert made == ProfileTakeover("port", NEW)
+    (made,) = nics.plan_profile_reassignments(KNOWN, [OTHER, NEW])
+    assert made == NicProfileReassignment("port", NEW)
     assert made.commands[0].argv[-2:] == ("802-3-ethernet.mac-address", NEW.slot.mac)
 
 
@@ -55,4 +55,4 @@ def test_a_card_in_the_slot_of_one_that_is_gone_takes_over() -> None:
     ],
 )
 def test_no_other_card_does(there: list[PhysicalNic]) -> None:
-    assert nics.plan_takeovers(KNOWN, [OTHER, *there]) == ()
+    assert nics.plan_profile_reassignments(KNOWN, [OTHER, *there]) == ()

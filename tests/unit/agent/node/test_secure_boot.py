@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from agent.core.process import run
-from agent.node.secure_boot import trusts_site_modules
+from agent.node.secure_boot import is_module_signing_key_trusted
 from image.core.site_keys import SiteKeys
 
 # As Linux 6.12 lists it, with the name and the key's digest of each certificate.
@@ -21,8 +21,8 @@ def test_the_sites_key_is_among_the_kernels(tmp_path: Path) -> None:
     certificate = tmp_path / "modules.der"
     run(["openssl", "x509", "-in", keys.certificate, "-outform", "DER", "-out", certificate])
     (tmp_path / "keys").write_text(KEYS)
-    assert not trusts_site_modules(tmp_path, certificate)
+    assert not is_module_signing_key_trusted(tmp_path, certificate)
     name = run(["openssl", "x509", "-in", keys.certificate, "-noout", "-subject"]).stdout
     own = KEYS.replace("Microsoft UEFI CA 2011", name.rpartition("=")[2].strip())
     (tmp_path / "keys").write_text(own)
-    assert trusts_site_modules(tmp_path, certificate)
+    assert is_module_signing_key_trusted(tmp_path, certificate)

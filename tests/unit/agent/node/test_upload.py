@@ -5,19 +5,19 @@ from pathlib import Path
 
 from agent.core.process import run
 from agent.node import hypervisor
-from agent.node.upload import upload
+from agent.node.upload import write_file_via_libvirt
 from tests.unit.agent.own_node import libvirt, own_folders, own_network
 
 
 def test_a_file_is_replaced_for_root_alone_and_no_pool_is_left(tmp_path):
     path = Path("/var/lib/libvirt/swtpm/a b/tpm2/state")
     with own_folders(tmp_path), own_network(), libvirt():
-        upload(hypervisor.SYSTEM_URI, path, long := os.urandom(540_672))
+        write_file_via_libvirt(hypervisor.SYSTEM_URI, path, long := os.urandom(540_672))
         assert path.read_bytes() == long and hypervisor.read_pool_states() == {}
         # virt-install and Cockpit make pools for folders that they use.
         run(["virsh", "pool-define-as", "theirs", "dir", "--target", path.parent])
         for active in (False, True):
-            upload(hypervisor.SYSTEM_URI, path, short := os.urandom(100))
+            write_file_via_libvirt(hypervisor.SYSTEM_URI, path, short := os.urandom(100))
             assert path.read_bytes() == short and hypervisor.read_pool_states() == {
                 "theirs": active
             }

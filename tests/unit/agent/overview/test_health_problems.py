@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from agent.alerts.plan import find_incomplete_reports
+from agent.alerts.plan import find_incompletely_reported_nodes
 from agent.health.model import (
     DAY,
     CertificateExpiry,
@@ -155,7 +155,7 @@ def test_a_report_that_cannot_be_evaluated_hides_nothing_else() -> None:
         "node2/health/disks",
         "node3/evaluation",
     }
-    assert find_incomplete_reports(found.model_copy(update={"problems": listed})) == {
+    assert find_incompletely_reported_nodes(found.model_copy(update={"problems": listed})) == {
         "node1",
         "node2",
         "node3",

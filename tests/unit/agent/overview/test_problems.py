@@ -10,7 +10,7 @@ import pytest
 
 from agent.cluster.pacemaker.crm_mon import FencingEvent, PacemakerView, find_recently_fenced
 from agent.cluster.status import NO_CLUSTER
-from agent.core.obstacle import Obstacle
+from agent.core.obstacle import ProblemWithRemedy
 from agent.first_boot.journal import StepJournal
 from agent.first_boot.plan import StepProgress
 from agent.first_boot.report import build_status
@@ -161,7 +161,7 @@ def test_why_ha_is_off_and_how_it_is_switched_on() -> None:
 
 
 def test_a_node_that_belongs_to_no_cluster_is_no_problem() -> None:
-    obstacle = Obstacle(what=NO_CLUSTER, todo="join one with: slipway join TOKEN")
+    obstacle = ProblemWithRemedy(what=NO_CLUSTER, todo="join one with: slipway join TOKEN")
     part = ReportSection(error="this node belongs to no cluster\n  join one", obstacle=obstacle)
     about = NodeReport(parts={"cluster": part, "ha": part, "guests": part})
     assert is_standalone(about) and not is_standalone(about_cluster())
@@ -196,7 +196,7 @@ def test_what_a_node_says_of_itself(part: str, value: Any, level: str, words: st
 
 
 def test_what_an_agent_waits_for_and_what_it_goes_on_with(tmp_path: Path) -> None:
-    no_disk = Obstacle(what="no disk", todo="slipway disk replace")
+    no_disk = ProblemWithRemedy(what="no disk", todo="slipway disk replace")
     steps = {
         "network": StepProgress("done", "a note"),
         # As a member of an older version says it.
@@ -221,7 +221,7 @@ def test_an_agent_that_has_not_run() -> None:
 
 
 def test_an_agent_that_cannot_begin() -> None:
-    damaged = Obstacle(what="the configuration is damaged", todo="mend it")
+    damaged = ProblemWithRemedy(what="the configuration is damaged", todo="mend it")
     status = AgentStatus(stage="failed", ready=False, unmet=(str(damaged),), obstacle=damaged)
     (problem,) = find_problems(overview(node2=node(status=status.model_dump(mode="json"))))
     assert problem.level == "danger"
@@ -267,7 +267,7 @@ def test_a_guest_without_a_fresh_backup_is_a_problem() -> None:
 
 
 def test_a_part_that_fails_is_named_and_the_rest_is_there() -> None:
-    obstacle = Obstacle(what="libvirt failed", todo="journalctl -b")
+    obstacle = ProblemWithRemedy(what="libvirt failed", todo="journalctl -b")
     broken = node().parts | {
         "storages": ReportSection(error="libvirt failed\n  journalctl -b", obstacle=obstacle)
     }

@@ -18,7 +18,7 @@ import requests
 
 from agent.__main__ import main
 from agent.core.errors import SlipwayError
-from agent.core.obstacle import Obstacle
+from agent.core.obstacle import ProblemWithRemedy
 from agent.overview import collector, server
 from agent.overview.model import NodeReport, ReportSection, ReportSubject
 
@@ -148,13 +148,13 @@ def test_a_client_that_says_nothing_holds_nobody_up(url: str) -> None:
 
 
 def test_each_part_is_what_its_command_prints() -> None:
-    found = collector.collect_sections({"status": ("status", "--json")}, main)
+    found = collector.run_report_commands({"status": ("status", "--json")}, main)
     assert found["status"].value["schema_version"] == 1
     assert found["status"].error == ""
 
 
 def test_a_command_that_this_version_does_not_have() -> None:
-    found = collector.collect_sections({"x": ("teleport", "--json")}, main)
+    found = collector.run_report_commands({"x": ("teleport", "--json")}, main)
     assert found["x"] == ReportSection(
         error="this version of Slipway does not support: slipway teleport --json"
     )
@@ -178,7 +178,7 @@ def test_one_that_hangs_or_dies_takes_no_other_with_it(capfd: pytest.CaptureFixt
     # The time is up when the others have been heard.
     clock = iter([0.0, 0.0, 0.0, LIMIT]).__next__
     words = {name: (name,) for name in ("fails", "works", "hangs")}
-    found = collector.collect_sections(words, commands, LIMIT, clock)
+    found = collector.run_report_commands(words, commands, LIMIT, clock)
     assert found["hangs"].error == "slipway hangs timed out after 300 seconds"
     assert found["fails"].error.startswith("slipway fails failed")
     assert found["works"].value == {"fine": True}
@@ -191,7 +191,7 @@ def test_those_that_share_a_process_are_heard_one_after_the_other(
     words = {name: (name,) for name in ("hangs", "fails", "works")}
     clock = iter([0.0, 0.0, 0.0, LIMIT]).__next__
     together = ("fails", "works")
-    found = collector.collect_sections(words, commands, LIMIT, clock, together)
+    found = collector.run_report_commands(words, commands, LIMIT, clock, together)
     assert list(found) == list(words)
     assert found["fails"].error.startswith("slipway fails failed")
     assert found["works"].value == {"fine": True}
@@ -200,8 +200,8 @@ def test_those_that_share_a_process_are_heard_one_after_the_other(
 
 
 def test_what_helps_against_an_error_is_told_apart() -> None:
-    found = collector.collect_sections({"x": ("refuses",)}, commands)
-    obstacle = Obstacle(what="sda: no disk", todo="put one in")
+    found = collector.run_report_commands({"x": ("refuses",)}, commands)
+    obstacle = ProblemWithRemedy(what="sda: no disk", todo="put one in")
     assert found["x"] == ReportSection(error="sda: no disk\n  put one in", obstacle=obstacle)
 
 

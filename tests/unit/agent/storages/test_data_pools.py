@@ -24,31 +24,31 @@ def node(tmp_path: Path) -> Iterator[None]:
 def test_a_file_system_is_mounted_where_the_node_expects_it(tmp_path: Path) -> None:
     pool = Directory(path=tmp_path / "pools/fast")
     Path("/etc/fstab").write_text(f"tmpfs {pool.path} tmpfs size=1M 0 0\n")
-    assert not data_pools.is_attached(pool)
+    assert not data_pools.is_imported_or_mounted(pool)
     data_pools.attach_pool(pool)
-    assert pool.path.is_mount() and data_pools.is_attached(pool)
+    assert pool.path.is_mount() and data_pools.is_imported_or_mounted(pool)
 
 
 def test_a_pool_of_zfs_is_imported() -> None:
     pool = Zfs(dataset="tank/guests")
-    assert not data_pools.is_attached(pool)
+    assert not data_pools.is_imported_or_mounted(pool)
     data_pools.attach_pool(pool)
-    assert data_pools.is_attached(pool)
-    assert not data_pools.is_attached(Zfs(dataset="other"))
+    assert data_pools.is_imported_or_mounted(pool)
+    assert not data_pools.is_imported_or_mounted(Zfs(dataset="other"))
 
 
 def test_lvm_needs_nothing() -> None:
-    assert data_pools.is_attached(LvmThin(volume_group="fast", thin_pool="data"))
+    assert data_pools.is_imported_or_mounted(LvmThin(volume_group="fast", thin_pool="data"))
 
 
 def test_a_pool_without_its_disks_waits_for_somebody() -> None:
     with pytest.raises(OperatorRequiredError, match="one or more devices is currently unavailable"):
         data_pools.attach_pool(Zfs(dataset="damaged"))
-    assert not data_pools.is_attached(Zfs(dataset="damaged"))
+    assert not data_pools.is_imported_or_mounted(Zfs(dataset="damaged"))
 
 
 def test_volumes_below_a_dataset_are_thin_once_it_is_marked() -> None:
     Path("/etc/zfs/node1/tank").mkdir(parents=True)
-    assert not zvols.are_thin("tank")
-    zvols.make_thin("tank")
-    assert zvols.are_thin("tank")
+    assert not zvols.is_thin_for_new_zvols("tank")
+    zvols.enable_thin_for_new_zvols("tank")
+    assert zvols.is_thin_for_new_zvols("tank")

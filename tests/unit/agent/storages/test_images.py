@@ -11,11 +11,11 @@ import pytest
 from agent.core import command_plan
 from agent.core.errors import CommandFailed, OperatorRequiredError
 from agent.core.process import ProcessResult, run
-from agent.first_boot.steps.storage import StorageStep
+from agent.first_boot.steps.storage import LocalStorageStep
 from agent.node.storage import Directory, LvmThin, Zfs
 from agent.node.systemd import Systemd
 from agent.storages import images
-from agent.storages.images import ImageFilesystem
+from agent.storages.images import VmImageDirectoryMount
 
 POOL = LvmThin(volume_group="slipway", thin_pool="data")
 
@@ -46,11 +46,11 @@ class Tools:
 
 
 @pytest.fixture
-def make(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., ImageFilesystem]:
-    def make(tools: Tools, storage: LvmThin | Zfs | Directory) -> ImageFilesystem:
+def make(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., VmImageDirectoryMount]:
+    def make(tools: Tools, storage: LvmThin | Zfs | Directory) -> VmImageDirectoryMount:
         monkeypatch.setattr(images, "run", tools.run)
         monkeypatch.setattr(command_plan, "run", tools.run)
-        return ImageFilesystem(tmp_path / "images", storage, units=tmp_path)
+        return VmImageDirectoryMount(tmp_path / "images", storage, units=tmp_path)
 
     return make
 
@@ -61,7 +61,7 @@ def mounted(tmp_path: Path) -> list[str]:
 
 
 def test_a_thin_volume_as_large_as_its_pool(
-    make: Callable[..., ImageFilesystem], tmp_path: Path
+    make: Callable[..., VmImageDirectoryMount], tmp_path: Path
 ) -> None:
     tools = Tools()
     made = make(tools, POOL)
@@ -75,41 +75,41 @@ def test_a_thin_volume_as_large_as_its_pool(
     ]
 
 
-def test_the_unit_that_mounts(make: Callable[..., ImageFilesystem], tmp_path: Path) -> None:
+def test_the_unit_that_mounts(make: Callable[..., VmImageDirectoryMount], tmp_path: Path) -> None:
     write, _ = make(Tools("slipway/images"), POOL).commands()
     assert f"What=/dev/slipway/images\nWhere={tmp_path}/images\nType=xfs\n" in write.input
     assert images.mount_unit_name(Path("/srv/a-b")) == r"srv-a\x2db.mount"
     assert images.mount_unit_name(Path("/srv/.a b")) == r"srv-.a\x20b.mount"
 
 
-def test_an_interrupted_volume_is_made_anew(make: Callable[..., ImageFilesystem]) -> None:
+def test_an_interrupted_volume_is_made_anew(make: Callable[..., VmImageDirectoryMount]) -> None:
     tools = Tools("slipway/images.new")
     make(tools, POOL).make()
     assert tools.ran[0] == "lvremove --yes slipway/images.new"
 
 
 def test_a_volume_with_disks_is_only_mounted(
-    make: Callable[..., ImageFilesystem], tmp_path: Path
+    make: Callable[..., VmImageDirectoryMount], tmp_path: Path
 ) -> None:
     tools = Tools("slipway/images")
     make(tools, POOL).make()
     assert tools.ran == mounted(tmp_path)
 
 
-def test_a_dataset(make: Callable[..., ImageFilesystem], tmp_path: Path) -> None:
+def test_a_dataset(make: Callable[..., VmImageDirectoryMount], tmp_path: Path) -> None:
     tools = Tools()
     make(tools, Zfs(dataset="rpool/data")).make()
     properties = f"-o mountpoint={tmp_path}/images -o recordsize=64K"
     assert tools.ran == [f"zfs create {properties} rpool/data/images"]
 
 
-def test_a_dataset_that_is_there_is_mounted(make: Callable[..., ImageFilesystem]) -> None:
+def test_a_dataset_that_is_there_is_mounted(make: Callable[..., VmImageDirectoryMount]) -> None:
     tools = Tools("rpool/data/images")
     make(tools, Zfs(dataset="rpool/data")).make()
     assert tools.ran == ["zfs mount rpool/data/images"]
 
 
-def test_files_are_not_hidden(make: Callable[..., ImageFilesystem], tmp_path: Path) -> None:
+def test_files_are_not_hidden(make: Callable[..., VmImageDirectoryMount], tmp_path: Path) -> None:
     (tmp_path / "images").mkdir()
     (tmp_path / "images" / "guest.qcow2").touch()
     tools = Tools()
@@ -119,7 +119,7 @@ def test_files_are_not_hidden(make: Callable[..., ImageFilesystem], tmp_path: Pa
 
 
 def test_files_are_hidden_by_no_dataset(
-    make: Callable[..., ImageFilesystem], tmp_path: Path
+    make: Callable[..., VmImageDirectoryMount], tmp_path: Path
 ) -> None:
     (tmp_path / "images").mkdir()
     (tmp_path / "images" / "guest.qcow2").touch()
@@ -133,7 +133,7 @@ def test_files_are_hidden_by_no_dataset(
 
 
 def test_files_that_came_while_it_was_not_mounted(
-    make: Callable[..., ImageFilesystem], tmp_path: Path
+    make: Callable[..., VmImageDirectoryMount], tmp_path: Path
 ) -> None:
     (tmp_path / "images").mkdir()
     (tmp_path / "images" / "stray").touch()
@@ -144,7 +144,7 @@ def test_files_that_came_while_it_was_not_mounted(
 
 @pytest.mark.parametrize("storage", [LvmThin(volume_group="slipway"), Directory(path=Path("/x"))])
 def test_no_thin_pool_no_file_system(
-    make: Callable[..., ImageFilesystem], storage: LvmThin | Directory
+    make: Callable[..., VmImageDirectoryMount], storage: LvmThin | Directory
 ) -> None:
     made = make(Tools(), storage)
     assert made.missing() == ()
@@ -153,12 +153,14 @@ def test_no_thin_pool_no_file_system(
 
 
 def test_libvirts_pools() -> None:
-    step = StorageStep(POOL, {"fast": LvmThin(volume_group="fast", thin_pool="data")}, Systemd())
+    step = LocalStorageStep(
+        POOL, {"fast": LvmThin(volume_group="fast", thin_pool="data")}, Systemd()
+    )
     assert step.pools == {
         "local": Directory(path=Path("/var/lib/libvirt/images")),
         "fast": Directory(path=Path("/var/lib/slipway/pools/fast")),
     }
-    on_zfs = StorageStep(Zfs(dataset="rpool/data"), {"tank": Zfs(dataset="tank")}, Systemd())
+    on_zfs = LocalStorageStep(Zfs(dataset="rpool/data"), {"tank": Zfs(dataset="tank")}, Systemd())
     assert on_zfs.pools == {
         "local": Directory(path=Path("/var/lib/libvirt/images")),
         "local-zfs": Zfs(dataset="rpool/data"),
@@ -168,7 +170,7 @@ def test_libvirts_pools() -> None:
 
 @pytest.mark.parametrize("storage", [POOL, Zfs(dataset="rpool/data")])
 def test_what_is_mounted_needs_nothing(storage: LvmThin | Zfs) -> None:
-    assert ImageFilesystem(Path("/proc"), storage).commands() == ()
+    assert VmImageDirectoryMount(Path("/proc"), storage).commands() == ()
 
 
 def test_others_pass_through_the_folder_and_do_nothing_else() -> None:

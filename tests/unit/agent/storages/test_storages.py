@@ -18,7 +18,7 @@ from agent.core.process import ProcessResult, run
 from agent.node.storage import MOUNTS, Directory, Zfs, pool_xml
 from agent.storages import plan, reachability, registry, thin
 from agent.storages.disks import list_vm_disks
-from agent.storages.guest_disks import is_used_by
+from agent.storages.guest_disks import is_storage_used_by_vm
 from agent.storages.images import UNITS, mount_unit_name
 from agent.storages.model import (
     Gluster,
@@ -236,7 +236,7 @@ def test_giving_up() -> None:
 )
 def test_guests_are_known_by_their_disks(name: str, kind: str, source: str) -> None:
     xml = machine(f'<disk type="{kind}"><source {source}/><target dev="vda"/></disk>')
-    assert [each for each in NAMES if is_used_by(each, STORAGES[each], xml)] == [name]
+    assert [each for each in NAMES if is_storage_used_by_vm(each, STORAGES[each], xml)] == [name]
 
 
 def test_any_server_of_several_is_enough(monkeypatch: pytest.MonkeyPatch) -> None:

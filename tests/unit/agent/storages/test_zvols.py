@@ -13,8 +13,8 @@ def test_a_dataset_is_marked(tmp_path: Path) -> None:
     with own_folders(tmp_path):
         install("zfs")
         Path("/etc/zfs/node1/tank").mkdir(parents=True)
-        assert not zvols.are_thin("tank") and not zvols.are_thin("gone")
-        zvols.make_thin("tank")
-        assert zvols.are_thin("tank")
+        assert not zvols.is_thin_for_new_zvols("tank") and not zvols.is_thin_for_new_zvols("gone")
+        zvols.enable_thin_for_new_zvols("tank")
+        assert zvols.is_thin_for_new_zvols("tank")
     (rule,) = TEMPLATES.rglob("90-slipway-zvol.rules")
     assert f" {zvols.PROPERTY} " in rule.read_text()

@@ -40,7 +40,7 @@ def test_each_guest_has_somewhere_to_go() -> None:
         ),
         DrainPlanRow(kind="container", name="mail", fate="is shut down"),
     )
-    (found,) = checks.check_guests(DrainPlan(node="a", takers=("b",), rows=rows))
+    (found,) = checks.check_guests_can_be_drained(DrainPlan(node="a", takers=("b",), rows=rows))
     assert "card cannot leave a: b: a card" in found.what and found.todo == "rule card stop"
 
 
@@ -69,7 +69,10 @@ def test_data_without_a_second_copy_waits() -> None:
         Problem(level="info", what="copying", name="a/pool/tank", node="a"),
     )
     found = Overview(node="a", cluster=NodeReport(), nodes={}, problems=problems)
-    assert [each.what for each in checks.check_disks(found)] == ["degraded", "old"]
+    assert [each.what for each in checks.check_pool_and_replica_health(found)] == [
+        "degraded",
+        "old",
+    ]
 
 
 def test_a_person_may_accept_a_check_by_its_name() -> None:

@@ -148,12 +148,12 @@ def upgrade(world: World, monkeypatch: pytest.MonkeyPatch, *failed: FailedCheck)
     for name in ("of_node", "of_release"):
         monkeypatch.setattr(operations.query, name, lambda *_words, **_options: ())
     monkeypatch.setattr(
-        operations.query, "describe_snapshot_shortage", lambda _root: "" if world.room else "none"
+        operations.query, "explain_no_snapshot_space", lambda _root: "" if world.room else "none"
     )
     monkeypatch.setattr(operations.releases, "download_release", lambda *_words, **_options: None)
     monkeypatch.setattr(operations.releases, "install_release", world.install)
     monkeypatch.setattr(operations.releases, "has_zfs", lambda: False)
-    monkeypatch.setattr(operations.installed, "pause_daily_jobs", nullcontext)
+    monkeypatch.setattr(operations.installed, "pause_apt_daily_jobs", nullcontext)
     monkeypatch.setattr(operations.status, "load", world.seen)
     empty = str(MaintenanceRecord("emptying" if world.stuck else "empty", 1, why=world.stuck))
     monkeypatch.setattr(
@@ -161,7 +161,7 @@ def upgrade(world: World, monkeypatch: pytest.MonkeyPatch, *failed: FailedCheck)
         "enter_maintenance",
         lambda own, place, stay: place.replace(f"maintenance-{own}", empty),
     )
-    monkeypatch.setattr(operations.maintenance, "trigger_maintenance", lambda *_words: None)
+    monkeypatch.setattr(operations.maintenance, "start_maintenance_if_needed", lambda *_words: None)
     monkeypatch.setattr(
         operations.maintenance,
         "leave_maintenance",

@@ -186,13 +186,17 @@ def test_the_site_key_is_replaced_as_the_manual_says(node: Path, tmp_path: Path)
     new = SiteKeys(tmp_path / "new")
     new.folder.mkdir()
     assert new.make() == [new.certificate, new.packages] and new.make() == []
-    release, other = publish(node, new, "1.0"), releases.read_installation()
+    release, other = publish(node, new, "1.0"), releases.read_node_version_and_key()
     with pytest.raises(SlipwayError, match="(?s)does not trust.*Replacing the site's keys"):
         check(release)
     shutil.copy(new.packages, releases.SITE_KEY)
     assert check(release) == []
-    nodes = {"node1": releases.read_installation(), "node2": other, "off": releases.Installation()}
-    assert [each.node for each in checks.check_site_keys("node1", nodes)] == ["node2"]
+    nodes = {
+        "node1": releases.read_node_version_and_key(),
+        "node2": other,
+        "off": releases.NodeVersionAndKey(),
+    }
+    assert [each.node for each in checks.check_release_key_trusted("node1", nodes)] == ["node2"]
 
 
 def test_a_release_bypasses_the_proxy_and_a_stale_copy_and_may_leave_its_server(
@@ -206,7 +210,7 @@ def test_a_release_bypasses_the_proxy_and_a_stale_copy_and_may_leave_its_server(
         monkeypatch.setenv("http_proxy", proxy)
         assert releases.fetch_releases(address)
         releases.download_release("1.0", f"{address}/1.0", zfs=False)
-    releases.disable_source()
+    releases.disable_release_apt_source()
     run([*releases.APT, "update", "--error-on=any"])
     assert releases.last_repository() == address
 
@@ -217,5 +221,5 @@ def test_a_locked_package_database_is_waited_for(node: Path, monkeypatch) -> Non
         monkeypatch.setattr(
             packages, "LOCK_TRIES", packages.Backoff(0, 0, 60, sleep=lambda _: lock.close())
         )
-        packages.run_unlocked(["dpkg", "--configure", "--pending"])
+        packages.run_after_dpkg_lock_wait(["dpkg", "--configure", "--pending"])
         assert lock.closed

@@ -12,9 +12,9 @@ from agent.upgrade.model import (
     UpgradePlan,
     UpgradeProgress,
     is_in_progress,
-    select_current_node,
+    select_node_to_upgrade_now,
 )
-from agent.upgrade.order import select_updating_node, sort_for_upgrade
+from agent.upgrade.order import select_security_update_node, sort_for_upgrade
 
 
 def texts(*steps: str, pause: bool = False) -> dict[str, str]:
@@ -41,7 +41,7 @@ def texts(*steps: str, pause: bool = False) -> dict[str, str]:
     ],
 )
 def test_one_after_the_other(steps: tuple[str, ...], who: str | None) -> None:
-    assert select_current_node(texts(*steps)) == who
+    assert select_node_to_upgrade_now(texts(*steps)) == who
 
 
 def test_another_release_may_follow_one_that_has_failed() -> None:
@@ -50,11 +50,11 @@ def test_another_release_may_follow_one_that_has_failed() -> None:
 
 
 def test_nobody_begins_in_a_pause() -> None:
-    assert select_current_node(texts("waiting", "waiting", pause=True)) == "node1"
-    assert select_current_node(texts("done", "waiting", pause=True)) is None
+    assert select_node_to_upgrade_now(texts("waiting", "waiting", pause=True)) == "node1"
+    assert select_node_to_upgrade_now(texts("done", "waiting", pause=True)) is None
     # Who has begun is not stopped.
-    assert select_current_node(texts("done", "installing", pause=True)) == "node2"
-    assert select_current_node({}) is None
+    assert select_node_to_upgrade_now(texts("done", "installing", pause=True)) == "node2"
+    assert select_node_to_upgrade_now({}) is None
 
 
 def test_the_leader_is_last_and_who_has_few_guests_first() -> None:
@@ -65,6 +65,7 @@ def test_the_leader_is_last_and_who_has_few_guests_first() -> None:
 def test_each_night_another_member_updates_itself() -> None:
     members = ["node3", "node1", "node2"]
     nights = [
-        select_updating_node(date(2026, 12, 23) + timedelta(each), members) for each in range(6)
+        select_security_update_node(date(2026, 12, 23) + timedelta(each), members)
+        for each in range(6)
     ]
     assert sorted(nights[:3]) == sorted(members) and nights[:3] == nights[3:]

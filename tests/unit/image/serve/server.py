@@ -10,12 +10,12 @@ from typing import Any, TypeVar
 
 from image.serve import answer_access, boot, kits, machines, reports
 from image.serve.boot import BootDecision
-from image.serve.facts import MachineFacts, parse_identity
+from image.serve.facts import MachineFacts, parse_installer_host_facts
 from image.serve.load_site import LoadedSite
 from image.serve.machines import Machine
 from image.serve.page import buttons
 from image.serve.report_parser import parse_report
-from image.serve.store import Store
+from image.serve.store import StateDatabase
 from tests.serve.simulated import identity, mac_of
 
 HOOK = ("https://192.0.2.1/events", "0" * 64)
@@ -27,13 +27,13 @@ class Server:
 
     def __init__(self, loaded: LoadedSite, folder: Path) -> None:
         self.loaded = loaded
-        self.store = Store(folder / "state.sqlite")
+        self.store = StateDatabase(folder / "state.sqlite")
 
     def do(self, change: Callable[[sqlite3.Connection], T]) -> T:
         return self.store.change(change).result(30)
 
     def boot(self, number: int, **changes: str) -> BootDecision:
-        facts = parse_identity(identity(number))
+        facts = parse_installer_host_facts(identity(number))
         serial, uuid = (changes.get(x, getattr(facts, x)) for x in ("serial", "uuid"))
         known = MachineFacts(facts.macs, serial, uuid)
         return self.do(lambda db: boot.decide_boot(db, self.loaded, known, "192.0.2.9"))
@@ -49,7 +49,7 @@ class Server:
         """None where it starts from its disk. nodes: on its disks, as in `identity`; said: another
         identity.
         """
-        facts = parse_identity(said or identity(number, *nodes))
+        facts = parse_installer_host_facts(said or identity(number, *nodes))
         token = decision.answer_token.get_secret_value()
         content = self.do(
             lambda db: answer_access.serve_answer(db, self.loaded, facts, token, client, HOOK)

@@ -14,7 +14,7 @@ from agent.core.errors import SlipwayError
 from image.serve import answer_access, boot, machines, tokens
 from image.serve.answer_access import ApprovalPendingError, RequestDeniedError
 from image.serve.answers import AnswerRenderError
-from image.serve.facts import MachineFacts, parse_identity
+from image.serve.facts import MachineFacts, parse_installer_host_facts
 from image.serve.match import AmbiguousMatchError
 from image.serve.page import buttons, overview
 from image.serve.preview import preview_answer
@@ -227,7 +227,7 @@ def test_too_many_new_machines(make: Make, monkeypatch: pytest.MonkeyPatch) -> N
 
 
 # What machine 1 says of itself, whichever card it starts from.
-FIRST = {x: getattr(parse_identity(identity(1)), x) for x in ("serial", "uuid")}
+FIRST = {x: getattr(parse_installer_host_facts(identity(1)), x) for x in ("serial", "uuid")}
 
 
 def test_another_card_of_an_installed_machine(make: Make) -> None:
@@ -237,7 +237,7 @@ def test_another_card_of_an_installed_machine(make: Make) -> None:
     stranger = server.boot(2, **FIRST)
     both = identity(1)
     both["network_interfaces"] += identity(2)["network_interfaces"]
-    facts, token = parse_identity(both), stranger.answer_token.get_secret_value()
+    facts, token = parse_installer_host_facts(both), stranger.answer_token.get_secret_value()
     with pytest.raises(RequestDeniedError, match="known as node1.example.org"):
         server.do(lambda db: answer_access.serve_answer(db, server.loaded, facts, token, "", HOOK))
 
@@ -250,7 +250,7 @@ def test_a_node_that_starts_from_its_other_card_is_not_installed_over(
     server = make()
     both = identity(1)
     both["network_interfaces"] += identity(2)["network_interfaces"]
-    facts, first = parse_identity(both), server.boot(1)
+    facts, first = parse_installer_host_facts(both), server.boot(1)
     token = first.answer_token.get_secret_value()
     served = server.do(
         lambda db: answer_access.serve_answer(db, server.loaded, facts, token, "", HOOK)
@@ -269,7 +269,7 @@ def test_cards_that_asked_before_become_one_machine(make: Make) -> None:
     both = identity(1)
     both["network_interfaces"] += identity(2)["network_interfaces"]
     other, first = server.boot(2, **FIRST), server.boot(1)
-    facts, token = parse_identity(both), first.answer_token.get_secret_value()
+    facts, token = parse_installer_host_facts(both), first.answer_token.get_secret_value()
     server.do(lambda db: answer_access.serve_answer(db, server.loaded, facts, token, "", HOOK))
     (machine,) = machines.all_machines(server.store.reader)
     assert (machine.id, set(machine.macs)) == (first.machine.id, set(facts.macs))
@@ -329,7 +329,7 @@ def test_a_machine_that_has_moved_on_is_left_alone(make: Make) -> None:
     server = make()
     answer = server.install(1)
     shown = server.machine(1)
-    (asked,) = server.do(lambda db: buttons.list_confirmations(db, "retry", [shown]))
+    (asked,) = server.do(lambda db: buttons.list_required_confirmations(db, "retry", [shown]))
     assert "goes on or ends" in asked.text
     server.report(answer, {"event": "success"})
     server.press(shown, "retry")
@@ -468,7 +468,7 @@ def shared(number: int, *links: dict[str, str], **system: str) -> dict[str, Any]
 
 def serve(server: Server, said: dict[str, Any], boot_mac: str, uuid: str = "") -> Any:
     """Start a machine from a card, and answer its installer."""
-    facts = parse_identity(said)
+    facts = parse_installer_host_facts(said)
     known = MachineFacts((boot_mac,), "", uuid)
     decision = server.do(lambda db: boot.decide_boot(db, server.loaded, known, "192.0.2.9"))
     token = decision.answer_token.get_secret_value()

@@ -21,9 +21,9 @@ from image.serve.load_site import load_site
 from image.serve.machine_api import MachineApi, ServerUrls
 from image.serve.page import session
 from image.serve.page.session import COOKIE, Sessions
-from image.serve.page.views import Page
+from image.serve.page.views import WebUiHandlers
 from image.serve.reports import MAXIMUM_LOGS
-from image.serve.store import Store
+from image.serve.store import StateDatabase
 from tests.serve.process import make_site, site_text
 from tests.serve.simulated import SimulatedMachine, identity, mac_of
 
@@ -37,16 +37,16 @@ def sessions(tmp_path_factory: pytest.TempPathFactory) -> Sessions:
     """Those who know PASSWORD."""
     folder = tmp_path_factory.mktemp("sessions")
     (folder / "password").write_text(PASSWORD)
-    return session.load(folder, folder / "password")[0]
+    return session.load_sessions_and_password(folder, folder / "password")[0]
 
 
 @pytest.fixture
 def client(tmp_path: Path, sessions: Sessions) -> Iterator[TestClient]:
     make_site(tmp_path, site_text(80, 443, "by-hand"), 0)
-    loaded, store = load_site(tmp_path / "site.toml"), Store(tmp_path / "state.sqlite")
+    loaded, store = load_site(tmp_path / "site.toml"), StateDatabase(tmp_path / "state.sqlite")
     addresses = ServerUrls(HTTP, HTTPS, f"{HTTP}/netboot", FINGERPRINT)
     api = MachineApi(store, loaded, addresses, tmp_path / "netboot")
-    app = create_application(api, *Page(store, sessions).routes())
+    app = create_application(api, *WebUiHandlers(store, sessions).routes())
     with TestClient(app, HTTPS, raise_server_exceptions=False, follow_redirects=False) as opened:
         yield opened
     store.close()

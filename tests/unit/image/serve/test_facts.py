@@ -8,7 +8,7 @@ from image.serve.facts import (
     MAXIMUM_CHARACTERS,
     InvalidFactsError,
     parse_boot_query,
-    parse_identity,
+    parse_installer_host_facts,
 )
 from tests.serve.simulated import identity
 
@@ -19,7 +19,10 @@ MAC = "52:54:00:ab:cd:ef"
 def test_spellings_of_a_hardware_address(text: str) -> None:
     assert parse_boot_query({"mac": text}).macs == (MAC,)
     nics = [{"mac": text}, {"mac": MAC}, {"mac": "52:54:00:00:00:01"}]
-    assert parse_identity({"network_interfaces": nics}).macs == (MAC, "52:54:00:00:00:01")
+    assert parse_installer_host_facts({"network_interfaces": nics}).macs == (
+        MAC,
+        "52:54:00:00:00:01",
+    )
 
 
 @pytest.mark.parametrize(
@@ -47,17 +50,17 @@ def test_numbers_that_tell_machines_apart() -> None:
     facts = parse_boot_query(said)
     assert facts.serial.startswith("AbC[1m9") and len(facts.serial) < MAXIMUM_CHARACTERS
     assert facts.uuid == "abcd-1"
-    posted = parse_identity(identity(1))
+    posted = parse_installer_host_facts(identity(1))
     assert (posted.serial, posted.uuid) == ("SIM00001", "51d00000-0000-4000-8000-000000000001")
 
 
 @pytest.mark.parametrize("dmi", [None, [], {"system": None}, {"system": {"serial": 5}}])
 def test_a_machine_without_a_description(dmi: object) -> None:
-    facts = parse_identity({"network_interfaces": [{"mac": MAC}], "dmi": dmi})
+    facts = parse_installer_host_facts({"network_interfaces": [{"mac": MAC}], "dmi": dmi})
     assert (facts.macs, facts.serial, facts.uuid) == ((MAC,), "", "")
 
 
 @pytest.mark.parametrize("nics", [None, [], {}, ["x"], [{}], [{"mac": MAC}, {"mac": 5}]])
 def test_who_has_no_card_is_no_machine(nics: object) -> None:
     with pytest.raises(InvalidFactsError):
-        parse_identity({"network_interfaces": nics})
+        parse_installer_host_facts({"network_interfaces": nics})

@@ -37,7 +37,7 @@ def test_a_boot_request_compares_few_of_ten_thousand_tables(tmp_path, monkeypatc
         (MachineFacts((mac_of(0),), "X"), None, False),
         (MachineFacts((mac_of(0),)), None, None),
     ]:
-        matched = match.matching_tables(site, facts)
+        matched = match.find_matching_site_entries(site, facts)
         assert (matched.machine and matched.machine.name) == name
         assert boot.is_approved_by_site(site, matched, facts) is approved
     assert len(compared) < 20
@@ -73,7 +73,7 @@ def test_the_index_finds_what_a_scan_of_all_tables_finds():
 
     for _ in range(40):
         scopes = [Machine(name=f"m{n}", match=Match(**conditions())) for n in range(15)]
-        tables = match.Tables(scopes)
+        tables = match.SiteEntryIndex(scopes)
         for _ in range(25):
             numbers = (draw.choice(["", word("ab[")]) for _ in range(2))
             posted = draw.choice([None, {"k": [word("ab"), word("ab")]}])

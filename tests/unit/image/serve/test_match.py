@@ -65,7 +65,7 @@ match.serial = "S1"
 
 
 def found(folder: Path, facts: MachineFacts, groups: str = GROUPS) -> str:
-    group = match.matching_tables(site(folder, groups).site, facts).group
+    group = match.find_matching_site_entries(site(folder, groups).site, facts).group
     return group.name if group else ""
 
 

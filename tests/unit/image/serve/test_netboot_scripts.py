@@ -24,7 +24,7 @@ def line(text: str, start: str) -> str:
 
 
 def test_ipxe_installs_from_the_tree() -> None:
-    script = scripts.ipxe_install(TREE, [ANSWER])
+    script = scripts.render_ipxe_install_script(TREE, [ANSWER])
     assert script.startswith("#!ipxe\n")
     words = line(script, "kernel ").split()
     assert words[:3] == ["kernel", f"{TREE.url}/live/vmlinuz", "initrd=initrd.img"]
@@ -35,7 +35,7 @@ def test_ipxe_installs_from_the_tree() -> None:
 
 
 def test_grub_installs_from_the_tree() -> None:
-    script = scripts.grub_install(TREE, [ANSWER])
+    script = scripts.render_grub_install_script(TREE, [ANSWER])
     linux = line(script, "if linux ")
     assert linux.startswith("if linux '(http,192.0.2.1:8080)/netboot/live/vmlinuz' 'boot=live' ")
     # Unquoted, GRUB would take what follows an ampersand for another command.
@@ -45,7 +45,7 @@ def test_grub_installs_from_the_tree() -> None:
 
 
 def test_grub_asks_with_all_that_it_knows() -> None:
-    asked = line(scripts.grub_first("http://192.0.2.1:8080"), "source ")
+    asked = line(scripts.render_grub_bootstrap_config("http://192.0.2.1:8080"), "source ")
     assert asked == (
         'source "(http,192.0.2.1:8080)/boot/grub' '?mac=${net_default_mac}&uuid=${uuid}"'
     )
@@ -53,30 +53,30 @@ def test_grub_asks_with_all_that_it_knows() -> None:
 
 def test_a_machine_waits_and_asks_the_same_again() -> None:
     again = "http://192.0.2.1/boot/ipxe?mac=52:54:00:00:00:01&serial=A%20B"
-    script = scripts.ipxe_wait(again, 7)
+    script = scripts.render_ipxe_wait_script(again, 7)
     assert again in line(script, "chain ").split()
     assert line(script, "sleep ") == "sleep 7"
     with pytest.raises(SlipwayError):
-        scripts.ipxe_wait(f"{again} || shell")
-    assert "boot" not in scripts.grub_wait().splitlines()
+        scripts.render_ipxe_wait_script(f"{again} || shell")
+    assert "boot" not in scripts.render_grub_wait_script().splitlines()
 
 
 def test_from_disk() -> None:
-    assert "sanboot --no-describe --drive 0x80" in scripts.ipxe_disk()
-    assert scripts.ipxe_disk().splitlines()[-1] == "exit"
-    assert scripts.grub_disk().splitlines()[-1] == "exit"
+    assert "sanboot --no-describe --drive 0x80" in scripts.render_ipxe_disk_boot_script()
+    assert scripts.render_ipxe_disk_boot_script().splitlines()[-1] == "exit"
+    assert scripts.render_grub_disk_boot_script().splitlines()[-1] == "exit"
 
 
 @pytest.mark.parametrize("word", ["a b", "a'b", "a\nboot", "${net0/ip}", "a|b", 'a"b', "a`b", ""])
 def test_what_a_boot_loader_would_misread_is_refused(word: str) -> None:
-    for install in (scripts.ipxe_install, scripts.grub_install):
+    for install in (scripts.render_ipxe_install_script, scripts.render_grub_install_script):
         with pytest.raises(SlipwayError, match="boot loader"):
             install(TREE, [word])
 
 
 def test_a_refused_parameter_is_not_shown_with_its_secret() -> None:
     with pytest.raises(SlipwayError) as caught:
-        scripts.ipxe_install(TREE, ["slipway.answer-token=pass word"])
+        scripts.render_ipxe_install_script(TREE, ["slipway.answer-token=pass word"])
     assert "pass word" not in str(caught.value)
     assert "slipway.answer-token" in str(caught.value)
 
@@ -84,7 +84,7 @@ def test_a_refused_parameter_is_not_shown_with_its_secret() -> None:
 @pytest.mark.parametrize("url", ["https://192.0.2.1", "192.0.2.1", "http:///x", "http://a b/"])
 def test_only_plain_http_starts_a_machine(url: str, tmp_path: Path) -> None:
     with pytest.raises(SlipwayError, match="http://"):
-        scripts.grub_first(url)
+        scripts.render_grub_bootstrap_config(url)
     with pytest.raises(SlipwayError, match="http://"):
         scripts.read_netboot_tree(tmp_path, url)
 
@@ -116,7 +116,7 @@ def test_linux_gets_one_serial_line() -> None:
 
 
 def test_a_slash_at_the_end_of_an_address_means_nothing() -> None:
-    assert ")/here/boot/grub?" in scripts.grub_first("http://192.0.2.1/here/")
+    assert ")/here/boot/grub?" in scripts.render_grub_bootstrap_config("http://192.0.2.1/here/")
 
 
 def test_the_screen_is_the_main_console_unless_a_serial_one_is_chosen() -> None:

@@ -57,7 +57,7 @@ def test_a_node_that_the_server_does_not_know_starts(make: Make, nodes: tuple[st
     assert ("sda" in machine.reason, "sdb" in machine.reason) == (bool(nodes[0]), len(nodes) == 2)
     # No name was given to it.
     assert server.install(2)["global"]["fqdn"] == "node1.example.org"
-    (asked,) = server.do(lambda db: buttons.list_confirmations(db, "retry", [machine]))
+    (asked,) = server.do(lambda db: buttons.list_required_confirmations(db, "retry", [machine]))
     assert (asked.label, "erased" in asked.text) == ("Install again", True)
     assert any("node" in disk for disk in asked.disks)
     server.press(machine, "retry")

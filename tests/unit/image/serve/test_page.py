@@ -10,7 +10,12 @@ import pytest
 
 from image.serve.page import overview, views
 from image.serve.page.listing import list_machines
-from image.serve.page.overview import HistoryEntry, MachineRow, Stage, format_duration
+from image.serve.page.overview import (
+    HistoryEntry,
+    MachineRow,
+    MachineStateDuration,
+    format_duration,
+)
 from tests.unit.image.serve.server import Make
 
 
@@ -59,7 +64,7 @@ def test_an_open_page_hears_of_each_change_and_that_the_line_lives(
         return len(seconds) == 40
 
     async def listen() -> None:
-        page = views.Page(server.store, SimpleNamespace(valid=bool))
+        page = views.WebUiHandlers(server.store, SimpleNamespace(valid=bool))
         request = SimpleNamespace(cookies={views.COOKIE: "1"}, is_disconnected=is_disconnected)
         response = await page.live(request)
         assert response.media_type == "text/event-stream"
@@ -74,7 +79,7 @@ def test_an_open_page_hears_of_each_change_and_that_the_line_lives(
 
 def test_a_time_of_the_history() -> None:
     assert HistoryEntry(86400 + 3723, "seen", "").time == "1970-01-02 01:02:03"
-    assert Stage("installing", 61).text == "1 min 1 s"
+    assert MachineStateDuration("installing", 61).text == "1 min 1 s"
 
 
 @pytest.mark.parametrize(
@@ -117,7 +122,7 @@ def test_the_time_of_each_stage(state: str, approved: float, stages) -> None:
         HistoryEntry(10, state, ""),
     ]
     found = overview._stages(SimpleNamespace(state=state), entries, 30)
-    assert found == [Stage(*each) for each in stages]
+    assert found == [MachineStateDuration(*each) for each in stages]
 
 
 def test_what_tells_a_machine_apart(make: Make) -> None:

@@ -7,7 +7,7 @@ from ipaddress import ip_network
 from pathlib import Path
 
 from image.serve import allocation
-from image.serve.store import Store
+from image.serve.store import StateDatabase
 from tests.unit.image.serve.server import Make
 from tests.unit.image.serve.site import site
 
@@ -55,7 +55,7 @@ def test_what_the_file_names_is_reserved(tmp_path: Path) -> None:
     network = ip_network("192.0.2.0/24")
     assert {host for host in map(str, network) if host in found.reserved} == leases | named
     free = set(map(str, network.hosts())) - leases - named
-    store = Store(tmp_path / "state.sqlite")
+    store = StateDatabase(tmp_path / "state.sqlite")
 
     def give(db: sqlite3.Connection) -> list[str]:
         pool = str(network)

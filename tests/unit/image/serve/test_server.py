@@ -56,7 +56,7 @@ def test_without_netboot_files_it_says_how_to_get_them(tmp_path: Path) -> None:
     with pytest.raises(SlipwayError, match="gone: there is no such folder\n.*slipway build"):
         server.serve(loaded(tmp_path, 'address = "127.0.0.1"\nnetboot = "gone"'))
     with pytest.raises(SlipwayError, match="undionly.kpxe: cannot be read"):
-        daemons.fill_tftp(tmp_path / "run/tftp", tmp_path, "http://192.0.2.1")
+        daemons.copy_boot_files_to_tftp(tmp_path / "run/tftp", tmp_path, "http://192.0.2.1")
 
 
 def test_a_state_has_one_server(tmp_path: Path) -> None:
@@ -80,7 +80,10 @@ def test_only_nginx_gets_at_the_socket(tmp_path: Path, mode: int, user: str) -> 
     """It is root only where it could not read the netboot files otherwise."""
     open_to_others(tmp_path)
     (tmp_path / "netboot").mkdir(mode)
-    with server.run_folder() as folder, server.listen_on_socket(folder / "s", tmp_path / "netboot"):
+    with (
+        server.create_runtime_directory() as folder,
+        server.listen_on_socket(folder / "s", tmp_path / "netboot"),
+    ):
         assert S_IMODE(folder.stat().st_mode) == 0o711
         assert ((folder / "s").owner(), S_IMODE((folder / "s").stat().st_mode)) == (user, 0o600)
     assert not folder.exists()
@@ -142,7 +145,7 @@ def test_dnsmasq_has_its_leases_at_the_next_start(tmp_path: Path, monkeypatch) -
 
 def test_a_file_that_firmware_needs_is_named(tmp_path: Path) -> None:
     with pytest.raises(SlipwayError, match="undionly.kpxe: cannot be read: No such file"):
-        daemons.fill_tftp(tmp_path / "tftp", tmp_path, "http://192.0.2.1")
+        daemons.copy_boot_files_to_tftp(tmp_path / "tftp", tmp_path, "http://192.0.2.1")
 
 
 def test_nginx_listens_on_ipv6_where_the_kernel_has_it(tmp_path: Path, monkeypatch) -> None:

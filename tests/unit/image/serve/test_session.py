@@ -12,9 +12,9 @@ from image.serve.page import session
 
 
 def test_a_password_is_made_and_told_once(tmp_path: Path) -> None:
-    sessions, password = session.load(tmp_path, None)
+    sessions, password = session.load_sessions_and_password(tmp_path, None)
     assert sessions.right(password) and not sessions.right(password + "x")
-    again, told = session.load(tmp_path, None)
+    again, told = session.load_sessions_and_password(tmp_path, None)
     assert told == "" and again.right(password)
     assert again.valid(sessions.new())
     assert password not in (tmp_path / "password").read_text()
@@ -24,7 +24,7 @@ def test_a_password_is_made_and_told_once(tmp_path: Path) -> None:
 
 def test_a_password_that_was_given(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("word\n")
-    sessions, told = session.load(tmp_path, tmp_path / "file")
+    sessions, told = session.load_sessions_and_password(tmp_path, tmp_path / "file")
     assert sessions.right("word") and told == ""
     header = "Basic " + base64.b64encode(b"me:word").decode()
     assert sessions.right_header(header) and sessions.right_header(header)
@@ -38,20 +38,20 @@ def test_a_password_that_was_given(tmp_path: Path) -> None:
         assert not sessions.right_header(wrong)
     (tmp_path / "file").write_text("\n")
     with pytest.raises(SlipwayError):
-        session.load(tmp_path, tmp_path / "file")
+        session.load_sessions_and_password(tmp_path, tmp_path / "file")
 
 
 def test_sessions_survive_a_restart_and_end_with_the_password(tmp_path: Path) -> None:
     file = tmp_path / "file"
     file.write_text("word")
-    cookie = session.load(tmp_path, file)[0].new()
-    assert session.load(tmp_path, file)[0].valid(cookie)
+    cookie = session.load_sessions_and_password(tmp_path, file)[0].new()
+    assert session.load_sessions_and_password(tmp_path, file)[0].valid(cookie)
     file.write_text("another")
-    assert not session.load(tmp_path, file)[0].valid(cookie)
-    made = session.load(tmp_path, None)[0].new()
-    assert session.load(tmp_path, None)[0].valid(made)
+    assert not session.load_sessions_and_password(tmp_path, file)[0].valid(cookie)
+    made = session.load_sessions_and_password(tmp_path, None)[0].new()
+    assert session.load_sessions_and_password(tmp_path, None)[0].valid(made)
     (tmp_path / "password").unlink()
-    assert not session.load(tmp_path, None)[0].valid(made)
+    assert not session.load_sessions_and_password(tmp_path, None)[0].valid(made)
 
 
 def test_who_guesses_waits_longer_and_longer() -> None:
@@ -66,7 +66,7 @@ def test_who_guesses_waits_longer_and_longer() -> None:
 
 
 def test_cookies(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    sessions, _ = session.load(tmp_path, None)
+    sessions, _ = session.load_sessions_and_password(tmp_path, None)
     cookie = sessions.new()
     assert sessions.valid(cookie)
     for wrong in ("", "x", "..", cookie + "0", "9" + cookie, cookie.replace(".", "", 1), "\udcff"):

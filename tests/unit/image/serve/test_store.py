@@ -11,16 +11,16 @@ import pytest
 
 from image.serve import allocation
 from image.serve.preview import preview_answer
-from image.serve.store import Store, StoreError
+from image.serve.store import StateDatabase, StoreError
 from tests.places import DATA
 from tests.unit.image.serve.site import site
 
 
 def test_changes_are_there_after_opening_again(tmp_path: Path) -> None:
-    store = Store(tmp_path / "state.sqlite")
+    store = StateDatabase(tmp_path / "state.sqlite")
     assert store.change(lambda db: allocation.allocate_number(db, "a", 1)).result(30) == 1
     store.close()
-    store = Store(tmp_path / "state.sqlite")
+    store = StateDatabase(tmp_path / "state.sqlite")
     assert store.change(lambda db: allocation.allocate_number(db, "a", 1)).result(30) == 1
     assert store.change(lambda db: allocation.allocate_number(db, "a", 2)).result(30) == 2
     store.close()
@@ -28,7 +28,7 @@ def test_changes_are_there_after_opening_again(tmp_path: Path) -> None:
 
 
 def test_one_that_fails_leaves_no_trace(tmp_path: Path) -> None:
-    store = Store(tmp_path / "state.sqlite")
+    store = StateDatabase(tmp_path / "state.sqlite")
 
     def fails(db: sqlite3.Connection) -> None:
         allocation.allocate_number(db, "a", 1)
@@ -48,12 +48,12 @@ def test_one_that_fails_leaves_no_trace(tmp_path: Path) -> None:
 
 
 def test_another_version(tmp_path: Path) -> None:
-    Store(tmp_path / "state.sqlite").close()
+    StateDatabase(tmp_path / "state.sqlite").close()
     with sqlite3.connect(tmp_path / "state.sqlite") as db:
         db.execute("PRAGMA user_version = 99")
     db.close()
     with pytest.raises(StoreError, match="version 99"):
-        Store(tmp_path / "state.sqlite")
+        StateDatabase(tmp_path / "state.sqlite")
 
 
 def write_old_state(path: Path, version: int) -> None:
@@ -72,7 +72,7 @@ def write_old_state(path: Path, version: int) -> None:
         )
 
 
-def read_schema(store: Store) -> dict[str, list]:
+def read_schema(store: StateDatabase) -> dict[str, list]:
     """The columns of every table and index."""
     named = store.reader.execute("SELECT type, name FROM sqlite_schema WHERE sql IS NOT NULL")
     return {
@@ -84,12 +84,12 @@ def read_schema(store: Store) -> dict[str, list]:
 @pytest.mark.parametrize("version", [1, 2])
 def test_the_state_of_a_released_version_is_migrated(tmp_path: Path, version: int) -> None:
     write_old_state(tmp_path / "state.sqlite", version)
-    with closing(Store(tmp_path / "new.sqlite")) as new:
+    with closing(StateDatabase(tmp_path / "new.sqlite")) as new:
         current = read_schema(new)
     # In version 1 a MAC address belonged to one machine.
     share = "INSERT OR IGNORE INTO macs VALUES ('52:54:00:00:00:07', 8)"
     for _ in range(2):
-        with closing(Store(tmp_path / "state.sqlite")) as store:
+        with closing(StateDatabase(tmp_path / "state.sqlite")) as store:
             assert read_schema(store) == current
             store.change(lambda db: db.execute(share)).result(30)
             assert [row[0] for row in store.reader.execute("SELECT machine FROM macs")] == [7, 8]
@@ -113,7 +113,7 @@ def test_a_preview_reads_an_old_state_without_changing_it(tmp_path: Path, versio
 def test_the_state_has_a_size_limit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("image.serve.store.MAXIMUM_BYTES", 1 << 20)
     add = "INSERT INTO kits VALUES ('lab', 'node1', ?)"
-    with closing(Store(tmp_path / "state.sqlite")) as store:
+    with closing(StateDatabase(tmp_path / "state.sqlite")) as store:
         with pytest.raises(StoreError, match="full"):
             store.change(lambda db: db.execute(add, ("x" * (2 << 20),))).result(30)
         store.change(lambda db: db.execute(add, ("x",))).result(30)
@@ -122,11 +122,11 @@ def test_the_state_has_a_size_limit(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 def test_no_database(tmp_path: Path) -> None:
     (tmp_path / "state.sqlite").write_bytes(b"this is no database file, at all" * 99)
     with pytest.raises(StoreError, match="cannot be opened"):
-        Store(tmp_path / "state.sqlite")
+        StateDatabase(tmp_path / "state.sqlite")
 
 
 def test_addresses(tmp_path: Path) -> None:
-    store = Store(tmp_path / "state.sqlite")
+    store = StateDatabase(tmp_path / "state.sqlite")
 
     def address(machine: int, network: str = "192.0.2.0/29") -> str:
         return store.change(
@@ -146,7 +146,7 @@ def test_addresses(tmp_path: Path) -> None:
 
 
 def test_an_address_that_somebody_else_has_is_given_to_nobody(tmp_path: Path) -> None:
-    store = Store(tmp_path / "state.sqlite")
+    store = StateDatabase(tmp_path / "state.sqlite")
 
     def address(machine: int) -> str:
         return store.change(
@@ -154,7 +154,7 @@ def test_an_address_that_somebody_else_has_is_given_to_nobody(tmp_path: Path) ->
         ).result(30)
 
     def give_up(*found: str) -> None:
-        store.change(lambda db: allocation.withdraw_addresses(db, found)).result(30)
+        store.change(lambda db: allocation.exclude_conflicting_addresses(db, found)).result(30)
 
     assert [address(machine) for machine in (1, 2)] == ["192.0.2.1", "192.0.2.2"]
     give_up("192.0.2.1")
@@ -168,7 +168,7 @@ def test_an_address_that_somebody_else_has_is_given_to_nobody(tmp_path: Path) ->
 
 
 def test_the_smallest_networks(tmp_path: Path) -> None:
-    store = Store(tmp_path / "state.sqlite")
+    store = StateDatabase(tmp_path / "state.sqlite")
 
     def address(machine: int, network: str, first: int = 1) -> str:
         return store.change(
@@ -185,7 +185,7 @@ def test_the_smallest_networks(tmp_path: Path) -> None:
 
 
 def test_a_counter_begins_where_it_is_told_and_ends(tmp_path: Path) -> None:
-    store = Store(tmp_path / "state.sqlite")
+    store = StateDatabase(tmp_path / "state.sqlite")
 
     def count(machine: int, first: int) -> int:
         return store.change(lambda db: allocation.allocate_number(db, "a", machine, first)).result(
@@ -206,7 +206,7 @@ def test_a_counter_begins_where_it_is_told_and_ends(tmp_path: Path) -> None:
 
 
 def test_a_file_that_fails_loses_the_changes_that_wait_and_no_other(tmp_path: Path) -> None:
-    store = Store(tmp_path / "state.sqlite")
+    store = StateDatabase(tmp_path / "state.sqlite")
     running, gate = threading.Event(), threading.Event()
 
     def hold(db: sqlite3.Connection) -> bool:
@@ -230,7 +230,7 @@ def test_a_file_that_fails_loses_the_changes_that_wait_and_no_other(tmp_path: Pa
 
 def test_what_was_removed_is_not_in_the_file(tmp_path: Path) -> None:
     """And a change is on the disk when it is said to be."""
-    store = Store(tmp_path / "state.sqlite")
+    store = StateDatabase(tmp_path / "state.sqlite")
     for statement in ("CREATE TABLE kit AS SELECT 'a secret' AS text", "DELETE FROM kit"):
         store.change(lambda db, statement=statement: db.execute(statement).rowcount).result(30)
     settings = ("secure_delete", "synchronous", "foreign_keys", "journal_mode")

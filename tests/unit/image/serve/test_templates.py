@@ -4,8 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from image.serve.templates import TemplateProblem, locate_problems, merge_layers, render_tree
-from installer.answers.problems import KeyProblem
+from image.serve.templates import (
+    TemplateProblem,
+    map_problems_to_site_keys,
+    merge_layers,
+    render_tree,
+)
+from installer.answers.problems import KeyValidationProblem
 from installer.answers.schema_index import SchemaIndex
 
 LAYERS = [
@@ -41,14 +46,14 @@ def test_later_tables_win_key_by_key() -> None:
 
 def test_a_problem_is_where_its_value_came_from() -> None:
     paths = [("a", "kept"), ("a", "list", 0, "x"), ("a", "missing"), ("b",)]
-    problems = [KeyProblem(path, "is wrong") for path in paths]
+    problems = [KeyValidationProblem(path, "is wrong") for path in paths]
     found = [
-        KeyProblem(("answer", "a", "kept"), "is wrong"),
-        KeyProblem(("groups", 0, "a", "list", 0, "x"), "is wrong"),
+        KeyValidationProblem(("answer", "a", "kept"), "is wrong"),
+        KeyValidationProblem(("groups", 0, "a", "list", 0, "x"), "is wrong"),
     ]
-    assert list(locate_problems(problems, merge_layers(LAYERS), None)) == found
-    assert list(locate_problems(problems, merge_layers(LAYERS), ("here",))) == [
+    assert list(map_problems_to_site_keys(problems, merge_layers(LAYERS), None)) == found
+    assert list(map_problems_to_site_keys(problems, merge_layers(LAYERS), ("here",))) == [
         *found,
-        KeyProblem(("here",), "a.missing: is wrong"),
-        KeyProblem(("here",), "b: is wrong"),
+        KeyValidationProblem(("here",), "a.missing: is wrong"),
+        KeyValidationProblem(("here",), "b: is wrong"),
     ]

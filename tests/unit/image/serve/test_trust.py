@@ -134,7 +134,7 @@ def test_the_logs_of_all_machines_share_a_budget(make, monkeypatch):
 def expire_kit(server):
     """Replace the parts that are left with those of a kit that is eight days old."""
     made = datetime.datetime.now(datetime.UTC) - datetime.timedelta(days=8)
-    old = kit.create_kit("lab", ["node1", "node2"], {}, made)
+    old = kit.create_answer_cluster_sections("lab", ["node1", "node2"], {}, made)
     rows = [(part.table(), node) for node, part in old.items()]
     update = "UPDATE kits SET answer = ? WHERE node = ? AND answer != ''"
     server.do(lambda db: db.executemany(update, rows))
@@ -161,6 +161,8 @@ def test_an_expired_kit_in_use_needs_a_token_of_a_member(make, report):
         server.install(2)
     assert "slipway token create --node node2" in raised.value.hint
     now = datetime.datetime.now(datetime.UTC)
-    token = kit.create_kit("lab", ["node1", "node2"], {}, now)["node2"].token.encode()
+    token = kit.create_answer_cluster_sections("lab", ["node1", "node2"], {}, now)[
+        "node2"
+    ].token.encode()
     table = f'[[machines]]\nname = "b"\nmatch.mac = "{mac_of(2)}"\nanswer.cluster.token = "{token}"'
     assert make(CLUSTER + table).install(2)["cluster"] == {"mode": "join", "token": token}

@@ -16,7 +16,7 @@ from pydantic import SecretStr
 from installer.answers.fetch import (
     ALREADY_INSTALLED_STATUS,
     BOOT_FROM_DISK_BODY,
-    BootFromDiskError,
+    BootFromDiskRequested,
     fetch_answer,
 )
 from installer.answers.locations import AnswerServer, AnswerSourceError
@@ -95,7 +95,7 @@ def test_servers_of_plain_files_are_asked_with_get(status: int, told: list[str])
 def test_a_server_may_say_that_the_machine_has_a_node(told: list[str]) -> None:
     said = json.dumps(BOOT_FROM_DISK_BODY | {"more": 1}).encode()
     with serving(reply(ALREADY_INSTALLED_STATUS, said)) as server:
-        with pytest.raises(BootFromDiskError):
+        with pytest.raises(BootFromDiskRequested):
             fetch_answer(plain(server.port), IDENTITY, told.append, QUICK)
 
 

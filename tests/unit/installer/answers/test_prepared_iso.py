@@ -74,7 +74,7 @@ def test_plain_http_needs_the_command_line() -> None:
 
 
 def test_without_the_file_nothing_was_prepared(tmp_path: Path) -> None:
-    assert prepared_iso.read_prepared_source(tmp_path / "source.toml") == PreparedSource()
+    assert prepared_iso.read_embedded_answer_location(tmp_path / "source.toml") == PreparedSource()
 
 
 @pytest.mark.parametrize(
@@ -84,7 +84,7 @@ def test_without_the_file_nothing_was_prepared(tmp_path: Path) -> None:
 def test_settings_of_another_kind_are_refused(content: bytes, tmp_path: Path) -> None:
     (tmp_path / "source.toml").write_bytes(content)
     with pytest.raises(AnswerSourceError, match="is damaged or was written by another") as caught:
-        prepared_iso.read_prepared_source(tmp_path / "source.toml")
+        prepared_iso.read_embedded_answer_location(tmp_path / "source.toml")
     assert str(tmp_path) in str(caught.value)
     assert "geheim" not in str(caught.value)
 

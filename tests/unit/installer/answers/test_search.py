@@ -14,8 +14,12 @@ import pytest
 from agent.core.errors import CommandFailed
 from agent.core.process import run
 from installer.answers import search
-from installer.answers.discovery import DiscoveredServer, parse_dhcp_options, query_dns_records
-from installer.answers.host_identity import build_host_identity
+from installer.answers.discovery import (
+    DiscoveredServer,
+    discover_answer_server_by_dns,
+    parse_dhcp_options,
+)
+from installer.answers.host_identity import build_answer_request_body
 from installer.answers.locations import AnswerSourceError
 from installer.answers.problems import AnswerError
 from installer.answers.search import SearchEnvironment, find_answer, find_device_by_label
@@ -295,7 +299,7 @@ def test_leases_without_the_options(shown: str) -> None:
 
 def test_without_networkmanager_there_is_no_lease(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("agent.core.process.ENVIRONMENT", {"PATH": "/nonexistent"})
-    assert search.query_dhcp_options() is None
+    assert search.discover_answer_server_by_dhcp() is None
 
 
 def test_asks_for_records_in_each_search_domain() -> None:
@@ -304,7 +308,7 @@ def test_asks_for_records_in_each_search_domain() -> None:
         "slipway-answer-cert-fingerprint.b.example.com.": (f'"{DIGEST}"',),
     }
     with name_server(records, ["a.example.com", "b.example.com"]) as resolver:
-        assert query_dns_records(resolver) == DiscoveredServer(
+        assert discover_answer_server_by_dns(resolver) == DiscoveredServer(
             "https://answers.example.com/a", DIGEST
         )
 
@@ -312,13 +316,15 @@ def test_asks_for_records_in_each_search_domain() -> None:
 def test_takes_the_record_of_the_proxmox_installer() -> None:
     records = {"proxmox-auto-installer.example.com.": ('"https://pdm.example.com"',)}
     with name_server(records, ["example.com"]) as resolver:
-        assert query_dns_records(resolver) == DiscoveredServer("https://pdm.example.com", "")
+        assert discover_answer_server_by_dns(resolver) == DiscoveredServer(
+            "https://pdm.example.com", ""
+        )
 
 
 @pytest.mark.parametrize("search", [[], ["example.com"]])
 def test_without_records_there_is_no_hint(search: list[str]) -> None:
     with name_server({}, search) as resolver:
-        assert query_dns_records(resolver) is None
+        assert discover_answer_server_by_dns(resolver) is None
 
 
 def test_the_identity_has_the_fields_that_answer_servers_know() -> None:
@@ -329,7 +335,7 @@ def test_the_identity_has_the_fields_that_answer_servers_know() -> None:
         disks=(Disk(name="sda", path="/dev/sda", size_bytes=10**9, serial="D1"),),
         interfaces=(NetworkInterface(name="eno1", mac="b4:2e:99:ac:ad:b4"),),
     )
-    document = build_host_identity(inventory)
+    document = build_answer_request_body(inventory)
     assert document["$schema"] == {"version": "1.0"}
     assert document["dmi"] == {
         "system": {"serial": "S1"},

@@ -16,14 +16,14 @@ from installer.core.medium import (
     PATHS_ON_MEDIUM,
     TEMPLATE_IMAGE,
     ZFS_IMAGE,
-    InstallationMedium,
-    read_medium,
+    MediumManifest,
+    read_medium_manifest,
 )
 from tests.unit.installer.answers.servers import cut, reply, serving
 
 
 @pytest.fixture
-def medium(tmp_path: Path) -> InstallationMedium:
+def medium(tmp_path: Path) -> MediumManifest:
     files = {}
     for name, on_medium in PATHS_ON_MEDIUM.items():
         content = name.encode() * 1000
@@ -39,17 +39,17 @@ def medium(tmp_path: Path) -> InstallationMedium:
     }
     (tmp_path / "medium.json").write_text(json.dumps(description))
     (tmp_path / "cmdline").write_text("BOOT_IMAGE=/live/vmlinuz boot=live\n")
-    return read_medium(tmp_path / "medium.json", tmp_path / "cmdline")
+    return read_medium_manifest(tmp_path / "medium.json", tmp_path / "cmdline")
 
 
-def test_a_good_medium_passes_and_tells_its_progress(medium: InstallationMedium) -> None:
+def test_a_good_medium_passes_and_tells_its_progress(medium: MediumManifest) -> None:
     seen: list[tuple[int, int]] = []
     medium.verify(lambda done, total: seen.append((done, total)))
     assert seen[-1][0] == seen[-1][1] == sum(f.size_bytes for f in medium.files.values())
 
 
 @pytest.mark.parametrize("name", PATHS_ON_MEDIUM)
-def test_one_flipped_bit_is_found(medium: InstallationMedium, name: str) -> None:
+def test_one_flipped_bit_is_found(medium: MediumManifest, name: str) -> None:
     content = bytearray(medium.path(name).read_bytes())
     content[len(content) // 2] ^= 1
     medium.path(name).write_bytes(content)
@@ -60,20 +60,20 @@ def test_one_flipped_bit_is_found(medium: InstallationMedium, name: str) -> None
 
 def test_without_a_description_this_is_no_medium(tmp_path: Path) -> None:
     with pytest.raises(SlipwayError, match="not a Slipway installation medium"):
-        read_medium(tmp_path / "missing.json")
+        read_medium_manifest(tmp_path / "missing.json")
 
 
-def from_network(medium: InstallationMedium, port: int) -> InstallationMedium:
+def from_network(medium: MediumManifest, port: int) -> MediumManifest:
     """The medium as a machine has it that started over the network: the rest is on a server."""
     command_line = medium.folder / "cmdline"
     tree = f"http://127.0.0.1:{port}/netboot"
     command_line.write_text(f"boot=live slipway.medium={tree}/ slipway.medium-sha256=00\n")
     for name in (KERNEL, INITRD, ZFS_IMAGE, TEMPLATE_IMAGE):
         medium.path(name).unlink()
-    return read_medium(medium.folder / "medium.json", command_line)
+    return read_medium_manifest(medium.folder / "medium.json", command_line)
 
 
-def test_what_is_not_here_is_fetched_from_the_tree(medium: InstallationMedium) -> None:
+def test_what_is_not_here_is_fetched_from_the_tree(medium: MediumManifest) -> None:
     content = medium.path(KERNEL).read_bytes()
     with serving(cut(content), reply(503), reply(200, content)) as server:
         remote = from_network(medium, server.port)
@@ -87,7 +87,7 @@ def test_what_is_not_here_is_fetched_from_the_tree(medium: InstallationMedium) -
     assert seen[-1][0] == sum(medium.files[name].size_bytes for name in (KERNEL, NODE_IMAGE))
 
 
-def test_a_file_of_another_build_is_refused(medium: InstallationMedium) -> None:
+def test_a_file_of_another_build_is_refused(medium: MediumManifest) -> None:
     with serving(reply(200, b"another kernel")) as server:
         remote = from_network(medium, server.port)
         with pytest.raises(SlipwayError, match="SHA-256") as caught:
@@ -96,14 +96,14 @@ def test_a_file_of_another_build_is_refused(medium: InstallationMedium) -> None:
     assert list(remote.path(KERNEL).parent.iterdir()) == [remote.path(NODE_IMAGE)]
 
 
-def test_a_file_that_the_server_does_not_have(medium: InstallationMedium) -> None:
+def test_a_file_that_the_server_does_not_have(medium: MediumManifest) -> None:
     with serving(reply(404)) as server:
         with pytest.raises(SlipwayError, match="HTTP status 404"):
             from_network(medium, server.port).obtain([ZFS_IMAGE])
     assert len(server.asked) == 1
 
 
-def test_nothing_is_fetched_for_a_medium_of_its_own(medium: InstallationMedium) -> None:
+def test_nothing_is_fetched_for_a_medium_of_its_own(medium: MediumManifest) -> None:
     medium.path(KERNEL).unlink()
     medium.obtain([KERNEL])
     with pytest.raises(OSError, match="No such file"):

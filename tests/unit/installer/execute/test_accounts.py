@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from agent.core.errors import CommandFailed, SlipwayError
-from installer.execute.accounts import add_user, check_accounts
+from installer.execute.accounts import add_user, check_accounts_can_be_created
 from installer.execute.files import write_files
 from installer.plan.model import AddUser, PlannedFile
 from tests.unit.installer.plan.test_plan_files import KEY, answer, files
@@ -69,15 +69,15 @@ def test_sudo_accepts_only_files_that_nobody_else_changes(target: Path) -> None:
 
 
 def test_accounts_that_can_be_created() -> None:
-    check_accounts([user("ann", "sudo"), user("bob", "sudo", "ann")])
+    check_accounts_can_be_created([user("ann", "sudo"), user("bob", "sudo", "ann")])
 
 
 @pytest.mark.parametrize("name", ["daemon", "sudo", "ann"])
 def test_names_that_are_taken(name: str) -> None:
     with pytest.raises(SlipwayError, match=f"a system account or group named {name}"):
-        check_accounts([user("ann"), user(name)])
+        check_accounts_can_be_created([user("ann"), user(name)])
 
 
 def test_groups_that_the_node_does_not_have() -> None:
     with pytest.raises(SlipwayError, match="users: ann: the node has no group admins, wheels"):
-        check_accounts([user("ann", "wheels", "sudo", "admins")])
+        check_accounts_can_be_created([user("ann", "wheels", "sudo", "admins")])

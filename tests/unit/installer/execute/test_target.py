@@ -11,7 +11,7 @@ import pytest
 
 from agent.core.errors import CommandFailed
 from agent.core.process import run
-from installer.core.medium import InstallationMedium
+from installer.core.medium import MediumManifest
 from installer.execute.target import install_boot_loader, run_in_target
 from installer.plan.model import CopyLog, InstallBootLoader, RunInTarget, SetPassword
 from installer.plan.planner import collect_secrets, make_plan
@@ -94,10 +94,10 @@ def test_a_disk_starts_what_the_target_has_and_what_is_written_out(
     monkeypatch.setattr("installer.execute.target.run", done.append)
     monkeypatch.setattr("installer.execute.target.update_esp", lambda *how: done.append(how))
     monkeypatch.setattr(
-        "installer.execute.target.add_firmware_entry", lambda _, stay_first: str(stay_first)
+        "installer.execute.target.add_uefi_boot_entry", lambda _, stay_first: str(stay_first)
     )
     (action,) = (action for action in plan.actions if isinstance(action, InstallBootLoader))
-    medium = InstallationMedium(version="1", kernel_version="6.12.1", files={})
+    medium = MediumManifest(version="1", kernel_version="6.12.1", files={})
     assert install_boot_loader(action, medium, tmp_path) == "False"
     from_network = medium.model_copy(update={"source": "http://192.0.2.1/netboot"})
     assert install_boot_loader(action, from_network, tmp_path) == "True"

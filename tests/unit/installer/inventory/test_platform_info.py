@@ -15,8 +15,8 @@ from installer.inventory.platform_info import (
     LSCPU_COMMAND,
     parse_cpu,
     parse_memory_mib,
+    read_boot_mode_and_secure_boot,
     read_dmi,
-    read_firmware,
 )
 from installer.inventory.probe import read_inventory
 from installer.inventory.udev import parse_udev_database
@@ -31,15 +31,15 @@ def _write(path: Path, content: bytes) -> None:
 
 
 def test_firmware(tmp_path: Path) -> None:
-    assert read_firmware(tmp_path) == FirmwareInfo(mode="bios", secure_boot=None)
+    assert read_boot_mode_and_secure_boot(tmp_path) == FirmwareInfo(mode="bios", secure_boot=None)
     (tmp_path / "firmware/efi").mkdir(parents=True)
-    assert read_firmware(tmp_path) == FirmwareInfo(mode="uefi", secure_boot=False)
+    assert read_boot_mode_and_secure_boot(tmp_path) == FirmwareInfo(mode="uefi", secure_boot=False)
     _write(tmp_path / VARIABLE, b"\6\0\0\0\1")
     for known in (True, False):
         secure = FirmwareInfo(mode="uefi", secure_boot=True, site_modules=known)
-        assert read_firmware(tmp_path, lambda known=known: known) == secure
+        assert read_boot_mode_and_secure_boot(tmp_path, lambda known=known: known) == secure
     _write(tmp_path / VARIABLE, b"\6\0\0\0\0")
-    assert read_firmware(tmp_path) == FirmwareInfo(mode="uefi", secure_boot=False)
+    assert read_boot_mode_and_secure_boot(tmp_path) == FirmwareInfo(mode="uefi", secure_boot=False)
 
 
 def test_dmi_is_values_by_file_name(tmp_path: Path) -> None:

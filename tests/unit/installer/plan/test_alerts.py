@@ -9,7 +9,7 @@ import pytest
 from agent.alerts import settings
 from agent.alerts.settings import AlertSettings
 from installer.answers.alerts import Alerts
-from installer.plan.alerts import build_alerts_secret, plan_alerts_file
+from installer.plan.alerts import plan_alerts_file, serialize_alert_settings
 from tests.unit.installer.answers.files import MINIMAL, load
 
 ALL = {
@@ -46,7 +46,7 @@ def test_the_node_reads_what_was_answered(given: dict[str, object], tmp_path: Pa
     (action,) = plan_alerts_file(table)
     assert (action.kind, action.path) == ("write-secret", "/etc/slipway/alerts.json")
     path = tmp_path / "alerts.json"
-    path.write_text(build_alerts_secret(table)[action.secret].get_secret_value())
+    path.write_text(serialize_alert_settings(table)[action.secret].get_secret_value())
     expected = {name.replace("-", "_"): value for name, value in given.items()}
     if "smarthost-fingerprint" in given:
         expected["smarthost_fingerprint"] = "ab" * 32
@@ -55,4 +55,4 @@ def test_the_node_reads_what_was_answered(given: dict[str, object], tmp_path: Pa
 
 def test_without_a_table_there_is_no_file() -> None:
     assert load(MINIMAL).answer.alerts is None
-    assert (list(plan_alerts_file(None)), build_alerts_secret(None)) == ([], {})
+    assert (list(plan_alerts_file(None)), serialize_alert_settings(None)) == ([], {})

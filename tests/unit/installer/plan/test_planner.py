@@ -21,7 +21,7 @@ from installer.plan.model import (
     InstallBootLoader,
     SetPassword,
     UnpackImage,
-    WriteFirstBoot,
+    WriteFirstBootProgram,
     WriteSecret,
 )
 from installer.plan.planner import collect_secrets, make_plan
@@ -161,7 +161,7 @@ def test_the_passwords_of_other_accounts_as_they_were_given() -> None:
 def test_the_program_of_the_first_boot(table: dict[str, str], source: str, enabled: bool) -> None:
     """The agent starts one that waits for the whole node; systemd the others."""
     made = plan(MINIMAL | {"first-boot": table})
-    (action,) = (x for x in made.actions if isinstance(x, WriteFirstBoot))
+    (action,) = (x for x in made.actions if isinstance(x, WriteFirstBootProgram))
     assert action.source == source
     *links, unit = (x for x in made.files if x.path.endswith("/slipway-first-boot.service"))
     assert Path(unit.path).parent == Path("/etc/systemd/system") and action.path in unit.content

@@ -34,7 +34,7 @@ KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh
 
 
 def make_kit(addresses=ADDRESSES, age=timedelta()):
-    made = kit.create_kit("lab", list(ADDRESSES), addresses, NOW - age)
+    made = kit.create_answer_cluster_sections("lab", list(ADDRESSES), addresses, NOW - age)
     return {node: tomllib.loads(part.table())["cluster"] for node, part in made.items()}
 
 
@@ -195,9 +195,12 @@ def test_a_password_in_an_address_is_shown_nowhere_and_reaches_the_agent(tmp_pat
     assert "templates.sources[0].url" in prepare.find_secret_keys(answer.model_dump(by_alias=True))
     sources = config.parse(files_of(answer)[str(config.PATH)]).templates.sources
     logins = tmp_path / "logins.json"
-    assert template_logins.add_logins(sources, logins)[0].url == "https://example.org/a@b"
+    assert (
+        template_logins.apply_stored_credentials(sources, logins)[0].url
+        == "https://example.org/a@b"
+    )
     logins.write_text(collect_secrets(answer)["template logins"].get_secret_value())
-    assert template_logins.add_logins(sources, logins)[0].url == url
+    assert template_logins.apply_stored_credentials(sources, logins)[0].url == url
 
 
 @pytest.mark.parametrize(("given", "passed"), [('a="b"', "a=b"), ("\\_SB", "_SB"), ("a'", "a")])

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.core.consoles import Consoles
+from agent.core.consoles import MultiConsoleWriter
 from agent.core.errors import SlipwayError
 from installer.report.events import Event, EventReporter
 from installer.report.text_listeners import ConsoleListener, format_event, log_event
@@ -104,7 +104,7 @@ def test_consoles_show_what_is_new(tmp_path: Path) -> None:
     (tmp_path / "active").write_text("ttyS0\n")
     os.mkfifo(tmp_path / "ttyS0")
     reader = os.open(tmp_path / "ttyS0", os.O_RDONLY | os.O_NONBLOCK)
-    report = EventReporter([ConsoleListener(Consoles(tmp_path / "active", tmp_path))])
+    report = EventReporter([ConsoleListener(MultiConsoleWriter(tmp_path / "active", tmp_path))])
     with pytest.raises(SlipwayError), report.step("unpack"):
         report.message("slow disk")
         raise SlipwayError("no", hint="try again")

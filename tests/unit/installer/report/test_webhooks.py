@@ -13,7 +13,7 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from image.tryout.wait import wait_until
-from installer.answers.host_identity import build_host_identity
+from installer.answers.host_identity import build_answer_request_body
 from installer.answers.schema import Answer
 from installer.report.events import Event, EventReporter
 from installer.report.webhooks import MAX_LOG_BYTES, Webhooks, find_secrets, open_webhooks
@@ -25,7 +25,7 @@ PASSWORD = MINIMAL["global"]["root-password"]
 USER_PASSWORD = "battery staple"
 TOKEN = "per-machine-token"
 NODE = {"$schema": {"version": "1.2"}, "fqdn": "node1.example.com"}
-MACHINE = build_host_identity(machine(disk("sda")))
+MACHINE = build_answer_request_body(machine(disk("sda")))
 AMPLE = 30.0
 
 
@@ -75,7 +75,7 @@ def test_start_and_success_are_told(log_path: Path, told: list[Event]) -> None:
 
 
 def test_success_tells_of_the_node_on_the_disks(log_path: Path) -> None:
-    found = iter([MACHINE, build_host_identity(machine(disk("sda", node="a")))])
+    found = iter([MACHINE, build_answer_request_body(machine(disk("sda", node="a")))])
     with serving(reply(200)) as server:
         with open_webhooks(
             answer(webhook=own(server)), lambda: next(found), log_path, EventReporter()

@@ -25,7 +25,7 @@ from installer.rescue.plan import (
     plan_read_only_mount,
     plan_storage_activation,
 )
-from installer.session.protocol import RescueCommand, ShutDown
+from installer.session.protocol import RebootOrPowerOff, RescueCommand
 from tests.places import DATA
 from tests.unit.installer.hall import Hall
 from tests.unit.installer.plan.storage.machines import content, disk, machine
@@ -179,13 +179,13 @@ def test_a_restart_lets_go_first(hall: Hall, monkeypatch: pytest.MonkeyPatch, bu
         if busy:
             raise SlipwayError("zpool ended with status 1")
 
-    monkeypatch.setattr(execute, "release_disks", end)
+    monkeypatch.setattr(execute, "unmount_and_deactivate_storage", end)
     ask(hall, "find")
-    assert not hall.ask(ShutDown(mode="reboot")).error
+    assert not hall.ask(RebootOrPowerOff(mode="reboot")).error
     assert hall.machine.done[-1] == "end"
-    assert hall.session.orders.get_nowait() == ShutDown(mode="reboot")
+    assert hall.session.orders.get_nowait() == RebootOrPowerOff(mode="reboot")
 
 
 def test_the_id_of_the_host_that_a_pool_belongs_to() -> None:
-    assert execute.parse_host_id((DATA / "zfs/label").read_text()) == 1645447489
-    assert execute.parse_host_id("failed to unpack label 0\n") == 0
+    assert execute.parse_zfs_host_id((DATA / "zfs/label").read_text()) == 1645447489
+    assert execute.parse_zfs_host_id("failed to unpack label 0\n") == 0

@@ -16,15 +16,15 @@ from installer.session.draft import (
 )
 from installer.session.protocol import (
     AttachFrontEnd,
-    EditSettings,
     ExportAnswerFile,
-    ImportKeys,
+    ImportSshKeys,
     InstallationFailure,
+    RebootOrPowerOff,
     RetryInstallation,
+    ReturnToSettings,
     SendLog,
     SetDraftValue,
     SetPassword,
-    ShutDown,
     StartInstallation,
 )
 from tests.unit.installer.answers.files import MINIMAL, load
@@ -108,8 +108,8 @@ def test_nothing_is_started_twice_or_changed_meanwhile(hall: Hall) -> None:
     assert not hall.ask(order).error
     assert hall.ask(order).error
     assert hall.ask(SetDraftValue(path=("global", "fqdn"), value="x.example.com")).error
-    assert hall.ask(ShutDown(mode="reboot")).error
-    assert hall.ask(EditSettings()).error
+    assert hall.ask(RebootOrPowerOff(mode="reboot")).error
+    assert hall.ask(ReturnToSettings()).error
     assert hall.session.orders.qsize() == 1
 
 
@@ -121,7 +121,7 @@ def test_after_a_failure(hall: Hall) -> None:
     assert hall.state()["stage"] == "failed"
     assert not hall.ask(RetryInstallation(begin="beginning")).error
     hall.session.fail(InstallationFailure(message="is gone"))
-    assert not hall.ask(EditSettings()).error
+    assert not hall.ask(ReturnToSettings()).error
     assert hall.state()["stage"] == "choosing" and hall.state()["failure"] is None
     assert hall.session.draft["global"]["root-password-hashed"] == HASH
 
@@ -151,7 +151,7 @@ def test_the_answer_file_is_valid_and_carries_no_consent(hall: Hall) -> None:
 def test_keyboard_keys_and_log(hall: Hall) -> None:
     hall.ask(SetDraftValue(path=("global", "keyboard"), value="de"))
     assert hall.machine.done[-1] == "keyboard de"
-    assert hall.ask(ImportKeys(source="gh:somebody")).result == {"keys": 1}
+    assert hall.ask(ImportSshKeys(source="gh:somebody")).result == {"keys": 1}
     assert len(hall.session.draft["global"]["root-ssh-keys"]) == 1
     assert hall.ask(SendLog()).error
 
@@ -190,7 +190,7 @@ def test_a_defect_is_told_and_ends_nothing(hall: Hall, monkeypatch: pytest.Monke
 def test_nobody_ends_what_needs_nobody() -> None:
     hall = Hall()
     hall.session.update(stage="looking")
-    assert hall.ask(ShutDown(mode="reboot")).error
+    assert hall.ask(RebootOrPowerOff(mode="reboot")).error
     assert hall.session.orders.empty() and hall.session.state.stage == "looking"
 
 

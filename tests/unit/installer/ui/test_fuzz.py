@@ -13,9 +13,9 @@ from installer.rescue.plan import InstalledSystem
 from installer.session import rescue
 from installer.session.protocol import (
     InstallationFailure,
+    RebootOrPowerOff,
     RescueCommand,
     SetPassword,
-    ShutDown,
     StartInstallation,
 )
 from installer.session.session import Session
@@ -101,7 +101,7 @@ def monkey(hall: Hall, monkeypatch: pytest.MonkeyPatch) -> Monkey:
     # The real one would look at this machine.
     monkeypatch.setattr(rescue, "execute_rescue_command", look)
     monkeypatch.setattr(
-        rescue, "release_installed_system", lambda session: session.update(systems=(), found=False)
+        rescue, "unmount_rescued_system", lambda session: session.update(systems=(), found=False)
     )
     assert not hall.ask(SetPassword.model_validate({"password": PASSWORD})).error
     assert hall.session.state.plan
@@ -145,4 +145,4 @@ def find_the_way_out(monkey: Monkey) -> None:
     page = monkey.dialogue.page()
     assert page.name == "menu"
     presses = [x.press for x in page.fields if isinstance(x, Button)]
-    assert (ShutDown(mode="reboot"),) in presses
+    assert (RebootOrPowerOff(mode="reboot"),) in presses

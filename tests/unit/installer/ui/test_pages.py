@@ -8,13 +8,13 @@ import pytest
 
 from installer.report.events import INSTALLATION_STEP, PLANNING_STEP, EventReporter
 from installer.session.protocol import (
-    EditSettings,
     InstallationFailure,
     InstalledSystem,
+    RebootOrPowerOff,
     RetryInstallation,
+    ReturnToSettings,
     SessionStage,
     SetDraftValue,
-    ShutDown,
     SshCredentials,
     StartInstallation,
 )
@@ -279,8 +279,8 @@ def test_a_failure_says_what_why_and_what_to_try(hall: Hall) -> None:
     assert presses["retry"] == (RetryInstallation(),) and presses["over"] == (
         RetryInstallation(begin="beginning"),
     )
-    assert presses["choose"] == (EditSettings(), GoToPage("hardware"))
-    assert presses["reboot"] == (ShutDown(mode="reboot"),)
+    assert presses["choose"] == (ReturnToSettings(), GoToPage("hardware"))
+    assert presses["reboot"] == (RebootOrPowerOff(mode="reboot"),)
     hall.session.fail(failure.model_copy(update={"retry": False}))
     assert not any(x.name == "retry" for x in person.page().fields)
 

@@ -6,7 +6,7 @@ from itertools import permutations
 
 import pytest
 
-from agent.cluster.clock.vote import Reading, elect_offset
+from agent.cluster.clock.vote import MemberClockSample, elect_offset
 
 HOURS = 8 * 3600
 
@@ -27,5 +27,8 @@ HOURS = 8 * 3600
     ],
 )
 def test_the_elected_offset(unverified, verified, members, elected) -> None:
-    readings = [*(Reading(x, 0) for x in unverified), *(Reading(x, 10) for x in verified)]
+    readings = [
+        *(MemberClockSample(x, 0) for x in unverified),
+        *(MemberClockSample(x, 10) for x in verified),
+    ]
     assert {elect_offset(order, members) for order in permutations(readings)} == {elected}

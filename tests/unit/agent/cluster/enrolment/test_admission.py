@@ -9,15 +9,15 @@ import pytest
 from agent.cluster.enrolment import admission
 from agent.cluster.enrolment_protocol import EnrolCommand, EnrolmentResponse
 from agent.cluster.trust import authority, records, token
-from agent.cluster.trust.records import Enrolment, TrustRecords
-from agent.cluster.view import MemberView, parse_controller_and_online, parse_device_vote
+from agent.cluster.trust.records import PendingEnrolment, TrustRecords
+from agent.cluster.view import MembershipSnapshot, parse_controller_and_online, parse_device_vote
 from tests.unit.agent.cluster.shared import Memory
 
 NOW = 1_800_000_000
 KEY = authority.new_key().public_key()
 MADE = token.issue_token(["192.0.2.1:2226"], "ab" * 32, NOW + 60, "node3")
 MEMBERS = {"node1": ("192.0.2.1", "198.51.100.1"), "node2": ("192.0.2.2", "198.51.100.2")}
-VIEW = MemberView("node1", True, "node1", frozenset(MEMBERS), MEMBERS)
+VIEW = MembershipSnapshot("node1", True, "node1", frozenset(MEMBERS), MEMBERS)
 REQUEST = EnrolCommand(
     id=MADE.id,
     secret=MADE.secret,
@@ -33,14 +33,14 @@ def known(*, replace_member: bool = False, **texts: str) -> TrustRecords:
 
 
 def answer(
-    view: MemberView, request: EnrolCommand, now: float = NOW, *, replaces: bool = False
+    view: MembershipSnapshot, request: EnrolCommand, now: float = NOW, *, replaces: bool = False
 ) -> object:
     return admission.decide_enrolment(view, known(replace_member=replaces), request, now)
 
 
 def test_a_good_token_is_bound_to_the_nodes_key() -> None:
     made = answer(VIEW, REQUEST)
-    assert isinstance(made, Enrolment)
+    assert isinstance(made, PendingEnrolment)
     assert (made.node, made.key_digest) == ("node3", authority.key_digest(KEY))
     assert made.expires == NOW + records.OPEN_SECONDS
 
@@ -71,7 +71,7 @@ def test_only_a_member_that_is_off_can_be_replaced(online: bool, allowed: bool) 
     members = {**MEMBERS, "node3": ("192.0.2.3", "198.51.100.3")}
     here = frozenset(members if online else MEMBERS)
     made = answer(replace(VIEW, members=members, online=here), REQUEST, replaces=True)
-    assert isinstance(made, Enrolment) is allowed
+    assert isinstance(made, PendingEnrolment) is allowed
 
 
 @pytest.mark.parametrize("addresses", [["192.0.2.3"], ["192.0.2.1", "198.51.100.3"]])
@@ -126,32 +126,34 @@ def test_whether_the_device_votes(row: str, votes: bool) -> None:
 
 def opened() -> TrustRecords:
     shared = Memory()
-    mark = Enrolment("node3", authority.key_digest(KEY), NOW + 100, False)
+    mark = PendingEnrolment("node3", authority.key_digest(KEY), NOW + 100, False)
     records.consume_token(shared, MADE.id, mark)
     return TrustRecords(shared.texts())
 
 
 def test_a_node_is_added_once_its_enrolment_is_open() -> None:
     digest = authority.key_digest(KEY)
-    assert admission.decide_addition(VIEW, opened(), MADE.id, "node3", digest) is True
+    assert admission.decide_add_node_request(VIEW, opened(), MADE.id, "node3", digest) is True
     for other in (
         (MADE.id, "node3", "0" * 64),
         (MADE.id, "node4", digest),
         ("0" * 16, "node3", digest),
     ):
-        made = admission.decide_addition(VIEW, opened(), *other)
+        made = admission.decide_add_node_request(VIEW, opened(), *other)
         assert isinstance(made, EnrolmentResponse) and made.status == 403
 
 
 def test_a_member_that_asks_again_is_told_it_is_one() -> None:
     members = {**MEMBERS, "node3": ("192.0.2.3", "198.51.100.3")}
     view = replace(VIEW, members=members, online=frozenset(members))
-    assert admission.decide_addition(view, TrustRecords({}), MADE.id, "node3", "") is False
+    assert admission.decide_add_node_request(view, TrustRecords({}), MADE.id, "node3", "") is False
 
 
 def test_nobody_is_added_while_a_member_is_off() -> None:
     view = replace(VIEW, online=frozenset({"node1"}))
-    made = admission.decide_addition(view, opened(), MADE.id, "node3", authority.key_digest(KEY))
+    made = admission.decide_add_node_request(
+        view, opened(), MADE.id, "node3", authority.key_digest(KEY)
+    )
     assert (
         isinstance(made, EnrolmentResponse) and made.status == 503 and "node2" in (made.error or "")
     )
@@ -179,10 +181,14 @@ def test_a_node_is_told_why_not() -> None:
     assert error(asking("192.0.2.3")) == "the cluster has 2 links, the node has 1"
     assert error(asking(*MEMBERS["node2"])) == "a member has the address 192.0.2.2"
     assert "member already" in error(answer(replace(VIEW, members={"node3": ()}), REQUEST))
-    assert "no enrolment" in error(admission.decide_addition(VIEW, known(), MADE.id, "node3", ""))
+    assert "no enrolment" in error(
+        admission.decide_add_node_request(VIEW, known(), MADE.id, "node3", "")
+    )
     off = replace(VIEW, online=frozenset())
     asked = (opened(), MADE.id, "node3", authority.key_digest(KEY))
-    assert error(admission.decide_addition(off, *asked)) == "members are offline: node1, node2"
+    assert (
+        error(admission.decide_add_node_request(off, *asked)) == "members are offline: node1, node2"
+    )
     assert "renew-authority" in error(admission.check_can_sign(VIEW, TrustRecords({})))
     assert "signs" in error(admission.check_can_sign(elsewhere, known()))
     assert "is the controller" in error(admission.check_can_add(elsewhere))

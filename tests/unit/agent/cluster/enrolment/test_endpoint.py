@@ -26,9 +26,9 @@ from agent.cluster.enrolment import admission, application, server
 from agent.cluster.enrolment.rate_limit import RateLimit
 from agent.cluster.enrolment_protocol import (
     MAXIMUM_BYTES,
-    DeviceCertificateCommand,
     EnrolmentMessage,
     EnrolmentResponse,
+    QdeviceCertificateCommand,
 )
 from agent.cluster.trust import authority
 from agent.core.errors import SlipwayError
@@ -256,8 +256,8 @@ def test_pcs_on_this_machine_is_told_the_devices_certificates(tmp_path: Path) ->
             assert said(how, path, "127.0.0.1") == (200, base64.b64encode(b"PEM"))
             assert said(how, path, "127.0.0.2")[0] == 404
     assert asked == [
-        DeviceCertificateCommand(which="authority"),
-        DeviceCertificateCommand(which="cluster"),
+        QdeviceCertificateCommand(which="authority"),
+        QdeviceCertificateCommand(which="cluster"),
     ]
 
 
@@ -281,7 +281,7 @@ def test_connections_that_were_too_many_or_failed_leave_their_place(
 
 def test_a_full_line_is_told_to_come_again() -> None:
     async def all_at_once() -> list[EnrolmentResponse]:
-        queue, places = application.RequestQueue(), application.WORKERS + application.WAITING
+        queue, places = application.ConcurrencyLimiter(), application.WORKERS + application.WAITING
         asked = (queue.run(asyncio.sleep(0, EnrolmentResponse())) for _ in range(places + 1))
         return [
             *await asyncio.gather(*asked),

@@ -13,14 +13,14 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from agent.cluster.enrolment import admission, privileged_helper, signer
-from agent.cluster.enrolment.privileged_helper import PrivilegedHelper, respond_safely
+from agent.cluster.enrolment.privileged_helper import PrivilegedHelper, respond_with_masked_errors
 from agent.cluster.enrolment_protocol import (
     AddNodeCommand,
-    CheckGuestsCommand,
-    DeviceCertificateCommand,
+    CheckGuestNamesCommand,
     EnrolCommand,
     EnrolmentMessage,
     EnrolmentResponse,
+    QdeviceCertificateCommand,
     RenewCommand,
 )
 from agent.cluster.pacemaker.pcs import Pcsd
@@ -72,7 +72,7 @@ class Lab:
         return View("node1", True, "node1", online, dict(self.pcsd.members))
 
     def ask(self, message: EnrolmentMessage) -> EnrolmentResponse:
-        return respond_safely(self.member.answer, message.model_dump_json().encode())
+        return respond_with_masked_errors(self.member.answer, message.model_dump_json().encode())
 
     def token(self, node: str = "node2", *, replace: bool = False) -> token.Token:
         made = token.issue_token(["192.0.2.1:2226"], "ab" * 32, int(time.time()) + 600, node)
@@ -119,7 +119,7 @@ def test_a_node_with_a_token_becomes_a_member(lab: Lab, tmp_path: Path) -> None:
     node = Node(lab.token())
     assert node.enrol(lab).status == 200
     certificate = authority.load_certificate(node.certificate)
-    authority.check_issued(certificate, OWN.certificate)
+    authority.check_signed_by_ca(certificate, OWN.certificate)
     assert authority.node_name(certificate) == "node2"
     assert authority.node_addresses(certificate) == ("192.0.2.2",)
     assert certificate.public_key() == node.key.public_key()
@@ -144,7 +144,7 @@ def test_only_who_has_a_token_learns_of_guests(lab: Lab) -> None:
     lab.member = replace(
         lab.member, clashes=lambda node, guests: [f"{node}: {name}" for name in guests]
     )
-    asked = CheckGuestsCommand(
+    asked = CheckGuestNamesCommand(
         id=made.id, secret=made.secret, node="node2", guests={"vm-web": "one"}
     )
     assert lab.ask(asked) == EnrolmentResponse(status=409, error="node2: vm-web")
@@ -262,10 +262,10 @@ def test_strangers_learn_nothing_from_errors() -> None:
         raise OSError("/etc/slipway/secret is missing") if line else TransientError("later")
 
     assert (
-        respond_safely(fail, b"x").error
+        respond_with_masked_errors(fail, b"x").error
         == "the member could not handle the request; see its journal"
     )
-    assert respond_safely(fail, b"") == EnrolmentResponse(status=503, error="later")
+    assert respond_with_masked_errors(fail, b"") == EnrolmentResponse(status=503, error="later")
 
 
 def test_the_signer_takes_keys_of_one_kind() -> None:
@@ -287,7 +287,7 @@ def test_pcs_is_given_the_certificate_of_the_quorum_device(lab: Lab, monkeypatch
         "provide_certificate",
         lambda which, _: f"of the {which}",
     )
-    assert lab.ask(DeviceCertificateCommand(which="cluster")) == EnrolmentResponse(
+    assert lab.ask(QdeviceCertificateCommand(which="cluster")) == EnrolmentResponse(
         certificate="of the cluster"
     )
 

@@ -10,10 +10,10 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from agent.cluster.enrolment import signer
 from agent.cluster.enrolment_protocol import (
+    CreateCrlCommand,
     EncryptCaKeyCommand,
     EnrolmentMessage,
     EnrolmentResponse,
-    RevokeCommand,
     SignCommand,
 )
 from agent.cluster.trust import authority
@@ -43,6 +43,6 @@ def test_it_signs_no_other_kind_of_key() -> None:
 
 def test_it_lists_what_is_revoked_and_since_when() -> None:
     (entry,) = x509.load_pem_x509_crl(
-        ask(RevokeCommand(revoked=[(0xAB, 86400)])).revocations.encode()
+        ask(CreateCrlCommand(revoked=[(0xAB, 86400)])).revocations.encode()
     )
     assert (entry.serial_number, entry.revocation_date_utc.timestamp()) == (0xAB, 86400)

@@ -13,18 +13,18 @@ from types import SimpleNamespace
 import pytest
 
 from agent.cluster.enrolment import socket_rpc
-from agent.cluster.enrolment_protocol import EnrolmentMessage, EnrolmentResponse, RevokeCommand
+from agent.cluster.enrolment_protocol import CreateCrlCommand, EnrolmentMessage, EnrolmentResponse
 from agent.core.errors import SlipwayError
 from tests.unit.agent.cluster.pcsd import serving
 
-QUESTION = RevokeCommand(revoked=[(1, 2)])
+QUESTION = CreateCrlCommand(revoked=[(1, 2)])
 
 
 class Program(StreamRequestHandler):
     """Answers a list of revoked certificates with its length, and an empty one with nothing."""
 
     def handle(self) -> None:
-        asked = RevokeCommand.model_validate_json(self.rfile.readline())
+        asked = CreateCrlCommand.model_validate_json(self.rfile.readline())
         if asked.revoked:
             self.wfile.write(b'{"revocations": "%d"}\n' % len(asked.revoked))
 
@@ -43,7 +43,7 @@ def test_a_question_has_an_answer(
     with serving(UnixStreamServer(str(path), Program)):
         assert ask(path, QUESTION) == EnrolmentResponse(revocations="1")
         with pytest.raises(SlipwayError, match="it ended without an answer"):
-            ask(path, RevokeCommand(revoked=[]))
+            ask(path, CreateCrlCommand(revoked=[]))
 
 
 def test_systemd_gives_the_question_and_takes_the_answer(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -30,7 +30,7 @@ def test_a_node_without_pacemaker_does_not_join_for_ever(
     monkeypatch.setitem(process.ENVIRONMENT, "CIB_file", str(file))
     view = crm_mon.parse_status(crm_mon.read_status_xml())
     assert view.nodes[1].pending
-    told = crm_mon.mark_halted_offline(view, HOUR * 2)
+    told = crm_mon.mark_corosync_only_nodes_offline(view, HOUR * 2)
     assert told.nodes[0] == view.nodes[0] and told.online == ("node1",)
     assert told.nodes[1].pending == told.nodes[1].online == joins
 
@@ -67,7 +67,7 @@ def test_who_was_fenced_in_the_last_day(hours: int, status: str, found: tuple[st
     [(1, 0, True), (0, 0, False), (1, 1, False), (HOUR - 121, 0, True), (HOUR - 120, 0, False)],
 )
 def test_pacemaker_has_two_minutes_to_start(corosync: int, pacemaker: int, is_halted: bool) -> None:
-    found = crm_mon.find_halted_nodes(STATE.format(1, corosync, pacemaker, "down"), HOUR)
+    found = crm_mon.find_nodes_without_pacemaker(STATE.format(1, corosync, pacemaker, "down"), HOUR)
     assert found == ({"node1"} if is_halted else set())
 
 

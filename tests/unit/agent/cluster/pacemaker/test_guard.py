@@ -11,7 +11,7 @@ import pytest
 
 from agent.cluster.pacemaker import guard
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.pacemaker.guard import NoQuorumError, OutcomeUnknownError, pcs_change
+from agent.cluster.pacemaker.guard import NoQuorumError, OutcomeUnknownError, plan_pcs_cib_write
 from agent.core import process
 from agent.core.command_plan import run_plan
 from tests.places import TOP
@@ -137,12 +137,12 @@ def test_admin_epoch_is_raised_once_for_each_membership(node):
 
 
 def test_the_majority_overtakes_a_node_that_raised_admin_epoch_for_the_previous_ring():
-    assert guard.plan_epoch_step(28, 20) > guard.plan_epoch_step(24, 20)
+    assert guard.compute_admin_epoch_increment(28, 20) > guard.compute_admin_epoch_increment(24, 20)
 
 
 def test_a_planned_pcs_command_is_guarded(node):
     node.install("pcs", 'echo "$@" >>ran; [ ! -e next ] || mv next membership')
-    plan = [pcs_change("resource", "disable", "vm-web")]
+    plan = [plan_pcs_cib_write("resource", "disable", "vm-web")]
     run_plan(plan)
     node.during_next_write(24, quorate=False)
     with pytest.raises(OutcomeUnknownError):

@@ -78,10 +78,10 @@ def test_only_the_newest_token_opens_pcsd(tmp_path: Path) -> None:
         accepted = Path("/etc/slipway/accepted-tokens")
         old, new = pcs.new_token(), pcs.new_token()
         assert len(set(old)) > 20 and old != new and (old + new).isalnum()
-        pcs.accept_token(old)
-        pcs.accept_token(new)
+        pcs.add_pcsd_token(old)
+        pcs.add_pcsd_token(new)
         assert accepted.read_text().split() == [old, new]
-        pcs.accept_only_token(new)
+        pcs.replace_all_pcsd_tokens(new)
         assert accepted.read_text().split() == [new]
 
 
@@ -111,7 +111,7 @@ def test_what_only_the_command_can_do(tmp_path: Path) -> None:
         pcs.standby_node("node1")
         pcs.unstandby_node("node1")
         pcs.destroy_local_cluster()
-        pcs.send_configuration()
+        pcs.distribute_corosync_conf()
         pcs.renew_corosync_key()
         assert Path("/var/tmp/ran").read_text().splitlines() == [
             "host auth node1 addr=192.0.2.1 --token abcd",

@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 from agent.cluster.pacemaker.quorum import (
     DeviceAlgorithm,
     Votes,
+    count_extra_tolerated_failures,
     count_required_nodes,
-    count_tie_breaker_bonus,
     count_tolerated_failures,
     format_failure_tolerance,
     recommend_improvement,
@@ -39,7 +39,7 @@ def test_how_many_may_fail(
     nodes: int, online: int, device: DeviceAlgorithm, two_node: bool, may: int, more: int
 ) -> None:
     votes = Votes(nodes, online, device, tie_breaker=not two_node, two_node=two_node)
-    assert (count_tolerated_failures(votes), count_tie_breaker_bonus(votes)) == (may, more)
+    assert (count_tolerated_failures(votes), count_extra_tolerated_failures(votes)) == (may, more)
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ import pytest
 from agent.cluster import join_tokens, removal_cleanup
 from agent.cluster.membership_lock import HELD_SECONDS, NAME, lock_membership
 from agent.cluster.trust import records, token
-from agent.cluster.trust.records import Enrolment, TrustRecords
+from agent.cluster.trust.records import PendingEnrolment, TrustRecords
 from agent.core.errors import SlipwayError, TransientError
 from image.tryout.wait import wait_until
 from tests.unit.agent.cluster.shared import Memory
@@ -24,8 +24,8 @@ Held = Callable[..., AbstractContextManager[None]]
 MADE = token.issue_token(["192.0.2.1:2226"], "ab" * 32, NOW + 60, "node2")
 
 
-def enrolment(key: str = "a", node: str = "node2") -> Enrolment:
-    return Enrolment(node, key * 64, NOW + 100, False)
+def enrolment(key: str = "a", node: str = "node2") -> PendingEnrolment:
+    return PendingEnrolment(node, key * 64, NOW + 100, False)
 
 
 def test_the_same_key_may_try_again_and_another_may_not() -> None:
@@ -175,16 +175,16 @@ def test_nothing_else_is_said_of_a_removed_node_and_all_of_the_others() -> None:
 
 @pytest.mark.parametrize("replace", [False, True])
 def test_an_enrolment_comes_back_from_its_text(replace: bool) -> None:
-    made = Enrolment("node2", "a" * 64, NOW, replace)
-    assert Enrolment.parse(str(made)) == made
+    made = PendingEnrolment("node2", "a" * 64, NOW, replace)
+    assert PendingEnrolment.parse(str(made)) == made
     with pytest.raises(SlipwayError, match="an enrolment is damaged"):
-        Enrolment.parse(f"{made}:")
+        PendingEnrolment.parse(f"{made}:")
 
 
 def test_what_ends_now_is_out_of_date() -> None:
     texts = {
         f"token-{MADE.id}": str(MADE.record()),
-        f"used-{MADE.id}": str(Enrolment("node2", "a" * 64, MADE.expires, False)),
+        f"used-{MADE.id}": str(PendingEnrolment("node2", "a" * 64, MADE.expires, False)),
         "issued-ff": f"node2:{MADE.expires}",
         "revoked-fe": f"1:{MADE.expires}",
     }

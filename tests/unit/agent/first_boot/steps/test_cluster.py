@@ -16,7 +16,7 @@ from agent.cluster.pacemaker import fencing
 from agent.cluster.pacemaker.fencing import Watchdog
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.errors import OperatorRequiredError, TransientError
-from agent.core.obstacle import Obstacle
+from agent.core.obstacle import ProblemWithRemedy
 from agent.first_boot.steps import cluster as module
 from agent.first_boot.steps.cluster import ClusterStep as Step
 from agent.node.config import BootConfig, ClusterConfig, NodeConfig
@@ -76,8 +76,8 @@ def step(folder: Path, systemd: Systemd | None = None, **cluster: Any) -> Step:
     )
 
 
-def tables() -> dict[str, kit.CreateTable | kit.JoinTable]:
-    return kit.create_kit("lab", NAMES, {}, datetime.datetime.now(datetime.UTC))
+def tables() -> dict[str, kit.FirstNodeClusterSection | kit.JoiningNodeClusterSection]:
+    return kit.create_answer_cluster_sections("lab", NAMES, {}, datetime.datetime.now(datetime.UTC))
 
 
 def test_a_node_that_stays_alone(tmp_path: Path, done: list[Any]) -> None:
@@ -89,7 +89,7 @@ def test_a_node_that_stays_alone(tmp_path: Path, done: list[Any]) -> None:
 
 def test_create_with_a_kit_and_ha(tmp_path: Path, done: list[Any]) -> None:
     first = tables()["node1"]
-    assert isinstance(first, kit.CreateTable)
+    assert isinstance(first, kit.FirstNodeClusterSection)
     records = [str(record) for record in first.tokens]
     (tmp_path / "kit").write_text(json.dumps({"authority": first.authority, "tokens": records}))
     systemd = Systemd()
@@ -112,7 +112,7 @@ def test_create_without_a_kit_or_ha(tmp_path: Path, done: list[Any]) -> None:
 
 def test_join_with_the_token_of_the_answer(tmp_path: Path, done: list[Any]) -> None:
     second = tables()["node2"]
-    assert isinstance(second, kit.JoinTable)
+    assert isinstance(second, kit.JoiningNodeClusterSection)
     (tmp_path / "token").write_text(second.token.encode() + "\n")
     step(tmp_path, mode="join").act()
     (request,) = done
@@ -127,7 +127,7 @@ def test_a_join_without_its_token_needs_a_person(tmp_path: Path, done: list[Any]
 
 def test_a_join_by_command_is_finished(tmp_path: Path, done: list[Any]) -> None:
     second = tables()["node2"]
-    assert isinstance(second, kit.JoinTable)
+    assert isinstance(second, kit.JoiningNodeClusterSection)
     folder = ClusterStateDir(tmp_path / "cluster")
     request = JoinRequest(token=second.token, node="node2", links=("192.0.2.2",))
     folder.write(folder.request, request.model_dump_json(by_alias=True))
@@ -164,7 +164,7 @@ def test_a_member_that_others_do_not_see_says_why(
 ) -> None:
     folder = ClusterStateDir(tmp_path / "cluster")
     folder.write(folder.member, "node2")
-    state = SimpleNamespace(obstacle=Obstacle(what="no quorum, node1 is missing"))
+    state = SimpleNamespace(obstacle=ProblemWithRemedy(what="no quorum, node1 is missing"))
     monkeypatch.setattr(local_daemons, "is_online", lambda _name: False)
     monkeypatch.setattr(local_daemons, "ONLINE_SECONDS", 0.0)
     monkeypatch.setattr(status, "read_cluster", lambda _name: (state, None))

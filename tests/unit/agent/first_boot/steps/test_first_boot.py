@@ -9,7 +9,7 @@ import pytest
 from agent.core import wait
 from agent.core.errors import OperatorRequiredError, TransientError
 from agent.first_boot.steps import build_steps
-from agent.first_boot.steps.first_boot import FirstBootStep
+from agent.first_boot.steps.first_boot import FirstBootScriptStep
 from agent.node import stack, systemd
 from agent.node.config import FIRST_BOOT_UNIT, BootConfig, NodeConfig
 from agent.node.storage import LvmThin
@@ -29,10 +29,10 @@ def program(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def step(machine: Machine, program: Path, monkeypatch: pytest.MonkeyPatch) -> FirstBootStep:
+def step(machine: Machine, program: Path, monkeypatch: pytest.MonkeyPatch) -> FirstBootScriptStep:
     monkeypatch.setattr(wait, "POLL_SECONDS", 0.001)
     machine.systemd.fakes[FIRST_BOOT_UNIT] = FakeUnit(enabled="static", starts_as="inactive")
-    return FirstBootStep("fully-up", Systemd(lambda: machine.bus), ("services",), program)
+    return FirstBootScriptStep("fully-up", Systemd(lambda: machine.bus), ("services",), program)
 
 
 def config(**values: object) -> NodeConfig:
@@ -57,7 +57,7 @@ def test_it_is_a_step_only_where_there_is_a_program() -> None:
 
 
 def test_it_runs_the_program_and_sees_that_it_has_succeeded(
-    step: FirstBootStep, machine: Machine, program: Path
+    step: FirstBootScriptStep, machine: Machine, program: Path
 ) -> None:
     assert step.observe() != ()
     step.act()
@@ -67,7 +67,9 @@ def test_it_runs_the_program_and_sees_that_it_has_succeeded(
     assert step.observe() == ()
 
 
-def test_a_program_that_fails_waits_for_a_person(step: FirstBootStep, machine: Machine) -> None:
+def test_a_program_that_fails_waits_for_a_person(
+    step: FirstBootScriptStep, machine: Machine
+) -> None:
     machine.systemd.fakes[FIRST_BOOT_UNIT].starts_as = "failed"
     machine.service.Result, machine.service.ExecMainStatus = "exit-code", 7
     step.act()
@@ -78,7 +80,9 @@ def test_a_program_that_fails_waits_for_a_person(step: FirstBootStep, machine: M
     assert f"journalctl -b -u {FIRST_BOOT_UNIT}" in str(caught.value.hint)
 
 
-def test_a_program_that_failed_is_not_started_again(step: FirstBootStep, machine: Machine) -> None:
+def test_a_program_that_failed_is_not_started_again(
+    step: FirstBootScriptStep, machine: Machine
+) -> None:
     machine.systemd.fakes[FIRST_BOOT_UNIT].active = "failed"
     step.act()
     assert machine.systemd.calls == []
@@ -86,7 +90,7 @@ def test_a_program_that_failed_is_not_started_again(step: FirstBootStep, machine
 
 @pytest.mark.parametrize("active", ["activating", "inactive"])
 def test_one_that_the_machine_is_starting_is_left_alone(
-    step: FirstBootStep, machine: Machine, active: str
+    step: FirstBootScriptStep, machine: Machine, active: str
 ) -> None:
     machine.systemd.fakes[FIRST_BOOT_UNIT].active = active
     machine.systemd.fakes[FIRST_BOOT_UNIT].looks = 5
@@ -96,7 +100,7 @@ def test_one_that_the_machine_is_starting_is_left_alone(
 
 
 def test_one_that_runs_long_is_looked_at_again(
-    step: FirstBootStep, machine: Machine, monkeypatch: pytest.MonkeyPatch
+    step: FirstBootScriptStep, machine: Machine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(systemd, "SETTLE_SECONDS", 0.0)
     machine.systemd.fakes[FIRST_BOOT_UNIT].active = "activating"
@@ -108,7 +112,7 @@ def test_without_the_program_systemd_is_not_asked(tmp_path: Path) -> None:
     def no_bus() -> object:
         pytest.fail("asks the bus")
 
-    step = FirstBootStep("before-network", Systemd(no_bus), (), tmp_path / "program")
+    step = FirstBootScriptStep("before-network", Systemd(no_bus), (), tmp_path / "program")
     assert step.observe() == ()
     step.act()
     assert step.prove() == ""

@@ -13,9 +13,9 @@ from agent.core.errors import CommandFailed, OperatorRequiredError, TransientErr
 from agent.core.process import ProcessResult
 from agent.first_boot.steps import build_steps, network, storage
 from agent.first_boot.steps.network import NetworkStep
-from agent.first_boot.steps.secrets import SecretsStep
+from agent.first_boot.steps.secrets import DeleteInstallSecretsStep
 from agent.first_boot.steps.services import ServicesStep
-from agent.first_boot.steps.storage import StorageStep, backing_store_exists
+from agent.first_boot.steps.storage import LocalStorageStep, backing_store_exists
 from agent.first_boot.steps.time import TimeStep
 from agent.node import hypervisor, nics, stack
 from agent.node.config import BootConfig, NodeConfig
@@ -172,7 +172,7 @@ def test_a_failed_redundancy_check_does_not_keep_the_node_from_being_ready(
     manager: Systemd, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(storage, "list_arrays", lambda: [][0])
-    assert "cannot be checked" in StorageStep(Directory(path=tmp_path), {}, manager).prove()
+    assert "cannot be checked" in LocalStorageStep(Directory(path=tmp_path), {}, manager).prove()
 
 
 def test_storage_registers_with_libvirt_and_lxc(
@@ -182,7 +182,7 @@ def test_storage_registers_with_libvirt_and_lxc(
     monkeypatch.setattr(storage, "list_arrays", lambda: ())
     machine.systemd.fakes["libvirtd.socket"] = FakeUnit(enabled="disabled")
     configuration = tmp_path / "lxc.conf"
-    step = StorageStep(Directory(path=tmp_path), {}, manager, lxc_configuration=configuration)
+    step = LocalStorageStep(Directory(path=tmp_path), {}, manager, lxc_configuration=configuration)
     # As long as libvirt does not listen, it is not asked.
     assert [line.split()[0] for line in step.observe()] == [
         "libvirtd.socket",
@@ -213,15 +213,15 @@ def test_an_extra_pool_is_attached_and_registered(
     monkeypatch.setattr(data_pools, "run", run)
     monkeypatch.setattr(storage, "run", run)
     monkeypatch.setattr(storage, "list_arrays", lambda: (mirror_without_a_disk(),))
-    monkeypatch.setattr(zvols, "are_thin", thin.__contains__)
-    monkeypatch.setattr(zvols, "make_thin", thin.append)
+    monkeypatch.setattr(zvols, "is_thin_for_new_zvols", thin.__contains__)
+    monkeypatch.setattr(zvols, "enable_thin_for_new_zvols", thin.append)
     machine.systemd.fakes["libvirtd.socket"] = FakeUnit("active")
     timers = [f"zfs-{what}-monthly@tank.timer" for what in ("scrub", "trim")]
     for timer in timers:
         machine.systemd.fakes[timer] = FakeUnit(enabled="disabled")
     tank = Zfs(dataset="tank")
     configuration = tmp_path / "lxc.conf"
-    step = StorageStep(
+    step = LocalStorageStep(
         Directory(path=tmp_path), {"tank": tank}, manager, lxc_configuration=configuration
     )
     assert "the pool tank is not attached" in step.observe()
@@ -263,13 +263,13 @@ def test_a_pool_whose_disks_are_gone_waits_for_a_person(monkeypatch: pytest.Monk
 def test_the_default_backing_store_of_lxc(
     kind: LvmThin | Zfs | Directory, lines: list[str]
 ) -> None:
-    text = StorageStep(kind, {}, Systemd()).lxc_text
+    text = LocalStorageStep(kind, {}, Systemd()).lxc_text
     assert [line for line in text.splitlines() if not line.startswith("#")] == lines
 
 
 def test_storage_that_is_gone_waits_for_a_person(tmp_path: Path) -> None:
     with pytest.raises(OperatorRequiredError, match="missing") as caught:
-        StorageStep(Directory(path=tmp_path / "gone"), {}, Systemd()).prove()
+        LocalStorageStep(Directory(path=tmp_path / "gone"), {}, Systemd()).prove()
     assert "systemctl restart slipway-agent" in str(caught.value.hint)
 
 
@@ -320,7 +320,7 @@ def test_secrets_are_erased(tmp_path: Path) -> None:
     folder = tmp_path / "secrets"
     (folder / "deep").mkdir(parents=True)
     (folder / "deep" / "token").write_text("x")
-    step = SecretsStep(needs=("services",), folder=folder)
+    step = DeleteInstallSecretsStep(needs=("services",), folder=folder)
     assert step.observe() == (f"{folder} still exists",)
     step.act()
     assert step.prove() == ""

@@ -11,7 +11,7 @@ from agent.__main__ import main
 from agent.cluster import local_daemons
 from agent.core.command_plan import Command
 from agent.core.errors import CommandFailed, OperatorRequiredError
-from agent.first_boot.steps.storages import RETRY_UNIT, StoragesStep
+from agent.first_boot.steps.storages import RETRY_UNIT, NetworkStorageStep
 from agent.node import hypervisor
 from agent.node.systemd import Systemd
 from agent.storages import operations, reachability, registry
@@ -46,7 +46,7 @@ class Node:
             inside = partial(getattr(registry, name), folder=folder)
             monkeypatch.setattr(registry, name, inside)
         registry.save("nas", NAS, "")
-        self.step = StoragesStep(self.systemd)
+        self.step = NetworkStorageStep(self.systemd)
 
     def execute(self, commands: list[Command], *, explain: bool = False) -> None:
         for command in commands:

@@ -92,7 +92,7 @@ def test_who_restores_is_told_what_is_not_in_the_backup(
     """second: where the second piece begins, at the end of the first or far behind it."""
     shutil.copytree(DATA / "released/formats/node1/srv/backups/vm", tmp_path / "vm")
     (backup,) = tmp_path.glob("vm/old/*")
-    raw = plan.disk_data_path(backup, "vdb")
+    raw = plan.get_virtnbdbackup_file_path(backup, "vdb")
     image(raw, MIB, {0: os.urandom(64 * KIB), second: b"then"})
     monkeypatch.setattr(operations.local_guests, "list_used_names", dict)
     monkeypatch.setattr(operations, "_pool", lambda _: (tmp_path, True))

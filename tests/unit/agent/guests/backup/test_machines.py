@@ -14,7 +14,7 @@ from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.guests.backup import definition, local_guests, operations, plan, vms
 from agent.guests.backup.model import list_all_backups
-from agent.guests.definitions.model import Claim
+from agent.guests.definitions.model import OwnershipClaim
 from agent.node import config
 from tests.unit.agent.own_node import define, libvirt, own_folders
 
@@ -155,7 +155,9 @@ def test_a_machine_under_ha_that_is_off_is_backed_up_from_its_copy(
     copy.write_text(xml)
     monkeypatch.setattr(local_guests, "definition_copy_path", lambda _: copy)
     monkeypatch.setattr(
-        local_guests, "_claims", lambda: {"vm-db": Claim(socket.gethostname(), ("1" * 64,))}
+        local_guests,
+        "_claims",
+        lambda: {"vm-db": OwnershipClaim(socket.gethostname(), ("1" * 64,))},
     )
     assert "db" in operations.list_guests_to_back_up()
     assert operations.run_backups(["db"], tmp_path, 1, show=False) == ()

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from agent.guest_model import restore
-from agent.guest_model.parts import PartKind
+from agent.guest_model.parts import DeviceKind
 from agent.guest_model.vm import Vm
 from agent.guests.backup import definition, local_guests, plan, vms
 from agent.guests.backup.model import Backup
@@ -20,10 +20,13 @@ TIME = "20260301T030000Z"
 IMAGES = Path("/restored")
 # For each VM: the disks in its backup, and the kinds of part that are not.
 EXPECTED = {
-    "cloud-image": (["vda"], {PartKind.MEDIA}),
+    "cloud-image": (["vda"], {DeviceKind.MEDIA}),
     "linked-clone": (["vda"], set()),
     "lun": (["vda", "sda"], set()),
-    "passthrough": (["vda"], {PartKind.HOST_DEVICE, PartKind.SHARED_DIRECTORY}),
+    "passthrough": (
+        ["vda"],
+        {DeviceKind.HOST_DEVICE, DeviceKind.SHARED_DIRECTORY},
+    ),
     "several-disks": (["vda", "vdb", "vdc"], set()),
     "windows11": (["sda"], set()),
 }
@@ -51,7 +54,7 @@ def test_a_restored_vm_uses_only_its_own_files(name, renamed, tmp_path, monkeypa
     monkeypatch.setattr(local_guests, "list_vms", lambda: (old,))
     (tmp_path / "vmconfig.copy.xml").write_text(old.xml)
     for disk in disks:
-        plan.disk_data_path(tmp_path, disk).write_bytes(bytes(512))
+        plan.get_virtnbdbackup_file_path(tmp_path, disk).write_bytes(bytes(512))
     backup, new_name = Backup("vm", name, TIME, tmp_path), "copy" if renamed else name
     commands = vms.plan_restore(backup, new_name, IMAGES, IMAGES, show=False)
     (new,) = (Vm(each.input) for each in commands if "define" in each.argv)
@@ -63,7 +66,9 @@ def test_a_restored_vm_uses_only_its_own_files(name, renamed, tmp_path, monkeypa
     assert not new.parts_of(*lacking) and all(str(x) in warnings for x in old.parts_of(*lacking))
     assert (old.uuid in new.xml) == ("<mac " in new.xml) == (not renamed)
     assert "<genid>" not in new.xml
-    assert len(new.parts_of(PartKind.GENERATION_ID)) == len(old.parts_of(PartKind.GENERATION_ID))
+    assert len(new.parts_of(DeviceKind.GENERATION_ID)) == len(
+        old.parts_of(DeviceKind.GENERATION_ID)
+    )
 
 
 def test_a_restore_has_the_drives_that_the_vm_was_running_with():

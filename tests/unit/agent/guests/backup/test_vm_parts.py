@@ -14,11 +14,11 @@ from agent.cluster.pacemaker import corosync_conf
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.guest_model import firmware
-from agent.guest_model.parts import PartKind
+from agent.guest_model.parts import DeviceKind
 from agent.guest_model.vm import Vm
 from agent.guests.backup import files as backup_files
 from agent.guests.backup import local_guests, operations, virtnbd
-from agent.guests.definitions.model import Claim, definition_copy_path
+from agent.guests.definitions.model import OwnershipClaim, definition_copy_path
 from agent.node import config, hypervisor
 from tests.unit.agent.guests.backup.test_machines import IMAGES, LOADER, SETTINGS, images
 from tests.unit.agent.own_node import PROGRAMS, define, libvirt, own_folders, stand_in
@@ -153,7 +153,7 @@ def test_a_uefi_vm_that_never_started_is_restored_and_the_tools_warning_shown(tm
 
 def test_a_failed_freeze_is_explained(capsys):
     line = "[2026-03-01 02:00:00] WARNING fs fs - freeze [main]: Guest agent is not responding\n"
-    virtnbd.show_warnings("web", lambda: SimpleNamespace(stderr=line))
+    virtnbd.run_and_print_warnings("web", lambda: SimpleNamespace(stderr=line))
     assert "web: its file systems were not frozen" in capsys.readouterr().err
 
 
@@ -179,7 +179,7 @@ def test_small_media_and_boot_files_are_restored_and_large_media_ejected(tmp_pat
     operations.restore_guest("cloud", tmp_path, None, "cloud", show=False)
     vm = read_vm("cloud")
     files = {
-        part.name: part.source.path for part in vm.parts_of(PartKind.MEDIA, PartKind.HOST_FILE)
+        part.name: part.source.path for part in vm.parts_of(DeviceKind.MEDIA, DeviceKind.HOST_FILE)
     }
     contents = {name: Path(path).read_text() for name, path in files.items()}
     assert contents == {"sda": "seed.iso", "kernel": "vmlinuz"} and "dev='sdb'" in vm.xml
@@ -214,7 +214,7 @@ def stopped_under_ha(monkeypatch, tmp_path):
     definition_copy_path("vm-win").write_text(read_vm("win").xml)
     run(["virsh", "undefine", "win", "--keep-nvram", "--keep-tpm"])
     monkeypatch.setattr(
-        local_guests, "_claims", lambda: {"vm-win": Claim(socket.gethostname(), ("1",))}
+        local_guests, "_claims", lambda: {"vm-win": OwnershipClaim(socket.gethostname(), ("1",))}
     )
     (tmp_path / "crm_mon").write_text('<r><resource id="vm-win" active="false"/></r>')
     (tmp_path / "cibadmin").write_text("<status/>")

@@ -205,7 +205,7 @@ def test_configuration_and_clone() -> None:
 
 
 def test_files_of_the_guest() -> None:
-    archive = rootfs.plan_write_identity(ContainerSpec("web", FIXED, 0, 0), Path("/rootfs"))
+    archive = rootfs.plan_write_host_settings(ContainerSpec("web", FIXED, 0, 0), Path("/rootfs"))
     assert isinstance(archive.input, bytes)
     with tarfile.open(fileobj=io.BytesIO(archive.input)) as files:
         members = {member.name: member for member in files.getmembers()}

@@ -21,7 +21,7 @@ from agent.guests.definitions import (
     running,
 )
 from agent.guests.definitions.firmware_state import FirmwareState
-from agent.guests.definitions.takeover import prepare_start
+from agent.guests.definitions.takeover import prepare_firmware_for_start
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.guest_model.samples import STORAGES, VMS, vm_with
 
@@ -86,7 +86,7 @@ class Node:
         return self
 
     def start(self):
-        prepare_start(VM, self.name, "a", self.cluster.cib.texts())
+        prepare_firmware_for_start(VM, self.name, "a", self.cluster.cib.texts())
         return self
 
 
@@ -168,7 +168,7 @@ def test_a_vm_that_ran_during_the_upgrade_keeps_its_tpm_at_its_first_stop(fresh,
     monkeypatch.setattr(archive, "archive_definition", lambda _path: None)
     query.HA_MARKER_DIR.mkdir()
     (query.HA_MARKER_DIR / KEY).touch()
-    running.record_stop(Vm(VM.xml.replace("windows11.qcow2", "overlay")), "a")
+    running.save_stopped_vm_state(Vm(VM.xml.replace("windows11.qcow2", "overlay")), "a")
     # libvirt does this after its hook, to a VM that was started without persistent_state.
     shutil.rmtree(firmware.TPM_FOLDER)
     assert node.start().read() == "BitLocker"
@@ -181,7 +181,7 @@ def test_a_failed_start_leaves_the_copy_from_a_lost_old_node_current(fresh, monk
     monkeypatch.setattr(running, "definition_copy_path", lambda _key: copy)
     monkeypatch.setattr(archive, "archive_definition", lambda _path: None)
     # libvirt also calls its release hook after a start that failed.
-    running.record_stop(VM, fresh["b"].name)
+    running.save_stopped_vm_state(VM, fresh["b"].name)
     assert VM.with_persistent_tpm() != VM and copy.read_text() == VM.xml
 
 
@@ -214,13 +214,13 @@ def test_bundles_are_deleted_a_day_after_their_vm_has_left_ha(nodes, monkeypatch
 def test_variables_on_shared_storage_are_not_copied(fresh, monkeypatch):
     monkeypatch.setattr(firmware, "read_state", lambda _vm: {firmware.VARIABLES: b"v", TPM: b"t"})
     vm = VM.with_variables_at(STORAGES["nas"].folder("nas") / "vars.fd")
-    assert firmware_state.read_local_state(vm) == {TPM: b"t"}
+    assert firmware_state.read_unshared_firmware_files(vm) == {TPM: b"t"}
 
 
 def test_a_vm_does_not_take_another_nodes_pci_device():
-    prepare_start(VMS["passthrough"], "a", "a", {})
+    prepare_firmware_for_start(VMS["passthrough"], "a", "a", {})
     with pytest.raises(SlipwayError, match="devices of a: .*PCI 0000:3b:00.0"):
-        prepare_start(VMS["passthrough"], "b", "a", {})
+        prepare_firmware_for_start(VMS["passthrough"], "b", "a", {})
 
 
 def test_a_vm_does_not_start_from_the_base_of_a_newer_overlay(tmp_path):
@@ -229,10 +229,10 @@ def test_a_vm_does_not_start_from_the_base_of_a_newer_overlay(tmp_path):
     subprocess.run([*create, base, "1M"], check=True)
     subprocess.run([*create, tmp_path / "db-logs.qcow2", "1M"], check=True)
     vm = vm_with(f"<disk><source file='{base}'/><target dev='vda'/></disk>")
-    prepare_start(vm, "b", "a", {})
+    prepare_firmware_for_start(vm, "b", "a", {})
     subprocess.run([*create, "-F", "qcow2", "-b", base, overlay], check=True)
     with pytest.raises(SlipwayError, match="db.before-upgrade is based on its disk vda"):
-        prepare_start(vm, "b", "a", {})
+        prepare_firmware_for_start(vm, "b", "a", {})
     # After a block commit the base is written last.
     base.touch()
-    prepare_start(vm, "b", "a", {})
+    prepare_firmware_for_start(vm, "b", "a", {})

@@ -15,8 +15,8 @@ from agent.cluster.network.csync2 import COPIES
 from agent.core.errors import SlipwayError
 from agent.guests.definitions import query, report
 from agent.guests.definitions.model import (
-    Claim,
     GuestKind,
+    OwnershipClaim,
     check_name,
     definition_copy_path,
     format_claim_name,
@@ -39,7 +39,7 @@ def test_every_name_has_a_key_of_its_own(kind: GuestKind, name: str) -> None:
     assert parse_guest_key(made) == (kind, name)
     # It is an XML ID and a file name, and splits from its generation.
     assert re.fullmatch(r"[A-Za-z][A-Za-z0-9._-]*", made) and "__" not in made
-    claim = Claim("node1", (hash_definition(name),), 7)
+    claim = OwnershipClaim("node1", (hash_definition(name),), 7)
     assert parse_claims({format_claim_name(made, 7): str(claim)}) == {made: claim}
 
 
@@ -51,7 +51,9 @@ def test_common_names_stay_readable() -> None:
 
 
 def test_the_highest_generation_counts_and_damaged_texts_do_not() -> None:
-    one, two = Claim("node1", ("1" * 64,), 9), Claim("node2", ("2" * 64, "3" * 64), 10)
+    one, two = OwnershipClaim("node1", ("1" * 64,), 9), OwnershipClaim(
+        "node2", ("2" * 64, "3" * 64), 10
+    )
     texts = {format_claim_name("vm-web", each.generation): str(each) for each in (two, one)}
     texts |= {"guest-vm-web__11": "rubbish", "guest-vm-mail": str(one), "rotation": "3"}
     assert parse_claims(texts) == {"vm-web": two} and parse_claims(texts)["vm-web"].generation == 10
@@ -116,7 +118,7 @@ def test_csync2_has_a_key_that_follows_corosyncs() -> None:
     ],
 )
 def test_what_a_person_is_told(state: DefinitionsState, said: str) -> None:
-    state = replace(state, claims={"vm-web": Claim("node1", ("1" * 64,))})
+    state = replace(state, claims={"vm-web": OwnershipClaim("node1", ("1" * 64,))})
     found = report.build_definitions_report(state)
     assert found.known == 1
     assert any(said in line for line in report.format_definitions_report(found))

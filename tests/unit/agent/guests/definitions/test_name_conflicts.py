@@ -7,13 +7,16 @@ from pathlib import Path
 import pytest
 
 from agent.guests.definitions import name_conflicts, query
-from agent.guests.definitions.model import Claim, definition_copy_path
+from agent.guests.definitions.model import OwnershipClaim, definition_copy_path
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.own_node import own_folders
 
 MACHINE = "<domain type='kvm'><name>web</name><uuid>{}</uuid></domain>"
 CONTAINER = "lxc.uts.name = db\nlxc.net.0.hwaddr = 00:16:3E:00:00:{}\n"
-OWNERS = {"vm-web": Claim("node1", ("1",)), "container-db": Claim("node2", ("2",))}
+OWNERS = {
+    "vm-web": OwnershipClaim("node1", ("1",)),
+    "container-db": OwnershipClaim("node2", ("2",)),
+}
 OURS = {"vm-web": "one", "container-db": "two"}
 
 

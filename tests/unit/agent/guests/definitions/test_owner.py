@@ -8,7 +8,7 @@ import pytest
 
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.guests.definitions import owner
-from agent.guests.definitions.model import Claim
+from agent.guests.definitions.model import OwnershipClaim
 from agent.guests.definitions.start_guard import write_claim
 from tests.unit.agent.cluster.shared import Memory
 
@@ -22,7 +22,7 @@ def cib(monkeypatch):
 
 
 def belongs_to(cib, node):
-    write_claim(cib, KEY, Claim(node, ("1" * 64,)))
+    write_claim(cib, KEY, OwnershipClaim(node, ("1" * 64,)))
 
 
 def test_the_replica_of_another_members_guest_stays(cib):

@@ -10,10 +10,10 @@ from hypothesis import strategies as st
 
 from agent.core.errors import TransientError
 from agent.guests.definitions import plan as module
-from agent.guests.definitions.model import Claim, parse_claims
+from agent.guests.definitions.model import OwnershipClaim, parse_claims
 from agent.guests.definitions.plan import (
     CopyDefinition,
-    DeleteLeftover,
+    DeleteLeftoverDefinition,
     SendCopies,
     WriteClaim,
     plan_sync,
@@ -32,12 +32,12 @@ def world() -> World:
     return made
 
 
-def claim(world: World) -> Claim:
+def claim(world: World) -> OwnershipClaim:
     return parse_claims(world.cib.texts())[WEB]
 
 
 def test_a_new_guest_reaches_every_member(world: World) -> None:
-    assert claim(world) == Claim("node1", (ONE,))
+    assert claim(world) == OwnershipClaim("node1", (ONE,))
     assert [node.copies for node in world.nodes.values()] == [{WEB: ONE}] * 3
     assert len(world.cib.texts()) == 1
 
@@ -45,10 +45,10 @@ def test_a_new_guest_reaches_every_member(world: World) -> None:
 def test_a_change_is_announced_sent_and_declared_in_this_order(world: World) -> None:
     world.nodes["node1"].definitions[WEB] = TWO
     assert plan_sync(world.state("node1")) == (
-        WriteClaim(WEB, Claim("node1", (ONE, TWO))),
+        WriteClaim(WEB, OwnershipClaim("node1", (ONE, TWO))),
         CopyDefinition(WEB, TWO),
         SendCopies((WEB,), ("node2", "node3")),
-        WriteClaim(WEB, Claim("node1", (TWO,))),
+        WriteClaim(WEB, OwnershipClaim("node1", (TWO,))),
     )
 
 
@@ -100,7 +100,7 @@ def test_what_runs_without_a_definition_or_under_pacemaker_stays(world: World, r
     del world.nodes["node1"].definitions[WEB]
     getattr(world.nodes["node1"], reason).add(WEB)
     world.settle()
-    assert claim(world) == Claim("node1", (ONE,)) and not world.stale()
+    assert claim(world) == OwnershipClaim("node1", (ONE,)) and not world.stale()
     # Pacemaker starts it from the copy, so a change of the copy is a change of the guest.
     world.nodes["node1"].copies[WEB] = TWO
     world.settle()
@@ -122,7 +122,7 @@ def test_pcs_takes_a_guest_out_of_ha_and_not_out_of_the_world(under_ha: World) -
         node.managed.clear()
     under_ha.settle()
     assert under_ha.nodes["node1"].definitions == {WEB: ONE}
-    assert claim(under_ha) == Claim("node1", (ONE,)) and not under_ha.stale()
+    assert claim(under_ha) == OwnershipClaim("node1", (ONE,)) and not under_ha.stale()
     # Now it can be given up, as any guest of a node.
     del under_ha.nodes["node1"].definitions[WEB]
     under_ha.settle()
@@ -133,7 +133,7 @@ def test_records_that_are_lost_cost_no_guest_under_ha(under_ha: World) -> None:
     for text in list(under_ha.cib.texts()):
         under_ha.cib.delete(text)
     under_ha.settle()
-    assert claim(under_ha) == Claim("node1", (ONE,))
+    assert claim(under_ha) == OwnershipClaim("node1", (ONE,))
     assert all(node.copies == {WEB: ONE} for node in under_ha.nodes.values())
 
 
@@ -166,7 +166,7 @@ def test_a_guest_belongs_to_the_node_that_it_moved_to(world: World) -> None:
     moved = world.nodes["node2"]
     moved.definitions[WEB], moved.active = TWO, {WEB}
     world.settle()
-    assert claim(world) == Claim("node2", (TWO,)) and not world.stale()
+    assert claim(world) == OwnershipClaim("node2", (TWO,)) and not world.stale()
     # What is left on the old one is not its business any more.
     assert module.find_ownership_conflicts(world.state("node1")) == (WEB,)
 
@@ -178,15 +178,15 @@ def test_a_guest_belongs_to_the_node_where_pacemaker_has_started_it(world: World
     world.nodes["node1"].online = False
     world.nodes["node2"].active.add(WEB)
     world.settle()
-    assert claim(world) == Claim("node2", (ONE,))
+    assert claim(world) == OwnershipClaim("node2", (ONE,))
     world.nodes["node1"].online = True
     world.settle()
-    assert claim(world) == Claim("node2", (ONE,)) and not world.stale()
+    assert claim(world) == OwnershipClaim("node2", (ONE,)) and not world.stale()
 
 
 def test_a_file_that_libvirt_has_left_goes(world: World) -> None:
     world.nodes["node3"].left.add(WEB)
-    assert plan_sync(world.state("node3")) == (DeleteLeftover(WEB),)
+    assert plan_sync(world.state("node3")) == (DeleteLeftoverDefinition(WEB),)
     world.settle()
     assert not world.nodes["node3"].left
 
@@ -203,7 +203,7 @@ def test_a_guest_of_a_removed_member_is_defined_on_another(world: World) -> None
     assert plan_sync(world.state("node2")) == ()
     world.nodes["node2"].definitions[WEB] = ONE
     world.settle()
-    assert claim(world) == Claim("node2", (ONE,))
+    assert claim(world) == OwnershipClaim("node2", (ONE,))
 
 
 def test_a_guest_that_could_not_start_with_the_node_is_started(world: World) -> None:
@@ -215,8 +215,8 @@ def test_a_guest_that_could_not_start_with_the_node_is_started(world: World) -> 
 
 def test_two_that_take_a_guest_at_once(world: World) -> None:
     """One is told that it was too late."""
-    after = Claim("node2", (ONE,), claim(world).generation + 1)
+    after = OwnershipClaim("node2", (ONE,), claim(world).generation + 1)
     world.do("node2", WriteClaim(WEB, after))
     with pytest.raises(TransientError, match="another member"):
-        world.do("node3", WriteClaim(WEB, Claim("node3", (ONE,), after.generation)))
+        world.do("node3", WriteClaim(WEB, OwnershipClaim("node3", (ONE,), after.generation)))
     assert claim(world).node == "node2"

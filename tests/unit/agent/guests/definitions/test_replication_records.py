@@ -6,9 +6,9 @@ from agent.guests.definitions.replication_records import (
     ReplicationJob,
     ReplicationOutcome,
     format_outcome_name,
-    parse_outcomes,
     parse_replica_nodes,
     parse_replication_jobs,
+    parse_replication_outcomes,
 )
 
 
@@ -23,5 +23,5 @@ def test_records_in_the_cib_are_read_as_they_were_written() -> None:
         "guest-vm-web__1": "node1:" + "1" * 64,
     }
     assert parse_replication_jobs(texts) == {"vm-web": job}
-    assert parse_outcomes(texts)["vm-web", "node2"] == outcome
+    assert parse_replication_outcomes(texts)["vm-web", "node2"] == outcome
     assert parse_replica_nodes(texts) == {"vm-web": frozenset({"node2"})}

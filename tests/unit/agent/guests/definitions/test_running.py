@@ -5,7 +5,7 @@ import pytest
 
 from agent.core.files import write_atomically
 from agent.guests.definitions import query, running
-from agent.guests.definitions.model import Claim, definition_copy_path
+from agent.guests.definitions.model import OwnershipClaim, definition_copy_path
 from agent.guests.definitions.plan import DefinitionsState
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.agent.guest_model.samples import VMS
@@ -27,7 +27,7 @@ def state(key, owner="node1", *, runs):
     return DefinitionsState(
         *("node1", frozenset(), frozenset()),
         copies={key: ""},
-        claims={key: Claim(owner, ())},
+        claims={key: OwnershipClaim(owner, ())},
         managed=keys,
         active=keys if runs else frozenset(),
         running=keys if runs else frozenset(),
@@ -40,8 +40,8 @@ def test_the_copy_gets_the_overlay_of_an_external_snapshot(monkeypatch):
     domain = connect("test:///default").createXML(DOMAIN.format("/nas/db.overlay"))
     write_atomically(definition_copy_path("vm-db"), DOMAIN.format("/nas/db.qcow2"))
     try:
-        assert running.record_managed_vms(state("vm-db", runs=True), Memory())
-        assert not running.record_managed_vms(state("vm-db", runs=True), Memory())
+        assert running.save_and_sync_ha_vm_state(state("vm-db", runs=True), Memory())
+        assert not running.save_and_sync_ha_vm_state(state("vm-db", runs=True), Memory())
     finally:
         domain.destroy()
     assert "/nas/db.overlay" in definition_copy_path("vm-db").read_text()
@@ -51,7 +51,10 @@ def test_the_copy_gets_the_overlay_of_an_external_snapshot(monkeypatch):
 @pytest.mark.parametrize(("owner", "changed"), [("node1", True), ("node2", False)])
 def test_the_owner_makes_a_copy_of_an_earlier_release_keep_its_tpm(owner, changed):
     write_atomically(definition_copy_path("vm-windows11"), VMS["windows11"].xml)
-    assert running.record_managed_vms(state("vm-windows11", owner, runs=False), Memory()) is changed
+    assert (
+        running.save_and_sync_ha_vm_state(state("vm-windows11", owner, runs=False), Memory())
+        is changed
+    )
     assert ("persistent_state" in definition_copy_path("vm-windows11").read_text()) is changed
 
 

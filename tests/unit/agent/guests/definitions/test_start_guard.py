@@ -9,11 +9,11 @@ import pytest
 
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.guests.definitions import start_guard
-from agent.guests.definitions.model import Claim, parse_claims
-from agent.guests.definitions.query import select_effective_definitions
+from agent.guests.definitions.model import OwnershipClaim, parse_claims
+from agent.guests.definitions.query import exclude_ha_container_configs
 from agent.guests.definitions.start_guard import (
     StartRequest,
-    check_container,
+    check_ha_container_start,
     check_takeover,
     must_claim_before_start,
 )
@@ -22,12 +22,14 @@ from tests.unit.agent.cluster.shared import Memory
 ONE, TWO = "1" * 64, "2" * 64
 MEMBERS = ("node1", "node2", "node3")
 # Pacemaker starts a guest of node1 on node2, from a current copy.
-MOVED = StartRequest("node2", "vm-web", Claim("node1", (ONE,)), MEMBERS, None, ONE, managed=True)
+MOVED = StartRequest(
+    "node2", "vm-web", OwnershipClaim("node1", (ONE,)), MEMBERS, None, ONE, managed=True
+)
 
 
 def test_pacemaker_starts_a_guest_from_a_current_copy() -> None:
     check_takeover(MOVED)
-    check_takeover(replace(MOVED, claim=Claim("node1", (ONE, TWO)), copy=TWO))
+    check_takeover(replace(MOVED, claim=OwnershipClaim("node1", (ONE, TWO)), copy=TWO))
 
 
 def test_only_replicas_and_persons_need_the_claim_before_the_start() -> None:
@@ -64,17 +66,17 @@ def test_a_guest_of_a_removed_member_starts_from_what_is_current() -> None:
 
 def test_a_container_under_ha_starts_from_its_copy_alone() -> None:
     copy = Path("/var/lib/slipway/definitions/container-db.conf")
-    check_container("container-db", copy, {"container-db"})
+    check_ha_container_start("container-db", copy, {"container-db"})
     own = Path("/var/lib/lxc/db/config")
-    check_container("container-db", own, set())
+    check_ha_container_start("container-db", own, set())
     with pytest.raises(SlipwayError, match="container db is HA-managed"):
-        check_container("container-db", own, {"container-db"})
+        check_ha_container_start("container-db", own, {"container-db"})
 
 
 def test_lxcs_own_definition_of_a_container_under_ha_does_not_count() -> None:
     found = {"vm-web": "1", "container-db": "2", "container-dns": "3"}
     managed = {"vm-web", "container-db"}
-    assert select_effective_definitions(found, managed) == {"vm-web": "1", "container-dns": "3"}
+    assert exclude_ha_container_configs(found, managed) == {"vm-web": "1", "container-dns": "3"}
 
 
 class Down(Memory):
@@ -117,11 +119,11 @@ def test_a_guest_is_given_while_others_tell_of_it(refused: Path, faster: str) ->
     class Busy(Memory):
         def create(self, name: str, text: str) -> bool:
             if text.startswith("node2") and len(self.kept) == 1:
-                super().create(name, str(Claim(faster, ("2" * 64,))))
+                super().create(name, str(OwnershipClaim(faster, ("2" * 64,))))
             return super().create(name, text)
 
     shared = Busy()
-    start_guard.write_claim(shared, "vm-web", Claim("node1", ("1" * 64,)))
+    start_guard.write_claim(shared, "vm-web", OwnershipClaim("node1", ("1" * 64,)))
     start_guard.transfer_claim("vm", "web", "node2", shared)
     claim = parse_claims(shared.texts())["vm-web"]
     assert (claim.node, claim.digests) == ("node2", ("2" * 64,))

@@ -12,7 +12,7 @@ from agent.core.errors import TransientError
 from agent.core.files import write_atomically
 from agent.core.template import TEMPLATES
 from agent.guests.definitions import archive, query, sync
-from agent.guests.definitions.model import Claim, hash_definition, parse_claims
+from agent.guests.definitions.model import OwnershipClaim, hash_definition, parse_claims
 from agent.guests.definitions.plan import (
     CopyDefinition,
     DefinitionsState,
@@ -72,7 +72,7 @@ def test_what_changed_since_it_was_announced_is_not_copied(executor: SyncExecuto
 
 def test_a_claim_replaces_the_one_before_and_is_withdrawn(executor: SyncExecutor) -> None:
     for generation in (1, 2):
-        executor.do(WriteClaim(WEB, Claim("node1", (hash_definition(TEXT),), generation)))
+        executor.do(WriteClaim(WEB, OwnershipClaim("node1", (hash_definition(TEXT),), generation)))
     assert parse_claims(executor.shared.texts())[WEB].generation == 2
     assert set(executor.shared.texts()) == {"guest-vm-web__2"}
     executor.do(DeleteClaim(WEB))

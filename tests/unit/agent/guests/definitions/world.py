@@ -16,7 +16,7 @@ from agent.guests.definitions.plan import (
     DefinitionsState,
     DeleteClaim,
     DeleteCopy,
-    DeleteLeftover,
+    DeleteLeftoverDefinition,
     RequestCopies,
     SendCopies,
     SetHaMarker,
@@ -114,7 +114,7 @@ class World:
                 (node.noted.add if managed else node.noted.discard)(guest)
             case DefineFromCopy(guest=guest):
                 node.definitions[guest] = node.copies[guest]
-            case DeleteLeftover(guest=guest):
+            case DeleteLeftoverDefinition(guest=guest):
                 node.left.discard(guest)
 
     def settle(self) -> None:

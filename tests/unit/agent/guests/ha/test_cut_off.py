@@ -9,12 +9,12 @@ import pytest
 from agent.core.command_plan import run_plan
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.process import ProcessResult
-from agent.guests.definitions.model import Claim
+from agent.guests.definitions.model import OwnershipClaim
 from agent.guests.ha.model import HaResource
 from agent.guests.ha.plan import (
     STOP_ORPHANS_PROPERTY,
     HaCandidate,
-    HaSituation,
+    HaClusterState,
     plan_ha_add,
     plan_ha_remove,
 )
@@ -32,10 +32,12 @@ class Node:
 
     def situation(self):
         resources = {"vm-web": OWN} if self.under_ha else {}
-        return HaSituation("node1", frozenset({"node1"}), resources=resources)
+        return HaClusterState("node1", frozenset({"node1"}), resources=resources)
 
     def add(self):
-        candidate = HaCandidate("vm-web", Claim("node1", ("1" * 64,)), defined=self.defined)
+        candidate = HaCandidate(
+            "vm-web", OwnershipClaim("node1", ("1" * 64,)), defined=self.defined
+        )
         run_plan(plan_ha_add(candidate, None, self.situation(), failback=False), self.run)
 
     def remove(self):

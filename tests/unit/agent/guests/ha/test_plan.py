@@ -8,11 +8,11 @@ import pytest
 
 from agent.core.command_plan import format_plan
 from agent.core.errors import SlipwayError
-from agent.guests.definitions.model import Claim
+from agent.guests.definitions.model import OwnershipClaim
 from agent.guests.ha.model import HaGroup, HaResource
 from agent.guests.ha.plan import (
     HaCandidate,
-    HaSituation,
+    HaClusterState,
     plan_ha_add,
     plan_ha_remove,
     plan_remove_group,
@@ -22,18 +22,18 @@ from agent.guests.ha.plan import (
 ONE, TWO = "1" * 64, "2" * 64
 PROD = HaGroup(name="prod", nodes={"node1": 300, "node3": 200}, restricted=False)
 ONLY = HaGroup(name="only", nodes={"node1": 300, "node3": 200}, restricted=True)
-HERE = HaSituation(
+HERE = HaClusterState(
     "node1",
     frozenset({"node1", "node2", "node3"}),
     groups={"prod": PROD, "only": ONLY},
     disks={"vm-web": frozenset({"node1"})},
 )
-WEB = HaCandidate("vm-web", Claim("node1", (ONE,)))
+WEB = HaCandidate("vm-web", OwnershipClaim("node1", (ONE,)))
 LOCAL = replace(WEB, local=("vda (/dev/zvol/rpool/guests/web)",), copied=("vda",))
 UNDER_HA = HaResource("vm-web", "prod", "started", failback=False, local=False)
 
 
-def refusal(candidate: HaCandidate, situation: HaSituation, group: str | None = None) -> str:
+def refusal(candidate: HaCandidate, situation: HaClusterState, group: str | None = None) -> str:
     with pytest.raises(SlipwayError) as error:
         plan_ha_add(candidate, group, situation, failback=False)
     return str(error.value)
@@ -82,7 +82,7 @@ def test_a_moment_without_quorum_stops_no_guest_unless_somebody_wants_it() -> No
 
 
 def test_a_container_is_started_with_patience() -> None:
-    candidate = HaCandidate("container-db", Claim("node1", (ONE,)))
+    candidate = HaCandidate("container-db", OwnershipClaim("node1", (ONE,)))
     said = format_plan(plan_ha_add(candidate, None, HERE, failback=False))
     assert "ocf:slipway:lxc config=/var/lib/slipway/definitions/container-db.conf" in said
     assert "op start timeout=180s" in said and "undefine" not in said
@@ -100,12 +100,12 @@ def test_what_is_under_ha_already() -> None:
 
 def test_a_guest_that_nobody_knows_or_that_is_elsewhere() -> None:
     assert "the cluster knows no vm web" in refusal(replace(WEB, claim=None), HERE)
-    elsewhere = replace(WEB, claim=Claim("node2", (ONE,)))
+    elsewhere = replace(WEB, claim=OwnershipClaim("node2", (ONE,)))
     assert "vm web belongs to node2" in refusal(elsewhere, HERE)
 
 
 def test_a_definition_that_others_do_not_have_yet() -> None:
-    said = refusal(replace(WEB, claim=Claim("node1", (ONE, TWO))), HERE)
+    said = refusal(replace(WEB, claim=OwnershipClaim("node1", (ONE, TWO))), HERE)
     assert "still being sent" in said
 
 

@@ -5,11 +5,11 @@ import pytest
 from agent.core.command_plan import run_plan
 from agent.core.preconditions import PreconditionError
 from agent.core.process import ProcessResult
-from agent.guests.definitions.model import Claim
+from agent.guests.definitions.model import OwnershipClaim
 from agent.guests.ha.model import HaGroup
-from agent.guests.ha.plan import HaCandidate, HaSituation, plan_ha_add, plan_set_group
+from agent.guests.ha.plan import HaCandidate, HaClusterState, plan_ha_add, plan_set_group
 
-SITUATION = HaSituation("node1", frozenset({"node1"}))
+SITUATION = HaClusterState("node1", frozenset({"node1"}))
 
 
 class Pcs:
@@ -40,7 +40,7 @@ class Pcs:
 
 
 def add_vm(name, pcs):
-    candidate = HaCandidate(f"vm-{name}", Claim("node1", ("1" * 64,)))
+    candidate = HaCandidate(f"vm-{name}", OwnershipClaim("node1", ("1" * 64,)))
     run_plan(plan_ha_add(candidate, None, SITUATION, failback=False), pcs.run)
 
 

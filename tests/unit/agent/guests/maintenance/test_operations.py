@@ -14,11 +14,11 @@ import pytest
 
 from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.core.errors import SlipwayError
-from agent.core.obstacle import Obstacle
+from agent.core.obstacle import ProblemWithRemedy
 from agent.core.process import ProcessResult
 from agent.core.wait import Backoff
 from agent.guests import shutdown
-from agent.guests.definitions.model import Claim
+from agent.guests.definitions.model import OwnershipClaim
 from agent.guests.definitions.replication_records import ReplicationOutcome, format_outcome_name
 from agent.guests.definitions.unavailable_nodes import parse_unavailable_nodes
 from agent.guests.ha.model import HaResource
@@ -30,8 +30,8 @@ from tests.unit.agent.cluster.shared import Memory
 from tests.unit.fake_time import FakeTime
 
 WEB = GuestToDrain("vm-web")
-STUCK = GuestToDrain("vm-db", barred={"node2": Obstacle(what="it has no storage nas")})
-MAIL = MigratingGuest("container-mail", Claim("node1", ("1" * 64,), 1))
+STUCK = GuestToDrain("vm-db", barred={"node2": ProblemWithRemedy(what="it has no storage nas")})
+MAIL = MigratingGuest("container-mail", OwnershipClaim("node1", ("1" * 64,), 1))
 
 
 class Node:
@@ -327,7 +327,7 @@ def test_what_was_shut_down_starts_again(node: Node, monkeypatch: pytest.MonkeyP
     node.stopped.mkdir()
     (node.stopped / "container-mail").touch()
     assert node.needed()
-    shutdown.resume_later(node.stopped, shutdown.RESUME_DIR)
+    shutdown.schedule_guest_restart(node.stopped, shutdown.RESUME_DIR)
     assert started == ["slipway-resume.service"]
     assert [path.name for path in shutdown.RESUME_DIR.iterdir()] == ["container-mail"]
     assert not node.needed()

@@ -5,12 +5,12 @@ from __future__ import annotations
 import pytest
 
 from agent.core.errors import SlipwayError
-from agent.core.obstacle import Obstacle
+from agent.core.obstacle import ProblemWithRemedy
 from agent.guests.maintenance.model import (
     MaintenanceRecord,
+    parse_guests_to_stop_on_drain,
     parse_home_nodes,
     parse_maintenance_records,
-    parse_stop_rules,
 )
 from agent.guests.maintenance.plan import (
     GuestToDrain,
@@ -19,8 +19,8 @@ from agent.guests.maintenance.plan import (
     plan_drain,
 )
 
-FULL = Obstacle(what="it has no storage nas", todo="on node2: slipway storage add")
-SNAPSHOT = Obstacle(what="it has the snapshot before", todo="remove them first")
+FULL = ProblemWithRemedy(what="it has no storage nas", todo="on node2: slipway storage add")
+SNAPSHOT = ProblemWithRemedy(what="it has the snapshot before", todo="remove them first")
 GUESTS = (
     GuestToDrain("vm-ha", managed=True),
     GuestToDrain("container-mail"),
@@ -84,4 +84,4 @@ def test_what_the_members_know() -> None:
         "node2": MaintenanceRecord("empty", 7),
     }
     assert parse_home_nodes(texts) == {"vm-web": "node1"}
-    assert parse_stop_rules(texts) == {"vm-card"}
+    assert parse_guests_to_stop_on_drain(texts) == {"vm-card"}

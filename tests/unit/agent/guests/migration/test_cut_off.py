@@ -14,7 +14,7 @@ from agent.cluster.network.libvirt import member_uri
 from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.process import ProcessResult
-from agent.guests.definitions.model import Claim
+from agent.guests.definitions.model import OwnershipClaim
 from agent.guests.migration import operations
 from agent.guests.migration.plan import MigratingGuest, MigrationMembers, MigrationTarget
 from agent.node.hypervisor import Volume
@@ -67,7 +67,7 @@ class Both:
     def moving(self, _name):
         volume = Volume("local", "web", 1 << 30, "raw")
         runs = self.nodes[self.own].guests.get("web", False)
-        claim = Claim(self.owner, ("1" * 64,))
+        claim = OwnershipClaim(self.owner, ("1" * 64,))
         return MigratingGuest("vm-web", claim, runs=runs, disks=(DISK,), volumes={"vda": volume})
 
     def look_at(self, name):

@@ -9,7 +9,7 @@ import pytest
 from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.core.command_plan import format_plan
 from agent.core.errors import SlipwayError
-from agent.guests.definitions.model import Claim
+from agent.guests.definitions.model import OwnershipClaim
 from agent.guests.ha.model import HaGroup, HaResource
 from agent.guests.migration.plan import (
     MigratingGuest,
@@ -45,7 +45,7 @@ HERE = MigrationMembers(
 )
 SHARED = VmDisk("vda", "/var/lib/slipway/storages/nas/web.qcow2", shared=True)
 LOCAL = VmDisk("vdb", "/var/lib/libvirt/images/data.qcow2", shared=False)
-WEB = MigratingGuest("vm-web", Claim("node1", ("1" * 64,)), disks=(SHARED,))
+WEB = MigratingGuest("vm-web", OwnershipClaim("node1", ("1" * 64,)), disks=(SHARED,))
 BOTH = replace(
     WEB, disks=(SHARED, LOCAL), volumes={"vdb": Volume("local", "data.qcow2", 1 << 30, "qcow2")}
 )
@@ -131,7 +131,7 @@ def test_a_node_that_does_not_take_part_fully(seen: NodeState) -> None:
 def test_guests_that_do_not_move() -> None:
     container = replace(WEB, key="container-db")
     assert "LXC has no live migration" in refusal(container)
-    assert "vm web is on node3" in refusal(replace(WEB, claim=Claim("node3", ("1" * 64,))))
+    assert "vm web is on node3" in refusal(replace(WEB, claim=OwnershipClaim("node3", ("1" * 64,))))
     tied = replace(WEB, ties=("it has the snapshot before",))
     assert "cannot move to another node: it has the snapshot before" in refusal(tied)
 
@@ -147,7 +147,7 @@ def test_what_the_other_node_lacks_or_has() -> None:
 
 
 def test_a_guest_under_ha_moves_through_pacemaker_from_anywhere() -> None:
-    moving = replace(UNDER_HA, claim=Claim("node3", ("1" * 64,)))
+    moving = replace(UNDER_HA, claim=OwnershipClaim("node3", ("1" * 64,)))
     move = plan_migration(moving, "node2", HERE, MigrationTarget())
     assert format_plan(move.begin) == "pcs resource move vm-web node2 --wait=3600"
     assert move.finish == ()

@@ -41,7 +41,7 @@ def test_the_newest_files_are_kept(node, how):
         incident = Incident(number, how)
 
         def keep(known=known):
-            return diverged_disks.set_aside("tank/web", "kept", known)
+            return diverged_disks.rename_diverged_disk("tank/web", "kept", known)
 
         try:
             incident.meet(keep)
@@ -60,14 +60,14 @@ def test_what_is_not_newer_keeps_its_name(node):
     disks = node()
     disks.disks["tank/web"].text = "third"
     known = [str(disk.number) for disk in disks.disks.values()]
-    assert diverged_disks.set_aside("tank/web", "kept", known) == ""
+    assert diverged_disks.rename_diverged_disk("tank/web", "kept", known) == ""
     assert "tank/web.kept" not in disks.disks
 
 
 @pytest.mark.parametrize("kind", ["filesystem", "volume"])
 def test_only_a_file_system_gives_up_its_place(kind):
     seen = {"tank/web": diverged_disks.DatasetState((), written=1, kind=kind)}
-    *before, renamed = diverged_disks.plan_set_aside("tank/web", "tank/kept", seen, ())
+    *before, renamed = diverged_disks.plan_rename_diverged_disk("tank/web", "tank/kept", seen, ())
     leaves = ["zfs unmount tank/web || true", "zfs set canmount=noauto tank/web"]
     assert format_plan(before).splitlines() == (leaves if kind == "filesystem" else [])
     assert renamed.argv == ("zfs", "rename", "tank/web", "tank/kept")
@@ -85,21 +85,21 @@ esac"""
         stand_in("zfs", answers)
         seen = {"tank/web": diverged_disks.read_dataset("tank/web")}
         assert diverged_disks.read_dataset("tank/kept") is None
-    *_, clone, _ = diverged_disks.plan_set_aside("tank/web", "tank/kept", seen, ["7"])
+    *_, clone, _ = diverged_disks.plan_rename_diverged_disk("tank/web", "tank/kept", seen, ["7"])
     assert clone.argv == ("zfs", "clone", "-o", "a:b=9\t1", "tank/kept@a", "tank/web")
 
 
 def test_a_disk_gets_its_name_back_when_its_replica_cannot_be_made():
     seen = {"tank/web": diverged_disks.DatasetState((("a", "7"),), written=1)}
-    renamed, *_ = diverged_disks.plan_set_aside("tank/web", "tank/kept", seen, ["7"])
+    renamed, *_ = diverged_disks.plan_rename_diverged_disk("tank/web", "tank/kept", seen, ["7"])
     assert renamed.undo == ("zfs", "rename", "tank/kept", "tank/web")
 
 
 def test_a_disk_that_is_not_there_has_nothing_newer() -> None:
-    assert diverged_disks.plan_set_aside("tank/web", "tank/kept", {}, ["7"]) == ()
+    assert diverged_disks.plan_rename_diverged_disk("tank/web", "tank/kept", {}, ["7"]) == ()
 
 
 def test_a_replica_that_cannot_go_on_is_taken_back() -> None:
     seen = {"tank/web": diverged_disks.DatasetState((("a", "7"),), 5)}
-    *_, clone, _ = diverged_disks.plan_set_aside("tank/web", "tank/kept", seen, ["7"])
+    *_, clone, _ = diverged_disks.plan_rename_diverged_disk("tank/web", "tank/kept", seen, ["7"])
     assert clone.undo == ("zfs", "destroy", "tank/web")

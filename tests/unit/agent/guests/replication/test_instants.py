@@ -216,11 +216,11 @@ def test_only_a_start_from_a_replica_is_marked_for_the_hook(job, monkeypatch, ow
 
 def test_ha_needs_a_successful_replica_of_todays_disks(job, monkeypatch):
     monkeypatch.setattr(ha.hypervisor, "read_definition", lambda _: "")
-    monkeypatch.setattr(ha.hypervisor, "list_node_local_state", lambda _: ())
+    monkeypatch.setattr(ha.hypervisor, "list_vm_snapshots_and_saved_state", lambda _: ())
 
     def add():
         pair = frozenset({"node1", "node2"})
-        situation = replace(ha.read_ha_situation("node1"), members=pair, why_off="")
+        situation = replace(ha.read_ha_cluster_state("node1"), members=pair, why_off="")
         return ha_plan.plan_ha_add(ha.read_ha_candidate("web"), None, situation, failback=False)
 
     job.replace("disks-vm-web", "node1:tank/web")

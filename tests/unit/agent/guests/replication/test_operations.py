@@ -24,12 +24,12 @@ from agent.guests.definitions.replication_records import (
     Divergence,
     format_divergence_name,
     format_outcome_name,
-    parse_outcomes,
+    parse_replication_outcomes,
     plan_divergence_record,
 )
 from agent.guests.ha import query as ha
 from agent.guests.ha.model import HaGroup, HaResource
-from agent.guests.ha.plan import HaSituation
+from agent.guests.ha.plan import HaClusterState
 from agent.guests.replication import operations, ssh_keys
 from agent.guests.replication.reconcile import reconcile_replication
 from agent.node import config, guest_lock
@@ -290,7 +290,7 @@ def test_an_ended_job_leaves_the_replica_alone(cib: Memory) -> None:
     (THERE / "web/data").write_text("first")
     operations.add_job("web", ["node2"], 60, show=False)
     assert "OnUnitActiveSec=60\n" in (ACTIVE / TIMER).read_text()
-    assert set(parse_outcomes(cib.texts())) == {("vm-web", "node2")}
+    assert set(parse_replication_outcomes(cib.texts())) == {("vm-web", "node2")}
     cib.replace("disks-vm-web", "node1:tank/web")
     operations.remove_job("web", show=False)
     assert replica() == "first"
@@ -433,9 +433,9 @@ def test_a_guest_under_ha_needs_its_disks_where_it_may_start(
         key: HaResource(key, group, "started", False, local)
         for key, (group, local) in guests.items()
     }
-    seen = HaSituation("node1", frozenset(NODES), groups={"pair": pair}, resources=resources)
-    monkeypatch.setattr(ha, "read_ha_situation", lambda _: seen)
-    assert operations.read_replication_members("node1").needed == {
+    seen = HaClusterState("node1", frozenset(NODES), groups={"pair": pair}, resources=resources)
+    monkeypatch.setattr(ha, "read_ha_cluster_state", lambda _: seen)
+    assert operations.read_replication_cluster_state("node1").needed == {
         "vm-web": {"node1", "node3"},
         "vm-any": set(NODES),
     }

@@ -9,21 +9,21 @@ import pytest
 from agent.core.command_plan import format_plan
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.guests.definitions.model import Claim
+from agent.guests.definitions.model import OwnershipClaim
 from agent.guests.definitions.replication_records import ReplicationJob
 from agent.guests.replication import plan
-from agent.guests.replication.plan import GuestDisks, HaPlacement, ReplicationMembers
+from agent.guests.replication.plan import GuestDisks, HaPlacement, ReplicationClusterState
 from agent.storages.disks import VmDisk, list_vm_disks
 from tests.unit.agent.guest_model.samples import CONTAINER, STORAGES, VMS
 
-OWN = Claim("node1", ("1" * 64,))
+OWN = OwnershipClaim("node1", ("1" * 64,))
 WEB = GuestDisks("vm-web", OWN, ("rpool/guests/web", "rpool/guests/data"))
-HERE = ReplicationMembers("node1", frozenset({"node1", "node2", "node3"}))
+HERE = ReplicationClusterState("node1", frozenset({"node1", "node2", "node3"}))
 JOB = ReplicationJob(900, ("node1", "node2", "node3"))
 
 
 def refusal(
-    what: GuestDisks, *nodes: str, every: int = 900, cluster: ReplicationMembers = HERE
+    what: GuestDisks, *nodes: str, every: int = 900, cluster: ReplicationClusterState = HERE
 ) -> str:
     with pytest.raises(SlipwayError) as error:
         plan.plan_job(what, nodes, every, cluster)
@@ -56,7 +56,7 @@ def test_disks_that_cannot_be_replicated() -> None:
 
 def test_jobs_that_cannot_work() -> None:
     assert "vm web belongs to node2" in refusal(
-        replace(WEB, claim=Claim("node2", ("1" * 64,))), "node3"
+        replace(WEB, claim=OwnershipClaim("node2", ("1" * 64,))), "node3"
     )
     assert "not a member of the cluster: node7, node8, node9" in refusal(
         WEB, "node9", "node2", "node7", "node8"
@@ -71,18 +71,20 @@ def test_what_ha_needs_stays() -> None:
     assert "may start on node3 from a replica" in refusal(WEB, "node2", cluster=needing)
     plan.plan_job(WEB, ("node3",), 900, needing)
     with pytest.raises(SlipwayError, match="is HA-managed and may start on node3"):
-        plan.check_removal("vm-web", needing)
+        plan.require_removable_job("vm-web", needing)
 
 
 def test_only_jobs_that_there_are_run_and_end() -> None:
     with pytest.raises(SlipwayError, match="vm web is not replicated"):
-        plan.check_removal("vm-web", HERE)
+        plan.require_removable_job("vm-web", HERE)
     with pytest.raises(SlipwayError, match="slipway replicate add web"):
-        plan.check_run(WEB, HERE)
+        plan.require_runnable_job(WEB, HERE)
     known = replace(HERE, jobs={"vm-web": JOB})
-    assert plan.check_removal("vm-web", known) == plan.check_run(WEB, known) == JOB
+    assert (
+        plan.require_removable_job("vm-web", known) == plan.require_runnable_job(WEB, known) == JOB
+    )
     with pytest.raises(SlipwayError, match="belongs to node2"):
-        plan.check_run(replace(WEB, claim=Claim("node2", ("1" * 64,))), known)
+        plan.require_runnable_job(replace(WEB, claim=OwnershipClaim("node2", ("1" * 64,))), known)
 
 
 @pytest.mark.parametrize(
@@ -96,9 +98,9 @@ def test_only_jobs_that_there_are_run_and_end() -> None:
 def test_a_guest_that_moves_is_not_replicated(place: HaPlacement) -> None:
     known = replace(HERE, jobs={"vm-web": JOB})
     with pytest.raises(SlipwayError, match=f"is {place.state} on {place.node}"):
-        plan.check_run(WEB, known, place)
+        plan.require_runnable_job(WEB, known, place)
     for fine in (HaPlacement("node1", "started"), HaPlacement(None, "stopped")):
-        assert plan.check_run(WEB, known, fine) == JOB
+        assert plan.require_runnable_job(WEB, known, fine) == JOB
 
 
 def test_syncoid_knows_the_server_and_its_own_snapshots() -> None:
@@ -131,7 +133,7 @@ def test_what_syncoid_says_it_sends() -> None:
 
 def test_timers_are_with_the_member_that_has_the_guest() -> None:
     known = {"vm-web": JOB, "vm-mail": ReplicationJob(60, ("node1", "node2"))}
-    claims = {"vm-web": OWN, "vm-mail": Claim("node2", ("2" * 64,))}
+    claims = {"vm-web": OWN, "vm-mail": OwnershipClaim("node2", ("2" * 64,))}
     units = plan.render_units(known, claims, "node1")
     assert set(units) == {"slipway-replicate-vm-web.service", "slipway-replicate-vm-web.timer"}
     assert "OnUnitActiveSec=900" in units["slipway-replicate-vm-web.timer"]
@@ -141,13 +143,13 @@ def test_timers_are_with_the_member_that_has_the_guest() -> None:
 
 def test_timers_come_change_and_go() -> None:
     units = plan.render_units({"vm-web": JOB}, {"vm-web": OWN}, "node1")
-    assert plan.plan_unit_changes(units, units) == ()
-    said = format_plan(plan.plan_unit_changes({}, units))
+    assert plan.plan_systemd_timer_changes(units, units) == ()
+    said = format_plan(plan.plan_systemd_timer_changes({}, units))
     assert said.endswith(
         "systemctl daemon-reload\nsystemctl enable slipway-replicate-vm-web.timer\n"
         "systemctl restart slipway-replicate-vm-web.timer"
     )
-    said = format_plan(plan.plan_unit_changes(units, {}))
+    said = format_plan(plan.plan_systemd_timer_changes(units, {}))
     assert said.startswith("systemctl disable --now slipway-replicate-vm-web.timer\nrm ")
 
 
@@ -198,9 +200,9 @@ EXPECTED = {
 @pytest.mark.parametrize("name", [*VMS, "mounts"])
 def test_realistic_guests(name):
     refused, omitted = EXPECTED[name]
-    what = plan.add_unreplicated_parts(WEB, VMS.get(name, CONTAINER).parts, STORAGES)
+    what = plan.add_unreplicated_devices(WEB, VMS.get(name, CONTAINER).parts, STORAGES)
     assert omitted in "; ".join(what.omitted) and len(what.refused) == bool(refused)
-    cluster = plan.ReplicationMembers("node1", frozenset({"node1", "node2"}))
+    cluster = plan.ReplicationClusterState("node1", frozenset({"node1", "node2"}))
     if refused:
         with pytest.raises(SlipwayError, match=f"only this node has these parts: {refused}"):
             plan.plan_job(what, ["node2"], 900, cluster)

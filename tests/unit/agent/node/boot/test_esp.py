@@ -14,7 +14,7 @@ from agent.core.errors import CommandFailed, SlipwayError
 from agent.node.boot.esp import (
     GRUB_MODULES,
     Esp,
-    add_firmware_entry,
+    add_uefi_boot_entry,
     apply_esp_changes,
     boot_sector_is_current,
     plan_esp_changes,
@@ -110,7 +110,7 @@ def test_a_firmware_that_takes_no_entry_is_a_warning(monkeypatch: pytest.MonkeyP
 
     monkeypatch.setattr("agent.node.boot.esp.run", refuse)
     esp = Esp("1A2B-3C4D", "/dev/sda2", "/dev/sda", 2, bios=True)
-    assert add_firmware_entry(esp) == (
+    assert add_uefi_boot_entry(esp) == (
         "the firmware took no boot entry for /dev/sda: "
         "Could not prepare Boot variable: No space left"
     )

@@ -11,7 +11,7 @@ import pytest
 
 from agent.core.process import ProcessResult
 from agent.node.boot import esp as executor
-from agent.node.boot.esp import Esp, add_firmware_entry
+from agent.node.boot.esp import Esp, add_uefi_boot_entry
 from agent.node.boot.firmware import (
     order_current_first,
     parse_boot_entries,
@@ -67,7 +67,7 @@ def test_an_entry_takes_the_place_of_older_ones(
     for guid, partition in {OLD: "/dev/sdb2", NEW: "/dev/sda2"}.items():
         (tmp_path / guid).symlink_to(partition)
     esp = Esp("1A2B-3C4D", "/dev/sda2", "/dev/sda", 2, bios=True)
-    assert add_firmware_entry(esp, stay_first=stay_first) == ""
+    assert add_uefi_boot_entry(esp, stay_first=stay_first) == ""
     deleted = [["--delete-bootnum", "--bootnum", number] for number in ("0001", "000A")]
     order = [["--bootorder", "0003,0002,0001,0000,000A"]] if stay_first else []
     assert asked == [*deleted, CREATE, *order]

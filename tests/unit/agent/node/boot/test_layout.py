@@ -10,7 +10,7 @@ from agent.node.boot.layout import (
     EspFile,
     esp_files,
     parse_serial_consoles,
-    sync_actions,
+    plan_esp_file_sync,
 )
 
 PARAMETERS = ["root=/dev/mapper/slipway-root", "ro", "console=tty0", "console=ttyS0,115200"]
@@ -94,7 +94,7 @@ def test_sync_copies_first_and_removes_last_and_only_what_is_ours() -> None:
         "EFI/BOOT/other.efi": False,
         "grub/i386-pc/normal.mod": False,
     }
-    assert sync_actions(wanted, same) == [
+    assert plan_esp_file_sync(wanted, same) == [
         CopyFile(wanted[0]),
         CopyFile(wanted[1]),
         DeleteFile("linux/1/vmlinuz"),
@@ -103,4 +103,4 @@ def test_sync_copies_first_and_removes_last_and_only_what_is_ours() -> None:
 
 def test_sync_of_an_esp_that_is_current_does_nothing() -> None:
     wanted = esp_files(["6.1"], PARAMETERS, "1A2B-3C4D")
-    assert sync_actions(wanted, {file.path: True for file in wanted}) == []
+    assert plan_esp_file_sync(wanted, {file.path: True for file in wanted}) == []

@@ -18,7 +18,7 @@ from agent.node.disk.arrays import (
     describe_degraded,
     list_md_arrays,
     list_zfs_pools,
-    read_parent_disks,
+    map_partitions_to_disks,
 )
 from agent.node.disk.model import ArrayMember, DiskArray
 from tests.places import DATA
@@ -111,7 +111,7 @@ def test_a_mirror(
 
 def test_the_disks_of_partitions(monkeypatch: pytest.MonkeyPatch) -> None:
     answer(monkeypatch, (DATA / "util-linux/lsblk-parents.json").read_text())
-    found = read_parent_disks()
+    found = map_partitions_to_disks()
     assert found["/dev/sda3"] == found["/dev/sda"] == "/dev/sda"
     assert found["/dev/nvme0n1p3"] == "/dev/nvme0n1"
     assert not [name for name in found if name.startswith(("/dev/md", "/dev/mapper"))]

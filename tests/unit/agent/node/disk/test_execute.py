@@ -12,11 +12,11 @@ from agent.node import config
 from agent.node.boot.partition import BIOS_BOOT_TYPE, ESP_TYPE
 from agent.node.disk import devices, execute, progress, wipe
 from agent.node.disk.execute import (
-    record_esps,
+    find_by_id_path,
+    render_sfdisk_script,
     replace_member,
-    stable_link,
-    table_script,
-    write_table,
+    save_esp_uuids,
+    wipe_and_partition_disk,
 )
 from agent.node.disk.model import ArrayMember, DiskArray, PartitionEntry, WriteTable
 from agent.node.disk.query import read_partition_table
@@ -36,7 +36,7 @@ kernel_parameters = ["ro"]
 def test_the_configuration_names_the_new_esp(tmp_path: Path) -> None:
     path = tmp_path / "node.toml"
     path.write_text(NODE)
-    record_esps(("AAAA-0001", "CCCC-0003"), path)
+    save_esp_uuids(("AAAA-0001", "CCCC-0003"), path)
     assert path.read_text() == NODE.replace("BBBB-0002", "CCCC-0003")
     assert config.load(path).boot.esps == ("AAAA-0001", "CCCC-0003")
 
@@ -46,7 +46,7 @@ def test_a_configuration_of_another_form_is_not_changed(tmp_path: Path) -> None:
     other = NODE.replace("esps =", '"esps" =')
     path.write_text(other)
     with pytest.raises(SlipwayError, match="was not found"):
-        record_esps(("AAAA-0001",), path)
+        save_esp_uuids(("AAAA-0001",), path)
     assert path.read_text() == other
 
 
@@ -60,7 +60,7 @@ def test_sfdisk_makes_the_same_table_on_another_disk(tmp_path: Path) -> None:
     disk = tmp_path / "disk"
     with disk.open("wb") as file:
         file.truncate(100 << 20)
-    run(["sfdisk", "--quiet", disk], input=table_script(slots))
+    run(["sfdisk", "--quiet", disk], input=render_sfdisk_script(slots))
     assert read_partition_table(str(disk)) == slots
 
 
@@ -76,7 +76,7 @@ def test_old_labels_are_cleared_where_the_new_partitions_come(
     for module in (execute, wipe, devices):
         monkeypatch.setattr(module, "run", run)
     slots = (PartitionEntry(1, 8192, 131072, "t", "data"),)
-    write_table(WriteTable("/dev/sdc", slots, ("/dev/sdc9",), 512))
+    wipe_and_partition_disk(WriteTable("/dev/sdc", slots, ("/dev/sdc9",), 512))
     zeroed = [
         tuple(int(word.partition("=")[2]) // 2**20 for word in line.split()[2:4])
         for line in done
@@ -93,8 +93,8 @@ def test_the_stable_name_can_be_read(tmp_path: Path) -> None:
     device.touch()
     for name in ("wwn-0x5000-part3", "ata-MODEL_SERIAL-part3"):
         (tmp_path / name).symlink_to(device)
-    assert stable_link(str(device), tmp_path) == str(tmp_path / "ata-MODEL_SERIAL-part3")
-    assert stable_link("/dev/sdc3", tmp_path) == "/dev/sdc3"
+    assert find_by_id_path(str(device), tmp_path) == str(tmp_path / "ata-MODEL_SERIAL-part3")
+    assert find_by_id_path("/dev/sdc3", tmp_path) == "/dev/sdc3"
 
 
 def test_a_copy_of_btrfs_that_fails(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -15,11 +15,16 @@ from agent.node.disk.model import (
     MakeBootable,
     MakeEsp,
     PartitionEntry,
-    RecordEsps,
     ReplaceMember,
+    SaveEspUuids,
     WriteTable,
 )
-from agent.node.disk.plan import check_new_disk, find_member, plan_replace, select_peer_disk
+from agent.node.disk.plan import (
+    check_new_disk,
+    find_member,
+    plan_replace,
+    select_partition_source_disk,
+)
 
 A = ArrayMember("11", "/dev/disk/by-id/ata-A-part3", "/dev/sda", good=True)
 B = ArrayMember("12", "/dev/disk/by-id/ata-B-part3", "/dev/sdb", good=True)
@@ -82,10 +87,10 @@ def test_places_of_an_array_without_names_are_all_the_same() -> None:
 
 
 def test_the_peer_is_another_disk_where_there_is_one() -> None:
-    assert select_peer_disk(ROOT, A) == "/dev/sdb"
-    assert select_peer_disk(DiskArray("zfs", "rpool", (A,)), A) == "/dev/sda"
+    assert select_partition_source_disk(ROOT, A) == "/dev/sdb"
+    assert select_partition_source_disk(DiskArray("zfs", "rpool", (A,)), A) == "/dev/sda"
     with pytest.raises(SlipwayError, match="no disk is left"):
-        select_peer_disk(DiskArray("zfs", "rpool", (GONE,)), GONE)
+        select_partition_source_disk(DiskArray("zfs", "rpool", (GONE,)), GONE)
 
 
 @pytest.mark.parametrize(
@@ -118,7 +123,7 @@ def test_a_root_disk_is_made_bootable_before_data_is_copied() -> None:
     assert actions == (
         WriteTable("/dev/nvme0n1", SLOTS, ("/dev/nvme0n1p1",), 512),
         MakeEsp("/dev/nvme0n1p2", "CCCC-0003", 512),
-        RecordEsps(("AAAA-0001", "CCCC-0003")),
+        SaveEspUuids(("AAAA-0001", "CCCC-0003")),
         MakeBootable("CCCC-0003"),
         ReplaceMember(DEGRADED, GONE, "/dev/nvme0n1p3"),
     )
@@ -137,7 +142,7 @@ def test_a_second_try_forgets_the_first() -> None:
     new = replace(NEW, esp="CCCC-0003")
     esps = ("AAAA-0001", "CCCC-0003")
     actions = plan_replace((DEGRADED, GONE), new, SLOTS, esps, "", "DDDD-0004")
-    assert RecordEsps(("AAAA-0001", "DDDD-0004")) in actions
+    assert SaveEspUuids(("AAAA-0001", "DDDD-0004")) in actions
 
 
 def test_a_log_disk_is_partitioned_like_another_log_disk() -> None:
@@ -145,9 +150,9 @@ def test_a_log_disk_is_partitioned_like_another_log_disk() -> None:
     spare = ArrayMember("31", "/dev/sds1", "", False, "spares")
     pool = DiskArray("zfs", "tank", (A, log, gone, spare))
     assert find_member("missing", "/dev/sdc", [pool]) == (pool, gone)
-    assert select_peer_disk(pool, gone) == "/dev/sdl"
+    assert select_partition_source_disk(pool, gone) == "/dev/sdl"
     with pytest.raises(SlipwayError, match="zpool replace tank 12"):
-        select_peer_disk(DiskArray("zfs", "tank", (A, gone)), gone)
+        select_partition_source_disk(DiskArray("zfs", "tank", (A, gone)), gone)
 
 
 def test_a_missing_cache_disk_is_left_to_zpool_and_blocks_no_replacement() -> None:

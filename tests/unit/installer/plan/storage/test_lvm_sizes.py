@@ -15,7 +15,7 @@ from installer.plan.storage.lvm_sizes import (
     calculate_lvm_sizes,
     default_swap_kib,
 )
-from installer.plan.storage.partitions import disk_limit_kib, system_size_kib
+from installer.plan.storage.partitions import calculate_space_after_esp_kib, disk_limit_kib
 from tests.places import DATA
 from tests.unit.installer.plan.storage.machines import disk
 
@@ -35,7 +35,7 @@ def test_sizes_are_those_of_the_peer(case: dict[str, Any]) -> None:
         else None
     )
 
-    space_kib = system_size_kib(target, disk_limit_kib(options.hdsize, [target]))
+    space_kib = calculate_space_after_esp_kib(target, disk_limit_kib(options.hdsize, [target]))
 
     assert space_kib == expected["os_size_kib"]
     assert calculate_lvm_sizes(space_kib, case["memory_mib"], options) == LvmSizes(
