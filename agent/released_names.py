@@ -72,6 +72,10 @@ class _WithOldNames(Loader):
         self.own.exec_module(module)
         _add_old_names(module)
 
+    def __getattr__(self, name: str) -> object:
+        """Delegate the rest of the loader's interface, such as get_code for `python3 -m`."""
+        return getattr(self.own, name)
+
 
 def _add_old_names(module: ModuleType) -> None:
     aliases = NAMES[module.__name__]

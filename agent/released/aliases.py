@@ -1512,6 +1512,7 @@ NAMES = {
         "Disks": "GuestDisks",
         "FOLDER": "SSH_DIR",
         "KEY": "SSH_KEY_PATH",
+        "Place": "agent.guests.ha.model.HaPlacement",
         "ReplicationMembers": "ReplicationClusterState",
         "SHORTEST": "MIN_INTERVAL_SECONDS",
         "SSH": "SSH_OPTIONS",

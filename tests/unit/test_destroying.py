@@ -1,7 +1,8 @@
 """What destroys something proves first that it is the right thing: nothing does it on its own way.
 
-Commands that destroy are planned with `destroy`, which wants proofs, or are the undo of `make`,
-which takes back only what it has made. Other places are named here, with what proves them.
+Commands that destroy are planned with `destructive_command`, which needs proofs, or are the undo of
+`plan_create_with_undo`, which deletes only what it has created.
+Other places are named here, with what proves them.
 """
 
 from __future__ import annotations
@@ -18,11 +19,11 @@ DESTROYING = re.compile(
     r"|zfs (destroy|rollback|receive)|zpool (create|destroy|labelclear)|btrfs subvolume delete"
     r"|mdadm --(create|zero-superblock)|virsh (vol-delete|undefine|vol-wipe)|rm|shred|dd)\b"
 )
-SAFE = {"destroy", "make"}
+SAFE = {"destructive_command", "plan_create_with_undo"}
 # Where else something is destroyed, and what proves that it is the right thing.
 PROVEN = {
     "agent/cluster/trust/state_dir.py": "the folder is Slipway's own, and not in use",
-    "agent/core/command_plan.py": "`remove_tree` is the words alone",
+    "agent/core/command_plan.py": "`delete_tree_argv` is the words alone",
     "agent/first_boot/steps/secrets.py": "the folder is Slipway's own",
     "agent/guests/backup/schedule.py": "units with Slipway's name",
     "agent/guests/containers/btrfs.py": "`_delete` is the words alone",

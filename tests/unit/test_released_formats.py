@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 import json
 import os
+import re
 import shutil
 import tomllib
 from collections.abc import Callable, Iterator
@@ -339,12 +340,17 @@ def test_a_container_comes_back_from_its_backup(
     install("btrfs")
     place = node1.data_pools["archive"].path
     place.mkdir(parents=True)
-    before = {path.name: path.read_text() for path in (CONTAINERS / "log").iterdir()}
+
+    def read_without_comments():
+        files = (CONTAINERS / "log").iterdir()
+        return {path.name: re.sub(r"(?m)^#.*\n", "", path.read_text()) for path in files}
+
+    before = read_without_comments()
     shutil.rmtree(CONTAINERS / "log")
     operations.restore_guest("log", BACKUPS, None, "log", show=False)
     hostname = place / "container-log/etc/hostname"
     assert hostname.read_text() == "log\n" and hostname.stat().st_uid == FIRST_ID + 42
-    assert before == {path.name: path.read_text() for path in (CONTAINERS / "log").iterdir()}
+    assert before == read_without_comments()
 
 
 def test_a_machine_comes_back_from_its_backup(

@@ -41,8 +41,9 @@ class Node:
         self.words: set[str] = set()
         self.steps: tuple[Step, ...] = (FakeStep("one", self.words),)
         (folder / "node.toml").write_text(CONFIGURATION)
-        for module, name in ((config, "node.toml"), (journal, "journal"), (status, "status")):
-            monkeypatch.setattr(module, "PATH", folder / name)
+        monkeypatch.setattr(config, "PATH", folder / "node.toml")
+        monkeypatch.setattr(journal, "JOURNAL_PATH", folder / "journal")
+        monkeypatch.setattr(status, "STATUS_PATH", folder / "status")
         monkeypatch.setattr(stack, "PATH", SHIPPED)
         monkeypatch.setattr(banner, "BANNER_PATH", folder / "banner")
         monkeypatch.setattr(

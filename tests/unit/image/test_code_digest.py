@@ -25,7 +25,7 @@ def id_of_packages(top: Path, apt: Path) -> str:
     ("file", "old", "new", "matters"),
     [
         ("image/core/chroot.py", "DPKG_OPTIONS = (", 'DPKG_OPTIONS = ("force-all",', True),
-        ("image/rootfs/zfs.py", 'SOURCE = "zfs-dkms"', 'SOURCE = "zfs"', True),
+        ("image/rootfs/zfs.py", 'DKMS_PACKAGE = "zfs-dkms"', 'DKMS_PACKAGE = "zfs"', True),
         ("agent/core/process.py", '"LC_ALL": "C.UTF-8"', '"LC_ALL": "POSIX"', True),
         (
             "image/core/debian_archive.py",
@@ -35,7 +35,7 @@ def id_of_packages(top: Path, apt: Path) -> str:
         ),
         ("image/rootfs/base.py", "# Services must not start", "# Nothing may start", False),
         ("agent/core/template.py", "the template cannot be", "no template can be", False),
-        ("image/rootfs/zfs.py", 'ARCHIVED = "archives"', 'ARCHIVED = "files"', False),
+        ("image/rootfs/zfs.py", 'DEBS_DIR = "archives"', 'DEBS_DIR = "files"', False),
         ("image/media/iso.py", "def make_iso(", "def make_image(", False),
     ],
 )

@@ -73,11 +73,14 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
     (tmp_path / "installer.log").write_text("the log\n")
     nobody = {"ACTIVE": tmp_path / "no-consoles", "EventServer": lambda answering: run}
     replaced: dict[object, dict[str, object]] = {
-        engine: {"identify": lambda: {"dmi": {}}, "probe": lambda: inventory},
+        engine: {
+            "read_hardware_and_installed_nodes": lambda: {"dmi": {}},
+            "read_inventory": lambda: inventory,
+        },
         report_setup: nobody,
         start: {
-            "LOG": tmp_path / "installer.log",
-            "start_log": lambda _path: None,
+            "LOG_PATH": tmp_path / "installer.log",
+            "configure_logging": lambda _path: None,
             "find_answer": run.load,
         },
         LiveHost: {"leave": lambda _machine, mode: run.left.append(mode)},

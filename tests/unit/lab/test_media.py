@@ -55,7 +55,7 @@ def test_a_file_that_is_not_there(image: Path, tmp_path: Path) -> None:
 
 def test_there_may_be_no_iso(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(iso, "OUT", tmp_path)
-    with pytest.raises(SlipwayError, match="there is no ISO"):
+    with pytest.raises(SlipwayError, match="no ISO image was found"):
         iso.find_newest_iso()
     (tmp_path / "slipway-1.2.3-amd64.iso").touch()
     assert iso.find_newest_iso().name == "slipway-1.2.3-amd64.iso"

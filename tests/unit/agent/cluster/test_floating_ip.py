@@ -61,9 +61,9 @@ def test_without_fencing_it_is_refused_with_the_reason(state: ClusterState) -> N
     ("text", "words"),
     [
         ("10.77.0.2/24", "an address of node2"),
-        ("192.0.2.9/24", "in no interface in that network\n  it is in: 10.77.0.0/24"),
-        ("10.77.0.9/16", "in no interface in that network"),
-        ("2001:db8::9/64", "in no interface in that network"),
+        ("192.0.2.9/24", "no interface in that network\n  its networks are: 10.77.0.0/24"),
+        ("10.77.0.9/16", "no interface in that network"),
+        ("2001:db8::9/64", "no interface in that network"),
     ],
 )
 def test_an_address_that_cannot_be(state: ClusterState, text: str, words: str) -> None:

@@ -237,14 +237,14 @@ def test_what_does_not_work_yet_says_why(made: CorosyncConf, view: PacemakerView
 def test_all_that_is_read_is_told(made: CorosyncConf, view: PacemakerView, monkeypatch) -> None:
     ends = ExpiryDates(certificate_ends=datetime.now(UTC), authority_ends=datetime.now(UTC))
     for module, name, value in (
-        (corosync_conf, "read", made),
+        (corosync_conf, "read_corosync_conf", made),
         (crm_mon, "read_pacemaker", view),
-        (crm_mon, "lately_fenced", ("node3",)),
-        (knet, "lost_links", {2: (1,)}),
-        (sbd, "read", ON),
-        (fencing, "present", HARDWARE),
-        (expiry, "read", ends),
-        (status, "renamed", "give it its name back"),
+        (crm_mon, "find_recently_fenced", ("node3",)),
+        (knet, "read_failed_links", {2: (1,)}),
+        (sbd, "read_sbd_state", ON),
+        (fencing, "find_watchdog", HARDWARE),
+        (expiry, "read_expiry_dates", ends),
+        (status, "describe_hostname_mismatch", "give it its name back"),
     ):
         monkeypatch.setattr(module, name, lambda *_, value=value: value)
     found, seen = status.read_cluster("node1")

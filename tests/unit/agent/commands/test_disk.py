@@ -44,7 +44,7 @@ def content(disk: str | Path) -> str:
         return hashlib.file_digest(file, "sha256").hexdigest()
 
 
-@pytest.mark.parametrize("after", ["make_plan", "execute"])
+@pytest.mark.parametrize("after", ["prepare_replacement_plan", "execute"])
 def test_another_disk_with_the_name_is_left_alone(disks, monkeypatch, capsys, after):
     """The new disk falls out, and a disk with data gets its name: at once, or after a step."""
     old, _, new = disks

@@ -8,14 +8,14 @@ from tests.places import TOP
 # The modules that parse XML, with the documents that they read. None of them is a domain.
 XML_READERS = {
     "Pacemaker's configuration and status": {
-        "cluster/address.py",
-        "guests/backup/own.py",
-        "guests/ha/look.py",
-        "guests/recovery.py",
-        "health/restarts.py",
+        "cluster/floating_ip.py",
+        "guests/backup/local_guests.py",
+        "guests/ha/query.py",
+        "guests/disaster_recovery.py",
+        "health/fail_counts.py",
     },
-    "pools and volumes": {"guests/backup/work.py", "node/hypervisor.py"},
-    "a CPU baseline": {"guests/migration/processor.py"},
+    "pools and volumes": {"guests/backup/operations.py", "node/hypervisor.py"},
+    "a CPU baseline": {"guests/migration/cpu_model.py"},
 }
 PARSERS = {"fromstring", "XML", "iterparse", "XMLParser", "ParserCreate", "parseString"}
 # An XPath into a domain, a regular expression over its XML, or one over a line of LXC's.

@@ -55,10 +55,10 @@ def test_nothing_is_lost_and_nothing_runs_twice(
 @pytest.mark.parametrize(
     ("module", "name", "fault", "what"),
     [
-        (backup, "name_of", lambda now, _: now.strftime(TIME_FORMAT), "backups of"),
+        (backup, "make_backup_name", lambda now, _: now.strftime(TIME_FORMAT), "backups of"),
         (definitions, "_notes", lambda _: (), "no definition of"),
         (replication, "_keep_newer", lambda *_: None, "is gone"),
-        (start_guard, "check", lambda _: None, "runs on"),
+        (start_guard, "check_takeover", lambda _: None, "runs on"),
     ],
     ids=["by the clock", "deleted with pcs", "a newer disk overwritten", "started by anybody"],
 )

@@ -77,40 +77,40 @@ class World:
 
     # What agent.upgrade.operations asks of agent.upgrade.rollback.
 
-    def root_of_node(self) -> object:
+    def detect_root_volume(self) -> object:
         return self if self.copies else None
 
-    def keep(self, _root: object, begun: int) -> None:
+    def create_root_snapshot(self, _root: object, begun: int) -> None:
         if self.begun != begun:
             self.set(copy=self.root)
             self.set(next="old")
             self.set(begun=begun)
 
-    def forget(self, _root: object) -> None:
+    def delete_root_snapshot(self, _root: object) -> None:
         self.set(copy="", next="", begun=0)
 
-    def is_stuck(self) -> bool:
+    def has_rollback_failed(self) -> bool:
         return False
 
-    def kept(self) -> int:
+    def read_snapshot_time(self) -> int:
         return self.begun
 
-    def came_back(self) -> bool:
+    def has_unreported_rollback(self) -> bool:
         return self.back
 
-    def start_next(self, system: str) -> None:
+    def select_next_boot_system(self, system: str) -> None:
         self.set(next=system)
 
-    def trust_new(self) -> None:
+    def confirm_new_system(self) -> None:
         self.set(next="")
 
-    def settle(self) -> None:
+    def finish_rollback(self) -> None:
         self.set(next="", begun=0)
 
     def sync_boot(self) -> None:
         self.loaders = self.root
 
-    def forget_return(self) -> None:
+    def delete_rollback_marker(self) -> None:
         self.set(back=False)
 
     # And of others.
@@ -137,15 +137,15 @@ def upgrade(world: World, monkeypatch: pytest.MonkeyPatch, *failed: FailedCheck)
     texts.replace(UPGRADE, what.model_dump_json())
     operations.publish_progress(DEAD, "skipped", texts)
     for name, fake in {
-        "old_system": world,
+        "rollback": world,
         "run": world.run,
         "READY_SECONDS": 0,
         "SETTLE_SECONDS": 0,
-        "local": type("Member", (), {"configured": lambda: True}),
+        "local_daemons": type("Member", (), {"is_cluster_configured": lambda: True}),
     }.items():
         monkeypatch.setattr(operations, name, fake)
     monkeypatch.setattr(operations.query, "run_cluster_checks", lambda _own: failed)
-    for name in ("of_node", "of_release"):
+    for name in ("run_node_checks", "run_release_checks"):
         monkeypatch.setattr(operations.query, name, lambda *_words, **_options: ())
     monkeypatch.setattr(
         operations.query, "explain_no_snapshot_space", lambda _root: "" if world.room else "none"

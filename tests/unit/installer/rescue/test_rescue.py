@@ -126,13 +126,13 @@ def hall(monkeypatch: pytest.MonkeyPatch) -> Hall:
     candidate = RootCandidate("/dev/sda3", "ext4", "ext4, part")
     rows = [{"path": "/dev/sda3", "type": "part", "fstype": "ext4", "mountpoints": [None]}]
     for name, replacement in {
-        "execute": done.append,
-        "release": lambda: None,
-        "release_disks": lambda: done.append("end"),
-        "block_devices": lambda: rows,
-        "datasets": lambda: [],
-        "installed_systems": lambda found: [(candidate, system)] if list(found) else [],
-        "make_boot_loader": lambda: ["/dev/sda: 3 changes"],
+        "execute_action": done.append,
+        "unmount_system": lambda: None,
+        "unmount_and_deactivate_storage": lambda: done.append("end"),
+        "list_block_devices": lambda: rows,
+        "list_datasets": lambda: [],
+        "find_installed_systems": lambda found: [(candidate, system)] if list(found) else [],
+        "reinstall_boot_loader": lambda: ["/dev/sda: 3 changes"],
         "set_root_password": lambda _password: done.append("password"),
     }.items():
         monkeypatch.setattr(execute, name, replacement)

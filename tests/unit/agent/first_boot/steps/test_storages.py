@@ -42,7 +42,7 @@ class Node:
         monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: tuple(self.guests))
         monkeypatch.setattr(reachability, "_answers", lambda _host, _port: self.answers)
         monkeypatch.setattr(operations, "run_or_print_plan", self.execute)
-        for name in ("load", "save", "forget"):
+        for name in ("load", "save", "delete_storage_config"):
             inside = partial(getattr(registry, name), folder=folder)
             monkeypatch.setattr(registry, name, inside)
         registry.save("nas", NAS, "")

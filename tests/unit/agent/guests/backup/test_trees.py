@@ -70,7 +70,8 @@ def test_backup_and_restore_preserve_a_tree(root, tmp_path, capsys, seed):
     remove_containers(root.parent)
     operations.restore_guest("mail", tmp_path, None, "mail", show=False)
     assert describe_tree(root) == before
-    assert capsys.readouterr().err == ""
+    # A backup of another test may hold the node's backup lock.
+    assert [line for line in capsys.readouterr().err.splitlines() if "waiting" not in line] == []
 
 
 @pytest.mark.parametrize("options", [[], ["--linked"]])

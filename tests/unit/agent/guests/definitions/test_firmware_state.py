@@ -48,10 +48,10 @@ class Cluster:
             (firmware, "VARIABLES_FOLDER"),
             (firmware, "TPM_FOLDER"),
             (bundles, "COPIES"),
-            (firmware_state, "LOCKS"),
-            (running, "RECORDED"),
-            (archive, "FOLDER"),
-            (query, "NOTED"),
+            (firmware_state, "LOCK_DIR"),
+            (running, "WATCH_LIST_DIR"),
+            (archive, "ARCHIVE_DIR"),
+            (query, "HA_MARKER_DIR"),
         ):
             self.monkeypatch.setattr(module, constant, self.folder / name / constant)
         return Node(self, name)

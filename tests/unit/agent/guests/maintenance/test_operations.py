@@ -65,7 +65,9 @@ class Node:
             operations.config, "load", lambda: type("Config", (), {"shutdown_seconds": 9})
         )
         for name in ("hold", "release"):
-            monkeypatch.setattr(operations.package_holds, name, lambda name=name: self.say(name))
+            monkeypatch.setattr(
+                operations.package_holds, f"{name}_packages", lambda name=name: self.say(name)
+            )
         monkeypatch.setattr(operations.package_holds, "are_held", lambda: True)
 
     def say(self, what: str) -> None:

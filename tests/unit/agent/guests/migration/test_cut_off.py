@@ -48,10 +48,10 @@ class Both:
         self.twin = False
         for name, stand_in in (
             ("run", self.run),
-            ("cluster", lambda own: replace(CLUSTER, own=own)),
-            ("moving", self.moving),
-            ("look_at", self.look_at),
-            ("check_unneeded", self.check_unneeded),
+            ("read_migration_members", lambda own: replace(CLUSTER, own=own)),
+            ("read_migrating_guest", self.moving),
+            ("read_migration_target", self.look_at),
+            ("check_unused_by_guests", self.check_unneeded),
         ):
             monkeypatch.setattr(operations, name, stand_in)
         monkeypatch.setattr(operations.hypervisor, "list_active_vms", lambda at: self.running(at))
