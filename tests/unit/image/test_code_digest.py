@@ -36,7 +36,7 @@ def id_of_packages(top: Path, apt: Path) -> str:
         ("image/rootfs/base.py", "# Services must not start", "# Nothing may start", False),
         ("agent/core/template.py", "the template cannot be", "no template can be", False),
         ("image/rootfs/zfs.py", 'DEBS_DIR = "archives"', 'DEBS_DIR = "files"', False),
-        ("image/media/iso.py", "def make_iso(", "def make_image(", False),
+        ("image/media/iso.py", "def build_iso(", "def build_image(", False),
     ],
 )
 def test_packages(tmp_path: Path, file: str, old: str, new: str, *, matters: bool) -> None:

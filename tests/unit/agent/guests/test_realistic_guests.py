@@ -66,7 +66,7 @@ def node(monkeypatch):
         (ha, "read_storage_kinds", lambda: STORAGES),
         (ha, "read_cib", lambda: Element("cib")),
         (ha, "read_crm_mon", lambda: None),
-        (ha.containers, "see", lambda _name: record),
+        (ha.containers, "read_container", lambda _name: record),
         (definitions, "read_local_definitions", lambda: here.texts),
         (definitions, "list_autostart_guests", frozenset),
         (
