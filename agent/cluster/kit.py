@@ -47,7 +47,7 @@ class FirstNodeClusterSection:
 class JoiningNodeClusterSection:
     """The [cluster] table of every other node. The token is a secret."""
 
-    token: token.Token
+    token: token.JoinToken
 
     def table(self) -> str:
         """Format the table as TOML for an answer file."""

@@ -37,7 +37,7 @@ class SiteFileValue:
     value: Any
 
 
-Tree = dict[str, "Tree | Leaf"]
+Tree = dict[str, "Tree | SiteFileValue"]
 
 
 def merge_layers(layers: Sequence[tuple[KeyPath, Mapping[str, Any]]]) -> Tree:

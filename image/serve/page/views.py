@@ -53,7 +53,7 @@ HEADERS = {
     "Cache-Control": "no-store",
 }
 
-Handler = Callable[["Page", Request], Awaitable[Response]]
+Handler = Callable[["WebUiHandlers", Request], Awaitable[Response]]
 
 
 def _row_number(request: Request) -> int:
