@@ -89,8 +89,10 @@ def _resolve(module: str, name: str, top: Path) -> tuple[str, str] | None:
         return (module, first) if source else None
     parts = f"{source.imports.get(first, first)}{dot}{rest}".split(".")
     for end in range(len(parts) - 1, 0, -1):
-        if _parse_module(".".join(parts[:end]), top):
-            return _resolve(".".join(parts[:end]), ".".join(parts[end:]), top)
+        target = ".".join(parts[:end]), ".".join(parts[end:])
+        # A package that imports its own submodule resolves that name to itself.
+        if target != (module, name) and _parse_module(target[0], top):
+            return _resolve(*target, top)
     return None
 
 

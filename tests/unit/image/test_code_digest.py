@@ -85,3 +85,10 @@ def test_a_move_changes_nothing(tmp_path: Path) -> None:
     before = digest(tmp_path / "1", step=STEP, tools=TOOLS, words='FIRST = "a"')
     step = STEP.replace("image.tools", "image.files")
     assert digest(tmp_path / "2", step=step, files=TOOLS, words='FIRST = "a"') == before
+
+
+def test_a_package_may_import_its_own_submodule(tmp_path: Path) -> None:
+    step = "from image.kit import TABLE\ndef make(): return TABLE"
+    modules = {"step": step, "kit/__init__": "from image.kit import part\nTABLE = part.VALUE"}
+    before = digest(tmp_path / "1", **modules, **{"kit/part": "VALUE = 1"})
+    assert digest(tmp_path / "2", **modules, **{"kit/part": "VALUE = 2"}) != before
