@@ -39,9 +39,11 @@ AS_ROOT_WITH_HOST_IDS = (
     *("--setuid=0", "--setgid=0", "--"),
 )
 # An unprivileged container cannot have device nodes, and tar cannot exclude members by type. So
-# this script reports tar's errors about them, and fails after any other error.
+# this script reports tar's errors about them, and fails after any other error. If a signal kills
+# tar, the script ends with the same signal.
 SKIP_DEVICES_SCRIPT = """said=$("$@" 2>&1); status=$?
 printf '%s\\n' "$said" | grep -v '^tar: Exiting with failure status' >&2
+[ $status -le 128 ] || kill -$((status - 128)) $$
 [ $status = 2 ] || exit $status
 ! printf '%s\\n' "$said" | grep -qv -e ': Cannot mknod: Operation not permitted$' \\
 -e '^tar: Exiting with failure status'"""
