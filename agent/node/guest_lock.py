@@ -47,7 +47,8 @@ def lock_guest(
 ) -> Iterator[None]:
     """Hold the guest's lock. While another operation holds it, name that one on stderr and wait.
 
-    name: the guest's name, such as "web". operation: what others are told, such as "backup".
+    name: the guest's name, such as "web".
+    operation: the holder's description that waiting commands print, such as "backup".
     skip: take no lock, as for --explain. timeout: seconds to wait; None waits without a limit.
     Raises GuestBusy, OSError.
     """
