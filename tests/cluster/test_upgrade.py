@@ -1,4 +1,4 @@
-"""A cluster of an older release goes to this one, then to a rebuild of it. The tests are steps."""
+"""A cluster of an older release goes to this one, then to a rebuild of it."""
 
 from __future__ import annotations
 
@@ -103,9 +103,9 @@ def read_versions(node: Node) -> list[str]:
     return node.run(shown).stdout.split()
 
 
-def test_the_cluster_is_upgraded_and_its_guests_run_on(
-    members: Members, old: str, builds: Path
-) -> None:
+@pytest.fixture(scope="module")
+def upgraded(members: Members, old: str, builds: Path) -> tuple[str, int, str]:
+    """Upgrade a busy cluster; return the version, the last write before a backup, and a token."""
     first, second, _ = members
     version = publish_build(builds, 1)
     first.run(["slipway", "storage", "add", "directory", "disks", "--path", "/srv"])
@@ -132,11 +132,12 @@ def test_the_cluster_is_upgraded_and_its_guests_run_on(
             node.run(["dpkg", "--install", f"/root/{deb.name}"])
         node.run(["systemctl", "enable", "--now", "slipway-agent.service", *UNITS])
     run(["cp", "--recursive", builds / REPOSITORY, second.root / "srv"])
-    # A namespace has neither kernel nor boot loader, so there is no way back.
+    # A namespace has neither kernel nor boot loader, so it cannot be rolled back.
     place = ("--from", f"/srv/{REPOSITORY}")
     checked = second.run(["slipway", "upgrade", "check", *place], check=False)
     assert checked.status == 1
-    assert all(f"{node.name} cannot be rolled back" in checked.stdout for node in members), checked
+    warning = "has no way back" if old == "0.2.0" else "cannot be rolled back"
+    assert all(f"{node.name} {warning}" in checked.stdout for node in members), checked
     refused = second.run(["slipway", "upgrade", "start", *place], check=False)
     assert refused.status == 1 and "--accept space" in refused.stderr
     second.run(["slipway", "maintenance", "rule", "card", "stop"])
@@ -146,6 +147,14 @@ def test_the_cluster_is_upgraded_and_its_guests_run_on(
     wait_for_steps(members, ["done", "done", "done"])
     wait_for_ha(second, "web", "node1")
     wait_for_owner(second, "db", "node1")
+    return version, written, token
+
+
+def test_the_cluster_is_upgraded_and_its_guests_run_on(
+    members: Members, upgraded: tuple[str, int, str]
+) -> None:
+    first, second, _ = members
+    version, written, token = upgraded
     all_are_home(members, stops=1)
     assert [read_versions(node) for node in members] == [["1", version, version]] * 3
     assert "disks" in {each["name"] for each in said(first, "storage", "list")["storages"]}
@@ -169,6 +178,8 @@ def test_the_cluster_is_upgraded_and_its_guests_run_on(
     assert token and "node4" in second.run(["slipway", "token", "list"]).stdout
 
 
+@pytest.mark.matrix
+@pytest.mark.usefixtures("upgraded")
 def test_a_second_build_of_the_same_commit_is_installed(members: Members, builds: Path) -> None:
     first, second, _ = members
     place = ("--from", f"/srv/{REPOSITORY}")

@@ -18,8 +18,9 @@ PAGE = TOP / "docs/architecture.md"
 
 
 def _table() -> dict[str, tuple[str, ...]]:
-    """The page's rooms, top to bottom, and what each may import."""
-    section = PAGE.read_text().partition("\n## Packages and their dependencies\n")[2].partition("\n## ")[0]
+    """The architecture page's packages, top to bottom, and what each may import."""
+    below = PAGE.read_text().partition("\n## Packages and their dependencies\n")[2]
+    section = below.partition("\n## ")[0]
     rows = [line.split("|")[1:-1] for line in section.splitlines() if line.startswith("| `")]
     return {row[0].strip(" `"): tuple(re.findall("`([^`]+)`", row[-1])) for row in rows}
 
