@@ -20,7 +20,7 @@ from pydantic import AfterValidator, BaseModel, ConfigDict, Field, ValidationErr
 from agent.alerts import validators
 from agent.alerts.validators import Recipient, WebhookFormat
 from agent.cluster.network.csync2 import SHARED_SECRET
-from agent.cluster.trust.records import RecordStore
+from agent.cluster.store.backend import RecordStore
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.node.config import ALERTS

@@ -8,8 +8,9 @@ from dataclasses import dataclass
 
 from agent.cluster.names import check_node_name
 from agent.cluster.pacemaker.pcs import Pcsd
+from agent.cluster.store.backend import RecordStore
 from agent.cluster.trust import authority, records, token
-from agent.cluster.trust.records import RecordStore, TrustRecords, find_leaving_members
+from agent.cluster.trust.records import TrustRecords, find_leaving_members
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.errors import SlipwayError, TransientError
 from agent.core.ports import format_endpoint

@@ -15,7 +15,8 @@ from agent.cluster.network import hosts, libvirt
 from agent.cluster.pacemaker import crm_mon, pcs, quorum
 from agent.cluster.pacemaker.quorum import Votes
 from agent.cluster.status import ClusterState, read_cluster
-from agent.cluster.trust.records import PARTING, RecordStore, TrustRecords, find_leaving_members
+from agent.cluster.store.backend import RecordStore
+from agent.cluster.trust.records import PARTING, TrustRecords, find_leaving_members
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.errors import OperatorRequiredError, SlipwayError, TransientError
 from agent.core.process import run

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from agent.cluster.trust.records import RecordStore
+from agent.cluster.store.backend import RecordStore
 from agent.core.errors import TransientError
 from agent.core.lock import file_lock
 

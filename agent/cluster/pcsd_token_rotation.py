@@ -17,8 +17,9 @@ from cryptography import x509
 from agent.cluster.pacemaker import pcs
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.pcs import Pcsd
+from agent.cluster.store.backend import RecordStore
 from agent.cluster.trust import authority
-from agent.cluster.trust.records import RecordStore, TrustRecords
+from agent.cluster.trust.records import TrustRecords
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.errors import TransientError
 

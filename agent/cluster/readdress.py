@@ -16,7 +16,8 @@ from agent.cluster.membership_lock import lock_membership
 from agent.cluster.names import check_addresses
 from agent.cluster.pacemaker import restart
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.trust.records import LINKS, RecordStore
+from agent.cluster.store.backend import RecordStore
+from agent.cluster.trust.records import LINKS
 from agent.core.command_plan import Command, command, run_or_print_plan, run_plan
 from agent.core.errors import SlipwayError
 from agent.core.wait import wait_until

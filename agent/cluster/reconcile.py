@@ -23,9 +23,10 @@ from agent.cluster.network import libvirt, links, tunnel
 from agent.cluster.pacemaker import corosync_conf, crm_mon
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.pcsd_token_rotation import rotate_token
+from agent.cluster.store.backend import RecordStore
 from agent.cluster.trust import authority, identity, records, renewal, server_certificate
 from agent.cluster.trust.authority import CertificateAuthority, RevokedCertificate
-from agent.cluster.trust.records import RecordStore, TrustRecords
+from agent.cluster.trust.records import TrustRecords
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.errors import CommandFailed, SlipwayError, TransientError
 from agent.core.ports import format_endpoint

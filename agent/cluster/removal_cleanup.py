@@ -11,7 +11,8 @@ from __future__ import annotations
 import logging
 
 from agent.cluster.pacemaker import pcs, restart
-from agent.cluster.trust.records import RecordStore, TrustRecords, revoke_certificates
+from agent.cluster.store.backend import RecordStore
+from agent.cluster.trust.records import TrustRecords, revoke_certificates
 from agent.core.errors import CommandFailed
 from agent.core.process import run
 

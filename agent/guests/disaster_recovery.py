@@ -20,7 +20,8 @@ from agent.cluster import local_daemons
 from agent.cluster.floating_ip import find_virtual_ip
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib, extract_records
-from agent.cluster.trust.records import RecordStore, pem_to_one_line
+from agent.cluster.store.backend import RecordStore
+from agent.cluster.trust.records import pem_to_one_line
 from agent.core.errors import SlipwayError
 from agent.core.files import temporary_path, write_atomically
 from agent.core.process import run

@@ -8,7 +8,7 @@ from itertools import chain
 
 from agent.cluster.pacemaker import pcs
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.trust.records import RecordStore
+from agent.cluster.store.backend import RecordStore
 from agent.core.command_plan import run_plan
 from agent.core.errors import OperatorRequiredError, TransientError
 from agent.core.obstacle import ProblemWithRemedy

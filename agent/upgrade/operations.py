@@ -15,7 +15,7 @@ from agent.cluster import local_daemons
 from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.guard import NoQuorumError, OutcomeUnknownError
-from agent.cluster.trust.records import RecordStore
+from agent.cluster.store.backend import RecordStore
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import describe_error_with_remedy
 from agent.core.process import run

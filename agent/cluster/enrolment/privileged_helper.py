@@ -31,14 +31,9 @@ from agent.cluster.enrolment_protocol import (
 )
 from agent.cluster.membership_lock import FILE, lock_membership
 from agent.cluster.pacemaker.pcs import Pcsd, PcsError
+from agent.cluster.store.backend import RecordStore
 from agent.cluster.trust import authority, records, renewal
-from agent.cluster.trust.records import (
-    SIGNERS,
-    RecordStore,
-    TrustRecords,
-    find_leaving_members,
-    record_issued,
-)
+from agent.cluster.trust.records import SIGNERS, TrustRecords, find_leaving_members, record_issued
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.cluster.trust.token import is_secret_accepted
 from agent.cluster.view import MembershipSnapshot

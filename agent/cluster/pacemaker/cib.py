@@ -6,17 +6,26 @@ set of its own. A write's condition is part of its XPath, so test and change are
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from xml.etree import ElementTree
 
 from agent.cluster.pacemaker import guard
 from agent.cluster.pacemaker.query import SECONDS, is_caching, run_query
+from agent.cluster.store.backend import Condition
 from agent.core import schema_version
+from agent.core.errors import SlipwayError
 from agent.core.process import run
 
 PREFIX = "slipway-"
 CRM_CONFIG = f"{guard.QUORATE_CIB}/configuration/crm_config"
+# `cibadmin --modify` cannot remove elements. A transaction therefore deletes a record by giving its
+# property this name, which no release reads. The property is purged afterwards.
+TOMBSTONE = "deleted-slipway-record"
+# The conditions are one argument of cibadmin, which Linux limits to 128 KiB, and each of them is a
+# search through all records.
+MAX_CONDITIONS, MAX_CONDITION_BYTES = 250, 120_000
 
 
 def parse_nvpairs(element: ElementTree.Element, kind: str) -> dict[str, str]:
@@ -66,6 +75,31 @@ class Cib:
         """Return all of Slipway's records by name."""
         return extract_records(read_properties())
 
+    def commit(
+        self, changes: Mapping[str, str | None], conditions: Sequence[Condition] = ()
+    ) -> bool:
+        """Make all changes in one write; None deletes a record.
+
+        Returns False, and changes nothing, unless all conditions are met. Raises SlipwayError if
+        the conditions exceed MAX_CONDITIONS or MAX_CONDITION_BYTES.
+        """
+        xpath, update = _build_conditional_xpath(conditions), ElementTree.Element("crm_config")
+        for name, text in changes.items():
+            pair = guard.add_property(update, PREFIX + name, text or "")
+            if text is None:
+                pair.set("name", TOMBSTONE)
+
+        def is_committed() -> bool:
+            current = self.texts()
+            return all(current.get(name) == text for name, text in changes.items())
+
+        committed = guard.write_cib_with_quorum_check(
+            lambda: guard.modify_cib(xpath, update, check=not conditions), is_committed
+        )
+        if committed and None in changes.values():
+            _purge_tombstones()
+        return committed
+
     def create(self, name: str, text: str) -> bool:
         """Create a record. Returns False, and changes nothing, if the name exists.
 
@@ -78,17 +112,15 @@ class Cib:
 
         The texts themselves are compared, because nodes of 0.2.0 maintain no revision numbers.
         """
-        record = _record_xpath(name, expected)
-        condition = f"not({record})" if expected is None else record
-        return self._write(f"{CRM_CONFIG}[{condition}]", name, text)
+        return self.commit({name: text}, [Condition(name, expected)])
 
     def replace(self, name: str, text: str) -> None:
         """Write a record, whether or not it exists."""
-        self._write(CRM_CONFIG, name, text, check=True)
+        self.commit({name: text})
 
     def delete(self, name: str, text: str | None = None) -> None:
         """Delete a record if it exists and, where `text` is given, still has that text."""
-        xpath = f"{CRM_CONFIG}/{_record_xpath(name, text)}"
+        xpath = f"{CRM_CONFIG}/{_build_record_xpath(Condition(name, text))}"
 
         def is_deleted() -> bool:
             current = self.texts().get(name)
@@ -99,18 +131,36 @@ class Cib:
             lambda: run(argv, env=guard.UTF8_ARGUMENTS, timeout=SECONDS), is_deleted
         )
 
-    def _write(self, xpath: str, name: str, text: str, *, check: bool = False) -> bool:
-        update = ElementTree.Element("crm_config")
-        guard.add_property(update, PREFIX + name, text)
-        return guard.write_cib_with_quorum_check(
-            lambda: guard.modify_cib(xpath, update, check=check),
-            lambda: self.texts().get(name) == text,
+
+def _purge_tombstones() -> None:
+    """Remove deleted records. After a failure, the next transaction that deletes one does it."""
+    xpath = f"{CRM_CONFIG}/cluster_property_set[nvpair/@name='{TOMBSTONE}']"
+    argv = ["cibadmin", "--delete-all", "--force", "--xpath", xpath]
+    with suppress(SlipwayError):
+        guard.write_cib_with_quorum_check(lambda: run(argv, timeout=SECONDS))
+
+
+def _build_conditional_xpath(conditions: Sequence[Condition]) -> str:
+    xpath = CRM_CONFIG
+    for condition in conditions:
+        record = _build_record_xpath(condition)
+        xpath += f"[not({record})]" if condition.text is None else f"[{record}]"
+    if len(conditions) > MAX_CONDITIONS or len(xpath.encode()) > MAX_CONDITION_BYTES:
+        raise SlipwayError(
+            f"the change was refused because it depends on more than {MAX_CONDITIONS} records "
+            f"or {MAX_CONDITION_BYTES} bytes"
         )
+    return xpath
 
 
-def _record_xpath(name: str, text: str | None = None) -> str:
-    xpath = f"cluster_property_set[@id={_xpath_literal(PREFIX + name)}]"
-    return xpath if text is None else f"{xpath}[nvpair/@value={_xpath_literal(text)}]"
+def _build_record_xpath(condition: Condition) -> str:
+    """Select the record, if it has the condition's text. Without a text, select it in any case."""
+    name = _xpath_literal(PREFIX + condition.name)
+    test = f"@name={name}"
+    if condition.text is not None:
+        text = _xpath_literal(condition.text)
+        test += f" and starts-with(@value,{text})" if condition.is_prefix else f" and @value={text}"
+    return f"cluster_property_set[@id={name}][nvpair[{test}]]"
 
 
 def _xpath_literal(text: str) -> str:

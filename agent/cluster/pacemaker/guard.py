@@ -118,10 +118,10 @@ def compute_admin_epoch_increment(ring: int, recorded_ring: int) -> int:
     return min(max(ring - recorded_ring, 1), MAX_EPOCH_STEP)
 
 
-def add_property(crm_config: Element, name: str, value: str) -> None:
-    """Add a property, in a set of its own, to a `crm_config` element."""
+def add_property(crm_config: Element, name: str, value: str) -> Element:
+    """Add a property, in a set of its own, to a `crm_config` element, and return its nvpair."""
     property_set = SubElement(crm_config, "cluster_property_set", id=name)
-    SubElement(property_set, "nvpair", id=f"{name}-text", name=name, value=value)
+    return SubElement(property_set, "nvpair", id=f"{name}-text", name=name, value=value)
 
 
 def modify_cib(xpath: str, update: Element, *, check: bool = False) -> bool:

@@ -44,11 +44,11 @@ import re
 import time
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
-from typing import Protocol
 
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from agent.cluster.store.backend import RecordStore
 from agent.cluster.trust.authority import key_digest, node_addresses, node_name
 from agent.cluster.trust.token import SHA256, TokenRecord
 from agent.core.errors import SlipwayError
@@ -60,25 +60,6 @@ SIGNERS = 3
 # How long a node that has its certificate may take to become a member.
 OPEN_SECONDS = 7 * 86400
 _USED = re.compile(rf"({NODE_NAME}):({SHA256}):([0-9]+):(new|replace)")
-
-
-class RecordStore(Protocol):
-    """A key-value store of strings: the CIB in a cluster, a directory on a standalone node."""
-
-    def texts(self) -> dict[str, str]:
-        """Return all records by name."""
-
-    def create(self, name: str, text: str) -> bool:
-        """Create a record. Returns False if the name exists."""
-
-    def compare_and_swap(self, name: str, expected: str | None, text: str) -> bool:
-        """Write a record only if its text is `expected`; None means that it must not exist."""
-
-    def replace(self, name: str, text: str) -> None:
-        """Write a record, whether or not it exists."""
-
-    def delete(self, name: str, text: str | None = None) -> None:
-        """Delete a record if it exists and, where `text` is given, still has that text."""
 
 
 @dataclass(frozen=True)

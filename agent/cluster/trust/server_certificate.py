@@ -11,9 +11,10 @@ from collections.abc import Mapping
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from agent.cluster.store.backend import RecordStore
 from agent.cluster.trust import authority, identity, renewal
 from agent.cluster.trust.authority import CertificateAuthority
-from agent.cluster.trust.records import RecordStore, TrustRecords, pem_to_one_line, record_issued
+from agent.cluster.trust.records import TrustRecords, pem_to_one_line, record_issued
 from agent.cluster.trust.state_dir import ClusterStateDir
 
 # The names of the records in the CIB.

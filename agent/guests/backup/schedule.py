@@ -14,7 +14,7 @@ from pathlib import Path
 
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.trust.records import RecordStore
+from agent.cluster.store.backend import RecordStore
 from agent.core.command_plan import Command, command, plan_write_file, run_plan
 from agent.core.errors import SlipwayError
 from agent.core.process import run

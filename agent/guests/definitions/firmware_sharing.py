@@ -10,7 +10,7 @@ import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from agent.cluster.network import csync2
-from agent.cluster.trust.records import RecordStore
+from agent.cluster.store.backend import RecordStore
 from agent.core.errors import SlipwayError
 from agent.guests.definitions.bundles import BundleVersion, FirmwareBundle, list_bundles
 from agent.guests.definitions.firmware_state import FirmwareState

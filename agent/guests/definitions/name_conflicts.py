@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.trust.records import RecordStore
+from agent.cluster.store.backend import RecordStore
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.document import InvalidDefinitionError
 from agent.guest_model.vm import Vm

@@ -5,7 +5,7 @@ from __future__ import annotations
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.trust.records import RecordStore
+from agent.cluster.store.backend import RecordStore
 from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError
 from agent.guests.definitions.model import GuestKind, format_guest_key, make_guest_key, parse_claims
 

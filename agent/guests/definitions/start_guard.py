@@ -14,7 +14,7 @@ from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.trust.records import RecordStore
+from agent.cluster.store.backend import RecordStore
 from agent.cluster.view import has_quorum
 from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError, TransientError
 from agent.core.files import write_atomically

@@ -10,7 +10,7 @@ from agent.cluster.names import local_node_name
 from agent.cluster.network import csync2
 from agent.cluster.network.csync2 import COPIES
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.trust.records import RecordStore
+from agent.cluster.store.backend import RecordStore
 from agent.core.errors import TransientError
 from agent.core.files import write_atomically
 from agent.core.process import run

@@ -15,7 +15,7 @@ from pathlib import Path
 from agent.cluster import package_holds
 from agent.cluster.pacemaker import pcs
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.trust.records import RecordStore
+from agent.cluster.store.backend import RecordStore
 from agent.core.errors import CommandFailed, SlipwayError, TransientError
 from agent.core.obstacle import describe_error_with_remedy
 from agent.core.process import run

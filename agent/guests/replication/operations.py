@@ -14,7 +14,7 @@ from pydantic import BaseModel, ConfigDict
 
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.trust.records import RecordStore
+from agent.cluster.store.backend import RecordStore
 from agent.core.command_plan import Command, format_plan
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.lock import file_lock

@@ -8,7 +8,7 @@ from __future__ import annotations
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.trust.records import RecordStore
+from agent.cluster.store.backend import RecordStore
 from agent.core.command_plan import run_plan
 from agent.guests.definitions.model import parse_claims
 from agent.guests.definitions.replication_records import (

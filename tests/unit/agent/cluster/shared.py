@@ -18,6 +18,17 @@ class Memory:
     def texts(self) -> dict[str, str]:
         return dict(self.kept)
 
+    def commit(self, changes, conditions=()) -> bool:
+        with self._lock:
+            if not all(condition.is_met(self.kept) for condition in conditions):
+                return False
+            for name, text in changes.items():
+                if text is None:
+                    self.kept.pop(name, None)
+                else:
+                    self.replace(name, text)
+        return True
+
     def create(self, name: str, text: str) -> bool:
         assert NAME.fullmatch(name), name
         with self._lock:

@@ -1,0 +1,131 @@
+"""The registry of all record types.
+
+A record with a structured value is declared as text here. The feature that owns it adds the value's
+type with `with_codec`. In names, KEY is a guest's key, and SERIAL is hexadecimal.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import TypeVar
+
+from agent.cluster.store.records import Codec, Record, RecordFamily
+
+T = TypeVar("T")
+
+
+class Watcher(StrEnum):
+    """A service that runs on every member when one of its records changes."""
+
+    CERTIFICATES = "certificates"
+    TOKENS = "tokens"
+    GUESTS = "guests"
+
+
+@dataclass(frozen=True)
+class RecordType:
+    """An entry of the registry. `name` is the prefix of the records' names if they have keys."""
+
+    name: str
+    has_keys: bool
+    watchers: tuple[Watcher, ...]
+
+
+RECORD_TYPES: list[RecordType] = []
+
+
+def _declare(name: str, codec: Codec[T], *watchers: Watcher) -> Record[T]:
+    RECORD_TYPES.append(RecordType(name, False, watchers))
+    return Record(name, codec)
+
+
+def _declare_family(prefix: str, codec: Codec[T], *watchers: Watcher) -> RecordFamily[T]:
+    RECORD_TYPES.append(RecordType(prefix, True, watchers))
+    return RecordFamily(prefix, codec)
+
+
+TEXT = Codec[str](str)
+NUMBER = Codec[int](int)
+# Only the existence of a flag matters.
+FLAG = Codec[bool](lambda _: True, lambda _: "yes")
+WORDS = Codec[tuple[str, ...]](lambda text: tuple(text.split()), " ".join)
+PEM = Codec[str](lambda text: text.replace("|", "\n"), lambda pem: pem.replace("\n", "|"))
+
+# token-ID: a join token, until it is used, revoked or expired.
+JOIN_TOKENS = _declare_family("token-", TEXT, Watcher.TOKENS)
+# used-ID: the node and key that used a token, until that node is a member.
+ENROLMENTS = _declare_family("used-", TEXT)
+# issued-SERIAL and revoked-SERIAL: a certificate, until it expires.
+ISSUED_CERTIFICATES = _declare_family("issued-", TEXT)
+REVOKED_CERTIFICATES = _declare_family("revoked-", TEXT, Watcher.CERTIFICATES)
+# The signed revocation list, after the first removal of a member.
+REVOCATION_LIST = _declare("revocations", PEM, Watcher.CERTIFICATES)
+# The CA's certificate, after the first CA was replaced.
+AUTHORITY = _declare("authority", PEM, Watcher.CERTIFICATES)
+# signer-NODE: the node has the CA's key.
+SIGNERS = _declare_family("signer-", FLAG, Watcher.CERTIFICATES)
+# renew-NODE and renewed-NODE: the request for a new node certificate, and the response.
+RENEWAL_REQUESTS = _declare_family("renew-", PEM, Watcher.CERTIFICATES)
+RENEWAL_RESPONSES = _declare_family("renewed-", PEM, Watcher.CERTIFICATES)
+# serving-NODE and served-NODE: the request for a server-only certificate, and the response.
+SERVER_CERTIFICATE_REQUESTS = _declare_family("serving-", PEM, Watcher.CERTIFICATES)
+SERVER_CERTIFICATE_RESPONSES = _declare_family("served-", PEM, Watcher.CERTIFICATES)
+# links-NODE: the node's new addresses, until it has a certificate for them.
+REQUESTED_ADDRESSES = _declare_family("links-", WORDS, Watcher.CERTIFICATES)
+# tokens-NODE: the node must distribute its pcsd token.
+PCSD_TOKEN_REQUESTS = _declare_family("tokens-", FLAG, Watcher.CERTIFICATES)
+
+# The number of key rotations. Each removal of a member causes one.
+KEY_ROTATION = _declare("rotation", NUMBER, Watcher.CERTIFICATES, Watcher.GUESTS)
+# Some member does not have Corosync's new key yet.
+COROSYNC_KEY_PENDING = _declare("rotation-corosync", FLAG, Watcher.CERTIFICATES, Watcher.GUESTS)
+# parting-NODE: from the node's request to leave until its removal.
+LEAVE_REQUESTS = _declare_family("parting-", FLAG, Watcher.CERTIFICATES)
+# The holder and expiry of the lock, during a change of the membership.
+MEMBERSHIP_LOCK = _declare("add-lock", TEXT)
+
+# guest-KEY__N: the guest's owner and the digests of its definition, while the guest is defined.
+GUEST_CLAIMS = _declare_family("guest-", TEXT, Watcher.GUESTS)
+# copies-NODE: the node needs copies of definitions.
+COPY_REQUESTS = _declare_family("copies-", FLAG, Watcher.GUESTS)
+# firmware-KEY: the version of the firmware state of an HA-managed VM with UEFI or a TPM.
+FIRMWARE_VERSIONS = _declare_family("firmware-", TEXT)
+# behind-NODE: the guests whose firmware state the node requests.
+FIRMWARE_REQUESTS = _declare_family("behind-", WORDS, Watcher.GUESTS)
+
+# replica-KEY: a replication job.
+REPLICATION_JOBS = _declare_family("replica-", TEXT, Watcher.GUESTS)
+# replicated-KEY__NODE: the result of replication to one target, while the job exists.
+REPLICATION_OUTCOMES = _declare_family("replicated-", TEXT)
+# disks-KEY: the source and its datasets, from the first run until the job is removed.
+REPLICATED_DISKS = _declare_family("disks-", TEXT)
+# ahead-KEY__NODE: the node's newer disks after a failover, until they are deleted.
+DIVERGENCES = _declare_family("ahead-", TEXT)
+# ssh-NODE: the node's public keys, while it takes part in a replication job.
+REPLICATION_KEYS = _declare_family("ssh-", TEXT, Watcher.GUESTS)
+
+# schedule-NAME: a backup schedule for the whole cluster.
+BACKUP_SCHEDULES = _declare_family("schedule-", TEXT, Watcher.GUESTS)
+# The certificate to which backups of the cluster's secrets are encrypted.
+BACKUP_CERTIFICATE = _declare("backup-certificate", PEM)
+
+# maintenance-NODE: the state of the drain, from `slipway maintenance on` to `off`.
+MAINTENANCE = _declare_family("maintenance-", TEXT, Watcher.GUESTS)
+# leaving-NODE: the time of the node's shutdown, until its next boot.
+SHUTDOWNS = _declare_family("leaving-", NUMBER, Watcher.GUESTS)
+# moved-KEY: a drained guest's home node, until the guest has returned.
+HOME_NODES = _declare_family("moved-", TEXT, Watcher.GUESTS)
+# arriving-KEY: a container's target node and metadata, until that node has taken it over.
+ARRIVING_CONTAINERS = _declare_family("arriving-", TEXT, Watcher.GUESTS)
+# rule-KEY: whether a drain stops or moves the guest.
+DRAIN_RULES = _declare_family("rule-", TEXT)
+
+# The plan of the last upgrade, and upgrade-NODE: each node's progress.
+UPGRADE_PLAN = _declare("upgrade", TEXT, Watcher.GUESTS)
+UPGRADE_PROGRESS = _declare_family("upgrade-", TEXT, Watcher.GUESTS)
+
+# The encrypted alert settings, the alerts that were sent and are still active, and the silences.
+ALERT_SETTINGS = _declare("alerts-settings", TEXT)
+ACTIVE_ALERTS = _declare("alerts-known", TEXT)
+ALERT_SILENCES = _declare("alerts-silences", TEXT)
