@@ -25,11 +25,11 @@ from agent.alerts.plan import (
     plan_notifications,
 )
 from agent.alerts.settings import AlertSettings
-from agent.alerts.state import AlertStore, FileAlertStore
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.query import cached_queries
+from agent.cluster.store.backend import RecordStore
 from agent.cluster.view import has_quorum
 from agent.core import event_log
 from agent.core.errors import SlipwayError
@@ -72,7 +72,7 @@ class Notifier:
 
     own: str
     look: Callable[[], Overview]
-    files: FileAlertStore = FileAlertStore()
+    files: RecordStore = state.open_local_store()
     outbox: Outbox = Outbox()
     history: Path = event_log.FOLDER
     metrics: Path = prometheus.TEXTFILE_PATH
@@ -107,7 +107,7 @@ class Notifier:
         if current_role in ("all", "own"):
             self.speak(Cib() if current_role == "all" else self.files, texts, chosen, now)
         if quorate:
-            self.files.clear()
+            state.delete_alert_state(self.files)
         if current_role == "other":
             self._unrecorded = None
             prometheus.delete_metrics(self.metrics)
@@ -139,7 +139,7 @@ class Notifier:
         return self._tells[member]
 
     def speak(
-        self, place: AlertStore, texts: Mapping[str, str], chosen: AlertSettings, now: float
+        self, place: RecordStore, texts: Mapping[str, str], chosen: AlertSettings, now: float
     ) -> None:
         """Queue a notification of all changes, save the alert state and send the heartbeat.
 

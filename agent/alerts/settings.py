@@ -21,11 +21,11 @@ from agent.alerts import validators
 from agent.alerts.validators import Recipient, WebhookFormat
 from agent.cluster.network.csync2 import SHARED_SECRET
 from agent.cluster.store.backend import RecordStore
+from agent.cluster.store.registry import ALERT_SETTINGS
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.node.config import ALERTS
 
-SETTINGS_RECORD = "alerts-settings"
 SECRET_FIELDS = ("smarthost_password", "webhook", "heartbeat")
 SECRET_MASK = "********"
 log = logging.getLogger(__name__)
@@ -136,14 +136,14 @@ def sync_from_cluster(texts: Mapping[str, str], key: Fernet, path: Path = ALERTS
 def decrypt(texts: Mapping[str, str], key: Fernet) -> AlertSettings | None:
     """Return the cluster's settings, or None if they are missing or encrypted with another key."""
     try:
-        return parse_valid_settings(key.decrypt(texts.get(SETTINGS_RECORD, "").encode()))[0]
+        return parse_valid_settings(key.decrypt((ALERT_SETTINGS.read(texts) or "").encode()))[0]
     except InvalidToken:
         return None
 
 
 def publish(shared: RecordStore, settings: AlertSettings, key: Fernet) -> None:
     """Overwrite the cluster's settings. Raises SlipwayError."""
-    shared.replace(SETTINGS_RECORD, _encrypt(settings, key))
+    ALERT_SETTINGS.write(shared, _encrypt(settings, key))
 
 
 def update_cluster(
@@ -159,9 +159,7 @@ def update_cluster(
     while True:
         texts = shared.texts()
         changed = change(decrypt(texts, key) or load(path))
-        if shared.compare_and_swap(
-            SETTINGS_RECORD, texts.get(SETTINGS_RECORD), _encrypt(changed, key)
-        ):
+        if ALERT_SETTINGS.compare_and_swap(shared, texts, _encrypt(changed, key)):
             return changed
 
 

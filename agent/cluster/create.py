@@ -10,9 +10,10 @@ from agent.cluster import ha, local_daemons, peer_config, transport, units
 from agent.cluster.names import check_addresses, check_node_name
 from agent.cluster.pacemaker import fencing, pcs
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.store.registry import SIGNERS
 from agent.cluster.trust import authority, identity, server_certificate
 from agent.cluster.trust.authority import CertificateAuthority
-from agent.cluster.trust.records import record_issued
+from agent.cluster.trust.records import JOIN_TOKENS, record_issued
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.cluster.trust.token import TokenRecord
 from agent.node.systemd import Systemd
@@ -98,5 +99,5 @@ def _authority(new: ClusterSpec, folder: ClusterStateDir) -> CertificateAuthorit
 
 def _record(new: ClusterSpec, cib: Cib) -> None:
     for record in new.tokens:
-        cib.create(f"token-{record.id}", str(record))
-    cib.replace(f"signer-{new.node}", "yes")
+        JOIN_TOKENS[record.id].create(cib, record)
+    SIGNERS[new.node].write(cib, True)

@@ -35,6 +35,7 @@ from agent.cluster.join_clock import adopt_member_time, check_token_not_expired
 from agent.cluster.names import check_addresses, check_node_name
 from agent.cluster.pacemaker import pcs
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.store.registry import SIGNERS
 from agent.cluster.trust import authority, identity, server_certificate
 from agent.cluster.trust.envelope import decrypt_with_key
 from agent.cluster.trust.state_dir import ClusterStateDir
@@ -133,7 +134,7 @@ class _Joining:
         self.say("waiting until this node is online in the cluster")
         local_daemons.start_and_wait(self.request.node, self.systemd)
         if self.folder.authority_secret.exists():
-            Cib().replace(f"signer-{self.request.node}", "yes")
+            SIGNERS[self.request.node].write(Cib(), True)
         server_certificate.renew_server_certificate(self.folder, Cib())
         peer_config.refresh_peer_config(self.systemd)
         units.start_units(self.systemd, units.SERVICES)

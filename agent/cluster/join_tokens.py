@@ -60,7 +60,7 @@ def create_token(
     addresses = [format_endpoint(links[0]) for name, links in members.items() if name != node]
     fingerprint = authority.fingerprint(authority.load_certificate(issuer))
     made = token.issue_token(addresses[:8], fingerprint, int(time.time() + seconds), node)
-    shared.create(f"token-{made.id}", str(made.record(replace=replace)))
+    records.JOIN_TOKENS[made.id].create(shared, made.record(replace=replace))
     return made
 
 
@@ -93,5 +93,4 @@ def revoke_token(shared: RecordStore, token_id: str, members: Collection[str] = 
         raise SlipwayError(f"there is no token {token_id}", hint="see: slipway token list")
     if enrolment:
         records.revoke_certificates(shared, known.abandoned(enrolment, members))
-    shared.delete(f"token-{token_id}")
-    shared.delete(f"used-{token_id}")
+    records.delete_token_records(shared, token_id)

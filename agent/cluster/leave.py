@@ -16,7 +16,8 @@ from agent.cluster.pacemaker import crm_mon, pcs, quorum
 from agent.cluster.pacemaker.quorum import Votes
 from agent.cluster.status import ClusterState, read_cluster
 from agent.cluster.store.backend import RecordStore
-from agent.cluster.trust.records import PARTING, TrustRecords, find_leaving_members
+from agent.cluster.store.registry import GUEST_CLAIMS, LEAVE_REQUESTS
+from agent.cluster.trust.records import TrustRecords, find_leaving_members
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.errors import OperatorRequiredError, SlipwayError, TransientError
 from agent.core.process import run
@@ -76,7 +77,7 @@ def request_removal(node: str, shared: RecordStore) -> None:
     if len(state.members) == 1:
         pcs.destroy_local_cluster()
         return
-    shared.replace(PARTING + node, "yes")
+    LEAVE_REQUESTS[node].write(shared, True)
     what = "another member to remove this node; repeat the command to keep waiting"
     wait_until(lambda: not local_daemons.is_cluster_configured(), SECONDS, what, pause=1)
 
@@ -110,10 +111,10 @@ def remove_leaving_members(own: str, shared: RecordStore) -> bool:
 
 def delete_guest_ownership_records(node: str, shared: RecordStore) -> None:
     """Delete the claims of a former member's guests, which keep running on that node."""
-    for name, text in shared.texts().items():
-        if name.startswith("guest-") and text.startswith(f"{node}:"):
-            shared.delete(name)
-    shared.delete(PARTING + node)
+    for key, claim in GUEST_CLAIMS.read_all(shared.texts()).items():
+        if claim.startswith(f"{node}:"):
+            GUEST_CLAIMS[key].delete(shared)
+    LEAVE_REQUESTS[node].delete(shared)
 
 
 def become_standalone(folder: ClusterStateDir = ClusterStateDir()) -> None:

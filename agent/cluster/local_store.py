@@ -76,5 +76,5 @@ class LocalRecordStore:
 def _read_file(path: Path) -> str | None:
     try:
         return path.read_bytes().decode(errors="replace")
-    except (FileNotFoundError, IsADirectoryError):
+    except (FileNotFoundError, IsADirectoryError, NotADirectoryError):
         return None

@@ -13,15 +13,23 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from agent.cluster.store import registry
 from agent.cluster.store.backend import RecordStore
 from agent.core.errors import TransientError
 from agent.core.lock import file_lock
 
-NAME = "add-lock"
 FILE = Path("/run/slipway/add.lock")
 # Longer than adding a node takes on busy servers. If the lock does expire early, another member
 # begins only if the designated controller has also moved.
 HELD_SECONDS = 240
+
+
+def _parse_holder(text: str) -> tuple[str, str, int]:
+    owner, nonce, expiry = text.split(":")
+    return owner, nonce, int(expiry)
+
+
+LOCK = registry.MEMBERSHIP_LOCK.with_codec(_parse_holder, lambda held: ":".join(map(str, held)))
 
 
 @contextmanager
@@ -37,10 +45,10 @@ def lock_membership(
 
 
 def _held(shared: RecordStore, owner: str, clock: Callable[[], float]) -> Iterator[None]:
-    mine = f"{owner}:{secrets.token_hex(8)}:{int(clock()) + HELD_SECONDS}"
-    if not shared.create(NAME, mine):
+    mine = (owner, secrets.token_hex(8), int(clock()) + HELD_SECONDS)
+    if not LOCK.create(shared, mine):
         _remove_dead(shared, owner, clock())
-        if not shared.create(NAME, mine):
+        if not LOCK.create(shared, mine):
             raise TransientError(
                 "another member is changing the cluster", hint="try again in a few minutes"
             )
@@ -49,14 +57,12 @@ def _held(shared: RecordStore, owner: str, clock: Callable[[], float]) -> Iterat
     finally:
         # Without quorum the lock cannot be released. It expires, or this member takes it over.
         with suppress(TransientError):
-            shared.delete(NAME, mine)
+            LOCK.delete(shared, mine)
 
 
 def _remove_dead(shared: RecordStore, owner: str, now: float) -> None:
-    held = shared.texts().get(NAME)
-    if held is None:
-        return
-    name, _, ends = held.split(":")
-    if name == owner or int(ends) <= now:
+    texts = shared.texts()
+    holder, _, expiry = LOCK.read(texts) or ("", "", 0)
+    if holder == owner or expiry <= now:
         # The delete is conditional, so a lock that was acquired in the meantime stays.
-        shared.delete(NAME, held)
+        LOCK.delete_if_unchanged(shared, texts)

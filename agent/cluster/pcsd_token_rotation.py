@@ -18,13 +18,12 @@ from agent.cluster.pacemaker import pcs
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.store.backend import RecordStore
+from agent.cluster.store.registry import PCSD_TOKEN_REQUESTS
 from agent.cluster.trust import authority
 from agent.cluster.trust.records import TrustRecords
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.errors import TransientError
 
-# Followed by a member's name, this record requests that member's pcsd token.
-ASKED = "tokens-"
 # The time of the last check. A reboot clears it, because tokens may have changed in the meantime.
 TRIED = Path("/run/slipway/pcsd-tried")
 TRIED_SECONDS = 3600
@@ -65,11 +64,11 @@ def resend_token_if_requested(
     certificate: x509.Certificate,
 ) -> None:
     """Distribute this member's token again if a member has requested it. Raises SlipwayError."""
-    asked = ASKED + authority.node_name(certificate)
+    asked = PCSD_TOKEN_REQUESTS[authority.node_name(certificate)]
     token = folder.read(folder.pcsd_token)
-    if asked in known.texts and token:
+    if asked.exists(known.texts) and token:
         _distribute(token, pcsd, certificate)
-        shared.delete(asked)
+        asked.delete(shared)
 
 
 def request_missing_tokens(
@@ -87,7 +86,7 @@ def request_missing_tokens(
 def _request_tokens(members: Collection[str], shared: RecordStore) -> None:
     for member in members:
         log.info("pcsd of %s refuses this member, which asks for its token", member)
-        shared.replace(ASKED + member, "yes")
+        PCSD_TOKEN_REQUESTS[member].write(shared, True)
 
 
 def _distribute(token: str, pcsd: Pcsd, certificate: x509.Certificate) -> None:

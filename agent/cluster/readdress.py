@@ -17,7 +17,7 @@ from agent.cluster.names import check_addresses
 from agent.cluster.pacemaker import restart
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.store.backend import RecordStore
-from agent.cluster.trust.records import LINKS
+from agent.cluster.store.registry import REQUESTED_ADDRESSES
 from agent.core.command_plan import Command, command, run_or_print_plan, run_plan
 from agent.core.errors import SlipwayError
 from agent.core.wait import wait_until
@@ -106,10 +106,10 @@ def readdress(node: str, addresses: Sequence[str], own: str, *, explain: bool) -
 
 def _certify(change: NodeAddressChange, addresses: Sequence[str], shared: RecordStore) -> None:
     """Wait until the member has a certificate for these addresses. Raises Retry."""
-    name = LINKS + change.node
-    shared.replace(name, " ".join(addresses))
+    request = REQUESTED_ADDRESSES[change.node]
+    request.write(shared, tuple(addresses))
     what = (
         f"a certificate of {change.node} for {', '.join(addresses)}; give that node its new "
         "addresses beside the earlier ones first"
     )
-    wait_until(lambda: name not in shared.texts(), SECONDS, what, pause=1)
+    wait_until(lambda: not request.exists(shared.texts()), SECONDS, what, pause=1)

@@ -23,6 +23,7 @@ from agent.cluster.network import libvirt, links, tunnel
 from agent.cluster.pacemaker import corosync_conf, crm_mon
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.pcsd_token_rotation import rotate_token
+from agent.cluster.store import registry
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.trust import authority, identity, records, renewal, server_certificate
 from agent.cluster.trust.authority import CertificateAuthority, RevokedCertificate
@@ -117,8 +118,7 @@ def reconcile_credentials(
             _do(todo, certificate, folder, shared, pcsd, systemd)
             continue
         own = authority.node_name(certificate)
-        if records.LINKS + own in known.texts:
-            shared.delete(records.LINKS + own, known.texts[records.LINKS + own])
+        registry.REQUESTED_ADDRESSES[own].delete_if_unchanged(shared, known.texts)
         if renewal.has_current_ca_key(folder, known):
             renewal.answer_renewal_requests(folder, shared)
             server_certificate.answer_certificate_requests(folder, shared, known.texts)
@@ -132,7 +132,7 @@ def reconcile_credentials(
 
 def _catch_up(shared: RecordStore, own: str) -> None:
     """On the controller, update the members that were offline when a node was removed."""
-    if removal_cleanup.BEHIND not in shared.texts():
+    if not registry.COROSYNC_KEY_PENDING.exists(shared.texts()):
         return
     view = crm_mon.read_pacemaker()
     if view is None or view.controller != own:
@@ -160,7 +160,7 @@ def _fetch_ca_key(
     except TransientError as error:
         log.info("the CA's key will be fetched later: %s", error.message)
     if folder.authority_secret.exists():
-        shared.replace(f"signer-{authority.node_name(certificate)}", "yes")
+        registry.SIGNERS[authority.node_name(certificate)].write(shared, True)
 
 
 def _do(
@@ -174,7 +174,7 @@ def _do(
     """Do the pending work, beginning with what other members wait for."""
     node = authority.node_name(certificate)
     if todo.announce:
-        shared.replace(f"signer-{node}", "yes")
+        registry.SIGNERS[node].write(shared, True)
     if todo.publish:
         publish_revocation_list(folder, shared)
     if (todo.publish or todo.take_up) and apply_revocation_list(folder, shared):
@@ -184,7 +184,7 @@ def _do(
         made = _renewed(certificate, folder, shared, pcsd)
         if authority.node_addresses(made) != authority.node_addresses(certificate):
             # pcsd's address has changed. The other members learn it when pcsd responds again.
-            shared.replace(pcsd_token_rotation.ASKED + node, "yes")
+            registry.PCSD_TOKEN_REQUESTS[node].write(shared, True)
         _use(made, folder, systemd)
     if todo.rotation is not None:
         with lock_membership(shared, node):
@@ -231,7 +231,7 @@ def publish_revocation_list(folder: ClusterStateDir, shared: RecordStore) -> Non
         for entry in TrustRecords(shared.texts()).revocations()
     ]
     text = own.revocation_list(revoked, datetime.datetime.now(datetime.UTC))
-    shared.replace("revocations", records.pem_to_one_line(text))
+    registry.REVOCATION_LIST.write(shared, text)
     log.info("the revocation list now has %d certificates", len(revoked))
 
 

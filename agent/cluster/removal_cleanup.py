@@ -9,19 +9,34 @@ communicate.
 from __future__ import annotations
 
 import logging
+from typing import Any
 
 from agent.cluster.pacemaker import pcs, restart
+from agent.cluster.store import registry
 from agent.cluster.store.backend import RecordStore
-from agent.cluster.trust.records import TrustRecords, revoke_certificates
+from agent.cluster.store.records import RecordFamily
+from agent.cluster.trust.records import (
+    JOIN_TOKENS,
+    TrustRecords,
+    delete_token_records,
+    revoke_certificates,
+)
 from agent.core.errors import CommandFailed
 from agent.core.process import run
 
-# This record exists while a member may still have the configuration and key from before a removal.
-BEHIND = "rotation-corosync"
-# The prefixes of a node's other records.
-OF_NODE = (
-    *("signer", "copies", "ssh", "maintenance", "leaving", "links", "tokens"),
-    *("renew", "renewed", "serving", "served"),
+# The records whose key is a node's name, and which are deleted with that node.
+NODE_RECORDS: tuple[RecordFamily[Any], ...] = (
+    registry.SIGNERS,
+    registry.COPY_REQUESTS,
+    registry.REPLICATION_KEYS,
+    registry.MAINTENANCE,
+    registry.SHUTDOWNS,
+    registry.REQUESTED_ADDRESSES,
+    registry.PCSD_TOKEN_REQUESTS,
+    registry.RENEWAL_REQUESTS,
+    registry.RENEWAL_RESPONSES,
+    registry.SERVER_CERTIFICATE_REQUESTS,
+    registry.SERVER_CERTIFICATE_RESPONSES,
 )
 log = logging.getLogger(__name__)
 
@@ -35,13 +50,12 @@ def revoke_node_credentials(node: str, shared: RecordStore) -> None:
     revoke_certificates(shared, (each for each in known.certificates() if each.node == node))
     for token_id, enrolment in known.enrolments().items():
         if enrolment.node == node:
-            shared.delete(f"token-{token_id}")
-            shared.delete(f"used-{token_id}")
+            delete_token_records(shared, token_id)
     for record in known.tokens().values():
         if record.node == node:
-            shared.delete(f"token-{record.id}")
-    for name in OF_NODE:
-        shared.delete(f"{name}-{node}")
+            JOIN_TOKENS[record.id].delete(shared)
+    for family in NODE_RECORDS:
+        family[node].delete(shared)
 
 
 def rotate_shared_keys(shared: RecordStore) -> None:
@@ -50,14 +64,14 @@ def rotate_shared_keys(shared: RecordStore) -> None:
     Corosync's key is rotated later if a member is offline. Raises CommandFailed if the records
     cannot be changed.
     """
-    shared.replace(BEHIND, "yes")
-    shared.replace("rotation", str(TrustRecords(shared.texts()).rotation() + 1))
+    registry.COROSYNC_KEY_PENDING.write(shared, True)
+    registry.KEY_ROTATION.update(shared, lambda count: (count or 0) + 1)
     try:
         pcs.renew_corosync_key()
     except CommandFailed as error:
         log.warning("Corosync's key is renewed when all members are online: %s", error.output)
     else:
-        shared.delete(BEHIND)
+        registry.COROSYNC_KEY_PENDING.delete(shared)
 
 
 def readmit_offline_members(shared: RecordStore) -> None:
@@ -69,4 +83,4 @@ def readmit_offline_members(shared: RecordStore) -> None:
     pcs.distribute_corosync_conf()
     pcs.renew_corosync_key()
     run(restart.START.argv, timeout=restart.SECONDS)
-    shared.delete(BEHIND)
+    registry.COROSYNC_KEY_PENDING.delete(shared)

@@ -20,7 +20,7 @@ from agent.alerts.model import Notification
 from agent.alerts.notifier import build_channels
 from agent.alerts.outbox import Outbox
 from agent.alerts.settings import SECRET_FIELDS, AlertSettings
-from agent.alerts.state import FileAlertStore
+from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.names import local_node_name
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
@@ -128,7 +128,7 @@ def change_setting(options: argparse.Namespace) -> int:
         return replace_setting(before, name, value)
 
     with file_lock(LOCK_PATH):
-        if isinstance(store, FileAlertStore):
+        if isinstance(store, LocalRecordStore):
             changed = edit(settings.load())
         else:
             changed = settings.update_cluster(store, edit, settings.derive_cluster_key())

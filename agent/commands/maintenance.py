@@ -13,6 +13,7 @@ from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.store.registry import DRAIN_RULES
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
@@ -25,7 +26,6 @@ from agent.guests.definitions.unavailable_nodes import parse_leaving_nodes
 from agent.guests.ha.query import find_guest_claim
 from agent.guests.maintenance import operations as maintenance_operations
 from agent.guests.maintenance.model import (
-    RULE_PREFIX,
     STOP_RULE,
     DrainPlan,
     parse_home_nodes,
@@ -213,7 +213,7 @@ def set_drain_rule(options: argparse.Namespace) -> int:
     """Store whether draining migrates or stops a guest."""
     corosync_conf.require_corosync_conf()
     key, _ = find_guest_claim(options.guest)
-    Cib().replace(RULE_PREFIX + key, options.rule)
+    DRAIN_RULES[key].write(Cib(), options.rule)
     return 0
 
 

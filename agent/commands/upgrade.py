@@ -15,6 +15,7 @@ from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.store.backend import RecordStore
+from agent.cluster.store.records import Transaction
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
@@ -28,8 +29,8 @@ from agent.upgrade import rollback as upgrade_rollback
 from agent.upgrade import trigger
 from agent.upgrade.checks import CHECK_NAMES, FailedCheck
 from agent.upgrade.model import (
-    NODE,
-    UPGRADE,
+    PLAN,
+    PROGRESS,
     UpgradePlan,
     UpgradeProgress,
     is_in_progress,
@@ -248,8 +249,10 @@ def start_upgrade(options: argparse.Namespace) -> int:
             print(f"copying {release.name} …", flush=True)
             source = releases.share_release(source / release.name, _own_address(own))
     nodes = _leave_out_upgraded(order.read_upgrade_order(own), release, own, texts)
+    change = Transaction()
     for node in nodes:
-        _swap(place, texts, NODE + node, UpgradeProgress(time=int(time.time())).model_dump_json())
+        change.require_unchanged(PROGRESS[node], texts)
+        change.write(PROGRESS[node], UpgradeProgress(time=int(time.time())))
     what = UpgradePlan(
         release=release.name,
         source=source,
@@ -258,7 +261,7 @@ def start_upgrade(options: argparse.Namespace) -> int:
         pause=options.pause,
         begun=int(time.time()),
     )
-    _swap(place, texts, UPGRADE, what.model_dump_json())
+    _commit_plan(place, texts, what, change)
     trigger.start_upgrade_if_needed(own, place.texts())
     print(
         f"{' → '.join(nodes)}: see `slipway upgrade status`; the upgrade continues in the "
@@ -267,9 +270,13 @@ def start_upgrade(options: argparse.Namespace) -> int:
     return 0
 
 
-def _swap(place: RecordStore, texts: dict[str, str], name: str, text: str) -> None:
-    """Write a record, unless it has changed since `texts` were read. Raises SlipwayError."""
-    if not place.compare_and_swap(name, texts.get(name), text):
+def _commit_plan(
+    place: RecordStore, texts: dict[str, str], plan: UpgradePlan, change: Transaction
+) -> None:
+    """Write the plan together with `change`, unless it has changed since `texts` were read."""
+    change.require_unchanged(PLAN, texts)
+    change.write(PLAN, plan)
+    if not change.commit(place):
         raise SlipwayError(
             "another command has changed the upgrade meanwhile", hint="see: slipway upgrade status"
         )
@@ -345,7 +352,7 @@ def resume_upgrade(options: argparse.Namespace) -> int:
     for node in what.order:
         if node != options.skip and parse_upgrade_progress(texts, node).step == "failed":
             upgrade_operations.publish_progress(node, "waiting", place)
-    _swap(place, texts, UPGRADE, what.model_copy(update={"pause": False}).model_dump_json())
+    _commit_plan(place, texts, what.model_copy(update={"pause": False}), Transaction())
     trigger.start_upgrade_if_needed(local_node_name(), place.texts())
     return 0
 

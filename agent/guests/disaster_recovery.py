@@ -21,7 +21,7 @@ from agent.cluster.floating_ip import find_virtual_ip
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib, extract_records
 from agent.cluster.store.backend import RecordStore
-from agent.cluster.trust.records import pem_to_one_line
+from agent.cluster.store.registry import BACKUP_CERTIFICATE
 from agent.core.errors import SlipwayError
 from agent.core.files import temporary_path, write_atomically
 from agent.core.process import run
@@ -44,7 +44,6 @@ from agent.storages.disks import ZVOLS, list_vm_disks
 from agent.storages.guest_disks import is_storage_used_by_vm
 
 CERTIFICATE = Path("/etc/slipway/backup.crt")
-CERTIFICATE_RECORD = "backup-certificate"
 ARCHIVE_SUFFIX = ".cms"
 NODE_CONFIG_PATH, STORAGES_DIR = Path("/etc/slipway/node.toml"), Path("/etc/slipway/storages")
 DEFINITIONS_DIR = Path("/var/lib/slipway/definitions")
@@ -54,13 +53,13 @@ def set_backup_encryption_cert(certificate: str, shared: RecordStore = Cib()) ->
     """Set the encryption certificate on all members. Raises SlipwayError."""
     run(["openssl", "x509", "-noout"], input=certificate)
     if local_daemons.is_cluster_configured():
-        shared.replace(CERTIFICATE_RECORD, pem_to_one_line(certificate))
+        BACKUP_CERTIFICATE.write(shared, certificate)
     write_atomically(CERTIFICATE, certificate)
 
 
 def sync_encryption_certificate(texts: Mapping[str, str]) -> None:
     """Install the certificate from the CIB records `texts`, which another member may have set."""
-    certificate = texts.get(CERTIFICATE_RECORD, "").replace("|", "\n")
+    certificate = BACKUP_CERTIFICATE.read(texts)
     if certificate and (not CERTIFICATE.exists() or CERTIFICATE.read_text() != certificate):
         write_atomically(CERTIFICATE, certificate)
 

@@ -21,10 +21,10 @@ from agent.guests.definitions.bundles import list_bundles
 from agent.guests.definitions.model import definition_copy_path, format_guest_key, parse_guest_key
 from agent.guests.definitions.plan import DefinitionsState
 from agent.guests.definitions.replication_records import (
-    JOB_PREFIX,
+    REPLICATION_JOBS,
     ReplicationJob,
-    format_outcome_name,
     parse_replication_jobs,
+    select_outcome_record,
 )
 from agent.guests.definitions.start_guard import REFUSED_START_DIR
 from agent.guests.ha import plan as ha_plan
@@ -159,8 +159,8 @@ def detach_guests(seen: GuestStateBeforeLeave, shared: RecordStore) -> None:
     for key in set(select_guests_leaving(seen)) & seen.jobs.keys():
         replication_operations.remove_job(parse_guest_key(key)[1], show=False)
     for key, job in plan_remaining_replication_jobs(seen).items():
-        shared.replace(JOB_PREFIX + key, str(job))
-        shared.delete(format_outcome_name(key, seen.state.own))
+        REPLICATION_JOBS[key].write(shared, job)
+        select_outcome_record(key, seen.state.own).delete(shared)
     for key in select_leftover_containers(seen):
         (container_dir(parse_guest_key(key)[1]) / CONFIG_FILE).unlink(missing_ok=True)
 

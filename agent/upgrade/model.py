@@ -9,9 +9,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Literal
 
+from agent.cluster.store import registry
 from agent.core.model import LenientModel
 
-UPGRADE, NODE = "upgrade", "upgrade-"
 FOLDER = Path("/var/lib/slipway/upgrade")
 # This marker exists after a rollback, until the node has reported the rollback to the cluster.
 ROLLBACK_MARKER = FOLDER / "came-back"
@@ -61,16 +61,25 @@ class UpgradeProgress(LenientModel):
     why: str = ""
 
 
+PLAN = registry.UPGRADE_PLAN.with_codec(
+    UpgradePlan.model_validate_json, UpgradePlan.model_dump_json
+)
+PROGRESS = registry.UPGRADE_PROGRESS.with_codec(
+    UpgradeProgress.model_validate_json, UpgradeProgress.model_dump_json
+)
+
+
 def parse_upgrade_plan(texts: Mapping[str, str]) -> UpgradePlan | None:
     """Parse the upgrade plan from the cluster's or the node's records; None if there is none."""
-    text = texts.get(UPGRADE)
-    return UpgradePlan.model_validate_json(text) if text else None
+    return PLAN.read(texts)
 
 
 def parse_upgrade_progress(texts: Mapping[str, str], node: str) -> UpgradeProgress:
-    """Parse a node's upgrade progress from the records."""
-    text = texts.get(NODE + node)
-    return UpgradeProgress.model_validate_json(text) if text else UpgradeProgress()
+    """Parse a node's upgrade progress. A damaged record stops the upgrade, as a failure does."""
+    if not PROGRESS[node].exists(texts):
+        return UpgradeProgress()
+    damaged = UpgradeProgress(step="failed", why="the record of this node's progress is damaged")
+    return PROGRESS[node].read(texts) or damaged
 
 
 def is_in_progress(texts: Mapping[str, str]) -> bool:

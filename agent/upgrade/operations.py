@@ -26,7 +26,7 @@ from agent.guests.maintenance.model import MaintenanceRecord, parse_maintenance_
 from agent.upgrade import checks, installed, query, releases, rollback
 from agent.upgrade.model import (
     FOLDER,
-    NODE,
+    PROGRESS,
     UpgradePlan,
     UpgradeProgress,
     UpgradeStep,
@@ -106,7 +106,7 @@ def publish_progress(own: str, step: UpgradeStep, place: RecordStore, why: str =
     """Publish a node's upgrade progress to the cluster."""
     log.info("%s: %s", own, f"{step}: {why}" if why else step)
     told = UpgradeProgress(step=step, time=int(time.time()), why=why[:WHY_CHARACTERS])
-    place.replace(NODE + own, told.model_dump_json())
+    PROGRESS[own].write(place, told)
 
 
 def _fail(own: str, why: str, place: RecordStore) -> None:

@@ -15,7 +15,7 @@ import pytest
 
 from agent import __version__
 from agent.core.errors import CommandTimeout
-from agent.upgrade.model import NODE, UpgradeProgress
+from agent.upgrade.model import PROGRESS, UpgradeProgress
 from agent.upgrade.operations import OWN
 from agent.upgrade.releases import REPOSITORY
 from image.core.site_keys import SiteKeys
@@ -154,7 +154,9 @@ def upgrade(node: RunningNode, *words: str) -> tuple[str, str]:
     def over() -> tuple[str, str] | None:
         # `slipway upgrade status` would take much of its processor. It may restart meanwhile.
         try:
-            said = node.ssh.run(["sh", "-c", f"cat {OWN.folder}/{NODE}*"], check=False, limit=15)
+            said = node.ssh.run(
+                ["sh", "-c", f"cat {OWN.folder}/{PROGRESS.prefix}*"], check=False, limit=15
+            )
         except CommandTimeout:
             return None
         now = UpgradeProgress.model_validate_json(said.stdout or "{}")

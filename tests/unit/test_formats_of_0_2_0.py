@@ -56,7 +56,7 @@ def test_alert_settings_of_a_node_and_of_a_cluster(tmp_path):
     assert settings.load(tmp_path / "alerts.json") == settings.load()
 
 
-@pytest.mark.parametrize("store", [Cib, alerts_state.FileAlertStore])
+@pytest.mark.parametrize("store", [Cib, alerts_state.open_local_store])
 def test_active_alerts_and_silences(store):
     state = alerts_state.parse_alert_state(store().texts())
     alert = state.known["node1/disk/sda"]

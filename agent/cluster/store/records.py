@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import cache
 from typing import Any, Generic, TypeVar
 
 from agent.cluster.store.backend import Condition, RecordStore
@@ -30,6 +32,15 @@ class Codec(Generic[T]):
     parse: Callable[[str], T | None]
     format: Callable[[T], str] = str
 
+    def wrap(
+        self: Codec[str], parse: Callable[[str], U | None], format: Callable[[U], str]
+    ) -> Codec[U]:
+        """Return a codec for values that are represented by this codec's strings."""
+        return Codec(
+            lambda text: None if (inner := self.parse(text)) is None else parse(inner),
+            lambda value: self.format(format(value)),
+        )
+
 
 @dataclass(frozen=True)
 class Record(Generic[T]):
@@ -39,10 +50,10 @@ class Record(Generic[T]):
     codec: Codec[T]
 
     def with_codec(
-        self, parse: Callable[[str], U | None], format: Callable[[U], str] = str
+        self: Record[str], parse: Callable[[str], U | None], format: Callable[[U], str] = str
     ) -> Record[U]:
         """Return the same record with the value type of the feature that owns it."""
-        return Record(self.name, Codec(parse, format))
+        return Record(self.name, self.codec.wrap(parse, format))
 
     def exists(self, texts: Mapping[str, str]) -> bool:
         """Return whether the record exists, even if it is damaged."""
@@ -52,11 +63,11 @@ class Record(Generic[T]):
         """Return the value, or None if the record is missing or damaged."""
         if not self.exists(texts):
             return None
-        try:
-            return self.codec.parse(texts[self.name])
-        except (ValueError, SlipwayError):
-            log.debug("the record %s is damaged, and is ignored", self.name)
-            return None
+        with suppress(ValueError, SlipwayError):
+            if (value := self.codec.parse(texts[self.name])) is not None:
+                return value
+        _warn_once_of_damage(self.name)
+        return None
 
     def write(self, store: RecordStore, value: T) -> None:
         """Write the record, whether or not it exists."""
@@ -82,9 +93,12 @@ class Record(Generic[T]):
             hint="Repeat the command.",
         )
 
-    def delete(self, store: RecordStore) -> None:
-        """Delete the record if it exists."""
-        store.delete(self.name)
+    def delete(self, store: RecordStore, value: T | None = None) -> None:
+        """Delete the record if it exists and, where `value` is given, still has that value."""
+        if value is None:
+            store.delete(self.name)
+        else:
+            store.delete(self.name, self.codec.format(value))
 
     def delete_if_unchanged(self, store: RecordStore, seen: Mapping[str, str]) -> None:
         """Delete the record only if it has not changed since the snapshot `seen`."""
@@ -103,10 +117,10 @@ class RecordFamily(Generic[T]):
         return Record(self.prefix + key, self.codec)
 
     def with_codec(
-        self, parse: Callable[[str], U | None], format: Callable[[U], str] = str
+        self: RecordFamily[str], parse: Callable[[str], U | None], format: Callable[[U], str] = str
     ) -> RecordFamily[U]:
         """Return the same records with the value type of the feature that owns them."""
-        return RecordFamily(self.prefix, Codec(parse, format))
+        return RecordFamily(self.prefix, self.codec.wrap(parse, format))
 
     def list_keys(self, texts: Mapping[str, str]) -> list[str]:
         """Return the keys of all records, including damaged ones."""
@@ -144,3 +158,8 @@ class Transaction:
     def commit(self, store: RecordStore) -> bool:
         """Make the changes, if there are any. Returns False if a requirement is not met."""
         return not self.changes or store.commit(self.changes, self.conditions)
+
+
+@cache
+def _warn_once_of_damage(name: str) -> None:
+    log.warning("the record %s is damaged, and is ignored", name)

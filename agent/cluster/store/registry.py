@@ -50,6 +50,7 @@ NUMBER = Codec[int](int)
 # Only the existence of a flag matters.
 FLAG = Codec[bool](lambda _: True, lambda _: "yes")
 WORDS = Codec[tuple[str, ...]](lambda text: tuple(text.split()), " ".join)
+# An XML attribute cannot hold line breaks.
 PEM = Codec[str](lambda text: text.replace("|", "\n"), lambda pem: pem.replace("\n", "|"))
 
 # token-ID: a join token, until it is used, revoked or expired.

@@ -1,42 +1,4 @@
-"""The cluster's records about tokens and certificates, and the list of all records in the CIB.
-
-| name | value | exists |
-|---|---|---|
-| `token-ID` | see agent.cluster.trust.token | until the token is used, revoked or expired |
-| `used-ID` | node, digest of its key, expiry, mode | from enrolment until the node is a member |
-| `issued-SERIAL` | node, expiry, key digest | until the certificate expires |
-| `revoked-SERIAL` | time of revocation, expiry | until the certificate expires |
-| `signer-NODE` | flag | while the node has the CA's key |
-| `authority` | PEM on one line | after the first CA was replaced |
-| `renew-NODE`, `renewed-NODE` | see agent.cluster.trust.renewal | during a renewal |
-| `serving-NODE`, `served-NODE` | see agent.cluster.trust.server_certificate | during a request |
-| `links-NODE` | see agent.cluster.readdress | until the node has its new certificate |
-| `tokens-NODE` | see agent.cluster.pcsd_token_rotation | until its pcsd token is distributed |
-| `revocations` | the signed list, PEM on one line | after the first removal |
-| `rotation` | a counter of removals | after the first removal |
-| `guest-KEY__N` | node, digests; see agent.guests.definitions | while the guest is defined |
-| `copies-NODE` | flag | while the node needs copies of definitions |
-| `firmware-KEY` | version of the firmware state | for an HA-managed VM with UEFI or a TPM |
-| `behind-NODE` | guest keys | while the node requests firmware state |
-| `replica-KEY` | interval, nodes; see agent.guests.replication | while the job exists |
-| `replicated-KEY__NODE` | result of the last run | while the job exists |
-| `disks-KEY` | source, datasets | from the first run until the job is removed |
-| `ahead-KEY__NODE` | two times, datasets | after a failover, until the newer disks are deleted |
-| `backup-certificate` | PEM on one line | after `slipway backup key` |
-| `schedule-NAME` | a backup schedule | until it is removed |
-| `ssh-NODE` | public keys for replication | while the node takes part in a job |
-| `maintenance-NODE` | see agent.guests.maintenance | from `slipway maintenance on` to `off` |
-| `leaving-NODE` | a time | from the node's shutdown to its next boot |
-| `moved-KEY` | the guest's home node | until the guest has returned |
-| `arriving-KEY` | node, container metadata | until that node has taken the container over |
-| `rule-KEY` | `stop` or `move` | after `slipway maintenance rule` |
-| `upgrade`, `upgrade-NODE` | see agent.upgrade.model | after `slipway upgrade start` |
-| `parting-NODE` | flag | from the node's request to leave until its removal |
-| `membership` | see agent.cluster.pacemaker.guard | after the first write |
-| `add-lock` | see agent.cluster.membership_lock | during a change of the membership |
-
-Serial numbers are hexadecimal, and times are seconds since 1970.
-"""
+"""The cluster's records about tokens and certificates. Times are seconds since 1970."""
 
 from __future__ import annotations
 
@@ -48,18 +10,22 @@ from dataclasses import dataclass
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from agent.cluster.store import registry
 from agent.cluster.store.backend import RecordStore
+from agent.cluster.store.records import Transaction
 from agent.cluster.trust.authority import key_digest, node_addresses, node_name
 from agent.cluster.trust.token import SHA256, TokenRecord
 from agent.core.errors import SlipwayError
 from agent.core.field_types import NODE_NAME
 
-PARTING, LINKS = "parting-", "links-"
 # This many members keep the CA's key. If fewer have it, other members fetch it immediately.
 SIGNERS = 3
 # How long a node that has its certificate may take to become a member.
 OPEN_SECONDS = 7 * 86400
 _USED = re.compile(rf"({NODE_NAME}):({SHA256}):([0-9]+):(new|replace)")
+_SERIAL = re.compile(r"[0-9a-f]+")
+# The expiry of a revocation whose record is damaged.
+_NEVER = 2**63
 
 
 @dataclass(frozen=True)
@@ -106,6 +72,26 @@ class Revocation:
     ends: int
 
 
+def _parse_issued(text: str) -> tuple[str, int, str]:
+    node, ends, key, *_ = (*text.split(":"), "")
+    return node, int(ends), key
+
+
+def _parse_revoked(text: str) -> tuple[int, int]:
+    since, ends, *_ = text.split(":")
+    return int(since), int(ends)
+
+
+def _join_fields(fields: Iterable[object]) -> str:
+    return ":".join(map(str, fields))
+
+
+JOIN_TOKENS = registry.JOIN_TOKENS.with_codec(TokenRecord.parse)
+ENROLMENTS = registry.ENROLMENTS.with_codec(PendingEnrolment.parse)
+_ISSUED = registry.ISSUED_CERTIFICATES.with_codec(_parse_issued, _join_fields)
+_REVOKED = registry.REVOKED_CERTIFICATES.with_codec(_parse_revoked, _join_fields)
+
+
 @dataclass(frozen=True)
 class TrustRecords:
     """A snapshot of all records, as read from the CIB."""
@@ -114,24 +100,22 @@ class TrustRecords:
 
     def tokens(self) -> dict[str, TokenRecord]:
         """Return the tokens that are not used up, by id. Damaged records are skipped."""
-        return {
-            record.id: record for record in map(_record, self._under("token-").values()) if record
-        }
+        return {record.id: record for record in JOIN_TOKENS.read_all(self.texts).values()}
 
     def enrolment(self, token_id: str) -> PendingEnrolment | None:
         """The enrolment that a token was exchanged for."""
-        text = self.texts.get(f"used-{token_id}")
-        return PendingEnrolment.parse(text) if text else None
+        return ENROLMENTS[token_id].read(self.texts)
 
     def enrolments(self) -> dict[str, PendingEnrolment]:
         """All open enrolments by their tokens' ids."""
-        return {id: PendingEnrolment.parse(text) for id, text in self._under("used-").items()}
+        return ENROLMENTS.read_all(self.texts)
 
     def certificates(self) -> tuple[IssuedCertificate, ...]:
         """Certificates that were issued and not revoked."""
-        parted = ((s, [*text.split(":"), ""]) for s, text in self._under("issued-").items())
+        found = _ISSUED.read_all(self.texts)
         return tuple(
-            IssuedCertificate(int(s, 16), part[0], int(part[1]), part[2]) for s, part in parted
+            IssuedCertificate(int(serial, 16), *found[serial])
+            for serial in filter(_SERIAL.fullmatch, found)
         )
 
     def earlier(self, node: str, serial: int, key: str) -> tuple[IssuedCertificate, ...]:
@@ -156,47 +140,42 @@ class TrustRecords:
         return tuple(each for each in own if each.key == enrolment.key_digest)
 
     def revocations(self) -> tuple[Revocation, ...]:
-        """Revoked certificates, by serial number."""
-        parted = ((serial, text.split(":")) for serial, text in self._under("revoked-").items())
-        revoked = (Revocation(int(s, 16), int(part[0]), int(part[1])) for s, part in parted)
+        """Revoked certificates, by serial number. One whose record is damaged stays revoked."""
+        revoked = (
+            Revocation(int(serial, 16), *(_REVOKED[serial].read(self.texts) or (0, _NEVER)))
+            for serial in filter(_SERIAL.fullmatch, _REVOKED.list_keys(self.texts))
+        )
         return tuple(sorted(revoked, key=lambda revocation: revocation.serial))
 
     def signers(self) -> tuple[str, ...]:
         """Return the members that have the CA's key."""
-        return tuple(sorted(self._under("signer-")))
+        return tuple(sorted(registry.SIGNERS.list_keys(self.texts)))
 
     def addresses(self, certificate: x509.Certificate) -> tuple[str, ...]:
         """Return the addresses for a member's next certificate: the requested or current ones."""
-        text = self.texts.get(LINKS + node_name(certificate))
-        return tuple(text.split()) if text else node_addresses(certificate)
+        requested = registry.REQUESTED_ADDRESSES[node_name(certificate)].read(self.texts)
+        return requested or node_addresses(certificate)
 
     def revocation_list(self) -> str:
         """The signed list of revoked certificates, PEM; empty when there never was one."""
-        return self.texts.get("revocations", "").replace("|", "\n")
+        return registry.REVOCATION_LIST.read(self.texts) or ""
 
     def rotation(self) -> int:
         """The number of the last rotation of keys."""
-        return int(self.texts.get("rotation", "0"))
+        return registry.KEY_ROTATION.read(self.texts) or 0
 
     def outdated(self, now: float) -> tuple[str, ...]:
         """Return the names of the expired records."""
-        tokens = [f"token-{r.id}" for r in self.tokens().values() if r.expires <= now]
-        used = [f"used-{id}" for id, e in self.enrolments().items() if e.expires <= now]
-        issued = [f"issued-{c.serial:x}" for c in self.certificates() if c.ends <= now]
-        revoked = [f"revoked-{r.serial:x}" for r in self.revocations() if r.ends <= now]
+        tokens = [JOIN_TOKENS[r.id].name for r in self.tokens().values() if r.expires <= now]
+        used = [ENROLMENTS[id].name for id, e in self.enrolments().items() if e.expires <= now]
+        issued = [_ISSUED[f"{c.serial:x}"].name for c in self.certificates() if c.ends <= now]
+        revoked = [_REVOKED[f"{r.serial:x}"].name for r in self.revocations() if r.ends <= now]
         return (*tokens, *used, *issued, *revoked)
-
-    def _under(self, prefix: str) -> dict[str, str]:
-        return {
-            name.removeprefix(prefix): text
-            for name, text in self.texts.items()
-            if name.startswith(prefix)
-        }
 
 
 def find_leaving_members(texts: Mapping[str, str]) -> frozenset[str]:
     """Return the members that have requested to leave and are not fully removed yet."""
-    return frozenset(name.removeprefix(PARTING) for name in texts if name.startswith(PARTING))
+    return frozenset(registry.LEAVE_REQUESTS.list_keys(texts))
 
 
 def consume_token(shared: RecordStore, token_id: str, enrolment: PendingEnrolment) -> bool:
@@ -205,13 +184,12 @@ def consume_token(shared: RecordStore, token_id: str, enrolment: PendingEnrolmen
     It also succeeds if the same node and key used the token before. Of several concurrent attempts
     in the cluster, exactly one succeeds.
     """
-    name = f"used-{token_id}"
-    if shared.create(name, str(enrolment)):
+    record = ENROLMENTS[token_id]
+    if record.create(shared, enrolment):
         return True
-    now = shared.texts().get(name)
-    if now is None:
+    owner = record.read(shared.texts())
+    if owner is None:
         return False
-    owner = PendingEnrolment.parse(now)
     return (owner.node, owner.key_digest) == (enrolment.node, enrolment.key_digest)
 
 
@@ -225,25 +203,24 @@ def record_issued(
     own = node or certificate
     ends, key = int(certificate.not_valid_after_utc.timestamp()), own.public_key()
     digest = key_digest(key) if isinstance(key, ec.EllipticCurvePublicKey) else ""
-    text = f"{node_name(own)}:{ends}:{digest}"
-    shared.replace(f"issued-{certificate.serial_number:x}", text)
+    _ISSUED[f"{certificate.serial_number:x}"].write(shared, (node_name(own), ends, digest))
 
 
 def revoke_certificates(shared: RecordStore, certificates: Iterable[IssuedCertificate]) -> None:
     """Record certificates as revoked. Idempotent."""
     now = int(time.time())
     for each in certificates:
-        shared.create(f"revoked-{each.serial:x}", f"{now}:{each.ends}")
-        shared.delete(f"issued-{each.serial:x}")
+        _REVOKED[f"{each.serial:x}"].create(shared, (now, each.ends))
+        _ISSUED[f"{each.serial:x}"].delete(shared)
 
 
 def delete_token_records(shared: RecordStore, token_id: str) -> None:
-    """Delete a token's records after its node has joined.
+    """Delete a token's records, after its node has joined or to revoke it.
 
     The `used` record is deleted last, because without it the token could be used again.
     """
-    shared.delete(f"token-{token_id}")
-    shared.delete(f"used-{token_id}")
+    JOIN_TOKENS[token_id].delete(shared)
+    ENROLMENTS[token_id].delete(shared)
 
 
 def delete_expired_records(
@@ -258,18 +235,5 @@ def delete_expired_records(
         if enrolment.expires <= now:
             revoke_certificates(shared, known.abandoned(enrolment, members or ()))
     names = known.outdated(now)
-    for name in names:
-        shared.delete(name)
+    Transaction(dict.fromkeys(names)).commit(shared)
     return len(names)
-
-
-def pem_to_one_line(pem: str) -> str:
-    """Encode PEM text for a record, because XML attributes do not preserve line breaks."""
-    return pem.replace("\n", "|")
-
-
-def _record(text: str) -> TokenRecord | None:
-    try:
-        return TokenRecord.parse(text)
-    except SlipwayError:
-        return None

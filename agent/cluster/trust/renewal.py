@@ -12,15 +12,20 @@ import logging
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from agent.cluster.store import registry
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.trust import authority
 from agent.cluster.trust.authority import CertificateAuthority
-from agent.cluster.trust.records import TrustRecords, pem_to_one_line, record_issued
+from agent.cluster.trust.records import TrustRecords, delete_token_records, record_issued
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.errors import SlipwayError, TransientError
 
-# The names of the records in the CIB.
-AUTHORITY, REQUEST, ANSWER = "authority", "renew-", "renewed-"
+_REQUESTS = registry.RENEWAL_REQUESTS.with_codec(authority.load_certificate, authority.to_pem)
+# A response consists of the CA's certificate and the new one.
+_RESPONSES = registry.RENEWAL_RESPONSES.with_codec(
+    lambda pem: x509.load_pem_x509_certificates(pem.encode()),
+    lambda chain: "".join(map(authority.to_pem, chain)),
+)
 log = logging.getLogger(__name__)
 
 
@@ -43,13 +48,13 @@ def renew_through_cib(folder: ClusterStateDir, shared: RecordStore) -> x509.Cert
     """Request a renewal, and install the new node and CA certificates. Raises Retry until then."""
     own = authority.load_certificate(folder.certificate.read_text())
     texts, node = shared.texts(), authority.node_name(own)
-    if answer := texts.get(ANSWER + node):
-        issuer, made = x509.load_pem_x509_certificates(answer.replace("|", "\n").encode())
+    if answer := _RESPONSES[node].read(texts):
+        issuer, made = answer[0], answer[-1]
         if made.public_key() == own.public_key() and _is_current_ca(issuer, TrustRecords(texts)):
             store_certificates(folder, issuer, made)
-            shared.delete(ANSWER + node)
+            _RESPONSES[node].delete(shared)
             return made
-    shared.replace(REQUEST + node, pem_to_one_line(authority.to_pem(own)))
+    _REQUESTS[node].write(shared, own)
     raise TransientError(
         "the certificate has expired, is not valid yet, or is from an earlier CA; a member that "
         "has the CA's key will renew it",
@@ -61,19 +66,16 @@ def renew_through_cib(folder: ClusterStateDir, shared: RecordStore) -> x509.Cert
 def answer_renewal_requests(folder: ClusterStateDir, shared: RecordStore) -> None:
     """Renew the certificates that members have requested. Requires the CA's key."""
     known = TrustRecords(shared.texts())
-    asked = {name: text for name, text in known.texts.items() if name.startswith(REQUEST)}
-    for name, text in asked.items():
+    for node, before in _REQUESTS.read_all(known.texts).items():
         own = CertificateAuthority.load(folder.authority_secret.read_text())
-        before = authority.load_certificate(text.replace("|", "\n"))
         if _is_current(before, own):
             # The member's clock is wrong. It would reject every new certificate, and ask again.
-            shared.delete(name, text)
+            _REQUESTS[node].delete_if_unchanged(shared, known.texts)
             continue
         made = reissue_certificate(own, before, known)
         record_issued(shared, made)
-        both = authority.to_pem(own.certificate) + authority.to_pem(made)
-        shared.replace(ANSWER + name.removeprefix(REQUEST), pem_to_one_line(both))
-        shared.delete(name, text)
+        _RESPONSES[node].write(shared, [own.certificate, made])
+        _REQUESTS[node].delete_if_unchanged(shared, known.texts)
         log.info("the certificate of %s is renewed", authority.node_name(made))
 
 
@@ -112,17 +114,15 @@ def replace_authority(cluster: str, own: str, folder: ClusterStateDir, shared: R
     made = CertificateAuthority.create(cluster, datetime.datetime.now(datetime.UTC))
     known = TrustRecords(shared.texts())
     for token_id in {*known.tokens(), *known.enrolments()}:
-        shared.delete(f"token-{token_id}")
-        shared.delete(f"used-{token_id}")
+        delete_token_records(shared, token_id)
     for node in known.signers():
-        shared.delete(f"signer-{node}")
+        registry.SIGNERS[node].delete(shared)
     # Recorded before the key is stored, so that this member does not sign for an unknown CA.
-    shared.replace(AUTHORITY, pem_to_one_line(authority.to_pem(made.certificate)))
+    registry.AUTHORITY.write(shared, authority.to_pem(made.certificate))
     folder.write(folder.authority_secret, made.text())
-    shared.replace(f"signer-{own}", "yes")
+    registry.SIGNERS[own].write(shared, True)
 
 
 def _is_current_ca(issuer: x509.Certificate, known: TrustRecords) -> bool:
     """Return whether this is the current CA. The cluster's first CA has no record."""
-    text = pem_to_one_line(authority.to_pem(issuer))
-    return known.texts.get(AUTHORITY, text) == text
+    return registry.AUTHORITY.read(known.texts) in (None, authority.to_pem(issuer))

@@ -6,19 +6,26 @@ and a signer responds there. Until then, the endpoint uses the node certificate.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Mapping
 
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from agent.cluster.store import registry
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.trust import authority, identity, renewal
 from agent.cluster.trust.authority import CertificateAuthority
-from agent.cluster.trust.records import TrustRecords, pem_to_one_line, record_issued
+from agent.cluster.trust.records import TrustRecords, record_issued
 from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.core.errors import SlipwayError
 
-# The names of the records in the CIB.
-REQUEST, ANSWER = "serving-", "served-"
+# A request consists of the node's certificate and a signing request.
+_REQUESTS = registry.SERVER_CERTIFICATE_REQUESTS
+_RESPONSES = registry.SERVER_CERTIFICATE_RESPONSES.with_codec(
+    authority.load_certificate, authority.to_pem
+)
+log = logging.getLogger(__name__)
 
 
 def renew_server_certificate(folder: ClusterStateDir, shared: RecordStore) -> bool:
@@ -54,15 +61,14 @@ def answer_certificate_requests(
     folder: ClusterStateDir, shared: RecordStore, texts: Mapping[str, str]
 ) -> None:
     """Issue the server certificates that members have requested. Requires the CA's key."""
-    for name, text in texts.items():
-        if name.startswith(REQUEST):
-            asked = text.replace("|", "\n")
+    for name, asked in _REQUESTS.read_all(texts).items():
+        try:
             node, key = authority.load_certificate(asked), authority.verify_signing_request(asked)
-            made = _sign(folder, shared, node, key)
-            shared.replace(
-                ANSWER + name.removeprefix(REQUEST), pem_to_one_line(authority.to_pem(made))
-            )
-            shared.delete(name, text)
+        except SlipwayError as error:
+            log.warning("the certificate request of %s is discarded: %s", name, error.message)
+        else:
+            _RESPONSES[name].write(shared, _sign(folder, shared, node, key))
+        _REQUESTS[name].delete_if_unchanged(shared, texts)
 
 
 def _obtain(
@@ -75,16 +81,13 @@ def _obtain(
     texts, node = shared.texts(), authority.node_name(own)
     if renewal.has_current_ca_key(folder, TrustRecords(texts)):
         return _sign(folder, shared, own, key.public_key())
-    if given := texts.get(ANSWER + node):
-        shared.delete(ANSWER + node)
-        made = authority.load_certificate(given.replace("|", "\n"))
-        if made.public_key() == key.public_key():
-            return made
+    made = _RESPONSES[node].read(texts)
+    _RESPONSES[node].delete_if_unchanged(shared, texts)
+    if made and made.public_key() == key.public_key():
+        return made
     # Written only once, because every change of the CIB wakes all members.
-    shared.create(
-        REQUEST + node,
-        pem_to_one_line(authority.to_pem(own) + authority.create_signing_request(key, node)),
-    )
+    request = authority.to_pem(own) + authority.create_signing_request(key, node)
+    _REQUESTS[node].create(shared, request)
     return None
 
 

@@ -14,6 +14,7 @@ from pathlib import Path
 
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.store import registry
 from agent.cluster.store.backend import RecordStore
 from agent.core.command_plan import Command, command, plan_write_file, run_plan
 from agent.core.errors import SlipwayError
@@ -32,8 +33,8 @@ SAFE_TARGET_PATTERN = re.compile(r"[A-Za-z0-9_./:+-]+")
 _WORDS = re.compile(r"backup run (.*) --to (\S+) --keep (\d+)")
 _RECORD = re.compile(r"([0-9]{1,9})\|([^|]*)\|([^|]*)\|(.*)")
 _CALENDAR = re.compile(r"^OnCalendar=(.*)$", re.MULTILINE)
-# The prefix of the CIB records, and the option that marks the units of a cluster schedule.
-RECORD_PREFIX, CLUSTER_SCHEDULE_OPTION = "schedule-", "--here"
+# The option that marks the units of a cluster schedule.
+CLUSTER_SCHEDULE_OPTION = "--here"
 
 
 @dataclass(frozen=True)
@@ -56,17 +57,19 @@ class BackupSchedule:
         return f"{self.keep}|{self.place}|{','.join(self.guests)}|{self.calendar}"
 
 
+def _parse_schedule(text: str) -> BackupSchedule | None:
+    if not (match := _RECORD.fullmatch(text)):
+        return None
+    keep, place, guests, calendar = match.groups()
+    return BackupSchedule(int(keep), place, tuple(filter(None, guests.split(","))), calendar)
+
+
+SCHEDULES = registry.BACKUP_SCHEDULES.with_codec(_parse_schedule)
+
+
 def parse_schedules(texts: Mapping[str, str]) -> dict[str, BackupSchedule]:
     """Return the schedules among the CIB records `texts` by name, skipping malformed ones."""
-    found = {}
-    for name, text in texts.items():
-        if name.startswith(RECORD_PREFIX) and (record := _RECORD.fullmatch(text)):
-            keep, place, guests, calendar = record.groups()
-            words = tuple(filter(None, guests.split(",")))
-            found[name.removeprefix(RECORD_PREFIX)] = BackupSchedule(
-                int(keep), place, words, calendar
-            )
-    return found
+    return SCHEDULES.read_all(texts)
 
 
 def check_calendar(calendar: str) -> None:
@@ -133,18 +136,18 @@ def publish_schedule(
     """Store a schedule in the CIB. Raises SlipwayError for an invalid one, before any write."""
     render_units(name, made, shared=True)
     if not show:
-        shared.replace(RECORD_PREFIX + name, str(made))
+        SCHEDULES[name].write(shared, made)
 
 
 def delete_cluster_schedule(name: str, *, show: bool, shared: RecordStore = Cib()) -> None:
     """Delete a schedule from the CIB, if there is a cluster. Raises CommandFailed."""
     if local_daemons.is_cluster_configured() and not show:
-        shared.delete(RECORD_PREFIX + name)
+        SCHEDULES[name].delete(shared)
 
 
 def is_cluster_schedule(name: str, shared: RecordStore = Cib()) -> bool:
     """Return whether the CIB has this schedule, valid or not. Raises CommandFailed."""
-    return local_daemons.is_cluster_configured() and RECORD_PREFIX + name in shared.texts()
+    return local_daemons.is_cluster_configured() and SCHEDULES[name].exists(shared.texts())
 
 
 def reconcile_units(told: Mapping[str, str]) -> None:
@@ -152,7 +155,7 @@ def reconcile_units(told: Mapping[str, str]) -> None:
 
     An invalid record is logged and skipped; units from its last valid version stay.
     """
-    wanted = [name.removeprefix(RECORD_PREFIX) for name in told if name.startswith(RECORD_PREFIX)]
+    wanted = SCHEDULES.list_keys(told)
     parsed = parse_schedules(told)
     for name in wanted:
         try:

@@ -13,17 +13,15 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import TypeVar
 
+from agent.cluster.store import registry
+from agent.cluster.store.records import Record, RecordFamily
 from agent.core.field_types import NODE_NAME
 
-JOB_PREFIX, OUTCOME_PREFIX, DISKS_PREFIX, DIVERGENCE_PREFIX = (
-    "replica-",
-    "replicated-",
-    "disks-",
-    "ahead-",
-)
+T = TypeVar("T")
 _JOB = re.compile(rf"([0-9]+):({NODE_NAME}(?:,{NODE_NAME})*)")
 _AHEAD = re.compile(r"([0-9]+):([0-9]+):(.*)")
 _OUTCOME = re.compile(rf"({NODE_NAME}|):([0-9]+):([0-9]+):(.*)", re.DOTALL)
@@ -91,56 +89,85 @@ class Divergence:
         return time.strftime("returned-%Y%m%dT%H%M%SZ", time.gmtime(self.time))
 
 
+@dataclass(frozen=True)
+class ReplicatedDisks:
+    """The datasets of a guest, and the node that sends them."""
+
+    source: str
+    datasets: tuple[str, ...]
+
+    def __str__(self) -> str:
+        return f"{self.source}:{','.join(self.datasets)}"
+
+
+def _split_list(text: str) -> tuple[str, ...]:
+    return tuple(filter(None, text.split(",")))
+
+
+def _parse_job(text: str) -> ReplicationJob | None:
+    match = _JOB.fullmatch(text)
+    return ReplicationJob(int(match[1]), _split_list(match[2])) if match else None
+
+
+def _parse_outcome(text: str) -> ReplicationOutcome | None:
+    match = _OUTCOME.fullmatch(text)
+    return ReplicationOutcome(match[1], int(match[2]), int(match[3]), match[4]) if match else None
+
+
+def _parse_disks(text: str) -> ReplicatedDisks:
+    source, _, datasets = text.partition(":")
+    return ReplicatedDisks(source, _split_list(datasets))
+
+
+def _parse_divergence(text: str) -> Divergence | None:
+    match = _AHEAD.fullmatch(text)
+    return Divergence(int(match[1]), int(match[2]), _split_list(match[3])) if match else None
+
+
+REPLICATION_JOBS = registry.REPLICATION_JOBS.with_codec(_parse_job)
+REPLICATED_DISKS = registry.REPLICATED_DISKS.with_codec(_parse_disks)
+_OUTCOMES = registry.REPLICATION_OUTCOMES.with_codec(_parse_outcome)
+_DIVERGENCES = registry.DIVERGENCES.with_codec(_parse_divergence)
+
+
+def select_outcome_record(key: str, node: str) -> Record[ReplicationOutcome]:
+    """Return the record of one target's result. No key contains two consecutive underscores."""
+    return _OUTCOMES[f"{key}__{node}"]
+
+
+def select_divergence_record(key: str, node: str) -> Record[Divergence]:
+    """Return the record of a node's newer disks."""
+    return _DIVERGENCES[f"{key}__{node}"]
+
+
 def parse_replication_jobs(texts: Mapping[str, str]) -> dict[str, ReplicationJob]:
     """Return all replication jobs, by guest key, given the CIB records."""
-    return {
-        name.removeprefix(JOB_PREFIX): ReplicationJob(int(match[1]), tuple(match[2].split(",")))
-        for name, text in texts.items()
-        if name.startswith(JOB_PREFIX) and (match := _JOB.fullmatch(text))
-    }
-
-
-def format_outcome_name(key: str, node: str) -> str:
-    """Return the name of an outcome's CIB record. No key contains two consecutive underscores."""
-    return f"{OUTCOME_PREFIX}{key}__{node}"
+    return REPLICATION_JOBS.read_all(texts)
 
 
 def parse_replication_outcomes(
     texts: Mapping[str, str],
 ) -> dict[tuple[str, str], ReplicationOutcome]:
     """Return all outcomes, by guest key and target node."""
-    return {
-        place: ReplicationOutcome(match[1], int(match[2]), int(match[3]), match[4])
-        for place, match in _by_guest_and_member(texts, OUTCOME_PREFIX, _OUTCOME)
-    }
+    return _read_by_guest_and_node(_OUTCOMES, texts)
 
 
 def parse_replicated_disks(texts: Mapping[str, str], key: str) -> tuple[str, ...]:
     """Return the datasets of a guest's last replication, from any source."""
-    return tuple(filter(None, texts.get(DISKS_PREFIX + key, "").partition(":")[2].split(",")))
-
-
-def format_divergence_name(key: str, node: str) -> str:
-    """Return the name of the CIB record for a node's newer disks."""
-    return f"{DIVERGENCE_PREFIX}{key}__{node}"
+    disks = REPLICATED_DISKS[key].read(texts)
+    return disks.datasets if disks else ()
 
 
 def parse_divergences(texts: Mapping[str, str]) -> dict[tuple[str, str], Divergence]:
     """Return the records of newer disks, by guest key and node."""
-    return {
-        place: Divergence(int(match[1]), int(match[2]), tuple(filter(None, match[3].split(","))))
-        for place, match in _by_guest_and_member(texts, DIVERGENCE_PREFIX, _AHEAD)
-    }
+    return _read_by_guest_and_node(_DIVERGENCES, texts)
 
 
-def _by_guest_and_member(
-    texts: Mapping[str, str], kind: str, form: re.Pattern[str]
-) -> Iterator[tuple[tuple[str, str], re.Match[str]]]:
-    """Yield the key, node and match of each record named KIND + KEY__NODE that matches `form`."""
-    for name, text in texts.items():
-        key, parted, node = name.removeprefix(kind).rpartition("__")
-        if name.startswith(kind) and parted and (match := form.fullmatch(text)):
-            yield (key, node), match
+def _read_by_guest_and_node(
+    family: RecordFamily[T], texts: Mapping[str, str]
+) -> dict[tuple[str, str], T]:
+    found = ((name.rpartition("__"), value) for name, value in family.read_all(texts).items())
+    return {(key, node): value for (key, separator, node), value in found if separator}
 
 
 def plan_divergence_record(
@@ -150,10 +177,10 @@ def plan_divergence_record(
 
     Return None if this node is not in the guest's replication job.
     """
-    job = parse_replication_jobs(texts).get(key)
+    job = REPLICATION_JOBS[key].read(texts)
     if job is None or own not in job.nodes:
         return None
-    done = parse_replication_outcomes(texts).get((key, own))
+    done = select_outcome_record(key, own).read(texts)
     return Divergence(int(now), done.time if done else 0)
 
 

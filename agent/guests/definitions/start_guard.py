@@ -15,6 +15,7 @@ from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.store.backend import RecordStore
+from agent.cluster.store.registry import MAINTENANCE
 from agent.cluster.view import has_quorum
 from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError, TransientError
 from agent.core.files import write_atomically
@@ -33,12 +34,11 @@ from agent.guests.definitions.model import (
     select_claim_names,
 )
 from agent.guests.definitions.replication_records import (
-    format_divergence_name,
     parse_replication_jobs,
     plan_divergence_record,
+    select_divergence_record,
 )
 from agent.guests.definitions.takeover import prepare_firmware_for_start
-from agent.guests.definitions.unavailable_nodes import MAINTENANCE_PREFIX
 
 # A file for each guest whose start was refused because the cluster had no quorum.
 REFUSED_START_DIR = Path("/run/slipway/refused")
@@ -131,7 +131,7 @@ def authorize_start(
             f"{format_guest_key(guest)} does not start: this node is in no cluster with quorum",
             hint="a start at boot is retried automatically; see: slipway cluster status",
         )
-    if MAINTENANCE_PREFIX + own in texts:
+    if MAINTENANCE[own].exists(texts):
         raise SlipwayError(
             f"{own} is in maintenance, and starts no guest", hint=f"slipway maintenance off {own}"
         )
@@ -176,7 +176,7 @@ def _take_over(
     if asked.by_pacemaker:
         _prepare(guest, claim, texts)
     if newer := plan_divergence_record(texts, guest, own, time.time()):
-        shared.replace(format_divergence_name(guest, claim.node), str(newer))
+        select_divergence_record(guest, claim.node).write(shared, newer)
         if guest.startswith("vm-"):
             write_atomically(FROM_REPLICA_DIR / guest, "")
     if must_claim_before_start(asked, replicated=guest in parse_replication_jobs(texts)):

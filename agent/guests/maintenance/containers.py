@@ -14,6 +14,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+from agent.cluster.store import registry
 from agent.cluster.store.backend import RecordStore
 from agent.core.errors import SlipwayError, TransientError
 from agent.core.field_types import NODE_NAME
@@ -34,7 +35,6 @@ from agent.guests.definitions.replication_records import parse_replication_outco
 from agent.guests.definitions.start_guard import write_claim
 from agent.guests.replication.operations import run_final_replication, run_job
 
-ARRIVING_PREFIX = "arriving-"
 HANDOVER_TIMEOUT_SECONDS = 300.0
 _TEXT = re.compile(rf"({NODE_NAME}):(start|off):(.*)", re.DOTALL)
 log = logging.getLogger(__name__)
@@ -53,14 +53,22 @@ class ContainerArrival:
     record: str
 
 
+def _parse_move(text: str) -> tuple[str, ContainerArrival] | None:
+    match = _TEXT.fullmatch(text)
+    return (match[1], ContainerArrival(match[2] == "start", match[3])) if match else None
+
+
+def _format_move(move: tuple[str, ContainerArrival]) -> str:
+    node, arrival = move
+    return f"{node}:{'start' if arrival.starts else 'off'}:{arrival.record}"
+
+
+MOVES = registry.ARRIVING_CONTAINERS.with_codec(_parse_move, _format_move)
+
+
 def parse_arrivals(texts: Mapping[str, str], own: str) -> dict[str, ContainerArrival]:
     """Return the containers that are moving to this node, by key."""
-    found = ((name, _TEXT.fullmatch(text)) for name, text in texts.items())
-    return {
-        name.removeprefix(ARRIVING_PREFIX): ContainerArrival(match[2] == "start", match[3])
-        for name, match in found
-        if name.startswith(ARRIVING_PREFIX) and match and match[1] == own
-    }
+    return {key: arrival for key, (node, arrival) in MOVES.read_all(texts).items() if node == own}
 
 
 def replicate_before_move(key: str, node: str, shared: RecordStore) -> None:
@@ -91,7 +99,7 @@ def send_container(key: str, node: str, shared: RecordStore, stopped: Path) -> N
         raise SlipwayError(
             f"{format_guest_key(key)} was not moved: the final replication to {node} failed"
         )
-    shared.replace(ARRIVING_PREFIX + key, f"{node}:{'start' if starts else 'off'}:{record}")
+    MOVES[key].write(shared, (node, ContainerArrival(starts, record)))
     try:
         what = f"{node} to take {format_guest_key(key)}"
         wait_until(
@@ -101,7 +109,7 @@ def send_container(key: str, node: str, shared: RecordStore, stopped: Path) -> N
             pause=1,
         )
     except TransientError as error:
-        shared.delete(ARRIVING_PREFIX + key)
+        MOVES[key].delete(shared)
         raise SlipwayError(error.message) from error
     for name in (CONFIG_FILE, METADATA_FILE):
         (folder / name).unlink(missing_ok=True)
@@ -125,10 +133,11 @@ def accept_containers(own: str, shared: RecordStore, stopped: Path) -> None:
     Raises Retry after a concurrent change by another member.
     """
     texts = shared.texts()
+    claims = parse_claims(texts)
     for key, arrival in parse_arrivals(texts, own).items():
-        claim, copy = parse_claims(texts).get(key), definition_copy_path(key)
+        claim, copy = claims.get(key), definition_copy_path(key)
         if claim is None:
-            shared.delete(ARRIVING_PREFIX + key)
+            MOVES[key].delete(shared)
             continue
         text = copy.read_text() if copy.exists() else ""
         if hash_definition(text) not in claim.digests:
@@ -141,4 +150,4 @@ def accept_containers(own: str, shared: RecordStore, stopped: Path) -> None:
             write_atomically(stopped / key, "")
         if claim.node != own:
             write_claim(shared, key, OwnershipClaim(own, claim.digests, claim.generation + 1))
-        shared.delete(ARRIVING_PREFIX + key)
+        MOVES[key].delete(shared)

@@ -13,11 +13,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Literal
 
+from agent.cluster.store import registry
 from agent.core.model import Model
 from agent.guests.definitions.model import JsonGuestKind
-from agent.guests.definitions.unavailable_nodes import MAINTENANCE_PREFIX
 
-MOVED_PREFIX, RULE_PREFIX = "moved-", "rule-"
 STOP_RULE = "stop"
 _STATE = re.compile(r"(emptying|empty):([0-9]+):(stay|return):(.*)", re.DOTALL)
 
@@ -69,30 +68,27 @@ class DrainPlan(Model):
     rows: tuple[DrainPlanRow, ...]
 
 
+def _parse_state(text: str) -> MaintenanceRecord | None:
+    if not (match := _STATE.fullmatch(text)):
+        return None
+    state: DrainState = "empty" if match[1] == "empty" else "emptying"
+    return MaintenanceRecord(state, int(match[2]), match[3] == "stay", match[4])
+
+
+MAINTENANCE = registry.MAINTENANCE.with_codec(_parse_state)
+
+
 def parse_maintenance_records(texts: Mapping[str, str]) -> dict[str, MaintenanceRecord]:
     """Return the nodes in maintenance, by name, given the CIB records."""
-    found = {}
-    for name, text in texts.items():
-        if name.startswith(MAINTENANCE_PREFIX) and (match := _STATE.fullmatch(text)):
-            state: DrainState = "empty" if match[1] == "empty" else "emptying"
-            made = MaintenanceRecord(state, int(match[2]), match[3] == "stay", match[4])
-            found[name.removeprefix(MAINTENANCE_PREFIX)] = made
-    return found
+    return MAINTENANCE.read_all(texts)
 
 
 def parse_home_nodes(texts: Mapping[str, str]) -> dict[str, str]:
     """Return the node that each moved guest returns to, by guest key."""
-    return {
-        n.removeprefix(MOVED_PREFIX): node
-        for n, node in texts.items()
-        if n.startswith(MOVED_PREFIX)
-    }
+    return registry.HOME_NODES.read_all(texts)
 
 
 def parse_guests_to_stop_on_drain(texts: Mapping[str, str]) -> frozenset[str]:
     """Return the keys of the guests that are shut down instead of moved."""
-    return frozenset(
-        name.removeprefix(RULE_PREFIX)
-        for name, text in texts.items()
-        if name.startswith(RULE_PREFIX) and text == STOP_RULE
-    )
+    rules = registry.DRAIN_RULES.read_all(texts)
+    return frozenset(key for key, rule in rules.items() if rule == STOP_RULE)

@@ -16,6 +16,7 @@ from agent.cluster import package_holds
 from agent.cluster.pacemaker import pcs
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.store.backend import RecordStore
+from agent.cluster.store.registry import HOME_NODES, SHUTDOWNS
 from agent.core.errors import CommandFailed, SlipwayError, TransientError
 from agent.core.obstacle import describe_error_with_remedy
 from agent.core.process import run
@@ -28,14 +29,10 @@ from agent.guests.definitions.model import (
     parse_claims,
     parse_guest_key,
 )
-from agent.guests.definitions.unavailable_nodes import (
-    LEAVING_PREFIX,
-    MAINTENANCE_PREFIX,
-    parse_unavailable_nodes,
-)
+from agent.guests.definitions.unavailable_nodes import parse_unavailable_nodes
 from agent.guests.maintenance import containers, query
 from agent.guests.maintenance.model import (
-    MOVED_PREFIX,
+    MAINTENANCE,
     DrainPlanRow,
     MaintenanceRecord,
     parse_home_nodes,
@@ -64,16 +61,14 @@ log = logging.getLogger(__name__)
 
 def enter_maintenance(node: str, shared: RecordStore, *, stay: bool) -> None:
     """Request that a node drains itself."""
-    shared.replace(
-        MAINTENANCE_PREFIX + node, str(MaintenanceRecord("emptying", int(time.time()), stay))
-    )
+    MAINTENANCE[node].write(shared, MaintenanceRecord("emptying", int(time.time()), stay))
 
 
 def leave_maintenance(node: str, shared: RecordStore) -> None:
     """Return a node to service, so that its guests move back."""
     if node not in parse_maintenance_records(shared.texts()):
         raise SlipwayError(f"{node} is not in maintenance", hint="slipway maintenance status")
-    shared.delete(MAINTENANCE_PREFIX + node)
+    MAINTENANCE[node].delete(shared)
     pcs.unstandby_node(node)
 
 
@@ -81,7 +76,7 @@ def has_pending_work(
     texts: Mapping[str, str], own: str, stopped: Path = STOPPED_GUESTS_DIR
 ) -> bool:
     """Return whether this node has maintenance work to do."""
-    if LEAVING_PREFIX + own in texts:
+    if SHUTDOWNS[own].exists(texts):
         return True
     state = parse_maintenance_records(texts).get(own)
     if state:
@@ -101,7 +96,7 @@ def start_maintenance_if_needed(own: str, texts: Mapping[str, str]) -> None:
 def run_maintenance(own: str, shared: RecordStore = Cib()) -> None:
     """Drain this node, or accept and return guests, as the CIB requests. Raises SlipwayError."""
     # The node has booted, so it is no longer shutting down.
-    shared.delete(LEAVING_PREFIX + own)
+    SHUTDOWNS[own].delete(shared)
     state = parse_maintenance_records(shared.texts()).get(own)
     if state is None:
         try:
@@ -148,7 +143,7 @@ def drain_for_shutdown(own: str, seconds: float, shared: RecordStore = Cib()) ->
 def _leave(own: str, end: float, machines: set[str], shared: RecordStore) -> None:
     """Move guests until `end`, and add each VM to `machines` when its migration begins."""
     try:
-        shared.replace(LEAVING_PREFIX + own, str(int(time.time())))
+        SHUTDOWNS[own].write(shared, int(time.time()))
         for row in query.read_drain_plan(own).rows:
             if time.monotonic() >= end:
                 return
@@ -174,8 +169,8 @@ def _give(
     one = _key(row)
     # A guest that was already moved here from another node returns to that original node.
     moves = row.fate in ("moves", "moves under HA")
-    if moves and not stay and one not in parse_home_nodes(shared.texts()):
-        shared.replace(MOVED_PREFIX + one, own)
+    if moves and not stay and not HOME_NODES[one].exists(shared.texts()):
+        HOME_NODES[one].write(shared, own)
     if row.fate == "moves":
         _move(one, row.node, own, shared, stopped)
 
@@ -231,8 +226,9 @@ def _empty(own: str, state: MaintenanceRecord, shared: RecordStore) -> None:
 
 def _write_state(own: str, state: MaintenanceRecord, shared: RecordStore) -> None:
     # Maintenance may have been ended meanwhile.
-    if own in parse_maintenance_records(shared.texts()):
-        shared.replace(MAINTENANCE_PREFIX + own, str(state))
+    while MAINTENANCE[own].read(texts := shared.texts()):
+        if MAINTENANCE[own].compare_and_swap(shared, texts, state):
+            return
 
 
 def _key(row: DrainPlanRow) -> str:
@@ -270,4 +266,4 @@ def _send_home(one: str, home: str, own: str, shared: RecordStore) -> None:
         log.error("%s stays on %s: %s", format_guest_key(one), own, error)
         shutdown.schedule_guest_restart(STOPPED_GUESTS_DIR)
     finally:
-        shared.delete(MOVED_PREFIX + one)
+        HOME_NODES[one].delete(shared)

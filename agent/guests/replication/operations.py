@@ -33,16 +33,17 @@ from agent.guests.definitions.model import (
     parse_guest_key,
 )
 from agent.guests.definitions.replication_records import (
-    DISKS_PREFIX,
-    JOB_PREFIX,
+    REPLICATED_DISKS,
+    REPLICATION_JOBS,
+    ReplicatedDisks,
     ReplicationJob,
     ReplicationOutcome,
-    format_divergence_name,
-    format_outcome_name,
     parse_divergences,
     parse_replicated_disks,
     parse_replication_jobs,
     parse_replication_outcomes,
+    select_divergence_record,
+    select_outcome_record,
 )
 from agent.guests.definitions.unavailable_nodes import parse_unavailable_nodes
 from agent.guests.ha import query as ha
@@ -171,7 +172,7 @@ def add_job(
         units = plan.render_units({what.key: made}, {what.key: what.claim}, own)
         print(format_plan((*plan.plan_systemd_timer_changes({}, units), *_copies(what, made, own))))
         return
-    shared.replace(JOB_PREFIX + what.key, str(made))
+    REPLICATION_JOBS[what.key].write(shared, made)
     _delete_records(what.key, here.jobs.get(what.key), made, shared)
     reconcile_replication()
 
@@ -191,8 +192,8 @@ def remove_job(name: str, *, show: bool, shared: RecordStore = Cib()) -> None:
             )
         )
         return
-    shared.delete(JOB_PREFIX + key)
-    shared.delete(DISKS_PREFIX + key)
+    REPLICATION_JOBS[key].delete(shared)
+    REPLICATED_DISKS[key].delete(shared)
     _delete_records(key, job, None, shared)
     reconcile_replication()
 
@@ -211,8 +212,8 @@ def _delete_records(
     kept = after.nodes if after else ()
     for node in before.nodes if before else ():
         if node not in kept:
-            shared.delete(format_outcome_name(key, node))
-            shared.delete(format_divergence_name(key, node))
+            select_outcome_record(key, node).delete(shared)
+            select_divergence_record(key, node).delete(shared)
 
 
 def run_job(name: str, *, show: bool) -> None:
@@ -244,7 +245,7 @@ def _run(what: GuestDisks, job: ReplicationJob, own: str, shared: RecordStore) -
     _warn_of_omissions(what)
     _announce_disks(what, own, shared)
     # The guest runs from this node's disk, so that disk has not diverged.
-    shared.delete(format_divergence_name(what.key, own))
+    select_divergence_record(what.key, own).delete(shared)
     targets = job.targets(own)
     available = set(targets) - parse_unavailable_nodes(shared.texts())
     failed = {
@@ -262,14 +263,14 @@ def _run(what: GuestDisks, job: ReplicationJob, own: str, shared: RecordStore) -
 
 def _announce_disks(what: GuestDisks, own: str, shared: RecordStore) -> None:
     """Record the disks that this member sends. After a disk was added, no replica is complete."""
-    texts, record = shared.texts(), f"{own}:{','.join(what.datasets)}"
-    if texts.get(DISKS_PREFIX + what.key) == record:
+    texts, record = shared.texts(), ReplicatedDisks(own, what.datasets)
+    if REPLICATED_DISKS[what.key].read(texts) == record:
         return
     if not set(what.datasets) <= set(parse_replicated_disks(texts, what.key)):
         for key, node in parse_replication_outcomes(texts):
             if key == what.key:
-                shared.delete(format_outcome_name(key, node))
-    shared.replace(DISKS_PREFIX + what.key, record)
+                select_outcome_record(key, node).delete(shared)
+    REPLICATED_DISKS[what.key].write(shared, record)
 
 
 def run_final_replication(key: str, shared: RecordStore = Cib()) -> None:
@@ -299,15 +300,15 @@ def _mark_unfinished(key: str, own: str, shared: RecordStore) -> None:
     if job is None or claim is None or claim.node != own:
         return
     for node in set(job.targets(own)) - parse_unavailable_nodes(texts):
-        last = parse_replication_outcomes(texts).get((key, node), ReplicationOutcome(own))
+        last = select_outcome_record(key, node).read(texts) or ReplicationOutcome(own)
         if last.error != UNFINISHED_MESSAGE:
             failed = replace(last, source=own, error=UNFINISHED_MESSAGE)
-            shared.replace(format_outcome_name(key, node), str(failed))
+            select_outcome_record(key, node).write(shared, failed)
 
 
 def _keep_newer(what: GuestDisks, node: str, shared: RecordStore) -> None:
     """Have a member preserve the data that the guest wrote there after its last replication."""
-    left = parse_divergences(shared.texts()).get((what.key, node))
+    left = select_divergence_record(what.key, node).read(shared.texts())
     if left is None or left.kept:
         return
     asked = [
@@ -318,14 +319,14 @@ def _keep_newer(what: GuestDisks, node: str, shared: RecordStore) -> None:
     ]
     kept = tuple(name for each in asked if (name := run(each.argv).stdout.strip()))
     if kept:
-        shared.replace(format_divergence_name(what.key, node), str(replace(left, kept=kept)))
+        select_divergence_record(what.key, node).write(shared, replace(left, kept=kept))
     else:
-        shared.delete(format_divergence_name(what.key, node))
+        select_divergence_record(what.key, node).delete(shared)
 
 
 def _replicate(what: GuestDisks, node: str, own: str, shared: RecordStore) -> str:
     """Replicate to one target and record the result. Return a message if it failed."""
-    last = parse_replication_outcomes(shared.texts()).get((what.key, node), ReplicationOutcome(own))
+    last = select_outcome_record(what.key, node).read(shared.texts()) or ReplicationOutcome(own)
     begin = int(time.time())
     try:
         # If one disk can no longer be replicated, the replicas of the others are useless.
@@ -336,12 +337,10 @@ def _replicate(what: GuestDisks, node: str, own: str, shared: RecordStore) -> st
         text = plan.parse_failure_reason(
             error.output if isinstance(error, CommandFailed) else error.message
         )[:MAX_ERROR_CHARACTERS]
-        shared.replace(
-            format_outcome_name(what.key, node), str(replace(last, source=own, error=text))
-        )
+        select_outcome_record(what.key, node).write(shared, replace(last, source=own, error=text))
         return f"{parse_guest_key(what.key)[1]}: not replicated to {node}: {text}"
     # The start time is recorded, because later writes may be missing from the replica.
-    shared.replace(format_outcome_name(what.key, node), str(ReplicationOutcome(own, begin, sent)))
+    select_outcome_record(what.key, node).write(shared, ReplicationOutcome(own, begin, sent))
     return ""
 
 

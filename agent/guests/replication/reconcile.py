@@ -9,12 +9,13 @@ from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.store.backend import RecordStore
+from agent.cluster.store.registry import REPLICATION_KEYS
 from agent.core.command_plan import run_plan
 from agent.guests.definitions.model import parse_claims
 from agent.guests.definitions.replication_records import (
-    format_divergence_name,
     parse_divergences,
     parse_replication_jobs,
+    select_divergence_record,
 )
 from agent.guests.replication import diverged_disks, ssh_keys
 from agent.guests.replication.plan import (
@@ -33,8 +34,8 @@ def reconcile_replication(shared: RecordStore = Cib()) -> None:
         return
     if any(own in job.nodes for job in all_jobs.values()):
         public_keys = ssh_keys.ensure_local_keys()
-        if texts.get(ssh_keys.RECORD_PREFIX + own) != public_keys:
-            shared.replace(ssh_keys.RECORD_PREFIX + own, public_keys)
+        if REPLICATION_KEYS[own].read(texts) != public_keys:
+            REPLICATION_KEYS[own].write(shared, public_keys)
         members = {node.name: node.addresses for node in cluster.nodes}
         ssh_keys.write_changed_files(
             ssh_keys.render_ssh_files(ssh_keys.parse_member_keys(texts), members, own)
@@ -42,7 +43,7 @@ def reconcile_replication(shared: RecordStore = Cib()) -> None:
     for (key, node), left in parse_divergences(texts).items():
         # An administrator who deletes the diverged disks has acknowledged them.
         if node == own and left.kept and not any(map(diverged_disks.read_dataset, left.kept)):
-            shared.delete(format_divergence_name(key, node))
+            select_divergence_record(key, node).delete(shared)
     before = {path.name: path.read_text() for path in UNIT_DIR.glob(f"{UNIT_PREFIX}*")}
     run_plan(
         plan_systemd_timer_changes(before, render_units(all_jobs, parse_claims(texts), own)),

@@ -11,11 +11,11 @@ import re
 from collections.abc import Mapping
 from pathlib import Path
 
+from agent.cluster.store.registry import REPLICATION_KEYS
 from agent.core.files import write_atomically
 from agent.core.process import run
 from agent.guests.replication.plan import KNOWN_HOSTS, SSH_DIR, SSH_KEY_PATH
 
-RECORD_PREFIX = "ssh-"
 AUTHORIZED_KEYS = SSH_DIR / "authorized_keys"
 HOST_KEY = Path("/etc/ssh/ssh_host_ed25519_key.pub")
 FORCED_COMMAND = "/usr/lib/slipway/replication-target"
@@ -26,11 +26,8 @@ _TEXT = re.compile(r"([A-Za-z0-9+/=]+) ([A-Za-z0-9+/=]+)")
 
 def parse_member_keys(texts: Mapping[str, str]) -> dict[str, tuple[str, str]]:
     """Return the base64 public key and host key of every member that has published them."""
-    found = {}
-    for name, text in texts.items():
-        if name.startswith(RECORD_PREFIX) and (match := _TEXT.fullmatch(text)):
-            found[name.removeprefix(RECORD_PREFIX)] = (match[1], match[2])
-    return found
+    found = REPLICATION_KEYS.with_codec(_TEXT.fullmatch).read_all(texts)
+    return {node: (match[1], match[2]) for node, match in found.items()}
 
 
 def render_ssh_files(

@@ -8,7 +8,6 @@ from agent.__main__ import dispatch
 from agent.alerts import settings, state
 from agent.alerts.outbox import Outbox
 from agent.alerts.settings import AlertSettings
-from agent.alerts.state import FileAlertStore
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker.guard import NoQuorumError
 from agent.commands import alerts
@@ -26,8 +25,8 @@ def folder(tmp_path, monkeypatch):
     own = tmp_path / "node"
     for function in (settings.load, settings.save, settings.update_cluster):
         monkeypatch.setattr(function, "__defaults__", (own / "alerts.json",))
-    for kind in (FileAlertStore, Outbox):
-        monkeypatch.setattr(kind.__init__, "__defaults__", (own,))
+    monkeypatch.setattr(state, "STATE_DIR", own)
+    monkeypatch.setattr(Outbox.__init__, "__defaults__", (own,))
     monkeypatch.setattr(alerts, "LOCK_PATH", tmp_path / "lock")
     monkeypatch.setattr(local_daemons, "is_cluster_configured", lambda: False)
     return own
@@ -55,7 +54,7 @@ def test_a_setting_reaches_dma_at_once(tmp_path):
 def test_a_silence_begins_and_ends():
     for words in ("node1 1h", "node2 1h", "node1 --end"):
         dispatch(["alerts", "silence", *words.split()])
-    assert list(state.parse_alert_state(FileAlertStore().texts()).silences) == ["node2"]
+    assert list(state.parse_alert_state(state.open_local_store().texts()).silences) == ["node2"]
 
 
 def interrupt_once(cib, other_writer):

@@ -17,7 +17,7 @@ from agent.alerts import mail, settings, state
 from agent.alerts.notifier import CONFIRMATION_DELAY, Notifier, build_channels
 from agent.alerts.outbox import Outbox
 from agent.alerts.settings import AlertSettings
-from agent.alerts.state import FileAlertStore
+from agent.cluster.local_store import LocalRecordStore
 from agent.core.errors import CommandFailed
 from agent.core.event_log import read_events
 from agent.overview.model import Overview, Problem
@@ -64,7 +64,7 @@ class Members:
         return overview().model_copy(update={"problems": tuple(self.wrong)})
 
     def teller(self, name: str) -> Notifier:
-        files = FileAlertStore(self.folder / name)
+        files = LocalRecordStore(self.folder / name)
         outbox = Outbox(self.folder / name / "outbox")
         return Notifier(
             name,
@@ -86,7 +86,7 @@ class Members:
         place = teller.files if alone else self.cib
         teller.speak(place, place.texts(), self.chosen, now)
         if not alone:
-            teller.files.clear()
+            state.delete_alert_state(teller.files)
         teller.outbox.flush(build_channels(self.chosen))
 
 
@@ -214,7 +214,7 @@ def test_what_lasts_costs_the_cluster_no_write(tmp_path: Path, sendmail: Sendmai
     members.wrong = [FULL]
     members.minute(0)
     before = members.cib.texts()
-    assert json.loads(before[state.ACTIVE_ALERTS_RECORD])[FULL.name]["since"] == 0
+    assert json.loads(before[state.ACTIVE_ALERTS.name])[FULL.name]["since"] == 0
 
     def refuse(name: str, text: str) -> None:
         raise AssertionError(f"{name} was written: {text}")
@@ -246,8 +246,8 @@ def test_a_stuck_outbox_stops_the_heartbeat(tmp_path, sendmail):
 def test_a_damaged_record_stops_no_alert(tmp_path, sendmail):
     members = Members(tmp_path, AlertSettings())
     members.cib.kept, members.wrong = {
-        state.ACTIVE_ALERTS_RECORD: "{",
-        state.SILENCES_RECORD: "[1]",
+        state.ACTIVE_ALERTS.name: "{",
+        state.SILENCES.name: "[1]",
     }, [OFF]
     members.minute(0)
     assert titles(sendmail) == ["node1: node3 is offline"]

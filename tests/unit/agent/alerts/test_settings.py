@@ -35,7 +35,7 @@ def test_every_member_takes_what_the_cluster_has(tmp_path: Path) -> None:
     assert settings.sync_from_cluster(cib.texts(), key(tmp_path), path)
     assert settings.load(path) == SECRET
     assert path.stat().st_mode & 0o777 == 0o600
-    kept = cib.texts()[settings.SETTINGS_RECORD]
+    kept = cib.texts()["alerts-settings"]
     assert not any(word in kept for word in ("ops", "example", "t0ken", "pass"))
 
 

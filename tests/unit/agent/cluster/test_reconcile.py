@@ -287,14 +287,14 @@ def test_a_certificate_is_renewed_for_the_same_key_only(
 def test_one_member_lets_in_who_was_off(
     member: Member, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, leader: str
 ) -> None:
-    member.shared.replace(removal_cleanup.BEHIND, "yes")
+    member.shared.replace("rotation-corosync", "yes")
     view = PacemakerView(True, leader, (), (), ())
     monkeypatch.setattr(crm_mon, "read_pacemaker", lambda: view)
     (tmp_path / "own").mkdir()
     with own_folders(tmp_path / "own"):
         install("pcs")
         member.refresh()
-    assert (removal_cleanup.BEHIND in member.shared.texts()) is (leader != "node1")
+    assert ("rotation-corosync" in member.shared.texts()) is (leader != "node1")
 
 
 def test_a_member_with_the_authoritys_key_says_so(member: Member) -> None:

@@ -81,12 +81,12 @@ def test_it_is_revoked_while_another_member_is_off_which_catches_up_later(
         assert TrustRecords(shared.texts()).rotation() == 1
         with pytest.raises(CommandFailed, match="status 1"):
             removal_cleanup.readmit_offline_members(shared)
-        assert removal_cleanup.BEHIND in shared.texts()
+        assert "rotation-corosync" in shared.texts()
         off.unlink()
         removal_cleanup.readmit_offline_members(shared)
         made = {path.name for path in corosync_conf.PATH.parent.iterdir()}
         assert {"authkey", "sync", "started"} <= made
-    assert removal_cleanup.BEHIND not in shared.texts()
+    assert "rotation-corosync" not in shared.texts()
 
 
 def test_it_is_revoked_even_if_pcs_cannot_remove_it(

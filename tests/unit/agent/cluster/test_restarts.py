@@ -121,7 +121,7 @@ def test_the_devices_key_lies_there_only_while_nobody_joins(cluster: Daemons) ->
     key, during = ClusterStateDir().quorum_device, []
     cluster.on_stop = lambda: during.extend([key.read_text(), *cluster.shared.texts()])
     add_device()
-    assert during == [GOOD.text(), membership_lock.NAME]
+    assert during == [GOOD.text(), membership_lock.LOCK.name]
     assert not key.exists() and not cluster.shared.texts()
     assert not cluster.properties and not cluster.late
 
@@ -170,7 +170,7 @@ def test_a_member_is_certified_for_both_addresses_while_they_change(
     readdress.readdress("node2", NEW, "node1", explain=False)
     assert happened == [
         (" ".join([*NEW, "10.77.1.2"]), 0),
-        membership_lock.NAME,
+        membership_lock.LOCK.name,
         (" ".join(NEW), 0),
     ]
     assert seen().members[1].addresses == NEW

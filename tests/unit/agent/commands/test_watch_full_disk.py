@@ -12,8 +12,8 @@ from agent.alerts import notifier as alerts_notifier
 from agent.alerts import settings
 from agent.alerts.outbox import Outbox
 from agent.alerts.settings import AlertSettings
-from agent.alerts.state import FileAlertStore
 from agent.cluster import local_daemons
+from agent.cluster.local_store import LocalRecordStore
 from agent.commands import watch
 from agent.health import collector
 from agent.overview.model import Problem
@@ -43,7 +43,7 @@ def test_alerts_are_sent_when_the_health_report_cannot_be_saved(tmp_path, monkey
     notifier = alerts_notifier.Notifier(
         "node1",
         lambda: overview().model_copy(update={"problems": (OFFLINE,)}),
-        FileAlertStore(tmp_path / "state"),
+        LocalRecordStore(tmp_path / "state"),
         Outbox(tmp_path / "outbox"),
         tmp_path / "events",
         tmp_path / "slipway.prom",

@@ -7,7 +7,7 @@ from agent.core.errors import SlipwayError
 from agent.guests.backup import operations as backup
 from agent.guests.definitions.model import parse_claims
 from agent.guests.definitions.replication_records import (
-    JOB_PREFIX,
+    REPLICATION_JOBS,
     parse_replica_nodes,
     parse_replication_jobs,
 )
@@ -69,7 +69,7 @@ def replicate_add(world: Years, name: str, guest: str) -> None:
             name, frozenset(world.nodes), parse_replication_jobs(world.cib.texts())
         )
         job = plan.plan_job(what, [*world.nodes], 900, seen)
-        world.cib.replace(JOB_PREFIX + guest, str(job))
+        REPLICATION_JOBS[guest].write(world.cib, job)
 
 
 def replicate_run(world: Years, name: str, guest: str) -> None:

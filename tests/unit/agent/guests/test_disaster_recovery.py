@@ -119,8 +119,8 @@ def test_all_members_encrypt_for_the_same_key(key: Path) -> None:
     text = disaster_recovery.CERTIFICATE.read_text()
     disaster_recovery.CERTIFICATE.unlink()
     shared = Cib()
-    assert shared.texts().get(disaster_recovery.CERTIFICATE_RECORD) is None
-    told = {disaster_recovery.CERTIFICATE_RECORD: text.replace("\n", "|")}
+    assert shared.texts().get("backup-certificate") is None
+    told = {"backup-certificate": text.replace("\n", "|")}
     disaster_recovery.sync_encryption_certificate(told)
     assert disaster_recovery.CERTIFICATE.read_text() == text
     with pytest.raises(SlipwayError):

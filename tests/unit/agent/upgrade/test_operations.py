@@ -16,7 +16,7 @@ from agent.first_boot import status
 from agent.guests.maintenance.model import MaintenanceRecord
 from agent.upgrade import operations
 from agent.upgrade.checks import FailedCheck
-from agent.upgrade.model import NODE, UPGRADE, UpgradePlan, UpgradeProgress, parse_upgrade_progress
+from agent.upgrade.model import PLAN, PROGRESS, UpgradePlan, UpgradeProgress, parse_upgrade_progress
 from tests.unit.agent.cluster.shared import Memory
 
 OWN, DEAD = "node1", "node2"
@@ -134,7 +134,7 @@ def upgrade(world: World, monkeypatch: pytest.MonkeyPatch, *failed: FailedCheck)
     """Let the node do it, with all its restarts."""
     texts = world.texts
     what = UpgradePlan(release="2", source="x", order=(DEAD, OWN), begun=7)
-    texts.replace(UPGRADE, what.model_dump_json())
+    texts.replace(PLAN.name, what.model_dump_json())
     operations.publish_progress(DEAD, "skipped", texts)
     for name, fake in {
         "rollback": world,
@@ -270,8 +270,8 @@ def test_a_release_that_cannot_be_fetched_changes_nothing(monkeypatch: pytest.Mo
 
     texts = world.texts
     what = UpgradePlan(release="2", source="x", order=(OWN,), begun=7)
-    texts.replace(UPGRADE, what.model_dump_json())
-    texts.replace(NODE + OWN, UpgradeProgress(step="fetching").model_dump_json())
+    texts.replace(PLAN.name, what.model_dump_json())
+    texts.replace(PROGRESS.prefix + OWN, UpgradeProgress(step="fetching").model_dump_json())
     monkeypatch.setattr(operations.releases, "download_release", away)
     monkeypatch.setattr(operations.query, "run_release_checks", lambda *_words, **_options: ())
     monkeypatch.setattr(operations, "rollback", world)

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from agent.cluster import join_tokens, removal_cleanup
-from agent.cluster.membership_lock import HELD_SECONDS, NAME, lock_membership
+from agent.cluster.membership_lock import HELD_SECONDS, LOCK, lock_membership
 from agent.cluster.trust import records, token
 from agent.cluster.trust.records import PendingEnrolment, TrustRecords
 from agent.core.errors import SlipwayError, TransientError
@@ -111,7 +111,7 @@ def test_the_add_lock_is_for_one(held: Held) -> None:
             with held(shared, "node2", NOW + HELD_SECONDS - 1):
                 pass
     with held(shared, "node2"):
-        assert shared.kept[NAME].startswith("node2:")
+        assert shared.kept[LOCK.name].startswith("node2:")
     assert not shared.kept
 
 
@@ -121,39 +121,39 @@ def test_two_processes_of_a_member_wait_for_each_other(held: Held) -> None:
 
     def own() -> str:
         with held(shared, "node1"):
-            return shared.kept[NAME]
+            return shared.kept[LOCK.name]
 
     with ThreadPoolExecutor() as pool:
         with held(shared, "node1"):
-            mine = shared.kept[NAME]
+            mine = shared.kept[LOCK.name]
             second = pool.submit(own)
             waiting = f"FLOCK  ADVISORY  WRITE {os.getpid()} "
             wait_until(
                 lambda: f"-> {waiting}" in LOCKS.read_text() or None, 60, "the second", where=""
             )
-            assert shared.kept[NAME] == mine
+            assert shared.kept[LOCK.name] == mine
         assert second.result(60) != mine
 
 
 def test_a_dead_holder_is_waited_for_and_then_replaced(held: Held) -> None:
     shared = Memory()
-    shared.create(NAME, f"node1:abc:{NOW}")
+    shared.create(LOCK.name, f"node1:abc:{NOW}")
     with held(shared, "node2", NOW + 1):
-        assert shared.kept[NAME].startswith("node2:")
+        assert shared.kept[LOCK.name].startswith("node2:")
 
 
 def test_what_the_same_member_left_is_taken_over_at_once(held: Held) -> None:
     shared = Memory()
-    shared.create(NAME, f"node1:abc:{NOW + 100}")
+    shared.create(LOCK.name, f"node1:abc:{NOW + 100}")
     with held(shared, "node1"):
-        assert shared.kept[NAME] != f"node1:abc:{NOW + 100}"
+        assert shared.kept[LOCK.name] != f"node1:abc:{NOW + 100}"
 
 
 def test_a_holder_that_lost_its_lock_does_not_remove_the_next_ones(held: Held) -> None:
     shared = Memory()
     with held(shared, "node1"):
-        shared.replace(NAME, "node2:def:9")
-    assert shared.kept[NAME] == "node2:def:9"
+        shared.replace(LOCK.name, "node2:def:9")
+    assert shared.kept[LOCK.name] == "node2:def:9"
 
 
 @pytest.mark.parametrize(

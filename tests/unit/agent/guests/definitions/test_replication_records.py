@@ -5,10 +5,10 @@ from __future__ import annotations
 from agent.guests.definitions.replication_records import (
     ReplicationJob,
     ReplicationOutcome,
-    format_outcome_name,
     parse_replica_nodes,
     parse_replication_jobs,
     parse_replication_outcomes,
+    select_outcome_record,
 )
 
 
@@ -17,8 +17,10 @@ def test_records_in_the_cib_are_read_as_they_were_written() -> None:
     outcome = ReplicationOutcome("node1", 1764000000, 4096, "ssh: connect: 10.0.0.2: no route")
     texts = {
         "replica-vm-web": str(job),
-        format_outcome_name("vm-web", "node2"): str(outcome),
-        format_outcome_name("vm-web", "node3"): str(ReplicationOutcome("node1", error="no space")),
+        select_outcome_record("vm-web", "node2").name: str(outcome),
+        select_outcome_record("vm-web", "node3").name: str(
+            ReplicationOutcome("node1", error="no space")
+        ),
         "replica-vm-bad": "often",
         "guest-vm-web__1": "node1:" + "1" * 64,
     }

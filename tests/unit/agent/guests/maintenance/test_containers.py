@@ -11,7 +11,7 @@ from agent.cluster.network.csync2 import COPIES
 from agent.core.errors import SlipwayError
 from agent.core.wait import wait_until
 from agent.guests.definitions.model import hash_definition, parse_claims
-from agent.guests.definitions.replication_records import ReplicationOutcome, format_outcome_name
+from agent.guests.definitions.replication_records import ReplicationOutcome, select_outcome_record
 from agent.guests.maintenance import containers
 from tests.unit.agent.cluster.shared import Memory
 
@@ -29,7 +29,7 @@ class Members(Memory):
 
     def replace(self, name: str, text: str) -> None:
         super().replace(name, text)
-        if name.startswith(containers.ARRIVING_PREFIX) and self.awake:
+        if name.startswith(containers.MOVES.prefix) and self.awake:
             self.own = "node2"
             containers.accept_containers("node2", self, self.path / "node2/stopped")
             self.own = "node1"
@@ -51,7 +51,9 @@ def members(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Members:
 
     def finish(key: str, shared: Memory) -> None:
         assert (stopped / key).exists()
-        shared.replace(format_outcome_name(key, "node2"), str(ReplicationOutcome("node1", 1 << 40)))
+        shared.replace(
+            select_outcome_record(key, "node2").name, str(ReplicationOutcome("node1", 1 << 40))
+        )
         raise SlipwayError("mail: not replicated to node3: it is off")
 
     def shut_down(_seconds: float, ran: Path, only: set[str]) -> None:

@@ -19,7 +19,7 @@ from agent.core.process import ProcessResult
 from agent.core.wait import Backoff
 from agent.guests import shutdown
 from agent.guests.definitions.model import OwnershipClaim
-from agent.guests.definitions.replication_records import ReplicationOutcome, format_outcome_name
+from agent.guests.definitions.replication_records import ReplicationOutcome, select_outcome_record
 from agent.guests.definitions.unavailable_nodes import parse_unavailable_nodes
 from agent.guests.ha.model import HaResource
 from agent.guests.maintenance import operations
@@ -247,7 +247,8 @@ def reached(node: Node, monkeypatch: pytest.MonkeyPatch) -> set[str]:
         node.say(f"copy {name}")
         for target in found:
             node.shared.replace(
-                format_outcome_name(MAIL.key, target), str(ReplicationOutcome("node1", 1 << 40))
+                select_outcome_record(MAIL.key, target).name,
+                str(ReplicationOutcome("node1", 1 << 40)),
             )
 
     monkeypatch.setattr(operations, "read_migrating_guest", lambda _name: MAIL)

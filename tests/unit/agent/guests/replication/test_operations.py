@@ -22,10 +22,10 @@ from agent.core.template import TEMPLATES
 from agent.guests.definitions.model import definition_copy_path
 from agent.guests.definitions.replication_records import (
     Divergence,
-    format_divergence_name,
-    format_outcome_name,
     parse_replication_outcomes,
     plan_divergence_record,
+    select_divergence_record,
+    select_outcome_record,
 )
 from agent.guests.ha import query as ha
 from agent.guests.ha.model import HaGroup, HaResource
@@ -194,7 +194,7 @@ def test_a_disk_that_returns_is_kept_before_a_replica_is_received_over_it(cib: M
         cib.texts() | {"replicated-vm-web__node1": "node2:940:1:"}, "vm-web", "node1", 1000
     )
     assert newer is not None
-    cib.replace(format_divergence_name("vm-web", "node2"), str(newer))
+    cib.replace(select_divergence_record("vm-web", "node2").name, str(newer))
     cib.replace("guest-vm-web__3", "node1:" + "1" * 64)
     (HERE / "web/data").write_text("goes on")
     (row,) = operations.read_replication_status().newer
@@ -214,7 +214,7 @@ def test_a_disk_that_returns_is_kept_before_a_replica_is_received_over_it(cib: M
 def test_a_disk_that_returns_with_nothing_newer_is_not_told_of(cib: Memory) -> None:
     operations.add_job("web", ["node2"], 900, show=False)
     operations.run_job("web", show=False)
-    cib.replace(format_divergence_name("vm-web", "node2"), str(Divergence(1000, 940)))
+    cib.replace(select_divergence_record("vm-web", "node2").name, str(Divergence(1000, 940)))
     operations.run_job("web", show=False)
     assert operations.read_replication_status().newer == () and list(THERE.iterdir()) == [
         THERE / "web"
@@ -285,7 +285,7 @@ def test_what_a_guest_wrote_last_is_replicated_when_it_has_been_stopped(cib: Mem
 def test_an_ended_job_leaves_the_replica_alone(cib: Memory) -> None:
     operations.add_job("web", ["node2", "node3"], 900, show=False)
     for node in ("node2", "node3"):
-        cib.replace(format_outcome_name("vm-web", node), "node1:1:4096:")
+        cib.replace(select_outcome_record("vm-web", node).name, "node1:1:4096:")
     (THERE / "web").mkdir(parents=True)
     (THERE / "web/data").write_text("first")
     operations.add_job("web", ["node2"], 60, show=False)
@@ -360,7 +360,8 @@ def test_nothing_is_lost_by_random_runs(cib: Memory, monkeypatch: pytest.MonkeyP
             only_there.add(f"there {number}")
             (THERE / "web/data").write_text(f"there {number}")
             cib.replace(
-                format_divergence_name("vm-web", "node2"), str(Divergence(1000 + number, 940))
+                select_divergence_record("vm-web", "node2").name,
+                str(Divergence(1000 + number, 940)),
             )
             even = False
         there = {path.read_text() for path in THERE.glob("web*/data")}
@@ -382,7 +383,7 @@ def test_when_all_targets_were_reached_the_source_keeps_what_they_need(cib: Memo
 
 def test_a_replica_that_never_came_has_no_time(cib: Memory) -> None:
     cib.replace("replica-vm-web", "900:node1,node2")
-    cib.replace(format_outcome_name("vm-web", "node2"), "node1:0:0:no route")
+    cib.replace(select_outcome_record("vm-web", "node2").name, "node1:0:0:no route")
     (row,) = operations.read_replication_status().jobs
     assert (row.last, row.age, row.bytes, row.error) == (None, None, None, "no route")
 
@@ -391,11 +392,12 @@ def test_newer_disks_are_told_of_until_somebody_has_removed_them(cib: Memory) ->
     (HERE / "web.returned").mkdir()
     (HERE / "web.returned/data").write_text("newer")
     cib.replace(
-        format_divergence_name("vm-web", "node1"),
+        select_divergence_record("vm-web", "node1").name,
         str(Divergence(1000, 940, ("tank/web.returned",))),
     )
     cib.replace(
-        format_divergence_name("vm-web", "node2"), str(Divergence(1000, 940, ("tank/elsewhere",)))
+        select_divergence_record("vm-web", "node2").name,
+        str(Divergence(1000, 940, ("tank/elsewhere",))),
     )
     reconcile_replication()
     assert [row.node for row in operations.read_replication_status().newer] == ["node1", "node2"]
@@ -443,9 +445,9 @@ def test_a_guest_under_ha_needs_its_disks_where_it_may_start(
 
 def test_times_of_a_member_whose_clock_is_ahead(cib: Memory) -> None:
     cib.replace("replica-vm-web", "900:node1,node2")
-    cib.replace(format_outcome_name("vm-web", "node2"), f"node1:{2**32}:7:")
-    cib.replace(format_divergence_name("vm-web", "node2"), str(Divergence(60, 61)))
-    cib.replace(format_divergence_name("vm-web", "node3"), str(Divergence(60, 0)))
+    cib.replace(select_outcome_record("vm-web", "node2").name, f"node1:{2**32}:7:")
+    cib.replace(select_divergence_record("vm-web", "node2").name, str(Divergence(60, 61)))
+    cib.replace(select_divergence_record("vm-web", "node3").name, str(Divergence(60, 0)))
     found = operations.read_replication_status()
     assert [(row.every, row.age, row.bytes) for row in found.jobs] == [(900, 0, 7)]
     assert [(row.started, row.lost) for row in found.newer] == [
@@ -461,7 +463,7 @@ def test_every_target_that_fails_is_told_of_in_a_line(cib: Memory) -> None:
     stand_in("syncoid", "printf '%0400d' 0 >&2; exit 2")
     process.run(["zfs", "snapshot", "tank/web@syncoid_node9_node1_2026-01-01:00:00:00"])
     operations.add_job("web", ["node2", "node3"], 900, show=False)
-    cib.replace(format_divergence_name("vm-web", "node1"), str(Divergence(1000, 940)))
+    cib.replace(select_divergence_record("vm-web", "node1").name, str(Divergence(1000, 940)))
     for run in (
         lambda: operations.run_job("web", show=False),
         lambda: operations.run_final_replication("vm-web"),
