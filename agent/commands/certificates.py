@@ -5,14 +5,16 @@ from __future__ import annotations
 import argparse
 import logging
 import sys
+from contextlib import suppress
 
-from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.pacemaker.cib import Cib, limit_scheduler_inputs
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.reconcile import reconcile_credentials
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
+from agent.core.errors import TransientError
 from agent.node.systemd import Systemd
 
 
@@ -40,4 +42,7 @@ def refresh_certificates(_options: argparse.Namespace) -> int:
     """Renew the certificate and keys that are due."""
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
     reconcile_credentials(ClusterStateDir(), Cib(), Pcsd(), Systemd())
+    # Every member runs this periodically, so the limits also reach upgraded clusters.
+    with suppress(TransientError):
+        limit_scheduler_inputs()
     return 0

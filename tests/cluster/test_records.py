@@ -1,48 +1,53 @@
-"""What in the CIB concerns guests or certificates is noted for their services, and nothing else.
-
-The node's own program and Pacemaker's cibadmin, on a CIB in a file.
-"""
+"""The cluster store with the real Pacemaker: watchers, transactions and volatile updates."""
 
 from __future__ import annotations
 
+import json
+
 import pytest
 
+from agent.cluster.store.registry import RECORD_TYPES, Watcher
 from agent.core.process import run
 from agent.guests.ha.transaction import AFTER
+from image.tryout.wait import wait_until
+from tests.cluster.laboratory import leader, wait_online
 from tests.cluster.test_ha_scores import Offline, offline
+from tests.cluster.test_partition import python, records
 
 __all__ = ["offline"]
 
 pytestmark = pytest.mark.lab
 
-GUESTS, CERTIFICATES = "guests", "certificates"
-# Texts in the CIB, and the services that each concerns.
-TOKENS = "tokens"
-TELLS: dict[str, set[str]] = {
-    "token-1234": {TOKENS},
-    "add-lock": set(),
-    "replicated-vm-web__node2": set(),
-    "guest-vm-web__1": {GUESTS},
-    "copies-node2": {GUESTS},
-    "replica-vm-web": {GUESTS},
-    "schedule-nightly": {GUESTS},
-    "maintenance-node2": {GUESTS},
-    "leaving-node2": {GUESTS},
-    "moved-vm-web": {GUESTS},
-    "arriving-container-mail": {GUESTS},
-    "ssh-node2": {GUESTS},
-    "signer-node2": {CERTIFICATES},
-    "revocations": {CERTIFICATES},
-    "revoked-1f": {CERTIFICATES},
-    "rotation": {GUESTS, CERTIFICATES},
-}
+# A record of each type, and the services that it concerns.
+TELLS = {each.name + "x" * each.has_keys: set(each.watchers) for each in RECORD_TYPES}
+OUTCOME = "replicated-vm-web__node1"
+SAVE_OUTCOME = """
+from agent.guests.definitions.replication_outcomes import save_outcome
+from agent.guests.definitions.replication_records import ReplicationOutcome
+outcome = ReplicationOutcome("node2", int(sys.argv[1]), 1, sys.argv[2])
+save_outcome(Cib(), "vm-web", "node1", outcome)
+"""
+READ_TIME = """
+from agent.guests.definitions.replication_outcomes import read_latest_outcome
+print(read_latest_outcome(Cib().texts(), "vm-web", "node1").time)
+"""
+ANNOUNCE = """
+from agent.cluster.volatile_records import announce_support
+announce_support(sys.argv[1])
+"""
+TRANSACTION = """
+from agent.cluster.store.backend import Condition
+Cib().commit({"probe-a": "1:a", "probe-b": "b"})
+change = {"probe-a": "2:a", "probe-b": None, "probe-c": "c"}
+print(json.dumps([Cib().commit(change, [Condition("probe-a", "1:", True)]) for _ in range(2)]))
+"""
 
 
 def noted(offline: Offline) -> dict[str, int]:
     """Note the records: the inode of each file, another one when it was written anew."""
     run(["chroot", offline.root, "env", f"CIB_file={AFTER}", "/usr/lib/slipway/note-records"])
     folder = offline.root / "run/slipway/records"
-    return {name: (folder / name).stat().st_ino for name in (GUESTS, CERTIFICATES, TOKENS)}
+    return {name: (folder / name).stat().st_ino for name in Watcher}
 
 
 def write(offline: Offline, name: str, text: str) -> None:
@@ -62,3 +67,77 @@ def test_who_is_told(offline: Offline) -> None:
         told[name] = {kind for kind in after if after[kind] != before[kind]}
         before = after
     assert told == TELLS
+
+
+def count_scheduler_runs(controller):
+    """Wait until the controller is idle, and count the transitions that it has logged."""
+    controller.run(["crm_resource", "--wait"])
+    wait_until(
+        lambda: "S_IDLE" in controller.run(["crmadmin", "--status", controller.name]).stdout
+        or None,
+        60,
+        "the controller to be idle",
+    )
+    log = (controller.root / "var/log/pacemaker/pacemaker.log").read_text(errors="replace")
+    return log.count("Calculated transition")
+
+
+def test_a_transaction_reaches_the_other_member(lab, first):
+    assert json.loads(lab.nodes[2].run(python(TRANSACTION)).stdout) == [True, False]
+    probes = {name: text for name, text in records(first).items() if name.startswith("probe-")}
+    assert probes == {"probe-a": "2:a", "probe-c": "c"}
+    assert "slipway-probe-b" not in first.run(["cibadmin", "--query"]).stdout
+
+
+def test_scheduler_inputs_are_limited(first):
+    argv = ["crm_attribute", "--query", "--quiet", "--name", "pe-input-series-max"]
+    wait_until(
+        lambda: first.run(argv, check=False).stdout.strip() == "400" or None, 180, "the limit"
+    )
+
+
+def test_a_routine_replication_result_causes_no_scheduler_run(lab, first):
+    source = lab.nodes[2]
+    wait_online(first, {first.name, source.name})
+    controller = next(node for node in (first, source) if node.name == leader(first))
+
+    def save(time, error=""):
+        source.run(python(SAVE_OUTCOME, str(time), error))
+
+    def wait_for_time(time):
+        def has_time():
+            return int(first.run(python(READ_TIME)).stdout) == time or None
+
+        wait_until(has_time, 30, f"the result of {time}")
+
+    # The target has not announced its support yet, like a member of 0.2.0.
+    source.run(python(ANNOUNCE, source.name))
+    save(1000)
+    save(2000)
+    assert records(source)[OUTCOME] == "node2:2000:1:"
+    first.run(python(ANNOUNCE, first.name))
+
+    # Other services may still write records after the join; an undisturbed attempt counts.
+    def measure():
+        before, runs = records(first), count_scheduler_runs(controller)
+        for time in (3000, 4000):
+            save(time)
+            wait_for_time(time)
+        runs = count_scheduler_runs(controller) - runs
+        assert records(first)[OUTCOME] == "node2:2000:1:"
+        return [runs] if records(first) == before else None
+
+    assert wait_until(measure, 120, "a period without other writes") == [0]
+    runs = count_scheduler_runs(controller)
+    save(4000, "no route")
+    assert count_scheduler_runs(controller) > runs
+
+    save(5000)
+    save(6000)
+    source.run(["systemctl", "stop", "pacemaker", "corosync"], timeout=300)
+    argv = ["attrd_updater", "--query", "--all", "--name", "slipway-updates-node2"]
+    wait_until(
+        lambda: 'host="node2"' not in first.run(argv).stdout or None, 60, "attrd to drop the source"
+    )
+    assert records(first)[OUTCOME] == "node2:5000:1:"
+    wait_for_time(6000)

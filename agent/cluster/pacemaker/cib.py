@@ -26,6 +26,13 @@ TOMBSTONE = "deleted-slipway-record"
 # The conditions are one argument of cibadmin, which Linux limits to 128 KiB, and each of them is a
 # search through all records.
 MAX_CONDITIONS, MAX_CONDITION_BYTES = 250, 120_000
+# Pacemaker keeps a copy of the CIB for each of its last 4000 scheduler runs, and without limit for
+# runs with errors. With guest definitions, each copy can take a megabyte.
+SCHEDULER_INPUT_LIMITS = {
+    "pe-input-series-max": "400",
+    "pe-warn-series-max": "200",
+    "pe-error-series-max": "200",
+}
 
 
 def parse_nvpairs(element: ElementTree.Element, kind: str) -> dict[str, str]:
@@ -53,6 +60,19 @@ def read_section(name: str) -> ElementTree.Element:
 def read_properties() -> dict[str, str]:
     """Read the cluster properties that are set, by name. Raises CommandFailed."""
     return parse_nvpairs(read_section("crm_config"), "cluster_property_set")
+
+
+def limit_scheduler_inputs() -> None:
+    """Set the limits that the administrator has not set. Raises SlipwayError."""
+    missing = sorted(SCHEDULER_INPUT_LIMITS.keys() - read_properties().keys())
+    if not missing:
+        return
+    update = ElementTree.Element("crm_config")
+    options = ElementTree.SubElement(update, "cluster_property_set", id="cib-bootstrap-options")
+    for name in missing:
+        pair = {"id": f"cib-bootstrap-options-{name}", "name": name}
+        ElementTree.SubElement(options, "nvpair", pair, value=SCHEDULER_INPUT_LIMITS[name])
+    guard.write_cib_with_quorum_check(lambda: guard.modify_cib(CRM_CONFIG, update))
 
 
 def extract_records(properties: Mapping[str, str]) -> dict[str, str]:

@@ -25,11 +25,17 @@ class Watcher(StrEnum):
 
 @dataclass(frozen=True)
 class RecordType:
-    """An entry of the registry. `name` is the prefix of the records' names if they have keys."""
+    """An entry of the registry.
+
+    Attributes:
+        name: The record's name, or the prefix of the names if the records have keys.
+        is_volatile: Whether updates may bypass the CIB; see agent.cluster.volatile_records.
+    """
 
     name: str
     has_keys: bool
     watchers: tuple[Watcher, ...]
+    is_volatile: bool = False
 
 
 RECORD_TYPES: list[RecordType] = []
@@ -40,8 +46,10 @@ def _declare(name: str, codec: Codec[T], *watchers: Watcher) -> Record[T]:
     return Record(name, codec)
 
 
-def _declare_family(prefix: str, codec: Codec[T], *watchers: Watcher) -> RecordFamily[T]:
-    RECORD_TYPES.append(RecordType(prefix, True, watchers))
+def _declare_family(
+    prefix: str, codec: Codec[T], *watchers: Watcher, is_volatile: bool = False
+) -> RecordFamily[T]:
+    RECORD_TYPES.append(RecordType(prefix, True, watchers, is_volatile))
     return RecordFamily(prefix, codec)
 
 
@@ -98,7 +106,7 @@ FIRMWARE_REQUESTS = _declare_family("behind-", WORDS, Watcher.GUESTS)
 # replica-KEY: a replication job.
 REPLICATION_JOBS = _declare_family("replica-", TEXT, Watcher.GUESTS)
 # replicated-KEY__NODE: the result of replication to one target, while the job exists.
-REPLICATION_OUTCOMES = _declare_family("replicated-", TEXT)
+REPLICATION_OUTCOMES = _declare_family("replicated-", TEXT, is_volatile=True)
 # disks-KEY: the source and its datasets, from the first run until the job is removed.
 REPLICATED_DISKS = _declare_family("disks-", TEXT)
 # ahead-KEY__NODE: the node's newer disks after a failover, until they are deleted.

@@ -33,6 +33,7 @@ from agent.guests.definitions.model import (
     parse_claims,
     select_claim_names,
 )
+from agent.guests.definitions.replication_outcomes import apply_latest_outcome
 from agent.guests.definitions.replication_records import (
     parse_replication_jobs,
     plan_divergence_record,
@@ -175,7 +176,8 @@ def _take_over(
     check_takeover(asked)
     if asked.by_pacemaker:
         _prepare(guest, claim, texts)
-    if newer := plan_divergence_record(texts, guest, own, time.time()):
+    latest = apply_latest_outcome(texts, guest, own)
+    if newer := plan_divergence_record(latest, guest, own, time.time()):
         select_divergence_record(guest, claim.node).write(shared, newer)
         if guest.startswith("vm-"):
             write_atomically(FROM_REPLICA_DIR / guest, "")

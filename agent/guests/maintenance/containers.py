@@ -31,7 +31,7 @@ from agent.guests.definitions.model import (
     parse_claims,
     parse_guest_key,
 )
-from agent.guests.definitions.replication_records import parse_replication_outcomes
+from agent.guests.definitions.replication_outcomes import read_latest_outcome
 from agent.guests.definitions.start_guard import write_claim
 from agent.guests.replication.operations import run_final_replication, run_job
 
@@ -123,7 +123,7 @@ def _reaches(key: str, node: str, shared: RecordStore, replicate: Callable[[], N
         replicate()
     except SlipwayError as error:
         log.warning("%s", error)
-    last = parse_replication_outcomes(shared.texts()).get((key, node))
+    last = read_latest_outcome(shared.texts(), key, node)
     return last is not None and not last.error and last.time >= begin
 
 

@@ -32,6 +32,11 @@ from agent.guests.definitions.model import (
     parse_claims,
     parse_guest_key,
 )
+from agent.guests.definitions.replication_outcomes import (
+    apply_all_latest_outcomes,
+    read_latest_outcome,
+    save_outcome,
+)
 from agent.guests.definitions.replication_records import (
     REPLICATED_DISKS,
     REPLICATION_JOBS,
@@ -300,7 +305,7 @@ def _mark_unfinished(key: str, own: str, shared: RecordStore) -> None:
     if job is None or claim is None or claim.node != own:
         return
     for node in set(job.targets(own)) - parse_unavailable_nodes(texts):
-        last = select_outcome_record(key, node).read(texts) or ReplicationOutcome(own)
+        last = read_latest_outcome(texts, key, node) or ReplicationOutcome(own)
         if last.error != UNFINISHED_MESSAGE:
             failed = replace(last, source=own, error=UNFINISHED_MESSAGE)
             select_outcome_record(key, node).write(shared, failed)
@@ -326,7 +331,7 @@ def _keep_newer(what: GuestDisks, node: str, shared: RecordStore) -> None:
 
 def _replicate(what: GuestDisks, node: str, own: str, shared: RecordStore) -> str:
     """Replicate to one target and record the result. Return a message if it failed."""
-    last = select_outcome_record(what.key, node).read(shared.texts()) or ReplicationOutcome(own)
+    last = read_latest_outcome(shared.texts(), what.key, node) or ReplicationOutcome(own)
     begin = int(time.time())
     try:
         # If one disk can no longer be replicated, the replicas of the others are useless.
@@ -337,16 +342,16 @@ def _replicate(what: GuestDisks, node: str, own: str, shared: RecordStore) -> st
         text = plan.parse_failure_reason(
             error.output if isinstance(error, CommandFailed) else error.message
         )[:MAX_ERROR_CHARACTERS]
-        select_outcome_record(what.key, node).write(shared, replace(last, source=own, error=text))
+        save_outcome(shared, what.key, node, replace(last, source=own, error=text))
         return f"{parse_guest_key(what.key)[1]}: not replicated to {node}: {text}"
     # The start time is recorded, because later writes may be missing from the replica.
-    select_outcome_record(what.key, node).write(shared, ReplicationOutcome(own, begin, sent))
+    save_outcome(shared, what.key, node, ReplicationOutcome(own, begin, sent))
     return ""
 
 
 def read_replication_status(shared: RecordStore = Cib()) -> ReplicationStatus:
     """Return the status of every replica in the cluster."""
-    texts = shared.texts()
+    texts = apply_all_latest_outcomes(shared.texts())
     owners, known = parse_claims(texts), parse_replication_outcomes(texts)
     return ReplicationStatus(
         jobs=tuple(

@@ -5,6 +5,7 @@ systemd runs this with the synchronization of definitions, whenever the CIB chan
 
 from __future__ import annotations
 
+from agent.cluster import volatile_records
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
@@ -32,6 +33,8 @@ def reconcile_replication(shared: RecordStore = Cib()) -> None:
     cluster, all_jobs = corosync_conf.read_corosync_conf(), parse_replication_jobs(texts)
     if cluster is None:
         return
+    if all_jobs:
+        volatile_records.announce_support(own)
     if any(own in job.nodes for job in all_jobs.values()):
         public_keys = ssh_keys.ensure_local_keys()
         if REPLICATION_KEYS[own].read(texts) != public_keys:

@@ -294,3 +294,7 @@ def test_a_lost_quorum_is_no_reason_to_roll_back(monkeypatch: pytest.MonkeyPatch
     with pytest.raises(NoQuorumError):
         upgrade(world, monkeypatch)
     assert upgrade(world, monkeypatch).step == "done" and world.root == "new"
+
+
+def test_damaged_progress_stops_the_upgrade():
+    assert parse_upgrade_progress({"upgrade-node1": "{"}, "node1").step == "failed"

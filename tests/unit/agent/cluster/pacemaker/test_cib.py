@@ -6,7 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from agent.cluster.pacemaker.cib import Cib, read_configuration, read_section
+from agent.cluster.pacemaker.cib import (
+    Cib,
+    limit_scheduler_inputs,
+    read_configuration,
+    read_properties,
+    read_section,
+)
 from agent.cluster.pacemaker.query import cached_queries
 from agent.core import process
 from agent.core.errors import CommandFailed
@@ -67,3 +73,13 @@ def test_conditional_writes_compare_any_text(cib: Cib, text: str) -> None:
     assert cib.compare_and_swap("a", text, text * 2)
     cib.delete("a", text * 2)
     assert cib.texts() == {}
+
+
+def test_scheduler_inputs_are_limited_unless_the_administrator_has_chosen(cib: Cib) -> None:
+    process.run(["crm_attribute", "--name", "pe-warn-series-max", "--update", "9000"])
+    limit_scheduler_inputs()
+    assert read_properties() == {
+        "pe-input-series-max": "400",
+        "pe-warn-series-max": "9000",
+        "pe-error-series-max": "200",
+    }

@@ -217,3 +217,19 @@ def test_who_has_not_joined_in_time_loses_its_certificate(members, other, revoke
 def test_a_token_that_is_revoked_while_it_is_used_lets_nobody_in(monkeypatch) -> None:
     monkeypatch.setattr(Memory, "create", lambda *_: False)
     assert records.consume_token(Memory(), MADE.id, enrolment()) is False
+
+
+def test_damaged_records_do_not_hide_the_others_and_stay_revoked():
+    good = {"issued-1": "node1:50:", "revoked-2": "10:50"}
+    damaged = {
+        "issued-3": "node3",
+        "issued-z": "n:1",
+        "revoked-4": "",
+        "used-a": "?",
+        "rotation": "",
+    }
+    known = TrustRecords(good | damaged)
+    assert [each.node for each in known.certificates()] == ["node1"]
+    assert [each.serial for each in known.revocations()] == [2, 4]
+    assert (known.enrolments(), known.rotation()) == ({}, 0)
+    assert known.outdated(100) == ("issued-1", "revoked-2")
