@@ -5,11 +5,14 @@ from __future__ import annotations
 import argparse
 import importlib
 import os
+import shlex
 import sys
 from collections.abc import Sequence
 
 from agent import __version__
-from agent.core.cli_terminal import run_handler
+from agent.core.caller import acting_as, identify_process
+from agent.core.cli_progress import printing_messages
+from agent.core.cli_terminal import TaskStarted, run_handler
 from agent.core.errors import SlipwayError
 
 # Each command's module, which provides add_parser(subparsers). Commands that only units and hooks
@@ -20,6 +23,7 @@ COMMANDS = {
     "problems": "agent.commands.problems",
     "alerts": "agent.commands.alerts",
     "events": "agent.commands.events",
+    "task": "agent.commands.task",
     "cluster": "agent.commands.cluster",
     "ha": "agent.commands.ha",
     "guest": "agent.commands.guest",
@@ -41,6 +45,7 @@ COMMANDS = {
     "enrolment": "agent.commands.enrolment",
     "agent": "agent.commands.agent",
     "watch": "agent.commands.watch",
+    "api": "agent.commands.api",
 }
 
 
@@ -66,7 +71,7 @@ def make_parser(command: str = "") -> argparse.ArgumentParser:
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run one command and return its exit status; 1 after an error, 130 after Ctrl-C."""
     try:
-        return _dispatch_audited(sys.argv[1:] if arguments is None else arguments)
+        return dispatch(arguments)
     except SlipwayError as error:
         print(f"slipway: {error}", file=sys.stderr)
     except OSError as error:
@@ -77,33 +82,6 @@ def main(arguments: Sequence[str] | None = None) -> int:
     return 1
 
 
-def _dispatch_audited(words: Sequence[str]) -> int:
-    """Run one command and record its outcome. Help and usage errors exit without a record."""
-    try:
-        status = dispatch(words)
-    except (Exception, KeyboardInterrupt) as error:
-        _audit(words, _describe_failure(error))
-        raise
-    _audit(words, f"exit status {status}" if status else "")
-    return status
-
-
-def _describe_failure(error: BaseException) -> str:
-    if isinstance(error, SlipwayError):
-        return error.message
-    if isinstance(error, KeyboardInterrupt):
-        return "interrupted"
-    # The text of an unexpected exception may quote a secret.
-    return (isinstance(error, OSError) and error.strerror) or type(error).__name__
-
-
-def _audit(words: Sequence[str], error: str) -> None:
-    # Imported late, so that shell completion does not wait for pydantic.
-    from agent.core.audit import record_command
-
-    record_command(words, error=error)
-
-
 def dispatch(arguments: Sequence[str] | None = None) -> int:
     """Run one command and return its exit status. Raises what the command raises."""
     words = sys.argv[1:] if arguments is None else arguments
@@ -112,7 +90,18 @@ def dispatch(arguments: Sequence[str] | None = None) -> int:
     parser = make_parser(words[0] if words else "")
     if "_ARGCOMPLETE" in os.environ:
         _complete(parser)
-    return run_handler(parser.parse_args(arguments))
+    options = parser.parse_args(arguments)
+    with acting_as(identify_process(_describe_command(words, options))), printing_messages():
+        try:
+            return run_handler(options)
+        except TaskStarted as started:
+            print(started.task_id)
+            return 0
+
+
+def _describe_command(words: Sequence[str], options: argparse.Namespace) -> str:
+    """Return the command line for the audit log, or "" if it may contain a secret."""
+    return "" if getattr(options, "takes_secret", False) else shlex.join(("slipway", *words))
 
 
 def _complete(parser: argparse.ArgumentParser) -> None:

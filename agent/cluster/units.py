@@ -17,6 +17,7 @@ SERVICES = (
     "slipway-member.socket",
     "slipway-signer.socket",
     ENDPOINT,
+    "slipway-api.service",
     "slipway-template-server.service",
     "slipway-records.path",
     "slipway-certificates.path",

@@ -10,7 +10,8 @@ from typing import Any
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.command_plan import Command, add_dry_run_option, run_or_print_plan, warn
+from agent.core.command_plan import Command, add_dry_run_option, run_or_print_plan
+from agent.core.progress import warn
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.parts import DeviceKind
 from agent.guest_model.policy import GuestOperation, group_devices_by_action

@@ -47,6 +47,7 @@ def add_parser(commands: Subcommands) -> None:
         help="this node's IP address, network or interface for a Corosync link, once per link; "
         "default: the links in the node's configuration, or the management interface",
     )
+    parser.set_defaults(takes_secret=True)
     set_handler(parser, run_join)
 
 

@@ -16,6 +16,14 @@ from agent.core.errors import SlipwayError
 MessageTemplate: TypeAlias = str | Callable[[argparse.Namespace], str]
 
 
+class TaskStarted(Exception):
+    """Ends a command that was given --no-wait as soon as its task has started."""
+
+    def __init__(self, task_id: str) -> None:
+        super().__init__(task_id)
+        self.task_id = task_id
+
+
 def set_handler(
     parser: argparse.ArgumentParser,
     function: Callable[[argparse.Namespace], int],
@@ -39,10 +47,10 @@ def run_handler(options: argparse.Namespace) -> int:
     if getattr(options, "explain", False) or getattr(options, "dry_run", False):
         return int(options.function(options))
     question = _format_message(options.question, options)
-    if question and not options.yes and _is_terminal(sys.stdin) and _is_terminal(sys.stderr):
+    if question and not options.yes and is_terminal(sys.stdin) and is_terminal(sys.stderr):
         _confirm(question)
     status = int(options.function(options))
-    if status == 0 and _is_terminal(sys.stdout):
+    if status == 0 and is_terminal(sys.stdout):
         if report := _format_message(options.report, options):
             print(report)
     return status
@@ -52,8 +60,8 @@ def _format_message(template: MessageTemplate, options: argparse.Namespace) -> s
     return (template(options) if callable(template) else template).format_map(vars(options))
 
 
-def _is_terminal(stream: TextIO | None) -> bool:
-    # Python sets a standard stream to None if the caller has closed it.
+def is_terminal(stream: TextIO | None) -> bool:
+    """Return whether a standard stream is a terminal. It is None if the caller has closed it."""
     return stream is not None and stream.isatty()
 
 

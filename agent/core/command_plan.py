@@ -10,15 +10,17 @@ import argparse
 import re
 import secrets
 import shlex
-import sys
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import ExitStack, nullcontext
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from agent.core.cancellation import raise_if_cancelled, uninterruptible
 from agent.core.errors import CommandFailed
 from agent.core.files import OriginalFileState
 from agent.core.preconditions import Precondition, PreconditionError
 from agent.core.process import Argument, run
+from agent.core.progress import Meter, metering, warn
 
 # A placeholder for the run's unique id, with which a plan tags the objects that it creates.
 THIS_RUN = "THIS-RUN"
@@ -45,7 +47,9 @@ class Command:
         final: Commit point. Once this step has begun, neither it nor earlier steps are undone.
         guard: Wraps the call, and may refuse it or reject its result.
         warnings: A regular expression. If it matches the start of a line of standard error, its
-            first group is printed even though the step succeeded.
+            first group is reported even though the step succeeded.
+        meter: Measures the step's progress while it runs.
+        call: A function to run instead of the program; see `plan_call`.
     """
 
     argv: tuple[str, ...]
@@ -62,6 +66,8 @@ class Command:
     final: bool = False
     guard: Callable[[Callable[[], object]], object] | None = field(default=None, compare=False)
     warnings: str = ""
+    meter: Meter | None = field(default=None, compare=False)
+    call: Callable[[], object] | None = field(default=None, compare=False)
 
     def __str__(self) -> str:
         """Format the step as a shell command."""
@@ -79,6 +85,11 @@ class Command:
 def command(*argv: Argument, undo: Sequence[Argument] = ()) -> Command:
     """Plan a command without input. `undo` must be harmless if the command had no effect."""
     return Command(_words(argv), _words(undo))
+
+
+def plan_call(function: Callable[[], object], *words: Argument) -> Command:
+    """Plan to call a function. A dry run shows the equivalent command, `slipway WORDS`."""
+    return Command(("slipway", *_words(words)), call=function)
 
 
 def plan_create_with_undo(
@@ -127,52 +138,51 @@ def run_plan(
     run_id = f"slipway-{secrets.token_hex(6)}"
     started: list[_StartedStep] = []
     try:
-        for each in commands:
-            step = _with_run_id(each, run_id)
-            _check_preconditions(step, runner)
-            # Recorded first, because a step that fails may have had a partial effect.
-            started.append(
-                _StartedStep(
-                    step, OriginalFileState.read(step.writes) if step.writes and undo else None
-                )
-            )
-            _run(step, runner)
-            started[-1].succeeded = True
+        with ExitStack() as committed:
+            for each in commands:
+                raise_if_cancelled()
+                step = _with_run_id(each, run_id)
+                _check_preconditions(step, runner)
+                if step.final:
+                    committed.enter_context(uninterruptible())
+                original = OriginalFileState.read(step.writes) if step.writes and undo else None
+                # Recorded first, because a step that fails may have had a partial effect.
+                started.append(_StartedStep(step, original))
+                _run(step, runner)
+                started[-1].succeeded = True
     except BaseException:
-        wanted = undo() if callable(undo) else undo
-        for one in reversed(started if wanted else []):
-            if one.command.final:
-                break
-            one.undo(runner)
+        with uninterruptible():
+            wanted = undo() if callable(undo) else undo
+            for one in reversed(started if wanted else []):
+                if one.command.final:
+                    break
+                one.undo(runner)
         raise
 
 
 def _run(each: Command, runner: Callable[..., object]) -> None:
     def call() -> object:
+        if each.call:
+            return each.call()
         return runner(each.argv, input=each.input or None, env=each.env, check=not each.may_fail)
 
     try:
-        result = each.guard(call) if each.guard else call()
+        with metering(each.meter) if each.meter else nullcontext():
+            result = each.guard(call) if each.guard else call()
     except CommandFailed:
         if each.reached is None or each.reached.problem(runner):
             raise
     else:
         if each.warnings:
-            _print_warnings(each.warnings, getattr(result, "stderr", ""))
+            _report_warnings(each.warnings, getattr(result, "stderr", ""))
 
 
-def _print_warnings(pattern: str, output: str) -> None:
+def _report_warnings(pattern: str, output: str) -> None:
     found = [match[1] for line in output.splitlines() if (match := re.match(pattern, line))]
     for line in found[:MAX_WARNINGS]:
         warn(line)
     if len(found) > MAX_WARNINGS:
         warn(f"{len(found) - MAX_WARNINGS} more warnings are not shown")
-
-
-def warn(text: str) -> None:
-    """Report something that does not stop the command, on standard error."""
-    printable = "".join(each if each.isprintable() else "?" for each in text)
-    print(f"warning: {printable}", file=sys.stderr, flush=True)
 
 
 def _check_preconditions(each: Command, runner: Callable[..., object]) -> None:

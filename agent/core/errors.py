@@ -6,8 +6,22 @@ and exits.
 
 from __future__ import annotations
 
+from enum import StrEnum
+
 from agent.core.debian_packages import find_debian_package
 from agent.core.urls import mask_credentials
+
+
+class ErrorCode(StrEnum):
+    """The kind of an error, for programs."""
+
+    NOT_FOUND = "not-found"
+    CONFLICT = "conflict"
+    INVALID = "invalid"
+    FORBIDDEN = "forbidden"
+    NO_QUORUM = "no-quorum"
+    UNAVAILABLE = "unavailable"
+    FAILED = "failed"
 
 
 class SlipwayError(Exception):
@@ -17,11 +31,22 @@ class SlipwayError(Exception):
         message: What failed, in one sentence.
         where: The file, device, address or step concerned.
         hint: What to do about it.
+        code: The kind of error. A subclass may have another default.
 
-    Credentials in URLs are masked in all three, because errors end up in logs.
+    Credentials in URLs are masked in the texts, because errors end up in logs.
     """
 
-    def __init__(self, message: str, *, where: str | None = None, hint: str | None = None) -> None:
+    code = ErrorCode.FAILED
+
+    def __init__(
+        self,
+        message: str,
+        *,
+        where: str | None = None,
+        hint: str | None = None,
+        code: ErrorCode | None = None,
+    ) -> None:
+        self.code = code or self.code
         self.message = mask_credentials(message)
         self.where = where and mask_credentials(where)
         self.hint = hint and mask_credentials(hint)
@@ -34,6 +59,8 @@ class SlipwayError(Exception):
 
 class TransientError(SlipwayError):
     """The operation is not possible now, but a retry may succeed."""
+
+    code = ErrorCode.UNAVAILABLE
 
 
 class OperatorRequiredError(SlipwayError):

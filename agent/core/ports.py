@@ -9,6 +9,8 @@ ENROLMENT = 2226
 # Each member serves its container templates and its status to the other members.
 TEMPLATES = 2227
 OVERVIEW = 2228
+# Members forward operations to each other here, with mutual TLS and without the tunnel.
+OPERATIONS = 2229
 LIBVIRT = 16514
 CSYNC2 = 30865
 # The quorum device's server listens here.

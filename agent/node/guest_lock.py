@@ -13,7 +13,6 @@ from __future__ import annotations
 import fcntl
 import os
 import secrets
-import sys
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
@@ -21,8 +20,9 @@ from pathlib import Path
 from typing import TextIO
 from urllib.parse import quote
 
-from agent.core.errors import SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import export_variable, read_variable
+from agent.core.progress import report_note
 
 FOLDER = Path("/run/slipway/guest-locks")
 # The tokens of the locks that this operation, or the one that started it, holds.
@@ -35,6 +35,8 @@ NAME_CHARACTERS = 200
 class GuestBusy(SlipwayError):
     """Another operation held the guest's lock until the timeout."""
 
+    code = ErrorCode.CONFLICT
+
 
 @contextmanager
 def lock_guest(
@@ -45,7 +47,7 @@ def lock_guest(
     timeout: float | None = None,
     folder: Path | None = None,
 ) -> Iterator[None]:
-    """Hold the guest's lock. While another operation holds it, name that one on stderr and wait.
+    """Hold the guest's lock. While another operation holds it, report that one and wait.
 
     name: the guest's name, such as "web".
     operation: the holder's description that waiting commands print, such as "backup".
@@ -94,7 +96,7 @@ def _try_lock(file: TextIO) -> bool:
 def _wait_for_lock(file: TextIO, name: str, timeout: float | None) -> None:
     message = f"the guest {name} is locked by {_read_holder(file)[1]}"
     if timeout != 0:
-        print(f"slipway: {message}; waiting for it to finish", file=sys.stderr, flush=True)
+        report_note(f"slipway: {message}; waiting for it to finish")
     if timeout is None:
         fcntl.flock(file, fcntl.LOCK_EX)
         return

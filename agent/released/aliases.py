@@ -892,12 +892,12 @@ NAMES = {
         "WaitForOperator": "OperatorRequiredError",
     },
     "agent.core.event_log": {
-        "LOGIN": "agent.core.audit.LOGIN_UID",
-        "NOBODY": "agent.core.audit.NO_LOGIN_UID",
+        "LOGIN": "agent.core.caller.LOGIN_UID",
+        "NOBODY": "agent.core.caller.NO_LOGIN_UID",
         "events": "read_events",
         "note": "append_event",
-        "note_command": "agent.core.audit.record_command",
-        "person": "agent.core.audit.read_login_user",
+        "note_command": "agent.released.audit.note_command",
+        "person": "agent.core.caller.read_login_user",
     },
     "agent.core.field_types": {
         "refuse": "invalid_value_error",

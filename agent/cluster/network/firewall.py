@@ -24,6 +24,7 @@ TCP = (
     ports.ENROLMENT,
     ports.TEMPLATES,
     ports.OVERVIEW,
+    ports.OPERATIONS,
     ports.LIBVIRT,
     ports.CSYNC2,
     ports.MIGRATION,

@@ -21,7 +21,7 @@ from xml.etree.ElementTree import Element, SubElement
 
 from agent.cluster.pacemaker.query import SECONDS
 from agent.core.command_plan import Command, command
-from agent.core.errors import CommandFailed, CommandTimeout, TransientError
+from agent.core.errors import CommandFailed, CommandTimeout, ErrorCode, TransientError
 from agent.core.process import Argument, run
 from agent.core.wait import poll_until
 
@@ -45,6 +45,8 @@ POLL_SECONDS = 0.5
 
 class NoQuorumError(TransientError):
     """A change was refused, and nothing was written."""
+
+    code = ErrorCode.NO_QUORUM
 
     def __init__(self, reason: str = "this node has no quorum") -> None:
         super().__init__(

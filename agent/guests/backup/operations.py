@@ -11,10 +11,11 @@ from xml.etree import ElementTree
 
 from agent.cluster import local_daemons
 from agent.core import schema_version
-from agent.core.command_plan import Command, format_plan, run_plan, warn
+from agent.core.command_plan import Command, format_plan, run_plan
 from agent.core.errors import SlipwayError
 from agent.core.lock import file_lock
 from agent.core.process import run
+from agent.core.progress import warn
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.policy import GuestOperation, group_devices_by_action
 from agent.guests.backup import files, local_guests, plan, vms

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
-from agent.core.command_plan import warn
+from agent.core.progress import warn
 
 WARNING_PATTERN = re.compile(r"WARNING \S+ \S+ - (?P<function>\S+) \[[^]]*\]: (?P<text>.*)")
 # These describe normal operation, or something that Slipway does itself.

@@ -7,8 +7,9 @@ from dataclasses import replace
 from pathlib import Path
 from uuid import uuid4
 
-from agent.core.command_plan import Command, warn
+from agent.core.command_plan import Command
 from agent.core.errors import SlipwayError
+from agent.core.progress import warn
 from agent.guest_model import firmware, restore
 from agent.guest_model.parts import DeviceKind, DeviceSource
 from agent.guest_model.vm import Vm

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import subprocess
 import warnings
 from collections.abc import Iterator
@@ -9,6 +10,9 @@ from collections.abc import Iterator
 import pydbus
 import pytest
 
+from agent.core import event_log
+from agent.core.cli_progress import printing_messages
+from agent.tasks import files, runner
 from tests.unit.agent.fake_services import Machine, published
 
 BUS_CONFIGURATION = """
@@ -22,6 +26,19 @@ BUS_CONFIGURATION = """
   </policy>
 </busconfig>
 """
+
+
+@pytest.fixture(autouse=True)
+def operations_in_this_process(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    """Tasks run without systemd, records go to a temporary folder, and messages are printed."""
+    folder = tmp_path_factory.getbasetemp() / "operations"
+    with pytest.MonkeyPatch.context() as patched, printing_messages():
+        patched.setattr(runner, "SYSTEMD_MARKER", folder / "no-systemd")
+        patched.setattr(files, "DURABLE", folder / "durable")
+        patched.setattr(files, "VOLATILE", folder / "volatile")
+        patched.setattr(event_log, "FOLDER", folder / "history")
+        yield
+    shutil.rmtree(folder, ignore_errors=True)
 
 
 @pytest.fixture(scope="session")

@@ -6,23 +6,8 @@ import shlex
 import pytest
 
 from agent.__main__ import make_parser
-from agent.core.audit import is_mutating_command
 
 TOP = make_parser()
-# These print their own result, or pass their output to programs.
-OWN_REPORT = {
-    "backup recover",
-    "boot sync",
-    "cluster leave",
-    "cluster renew-authority",
-    "disk replace",
-    "join",
-    "maintenance off",
-    "maintenance on",
-    "template fetch",
-    "upgrade rollback",
-    "upgrade start",
-}
 
 
 def walk(parser, listed=True):
@@ -72,11 +57,6 @@ def test_examples_parse_and_fill_the_messages(name):
 def test_internal_commands_are_not_listed():
     assert "guest start" in LISTED
     assert not {"guest sync", "agent run", "overview serve"} & set(LISTED)
-
-
-def test_every_change_is_reported():
-    silent = {name for name, parser in LISTED.items() if not parser.get_default("report")}
-    assert {name for name in silent if is_mutating_command(name.split())} == OWN_REPORT
 
 
 def test_dry_run_and_explain_are_one_option():

@@ -1,0 +1,103 @@
+"""Cancellation of a task, which behaves like Ctrl-C: programs stop, and the plan is undone."""
+
+from __future__ import annotations
+
+import os
+import signal
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from agent.core.wait import poll_until
+
+# The time that a program has to clean up before it is killed.
+GRACE_SECONDS = 30.0
+
+
+class Cancelled(KeyboardInterrupt):
+    """The task was cancelled."""
+
+
+@dataclass
+class _State:
+    protected: int = 0
+    pending: bool = False
+    armed: bool = False
+
+
+_state = _State()
+
+
+@contextmanager
+def catch_cancellation() -> Iterator[None]:
+    """Take SIGTERM as a request to cancel. Only the main thread can use this."""
+    before = signal.signal(signal.SIGTERM, _handle_signal)
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGTERM, before)
+        _state.pending = False
+
+
+@contextmanager
+def cancellable() -> Iterator[None]:
+    """Raise Cancelled in this block, at most once, if cancellation is or has been requested."""
+    _state.armed = True
+    try:
+        raise_if_cancelled()
+        yield
+    finally:
+        _state.armed = False
+
+
+@contextmanager
+def uninterruptible() -> Iterator[None]:
+    """Defer cancellation in a block that cannot be undone.
+
+    It takes effect at the next step of a plan after the block. Without one, the task succeeds.
+    """
+    _state.protected += 1
+    try:
+        yield
+    finally:
+        _state.protected -= 1
+
+
+def raise_if_cancelled() -> None:
+    """Raise Cancelled if a cancellation is pending and not deferred."""
+    if _state.pending and _state.armed and not _state.protected:
+        _state.armed = False
+        _stop_programs()
+        raise Cancelled
+
+
+def _handle_signal(*_: object) -> None:
+    _state.pending = True
+    raise_if_cancelled()
+
+
+def _stop_programs() -> None:
+    """Stop this process's descendants, so that none writes while its work is undone."""
+    running = _list_descendants(os.getpid())
+    for number in (signal.SIGINT, signal.SIGKILL):
+        for pid in filter(_is_running, running):
+            with suppress(ProcessLookupError):
+                os.kill(pid, number)
+        poll_until(bool, lambda: not any(map(_is_running, running)), GRACE_SECONDS)
+
+
+def _list_descendants(parent: int) -> list[int]:
+    children: list[int] = []
+    with suppress(OSError):
+        for thread in Path(f"/proc/{parent}/task").iterdir():
+            with suppress(OSError):
+                children += map(int, (thread / "children").read_text().split())
+    return [pid for child in children for pid in (child, *_list_descendants(child))]
+
+
+def _is_running(pid: int) -> bool:
+    try:
+        return Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[0] != b"Z"
+    except OSError:
+        return False

@@ -1,0 +1,167 @@
+"""Operations, which are the things that a user can do, and their registry.
+
+An operation is a function in a package's `operations.py` that takes a typed request, takes its own
+locks, prints nothing, and returns a typed result. `@operation` registers it. Authorization, the
+audit log, forwarding, tasks and the routes of the node's service are derived from the registry.
+"""
+
+from __future__ import annotations
+
+import importlib
+import shlex
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import Path
+from typing import Annotated, Any, Generic, TypeVar, get_type_hints
+
+from pydantic import PlainSerializer, SecretStr, TypeAdapter, ValidationError
+
+from agent.core.caller import Role
+from agent.core.command_plan import Command, run_plan
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.model import LenientModel, Model
+from agent.core.process import run
+
+AGENT = Path(__file__).parents[1]
+# A request's field that is sent to the node that runs the operation, but never logged.
+Secret = Annotated[SecretStr, PlainSerializer(SecretStr.get_secret_value, when_used="json")]
+
+
+class Request(Model):
+    """An operation's arguments. Invalid values raise SlipwayError.
+
+    A request may run in another process or on another node. It therefore holds the contents of the
+    caller's files, and no relative paths.
+    """
+
+    def __init__(self, /, **values: Any) -> None:
+        try:
+            super().__init__(**values)
+        except ValidationError as error:
+            # The value is not quoted, because it may be a secret.
+            first = error.errors()[0]
+            reason = first["msg"].removeprefix("Value error, ")
+            where = ".".join(map(str, first["loc"]))
+            raise SlipwayError(reason, where=where or None, code=ErrorCode.INVALID) from None
+
+
+class ChangeRequest(Request):
+    """The arguments of a change that can return its plan instead of running it."""
+
+    dry_run: bool = False
+
+
+class Plan(LenientModel):
+    """The result of a change: after a dry run the shell commands, and otherwise none."""
+
+    commands: tuple[str, ...] = ()
+
+    def __add__(self, other: Plan) -> Plan:
+        return Plan(commands=(*self.commands, *other.commands))
+
+
+def apply_plan(commands: Iterable[Command], *, dry_run: bool = False, undo: bool = False) -> Plan:
+    """Run the commands, or only return them. `undo` and errors are as for `run_plan`."""
+    if dry_run:
+        return Plan(commands=tuple(map(str, commands)))
+    run_plan(commands, run, undo=undo)
+    return Plan()
+
+
+RequestT = TypeVar("RequestT", bound=Request)
+ResultT = TypeVar("ResultT")
+
+
+@dataclass(frozen=True)
+class Operation(Generic[RequestT, ResultT]):
+    """An entry of the registry. Calling it runs the function here, as part of the caller's work.
+
+    Attributes:
+        name: The command's words, joined by dots, such as "container.start".
+        role: The lowest role that may call it.
+        changes: It may change something, so it is audited.
+        task: It takes long, so it runs as a task.
+        locate: Returns the member that must run a request, or "" for the node that received it.
+    """
+
+    name: str
+    function: Callable[[RequestT], ResultT]
+    role: Role
+    changes: bool
+    task: bool
+    locate: Callable[[RequestT], str] | None
+
+    def __call__(self, request: RequestT) -> ResultT:
+        return self.function(request)
+
+    def is_change(self, request: RequestT) -> bool:
+        """Return whether this request may change something; a dry run does not."""
+        return self.changes and not (isinstance(request, ChangeRequest) and request.dry_run)
+
+    def describe(self, request: RequestT) -> str:
+        """Describe a request in one line, without secrets."""
+        values = request.model_dump(exclude_defaults=True).items()
+        words = (f"{key}={shlex.quote(_format_value(value))}" for key, value in values)
+        return " ".join(("slipway", *self.name.split("."), *words))
+
+    def parse_request(self, values: Mapping[str, Any]) -> RequestT:
+        """Validate a request in JSON form. Raises SlipwayError."""
+        request: RequestT = self.request_type(**values)
+        return request
+
+    def parse_result(self, value: Any) -> ResultT:
+        """Validate a result in JSON form."""
+        return self._result.validate_python(value)
+
+    def dump_result(self, result: ResultT) -> Any:
+        """Return a result in JSON form."""
+        return self._result.dump_python(result, mode="json")
+
+    @cached_property
+    def request_type(self) -> type[RequestT]:
+        """The class of its requests."""
+        found: type[RequestT] = next(iter(get_type_hints(self.function).values()))
+        return found
+
+    @cached_property
+    def _result(self) -> TypeAdapter[ResultT]:
+        return TypeAdapter(get_type_hints(self.function, include_extras=True)["return"])
+
+
+_registry: dict[str, Operation[Any, Any]] = {}
+
+
+def operation(
+    name: str,
+    *,
+    role: Role,
+    changes: bool,
+    task: bool = False,
+    locate: Callable[[Any], str] | None = None,
+) -> Callable[[Callable[[RequestT], ResultT]], Operation[RequestT, ResultT]]:
+    """Register a function as an operation. The arguments are the attributes of Operation."""
+
+    def register(function: Callable[[RequestT], ResultT]) -> Operation[RequestT, ResultT]:
+        if name in _registry:
+            raise ValueError(f"the operation {name} is registered twice")
+        made = _registry[name] = Operation(name, function, role, changes, task, locate)
+        return made
+
+    return register
+
+
+def load_operations(module: str = "") -> Mapping[str, Operation[Any, Any]]:
+    """Import every `operations.py`, or only one module, and return the registry by name."""
+    for name in [module] if module else _list_modules():
+        importlib.import_module(name)
+    return _registry
+
+
+def _list_modules() -> list[str]:
+    paths = sorted(path.relative_to(AGENT).with_suffix("") for path in AGENT.rglob("operations.py"))
+    return [".".join(("agent", *path.parts)) for path in paths]
+
+
+def _format_value(value: object) -> str:
+    return ",".join(map(str, value)) if isinstance(value, tuple | list) else str(value)

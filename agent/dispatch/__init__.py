@@ -1,0 +1,1 @@
+"""Runs an operation where it belongs: in this process, as a task, or on another member."""

@@ -1,0 +1,42 @@
+"""The operations that combine the tasks of all members."""
+
+from __future__ import annotations
+
+from concurrent.futures import ThreadPoolExecutor
+from contextvars import copy_context
+
+from agent.cluster.pacemaker import corosync_conf
+from agent.core.caller import Role
+from agent.core.errors import SlipwayError
+from agent.core.model import LenientModel
+from agent.core.operation import operation
+from agent.dispatch.router import call
+from agent.tasks.model import Task
+from agent.tasks.operations import TaskListRequest, list_local_tasks, select_tasks
+
+
+class TaskList(LenientModel):
+    """The cluster's tasks, oldest first, and the reason for each node whose tasks are missing."""
+
+    tasks: tuple[Task, ...]
+    errors: dict[str, str] = {}
+
+
+@operation("task.list", role=Role.VIEWER, changes=False)
+def list_tasks(request: TaskListRequest) -> TaskList:
+    """List the tasks of all members, which are queried in parallel."""
+    conf = corosync_conf.read_corosync_conf()
+    nodes = [member.name for member in conf.nodes] if conf else [""]
+    with ThreadPoolExecutor(len(nodes)) as pool:
+        pending = {
+            node: pool.submit(copy_context().run, call, list_local_tasks, request, node)
+            for node in nodes
+        }
+    tasks: list[Task] = []
+    errors = {}
+    for node, answer in pending.items():
+        try:
+            tasks += answer.result()
+        except SlipwayError as error:
+            errors[node] = error.message
+    return TaskList(tasks=select_tasks(tasks, request.last), errors=errors)

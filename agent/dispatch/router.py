@@ -1,0 +1,186 @@
+"""Authorizes a call, and runs it in this process, as a task, or on another member."""
+
+from __future__ import annotations
+
+import os
+import socket
+from dataclasses import dataclass, replace
+from typing import Any
+
+from agent.cluster.names import local_node_name
+from agent.cluster.pacemaker import corosync_conf
+from agent.core.audit import audit_failure
+from agent.core.caller import Caller, Role, current_caller
+from agent.core.errors import ErrorCode, SlipwayError, TransientError
+from agent.core.operation import Operation, RequestT, ResultT
+from agent.core.progress import Message, current_listener, listening, report_note
+from agent.core.wait import Backoff, retry_with_backoff
+from agent.dispatch import client
+from agent.dispatch.protocol import Call
+from agent.tasks import runner
+from agent.tasks.model import Task
+from agent.tasks.operations import (
+    TaskLogRequest,
+    TaskRequest,
+    cancel_task,
+    read_task,
+    replay_task_log,
+)
+
+# A command that waits for a task tolerates an outage of the service for a minute.
+RECONNECT = Backoff(first=0.5, longest=4, total=60)
+
+
+@dataclass(frozen=True)
+class StartedTask:
+    """The outcome of a call that continues as a task."""
+
+    id: str
+
+
+def call(operation: Operation[RequestT, ResultT], request: RequestT, node: str = "") -> ResultT:
+    """Run an operation on behalf of the current caller, and wait for its result.
+
+    `node` names the member that must run it; by default, the operation chooses. Ctrl-C cancels a
+    task that the call has started. Raises SlipwayError or OSError.
+    """
+    outcome = submit(operation, request, node)
+    if not isinstance(outcome, StartedTask):
+        return outcome
+    return operation.parse_result(check_task_outcome(_wait_or_cancel(outcome.id)).result)
+
+
+def submit(
+    operation: Operation[RequestT, ResultT], request: RequestT, node: str = ""
+) -> ResultT | StartedTask:
+    """Like `call`, but return as soon as a task has started."""
+    if os.geteuid() != 0:
+        return _submit_unprivileged(operation, request, node)
+    caller = current_caller()
+    # Failures before the operation begins are recorded here, and all others where it runs.
+    with audit_failure(operation, request, caller):
+        _authorize(operation, caller)
+        node = node or (operation.locate(request) if operation.locate else "")
+        connection = _connect(node) if node and node != local_node_name() else None
+        is_task = operation.task and operation.is_change(request)
+        if not connection and is_task and runner.needs_own_unit(caller):
+            return StartedTask(runner.start_task(operation, request, caller))
+    if connection:
+        forwarded = replace(caller, role=min(caller.role, Role.ADMINISTRATOR))
+        return _send(connection, operation, request, node, forwarded)
+    return (runner.run_task_here if is_task else runner.run_audited)(operation, request, caller)
+
+
+class TaskFollower:
+    """Reports each of a task's messages once, also across restarts of the service."""
+
+    def __init__(self, task_id: str) -> None:
+        self._id, self._seen = task_id, 0
+        self._listener = current_listener()
+
+    def wait(self) -> Task:
+        """Return the task when it has ended. Raises SlipwayError."""
+        while True:
+            try:
+                with listening(self._count):
+                    request = TaskLogRequest(id=self._id, follow=True, skip=self._seen)
+                    return call(replay_task_log, request)
+            except TransientError:
+                self._wait_for_service()
+
+    def _wait_for_service(self) -> None:
+        try:
+            retry_with_backoff(
+                lambda: call(read_task, TaskRequest(id=self._id)),
+                TransientError,
+                lambda _error, _seconds: None,
+                RECONNECT,
+            )
+        except TransientError as error:
+            raise TransientError(
+                f"the outcome of task {self._id} is unknown: {error.message}",
+                hint=f"It may still be running. See: slipway task show {self._id}",
+            ) from error
+
+    def _count(self, message: Message) -> None:
+        self._seen += message.kind != "progress"
+        self._listener(message)
+
+
+def check_task_outcome(task: Task) -> Task:
+    """Return an ended task if it has succeeded, and otherwise raise its error."""
+    if task.error:
+        raise task.error.to_exception()
+    if task.state == "cancelled":
+        raise SlipwayError(f"task {task.id} was cancelled")
+    if task.state == "interrupted":
+        raise SlipwayError(
+            f"task {task.id} was interrupted: its process was killed, or {task.node} restarted",
+            hint="Check the result, and repeat the command.",
+        )
+    return task
+
+
+def _wait_or_cancel(task_id: str) -> Task:
+    follower = TaskFollower(task_id)
+    try:
+        return follower.wait()
+    except KeyboardInterrupt:
+        report_note(f"slipway: cancelling task {task_id}")
+        try:
+            call(cancel_task, TaskRequest(id=task_id))
+        except SlipwayError as error:
+            if error.code != ErrorCode.CONFLICT:
+                raise
+        task = follower.wait()
+        if task.state == "cancelled":
+            raise
+        return task
+
+
+def _authorize(operation: Operation[Any, Any], caller: Caller) -> None:
+    if caller.role >= operation.role:
+        return
+    needed = "root" if operation.role is Role.ROOT else f"the role {operation.role.name.lower()}"
+    raise SlipwayError(
+        f"{caller.name} may not run `{operation.name.replace('.', ' ')}`, which needs {needed}",
+        hint="Run the command with sudo, or ask an administrator.",
+        code=ErrorCode.FORBIDDEN,
+    )
+
+
+def _submit_unprivileged(
+    operation: Operation[RequestT, ResultT], request: RequestT, node: str
+) -> ResultT | StartedTask:
+    try:
+        connection = client.connect_locally()
+    except client.ServiceUnreachable:
+        # The user's own privileges may be enough to read public state.
+        if operation.role is Role.ANYONE and not node:
+            return operation(request)
+        raise
+    return _send(connection, operation, request, node, None)
+
+
+def _connect(node: str) -> socket.socket:
+    conf = corosync_conf.read_corosync_conf()
+    for member in conf.nodes if conf else ():
+        if member.name == node:
+            return client.connect_to_member(node, member.addresses)
+    raise SlipwayError(
+        f"{node} is not a member of this node's cluster",
+        hint="See: slipway cluster status",
+        code=ErrorCode.NOT_FOUND,
+    )
+
+
+def _send(
+    connection: socket.socket,
+    operation: Operation[RequestT, ResultT],
+    request: RequestT,
+    node: str,
+    caller: Caller | None,
+) -> ResultT | StartedTask:
+    body = Call(request=request.model_dump(mode="json"), node=node, caller=caller)
+    reply = client.send_call(connection, operation.name, body)
+    return StartedTask(reply.task) if reply.task else operation.parse_result(reply.result)

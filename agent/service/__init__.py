@@ -1,0 +1,1 @@
+"""The node's service, which offers the operations to local users and to other members."""

@@ -1,0 +1,113 @@
+"""The routes of the node's service: one for each operation, and the status reports."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import replace
+from functools import partial
+from http import HTTPStatus
+from typing import Any
+
+from pydantic import ValidationError
+from starlette.applications import Starlette
+from starlette.requests import ClientDisconnect, Request
+from starlette.responses import Response, StreamingResponse
+from starlette.routing import Route
+
+from agent.cluster.names import local_node_name
+from agent.core.caller import acting_as
+from agent.core.errors import ErrorCode
+from agent.core.failure import Failure
+from agent.core.operation import Operation
+from agent.core.progress import Message, listening
+from agent.dispatch import protocol, router
+from agent.dispatch.protocol import Call, Reply
+from agent.overview.model import SUBJECTS, ReportSubject
+from agent.service.identity import LocalPeer, MemberPeer, identify_caller
+from agent.service.worker import stream_from_worker
+
+JSON_LINES = "application/x-ndjson"
+# The key of the connection's LocalPeer or MemberPeer in the ASGI state; None on loopback.
+PEER = "peer"
+
+
+def make_application(
+    operations: Mapping[str, Operation[Any, Any]], read_report: Callable[[ReportSubject], bytes]
+) -> Starlette:
+    """Create the application."""
+
+    async def call(request: Request) -> Response:
+        peer, name = request.scope["state"][PEER], request.path_params["name"]
+        # Every local user can reach the loopback port, also that of other members.
+        if peer is None:
+            return _refuse(HTTPStatus.FORBIDDEN, "this port serves only status reports")
+        if name not in operations:
+            return _refuse(HTTPStatus.NOT_FOUND, "this node's release does not have the operation")
+        try:
+            body = await _read_body(request)
+            if body is None:
+                return _refuse(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, "the request exceeds 1 MiB")
+            work = partial(_serve_call, operations[name], Call.model_validate_json(body), peer)
+        except (ValidationError, ClientDisconnect):
+            return _refuse(HTTPStatus.BAD_REQUEST, "the request is not a valid call")
+        lines = stream_from_worker(work, must_finish=operations[name].changes)
+        return StreamingResponse(lines, media_type=JSON_LINES)
+
+    def report(subject: ReportSubject) -> Callable[[Request], Awaitable[Response]]:
+        async def respond(_request: Request) -> Response:
+            chunks = stream_from_worker(lambda send: send(read_report(subject)), must_finish=False)
+            document = b"".join([chunk async for chunk in chunks]).strip()
+            status = HTTPStatus.OK if document else HTTPStatus.INTERNAL_SERVER_ERROR
+            return Response(document, status, media_type="application/json")
+
+        return respond
+
+    reports = [Route(f"/{subject}", report(subject)) for subject in SUBJECTS]
+    return Starlette(routes=[Route(protocol.ROUTE, call, methods=["POST"]), *reports])
+
+
+async def _read_body(request: Request) -> bytes | None:
+    """Return the body, or None as soon as it is too large."""
+    body = bytearray()
+    async for chunk in request.stream():
+        body += chunk
+        if len(body) > protocol.MAX_CALL_BYTES:
+            return None
+    return bytes(body)
+
+
+def _refuse(status: HTTPStatus, message: str) -> Response:
+    codes = {HTTPStatus.FORBIDDEN: ErrorCode.FORBIDDEN, HTTPStatus.NOT_FOUND: ErrorCode.NOT_FOUND}
+    error = Failure(code=codes.get(status, ErrorCode.INVALID), message=message)
+    return Response(Reply(error=error).encode(), status, media_type=JSON_LINES)
+
+
+def _serve_call(
+    operation: Operation[Any, Any],
+    call: Call,
+    peer: LocalPeer | MemberPeer,
+    send: Callable[[bytes], None],
+) -> None:
+    """Run a call in the worker process, and send its messages and its outcome."""
+    sending = threading.Lock()
+
+    def send_reply(reply: Reply) -> None:
+        with sending:
+            send(reply.encode())
+
+    def relay(message: Message) -> None:
+        text = message.text.encode(errors="replace").decode()
+        send_reply(Reply(message=replace(message, text=text)))
+
+    try:
+        with acting_as(identify_caller(peer, call.caller)), listening(relay):
+            # A forwarded call is never forwarded again, so it cannot circle.
+            node = local_node_name() if isinstance(peer, MemberPeer) else call.node
+            outcome = router.submit(operation, operation.parse_request(call.request), node)
+        if isinstance(outcome, router.StartedTask):
+            send_reply(Reply(task=outcome.id))
+        else:
+            send_reply(Reply(result=operation.dump_result(outcome)))
+    except Exception as error:
+        send_reply(Reply(error=Failure.from_exception(error)))

@@ -1,0 +1,150 @@
+"""The node's service on uvicorn: its sockets, the identity of each connection, and limits.
+
+systemd passes the Unix socket and the loopback port for status reports. The service itself listens
+for other members, but only while the node is one.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import importlib
+import logging
+import os
+import socket
+from collections import Counter
+from typing import Any
+
+import uvicorn
+from uvicorn.protocols.http.h11_impl import H11Protocol
+
+from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.core import ports
+from agent.core.errors import SlipwayError
+from agent.core.operation import load_operations
+from agent.dispatch.tls import make_tls_context, parse_peer_name
+from agent.overview.reports import read_report
+from agent.service.application import PEER, make_application
+from agent.service.identity import LocalPeer, MemberPeer, read_local_peer
+
+# The first file descriptor that systemd passes; see sd_listen_fds(3).
+FIRST_SYSTEMD_FD = 3
+# Each connection may occupy a worker process. The loopback port counts as one client.
+CONNECTIONS_PER_CLIENT = 64
+HEAD_SECONDS = 10.0
+# uvicorn ticks ten times a second.
+TICKS_PER_CHECK = 10
+
+log = logging.getLogger(__name__)
+
+
+class IdentifyingProtocol(H11Protocol):
+    """A connection that passes its peer to the application; uvicorn itself does not."""
+
+    _counts: Counter[object] = Counter()
+
+    def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
+        """Identify the peer, and close the connection if it has too many or sends no request."""
+        super().connection_made(transport)
+        peer = _identify_peer(transport)
+        self.app_state = {PEER: peer}
+        self._client = peer.uid if isinstance(peer, LocalPeer) else peer
+        self._counts[self._client] += 1
+        if self._counts[self._client] > CONNECTIONS_PER_CLIENT:
+            transport.abort()
+        self._head_timer = self.loop.call_later(HEAD_SECONDS, self._abort_if_idle)
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        """Release the client's slot."""
+        self._head_timer.cancel()
+        self._counts[self._client] -= 1
+        super().connection_lost(exc)
+
+    def _abort_if_idle(self) -> None:
+        if self.cycle is None:
+            self.transport.abort()
+
+
+def _identify_peer(transport: asyncio.Transport) -> LocalPeer | MemberPeer | None:
+    if transport.get_extra_info("ssl_object"):
+        return MemberPeer(parse_peer_name(transport.get_extra_info("peercert")))
+    connection = transport.get_extra_info("socket")
+    return read_local_peer(connection) if connection.family == socket.AF_UNIX else None
+
+
+class NodeServer(uvicorn.Server):
+    """uvicorn's server, with a TLS listener that follows the node's membership and certificates."""
+
+    def __init__(self, application: Any, folder: ClusterStateDir = ClusterStateDir()) -> None:
+        config = uvicorn.Config(
+            application,
+            http=IdentifyingProtocol,
+            loop="asyncio",
+            ws="none",
+            lifespan="off",
+            access_log=False,
+            server_header=False,
+            proxy_headers=False,
+            log_config=None,
+            timeout_graceful_shutdown=5,
+        )
+        super().__init__(config)
+        self._folder = folder
+        self._members: asyncio.Server | None = None
+        self._loaded: list[int] = []
+
+    async def on_tick(self, counter: int) -> bool:
+        """Reopen the TLS listener if a certificate or the revocation list has changed."""
+        if counter % TICKS_PER_CHECK == 0:
+            folder = self._folder
+            files = (
+                folder.member,
+                folder.certificate,
+                folder.key,
+                folder.authority,
+                folder.revoked,
+            )
+            try:
+                versions = [path.stat().st_mtime_ns if path.exists() else 0 for path in files]
+                if versions != self._loaded:
+                    await self._listen_for_members()
+                    self._loaded = versions
+            except OSError as error:
+                log.warning("other members cannot connect: %s", error)
+        return await super().on_tick(counter)
+
+    async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
+        """Stop accepting connections."""
+        self._stop_listening()
+        await super().shutdown(sockets)
+
+    def _stop_listening(self) -> None:
+        if self._members:
+            self._members.close()
+            self._members = None
+
+    async def _listen_for_members(self) -> None:
+        self._stop_listening()
+        if not self._folder.member.exists():
+            return
+        context, both = make_tls_context(self._folder, server=True), socket.has_dualstack_ipv6()
+        family = socket.AF_INET6 if both else socket.AF_INET
+        self._members = await asyncio.get_running_loop().create_server(
+            lambda: IdentifyingProtocol(self.config, self.server_state, {}),
+            sock=socket.create_server(("", ports.OPERATIONS), family=family, dualstack_ipv6=both),
+            ssl=context,
+            ssl_handshake_timeout=HEAD_SECONDS,
+        )
+
+
+def serve() -> None:
+    """Serve until the process is terminated. Raises SlipwayError if systemd passed no socket."""
+    count = int(os.environ.get("LISTEN_FDS", "0"))
+    if not count:
+        raise SlipwayError(
+            "systemd passed no listening socket", hint="systemctl start slipway-api.service"
+        )
+    logging.basicConfig(level=logging.WARNING, format="%(message)s")
+    # Workers inherit what is imported here.
+    importlib.import_module("libvirt")
+    sockets = [socket.socket(fileno=FIRST_SYSTEMD_FD + index) for index in range(count)]
+    NodeServer(make_application(load_operations(), read_report)).run(sockets)

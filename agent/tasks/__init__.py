@@ -1,0 +1,1 @@
+"""Tasks: long operations that have an ID, a log and a result, and outlive their caller."""

@@ -1,0 +1,50 @@
+"""The record of a task, and its ID."""
+
+from __future__ import annotations
+
+import secrets
+from typing import Annotated, Any, Literal
+
+from pydantic import StringConstraints
+
+from agent.core.failure import Failure
+from agent.core.model import LenientModel
+from agent.core.progress import Message
+
+# An ID begins with the name of the task's node, so that every member can find the task.
+TaskId = Annotated[str, StringConstraints(pattern=r"^[A-Za-z0-9][A-Za-z0-9.-]{0,63}-[0-9a-f]{8}$")]
+# "interrupted": its process was killed or its node lost power, so nothing was undone.
+TaskState = Literal["running", "succeeded", "failed", "cancelled", "interrupted"]
+
+
+class Task(LenientModel):
+    """A long operation. Times are seconds since 1970.
+
+    Attributes:
+        owner: The user who started it; empty for Slipway's own timers.
+        progress: The latest reading of a running transfer.
+        result: The operation's result in JSON form.
+    """
+
+    schema_version: Literal[1] = 1
+    id: TaskId
+    node: str
+    operation: str
+    description: str
+    owner: str
+    state: TaskState = "running"
+    started: float
+    ended: float | None = None
+    progress: Message | None = None
+    result: Any = None
+    error: Failure | None = None
+
+
+def generate_task_id(node: str) -> str:
+    """Return a new ID for a task on this node."""
+    return f"{node}-{secrets.token_hex(4)}"
+
+
+def parse_task_node(task_id: str) -> str:
+    """Return the node on which a task runs or ran."""
+    return task_id.rpartition("-")[0]
