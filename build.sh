@@ -22,7 +22,7 @@ usage: ./build.sh [COMMAND] [OPTIONS]
   try [--nodes N] [--keep] ...
                           install the ISO image on emulated servers
   serve --site FILE       install servers over the network (PXE)
-  bench serve             measure the netboot server with simulated servers
+  bench serve|guests      measure the netboot server, or a cluster with 1,000 guests
   run -- COMMAND ...      run a command in the tools tree
   clean [--all]           delete the build's output, or its cache too
 
@@ -105,9 +105,10 @@ HELP
         ;;
     bench)
         cat <<HELP
-usage: ./build.sh bench serve
+usage: ./build.sh bench serve|guests
 
-Measure the netboot server with simulated servers. This needs a checkout.
+serve measures the netboot server with simulated servers. guests measures three nodes in
+namespaces with 100 and 1,000 guests, after a build. Both need a checkout.
 
 example:
   ./build.sh bench serve
@@ -357,7 +358,10 @@ parse_arguments() {
         esac
     done
     case $command in
-    bench) [[ ${arguments[*]-} == serve ]] || fail "the only benchmark is: ./build.sh bench serve" ;;
+    bench)
+        [[ ${arguments[*]-} =~ ^(serve|guests)$ ]] ||
+            fail "the benchmarks are: ./build.sh bench serve, and ./build.sh bench guests"
+        ;;
     clean)
         [[ " ${arguments[*]-}" =~ ^(\ (--all|--yes)?)+$ ]] ||
             fail "clean accepts only --all, --yes and --out; see ./build.sh clean --help"
@@ -390,7 +394,7 @@ main() {
         ;;
     try) enter python3 -m image try "${arguments[@]}" ;;
     serve) enter python3 -m image serve "${arguments[@]}" ;;
-    bench) enter python3 -m tests.bench.serve ;;
+    bench) enter python3 -m "tests.bench.${arguments[0]}" ;;
     run) enter "${arguments[@]:?run needs a command}" ;;
     esac
 }

@@ -28,6 +28,7 @@ from agent.core.process import run
 NODE_RECORDS: tuple[RecordFamily[Any], ...] = (
     registry.SIGNERS,
     registry.COPY_REQUESTS,
+    registry.DEFINITION_READERS,
     registry.REPLICATION_KEYS,
     registry.MAINTENANCE,
     registry.SHUTDOWNS,

@@ -1,4 +1,4 @@
-"""Definitions of guests reach every member, and only a current one starts. Real libvirt and csync2.
+"""Definitions of guests reach every member, and only a current one starts. With real libvirt.
 
 Guests are machines without disks, which QEMU emulates.
 """
@@ -16,7 +16,7 @@ import pytest
 from image.tryout.wait import wait_until
 from tests.cluster.conftest import quorum_kept
 from tests.cluster.laboratory import Laboratory, record, wait_online
-from tests.cluster.members import Members, define, domain, three_members
+from tests.cluster.members import Members, define, domain, three_members, wait_for_owner
 from tests.cluster.node import Node
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
@@ -78,9 +78,21 @@ def test_a_definition_reaches_every_member(members: Members) -> None:
     record(test="guest changed", seconds=time.monotonic() - begin)
     for node in members:
         assert (node.root / COPY.lstrip("/")).stat().st_mode & 0o777 == 0o600
-        assert guests(node) == {"known": 1, "stale": [], "elsewhere": [], "missing": []}
+        problems = dict.fromkeys(("stale", "elsewhere", "missing", "oversized"), [])
+        assert guests(node) == {"known": 1, **problems}
     first.run(["virsh", "start", "web"])
     first.run(["virsh", "destroy", "web"])
+
+
+def test_a_password_is_in_the_copies_but_not_in_the_cib(members):
+    define(members[0], domain("locked", "<graphics type='vnc' passwd='hunter77'/>"))
+    copy = members[2].root / "var/lib/slipway/definitions/vm-locked.xml"
+    wait_until(lambda: copy.exists() or None, SYNCED_SECONDS, "a copy", where="node3")
+    cib = members[2].run(["cibadmin", "--query"]).stdout
+    assert "hunter77" in copy.read_text() and "hunter77" not in cib
+    assert "slipway-guest-vm-locked" in cib and "slipway-guest-vm-locked__" not in cib
+    members[0].run(["virsh", "undefine", "locked"])
+    wait_until(lambda: not copy.exists() or None, SYNCED_SECONDS, "no copy", where="node3")
 
 
 def test_what_passes_between_members_is_encrypted_and_needs_a_certificate(
@@ -110,7 +122,7 @@ def test_the_same_name_on_another_member_does_not_start(
     second.run(["virsh", "undefine", "web"])
 
 
-def test_a_stale_copy_is_named_and_does_not_start(members: Members) -> None:
+def test_a_stale_copy_does_not_start_and_is_refreshed(members: Members) -> None:
     """node1, where the machine belongs, is off, and node3 has an earlier definition."""
     first, second, third = members
     resource = ["pcs", "resource", "create", "web", "ocf:heartbeat:VirtualDomain"]
@@ -122,15 +134,18 @@ def test_a_stale_copy_is_named_and_does_not_start(members: Members) -> None:
     with quorum_kept(second):
         first.power_off()
         wait_online(second, {"node2", "node3"})
+        triggers = ["slipway-guests.path", "slipway-guests.timer"]
+        third.run(["systemctl", "stop", *triggers, "slipway-guests.service"])
         third.run(["tee", COPY], input=earlier)
-        assert guests(third)["stale"] == ["vm web"]
+        assert not guests(third)["stale"], "the store has the definition"
         done = third.run(["virsh", "create", COPY], check=False)
         assert done.status != 0 and "vm web on node3 is stale" in done.stderr, done.stderr
-        begin = time.monotonic()
+        assert "<memory unit='KiB'>90112</memory>" in copy_at(third)
+        third.run(["systemctl", "start", *triggers])
+        third.run(["tee", COPY], input=earlier)
+        wait_for_copies((third,), "<memory unit='KiB'>90112</memory>")
         second.run(["virsh", "create", COPY])
-        # It belongs to node2 now, which brings node3's copy up to date.
-        wait_for_copies((second, third), "<memory unit='KiB'>90112</memory>")
-        record(test="stale copy renewed", seconds=time.monotonic() - begin)
+        wait_for_owner(second, "web", "node2")
         third.run(["virsh", "create", COPY])
         third.run(["virsh", "destroy", "web"])
 

@@ -6,10 +6,13 @@ import os
 import shutil
 from collections.abc import Iterator
 from pathlib import Path
+from xml.etree.ElementTree import fromstring
 
 import pytest
 
+from agent.cluster.pacemaker.cib import extract_records, parse_nvpairs
 from agent.core.process import run
+from agent.guests.definitions.model import parse_claims
 from agent.upgrade.releases import REPOSITORY, read_medium_releases
 from image.core.site_keys import SiteKeys
 from image.core.version import compose_version, read_source_date
@@ -176,6 +179,19 @@ def test_the_cluster_is_upgraded_and_its_guests_run_on(
     first.run(["slipway", "replicate", "run", "spare"])
     assert replicas.disk("spare", second).read_text() == "after"
     assert token and "node4" in second.run(["slipway", "token", "list"]).stdout
+
+
+@pytest.mark.usefixtures("upgraded")
+def test_the_definitions_have_moved_into_the_cluster_store(members):
+    def migrated():
+        cib = members[1].run(["cibadmin", "--query", "--scope", "crm_config"]).stdout
+        claims = parse_claims(
+            extract_records(parse_nvpairs(fromstring(cib), "cluster_property_set"))
+        )
+        stored = {key for key, claim in claims.items() if claim.sealed and not claim.mirrored}
+        return {"vm-web", "vm-db", "vm-spare"} <= stored == claims.keys() or None
+
+    wait_until(migrated, UPGRADE_SECONDS / 5, "the claims to be migrated", where=members[1].name)
 
 
 @pytest.mark.matrix

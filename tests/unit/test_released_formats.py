@@ -42,7 +42,8 @@ from agent.guests.containers.model import LXC_DIR as CONTAINERS
 from agent.guests.containers.rootfs import FIRST_ID
 from agent.guests.containers.volumes import make_volume_backend
 from agent.guests.definitions import query as definitions
-from agent.guests.definitions.model import parse_claims, parse_copy_requests
+from agent.guests.definitions.mixed_versions import parse_copy_requests
+from agent.guests.definitions.model import parse_claims
 from agent.guests.definitions.replication_records import (
     ReplicationJob,
     ReplicationOutcome,

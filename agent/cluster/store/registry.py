@@ -94,9 +94,12 @@ LEAVE_REQUESTS = _declare_family("parting-", FLAG, Watcher.CERTIFICATES)
 # The holder and expiry of the lock, during a change of the membership.
 MEMBERSHIP_LOCK = _declare("add-lock", TEXT)
 
-# guest-KEY__N: the guest's owner and the digests of its definition, while the guest is defined.
+# guest-KEY: the guest's owner, revision and sealed definition, while the guest is defined.
+# guest-KEY__N: its owner and digests, for members that run 0.2.0.
 GUEST_CLAIMS = _declare_family("guest-", TEXT, Watcher.GUESTS)
-# copies-NODE: the node needs copies of definitions.
+# reads-definitions-NODE: the node cannot be rolled back to 0.2.0, and so needs only guest-KEY.
+DEFINITION_READERS = _declare_family("reads-definitions-", FLAG, Watcher.GUESTS)
+# copies-NODE: the node needs copies of definitions through csync2, while a member may run 0.2.0.
 COPY_REQUESTS = _declare_family("copies-", FLAG, Watcher.GUESTS)
 # firmware-KEY: the version of the firmware state of an HA-managed VM with UEFI or a TPM.
 FIRMWARE_VERSIONS = _declare_family("firmware-", TEXT)

@@ -11,13 +11,14 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from agent.cluster.network import csync2
 from agent.cluster.store.backend import RecordStore
+from agent.cluster.store.records import Transaction
+from agent.cluster.store.registry import FIRMWARE_REQUESTS, FIRMWARE_VERSIONS
 from agent.core.errors import SlipwayError
 from agent.guests.definitions.bundles import BundleVersion, FirmwareBundle, list_bundles
 from agent.guests.definitions.firmware_state import FirmwareState
 from agent.guests.definitions.model import format_guest_key
 
-# Prefixes of records: a VM's newest version, and the VMs whose bundles a member requests.
-ANNOUNCED_PREFIX, REQUEST_PREFIX = "firmware-", "behind-"
+ANNOUNCED = FIRMWARE_VERSIONS.with_codec(BundleVersion.parse)
 # A member that needs more requests the next ones when these have arrived.
 MAX_REQUESTS = 100
 # `slipway ha add` sends a bundle before HA manages the VM, so bundles are not deleted at once.
@@ -26,7 +27,7 @@ UNMANAGED_SECONDS = 24 * 3600
 
 def parse_announced_version(texts: Mapping[str, str], key: str) -> BundleVersion:
     """Return the newest version that the cluster knows of."""
-    return BundleVersion.parse(texts.get(ANNOUNCED_PREFIX + key, ""))
+    return ANNOUNCED[key].read(texts) or BundleVersion()
 
 
 def check_firmware_up_to_date(state: FirmwareState, texts: Mapping[str, str]) -> None:
@@ -60,11 +61,11 @@ def exchange_bundles(
     texts = shared.texts()
     bundles = list_bundles()
     _request(bundles, own, managed, texts, shared)
-    _prune(bundles, own, managed, shared)
+    _prune(bundles, own, managed, texts, shared)
     bundles = {key: found for key, found in bundles.items() if key in managed}
     _publish(_unpublished(bundles, own, texts), own, others, shared)
     for node in others:
-        requested = texts.get(REQUEST_PREFIX + node, "").split()
+        requested = FIRMWARE_REQUESTS[node].read(texts) or ()
         if paths := [bundle.path for bundle in _answers(requested, bundles, own, others, texts)]:
             csync2.send_files(own, paths, [node])
 
@@ -87,8 +88,10 @@ def _publish(
         if new and others:
             csync2.send_files(own, [bundle.path for bundle in new.values()], others)
     finally:
+        transaction = Transaction()
         for key, bundle in new.items():
-            shared.replace(ANNOUNCED_PREFIX + key, str(bundle.version))
+            transaction.write(ANNOUNCED[key], bundle.version)
+        transaction.commit(shared)
 
 
 def _request(
@@ -104,11 +107,11 @@ def _request(
         for key in sorted(managed)
         if parse_announced_version(texts, key) > here.get(key, BundleVersion())
     ]
-    text = " ".join(behind[:MAX_REQUESTS])
-    if text and text != texts.get(REQUEST_PREFIX + own):
-        shared.replace(REQUEST_PREFIX + own, text)
-    elif not text and REQUEST_PREFIX + own in texts:
-        shared.delete(REQUEST_PREFIX + own)
+    record, wanted = FIRMWARE_REQUESTS[own], tuple(behind[:MAX_REQUESTS])
+    if wanted and wanted != record.read(texts):
+        record.write(shared, wanted)
+    elif not wanted and record.exists(texts):
+        record.delete(shared)
 
 
 def _answers(
@@ -123,7 +126,7 @@ def _answers(
         if key in bundles and (bundle := bundles[key][-1]).version >= parse_announced_version(
             texts, key
         ):
-            lacks = key in texts.get(REQUEST_PREFIX + bundle.node, "").split()
+            lacks = key in (FIRMWARE_REQUESTS[bundle.node].read(texts) or ())
             if bundle.node == own or bundle.node not in others or lacks:
                 yield bundle
 
@@ -132,13 +135,15 @@ def _prune(
     bundles: Mapping[str, Sequence[FirmwareBundle]],
     own: str,
     managed: Collection[str],
+    texts: Mapping[str, str],
     shared: RecordStore,
 ) -> None:
     """This node's own bundle of a managed VM stays: it shows that the node has written one."""
     for key, found in bundles.items():
         old = [bundle for bundle in found[:-1] if bundle.node != own]
         if key not in managed and time.time() - found[-1].path.stat().st_mtime > UNMANAGED_SECONDS:
-            shared.delete(ANNOUNCED_PREFIX + key, str(found[-1].version))
+            if parse_announced_version(texts, key) == found[-1].version:
+                ANNOUNCED[key].delete_if_unchanged(shared, texts)
             old = list(found)
         for bundle in old:
             bundle.path.unlink(missing_ok=True)

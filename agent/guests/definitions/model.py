@@ -4,27 +4,29 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
 from agent.cluster.network.csync2 import COPIES
+from agent.cluster.store.registry import GUEST_CLAIMS
 from agent.core.errors import SlipwayError
 from agent.core.field_types import NODE_NAME
+from agent.guests.definitions.mixed_versions import list_legacy_generations, select_legacy_claim
 
 GuestKind = Literal["vm", "container"]
 # The kinds as they appear in JSON output.
 JsonGuestKind = Literal["machine", "container"]
 JSON_GUEST_KINDS: dict[GuestKind, JsonGuestKind] = {"vm": "machine", "container": "container"}
 SUFFIXES: dict[GuestKind, str] = {"vm": ".xml", "container": ".conf"}
-CLAIM_PREFIX, COPY_REQUEST_PREFIX = "guest-", "copies-"
 # Names that need no quoting in a unit's ExecStart= or in a path.
 _SIMPLE = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.+-]*")
 _PLAIN = re.compile(r"[^A-Za-z0-9.-]")
 _ESCAPED = re.compile(r"(?:_[0-9A-F]{2})+")
-_NAME = re.compile(rf"{CLAIM_PREFIX}(.+)__([0-9]+)")
-_CLAIM = re.compile(rf"({NODE_NAME}):([0-9a-f]{{64}}(?:,[0-9a-f]{{64}})*)")
+_DIGESTS = r"[0-9a-f]{64}(?:,[0-9a-f]{64})*"
+_CLAIM = re.compile(rf"({NODE_NAME}):([0-9]+):({_DIGESTS}):(mirrored|):(.*)")
+_LEGACY_CLAIM = re.compile(rf"({NODE_NAME}):({_DIGESTS})")
 
 
 def make_guest_key(kind: GuestKind, name: str) -> str:
@@ -76,50 +78,61 @@ def hash_definition(text: str) -> str:
 
 @dataclass(frozen=True)
 class OwnershipClaim:
-    """The owner of a guest, and the digests of its current definitions.
+    """A guest's record in the cluster store: its owner and its definition.
 
     Attributes:
-        digests: While the owner distributes a new definition, the previous one is also current. If
-            the owner fails meanwhile, the guest can start from either.
-        generation: Increases with each change; the highest is valid. It is part of the CIB record's
-            name, so only one of two concurrent changes succeeds.
+        digests: The digest of the current definition. 0.2.0 also lists the previous one while it
+            sends a new definition, and the guest can start from either.
+        generation: The revision, which increases with each change.
+        sealed: The compressed and encrypted definition. It is empty if the definition exceeds a
+            limit, or if 0.2.0 has written the claim.
+        mirrored: Whether members that run 0.2.0 can read the claim too.
     """
 
     node: str
     digests: tuple[str, ...]
     generation: int = field(default=0, compare=False)
+    sealed: str = field(default="", compare=False, repr=False)
+    mirrored: bool = field(default=False, compare=False)
 
     def __str__(self) -> str:
         return f"{self.node}:{','.join(self.digests)}"
 
 
-def format_claim_name(key: str, generation: int) -> str:
-    """Return the name of a claim's CIB record. No key contains two consecutive underscores."""
-    return f"{CLAIM_PREFIX}{key}__{generation}"
+def _parse_claim(text: str) -> OwnershipClaim | None:
+    if match := _CLAIM.fullmatch(text):
+        digests = tuple(match[3].split(","))
+        return OwnershipClaim(match[1], digests, int(match[2]), match[5], bool(match[4]))
+    return None
+
+
+def _format_claim(claim: OwnershipClaim) -> str:
+    mirrored = "mirrored" if claim.mirrored else ""
+    return f"{claim.node}:{claim.generation}:{','.join(claim.digests)}:{mirrored}:{claim.sealed}"
+
+
+CLAIMS = GUEST_CLAIMS.with_codec(_parse_claim, _format_claim)
 
 
 def parse_claims(texts: Mapping[str, str]) -> dict[str, OwnershipClaim]:
-    """Return the valid claim of each guest, by key, given the CIB records."""
-    found: dict[str, OwnershipClaim] = {}
-    for name, text in texts.items():
-        place, match = _NAME.fullmatch(name), _CLAIM.fullmatch(text)
-        if place and match:
-            claim = OwnershipClaim(match[1], tuple(match[2].split(",")), int(place[2]))
-            if claim.generation >= found.get(place[1], claim).generation:
-                found[place[1]] = claim
+    """Return the valid claim of each guest, by key, given the cluster's records.
+
+    A mirrored claim is void once a member that runs 0.2.0 has replaced or deleted its mirror.
+    """
+    found = _parse_legacy_claims(texts)
+    for key, claim in CLAIMS.read_all(texts).items():
+        mirror = found.get(key)
+        if not claim.mirrored or (mirror == claim and mirror.generation == claim.generation):
+            found[key] = claim
     return found
 
 
-def select_claim_names(texts: Iterable[str], key: str, below: int | None = None) -> tuple[str, ...]:
-    """Return the names of a guest's claim records; with `below`, only of earlier generations."""
-    places = [place for name in texts if (place := _NAME.fullmatch(name)) and place[1] == key]
-    return tuple(place[0] for place in places if below is None or int(place[2]) < below)
-
-
-def parse_copy_requests(texts: Mapping[str, str]) -> frozenset[str]:
-    """Return the members that have requested copies."""
-    return frozenset(
-        name.removeprefix(COPY_REQUEST_PREFIX)
-        for name in texts
-        if name.startswith(COPY_REQUEST_PREFIX)
-    )
+def _parse_legacy_claims(texts: Mapping[str, str]) -> dict[str, OwnershipClaim]:
+    found = {}
+    for key, generations in list_legacy_generations(texts).items():
+        for generation in sorted(generations):
+            text = select_legacy_claim(key, generation).read(texts) or ""
+            if match := _LEGACY_CLAIM.fullmatch(text):
+                digests = tuple(match[2].split(","))
+                found[key] = OwnershipClaim(match[1], digests, generation, mirrored=True)
+    return found

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
+from agent.guests.definitions.mixed_versions import RequestCopies, SendCopies
 from agent.guests.definitions.model import OwnershipClaim
 
 
@@ -19,7 +20,7 @@ class DefinitionsState:
         definitions: The digests of the guests defined on this node.
         copies: The digests of this node's copies.
         claims: The claims in the CIB.
-        same: Guests whose local definition and copy describe the same VM.
+        same: Running guests whose local definition and copy describe the same VM.
         active: Guests that are running or paused here.
         running: Active guests that are not paused.
         managed: Guests that Pacemaker starts from the copies.
@@ -27,6 +28,11 @@ class DefinitionsState:
         refused: Guests that could not start at boot because the cluster had no quorum yet.
         left: HA-managed VMs for which libvirt has left a file that is not a definition.
         noted: This node's guests that were HA-managed at the last synchronization.
+        stored: Guests whose claim holds a definition that this node can open.
+        oversized: This node's guests whose definition does not fit into the store.
+        old_members: Members that may run 0.2.0.
+        void: Guests that 0.2.0 has deleted, and whose record is left over.
+        records: The snapshot of the store from which the claims were read.
     """
 
     own: str
@@ -43,6 +49,11 @@ class DefinitionsState:
     refused: frozenset[str] = frozenset()
     left: frozenset[str] = frozenset()
     noted: frozenset[str] = frozenset()
+    stored: frozenset[str] = frozenset()
+    oversized: frozenset[str] = frozenset()
+    old_members: frozenset[str] = frozenset()
+    void: frozenset[str] = frozenset()
+    records: Mapping[str, str] = field(default_factory=dict, repr=False)
 
     @property
     def others(self) -> tuple[str, ...]:
@@ -52,7 +63,7 @@ class DefinitionsState:
 
 @dataclass(frozen=True)
 class WriteClaim:
-    """Write a claim, unless another member has changed it since."""
+    """Write a claim with this node's copy as its definition, unless the claim has changed since."""
 
     guest: str
     claim: OwnershipClaim
@@ -67,14 +78,6 @@ class CopyDefinition:
 
 
 @dataclass(frozen=True)
-class SendCopies:
-    """Send this node's copies to others."""
-
-    guests: tuple[str, ...]
-    nodes: tuple[str, ...]
-
-
-@dataclass(frozen=True)
 class DeleteClaim:
     """Delete the claim of a guest that no longer exists."""
 
@@ -86,13 +89,6 @@ class DeleteCopy:
     """Delete this node's copy."""
 
     guest: str
-
-
-@dataclass(frozen=True)
-class RequestCopies:
-    """Request current copies from the members, or withdraw the request."""
-
-    wanted: bool
 
 
 @dataclass(frozen=True)
@@ -138,37 +134,105 @@ SyncAction = (
 )
 
 
-def plan_sync(state: DefinitionsState) -> tuple[SyncAction, ...]:
-    """Return the actions in order. If one fails or is interrupted, the next plan continues.
+def select_copies_to_refresh(state: DefinitionsState) -> tuple[str, ...]:
+    """Return the guests whose copy this node must write from the store, before it plans."""
+    return tuple(
+        key
+        for key in sorted(state.stored)
+        if is_copy_outdated(
+            state.claims[key], state.own, state.copies.get(key), managed=key in state.managed
+        )
+    )
 
-    A new definition is first announced, then sent, and then declared the only current one.
+
+def is_copy_outdated(claim: OwnershipClaim, own: str, copy: str | None, *, managed: bool) -> bool:
+    """Return whether the claim's definition must replace the copy with this digest on `own`.
+
+    The owner's copy may be newer than the claim. A reinstalled owner gets only HA-managed guests
+    back, because any other guest that has a copy but no definition counts as deleted.
     """
-    changed = {key: select_local_digest(state, key) for key in sorted(_changed(state))}
-    mine = {*changed, *(key for key, claim in state.claims.items() if claim.node == state.own)}
-    gone = tuple(key for key in sorted(mine) if _gone(state, key))
-    kept = tuple(key for key in sorted(mine - set(gone)) if key in {*changed, *state.copies})
+    if claim.node == own:
+        return managed and copy is None
+    return copy not in claim.digests
+
+
+def plan_sync(state: DefinitionsState) -> tuple[SyncAction, ...]:
+    """Return the actions in order. If one fails or is interrupted, the next plan continues."""
+    kept = {key: select_local_digest(state, key) for key in sorted(_select_kept(state))}
+    gone = [key for key in sorted(state.claims) if _gone(state, key)]
     # A missing claim is not a request to delete: active and HA-managed guests keep their copies.
     used = state.active | state.managed | state.noted
-    unclaimed = set(state.copies) - set(state.claims) - set(changed) - used
-    asking = tuple(node for node in state.others if node in state.wanting)
-    # These start first, because starting them depends on no other member.
-    waiting = sorted(state.refused - state.active)
+    unclaimed = state.copies.keys() - state.claims.keys() - kept.keys() - used
     actions: list[SyncAction] = [DeleteLeftoverDefinition(key) for key in sorted(state.left)]
     actions += _notes(state)
-    actions += [StartGuest(key) for key in waiting if key in kept]
-    for key, digest in changed.items():
-        actions += _announce(state, key, digest)
-    if changed and state.others:
-        actions.append(SendCopies(tuple(changed), state.others))
-    actions += [declared for key in changed if (declared := _declare(state, key, changed[key]))]
-    if kept and asking:
-        actions.append(SendCopies(kept, asking))
+    # These start first, because starting them depends on no other member.
+    actions += [StartGuest(key) for key in sorted(state.refused - state.active) if key in kept]
+    actions += [
+        CopyDefinition(key, new) for key, new in kept.items() if state.copies.get(key) != new
+    ]
+    actions += _publish(state, kept)
+    if _is_deputy(state):
+        actions += _maintain_claims_of_absent_owners(state, kept)
+        actions += [DeleteClaim(key) for key in sorted(state.void - kept.keys())]
     actions += [DeleteClaim(key) for key in gone]
-    actions += [DeleteCopy(key) for key in sorted({*gone, *unclaimed} & set(state.copies))]
-    wanted = any(state.claims[key].node in state.online for key in find_stale_copies(state))
-    if wanted != (state.own in state.wanting):
-        actions.append(RequestCopies(wanted))
+    actions += [DeleteCopy(key) for key in sorted({*gone, *unclaimed})]
+    actions += _exchange_with_old_members(state, kept)
     return tuple(actions)
+
+
+def _publish(state: DefinitionsState, kept: Mapping[str, str]) -> Iterator[WriteClaim]:
+    for key, digest in kept.items():
+        claim = state.claims.get(key)
+        if (
+            claim is None
+            or claim != OwnershipClaim(state.own, (digest,))
+            or claim.mirrored != bool(state.old_members)
+            or (key not in state.stored and key not in state.oversized)
+        ):
+            yield _write_next(state, key, state.own, digest)
+
+
+def _is_deputy(state: DefinitionsState) -> bool:
+    """Return whether this node is the one member that acts for absent owners."""
+    return all(state.own < other for other in state.others)
+
+
+def _maintain_claims_of_absent_owners(
+    state: DefinitionsState, kept: Mapping[str, str]
+) -> Iterator[WriteClaim]:
+    """Seal their definitions again after a key rotation, and add or remove their mirrors."""
+    for key, claim in sorted(state.claims.items()):
+        if claim.node in state.online or key in kept or claim.digests != (state.copies.get(key),):
+            continue
+        unreadable = claim.sealed and key not in state.stored
+        if unreadable or claim.mirrored != bool(state.old_members):
+            yield _write_next(state, key, claim.node, claim.digests[0])
+
+
+def _write_next(state: DefinitionsState, key: str, owner: str, digest: str) -> WriteClaim:
+    generation = state.claims[key].generation + 1 if key in state.claims else 1
+    mirrored = bool(state.old_members)
+    return WriteClaim(key, OwnershipClaim(owner, (digest,), generation, mirrored=mirrored))
+
+
+def _exchange_with_old_members(
+    state: DefinitionsState, kept: Mapping[str, str]
+) -> Iterator[SyncAction]:
+    """Send and request copies as 0.2.0 does. This comes last, so that a failure delays nothing."""
+    wanted = bool(state.old_members) and any(
+        state.claims[key].node in state.online for key in find_stale_copies(state)
+    )
+    if wanted != (state.own in state.wanting):
+        yield RequestCopies(wanted)
+    changed = tuple(
+        key
+        for key, digest in kept.items()
+        if key not in state.claims or state.claims[key].digests != (digest,)
+    )
+    if changed and (old := tuple(node for node in state.others if node in state.old_members)):
+        yield SendCopies(changed, old)
+    if kept and (asking := tuple(node for node in state.others if node in state.wanting)):
+        yield SendCopies(tuple(kept), asking)
 
 
 def _notes(state: DefinitionsState) -> Iterator[SyncAction]:
@@ -187,11 +251,13 @@ def _notes(state: DefinitionsState) -> Iterator[SyncAction]:
 
 
 def find_stale_copies(state: DefinitionsState) -> tuple[str, ...]:
-    """Return the guests of other members for which this node has no current copy."""
+    """Return the guests of other members whose copy is outdated, and is not in the store either."""
     return tuple(
         key
         for key, claim in sorted(state.claims.items())
-        if claim.node != state.own and state.copies.get(key) not in claim.digests
+        if claim.node != state.own
+        and state.copies.get(key) not in claim.digests
+        and key not in state.stored
     )
 
 
@@ -209,7 +275,7 @@ def find_missing_definitions(state: DefinitionsState) -> tuple[str, ...]:
     return tuple(
         key
         for key, claim in sorted(state.claims.items())
-        if claim.node == state.own and key not in {*state.definitions, *state.copies}
+        if claim.node == state.own and key not in state.definitions and key not in state.copies
     )
 
 
@@ -221,21 +287,18 @@ def select_local_digest(state: DefinitionsState, key: str) -> str:
     return state.definitions.get(key) or state.copies[key]
 
 
-def _changed(state: DefinitionsState) -> Iterator[str]:
-    """Yield this node's guests whose definition the other members do not have yet."""
-    known = {*state.definitions, *state.claims, *state.noted}
-    for key in known & {*state.definitions, *state.copies}:
+def _select_kept(state: DefinitionsState) -> Iterator[str]:
+    """Yield the guests that this node owns or is about to own, and has a definition of."""
+    for key in state.definitions.keys() | state.copies.keys():
         claim = state.claims.get(key)
         if claim is None:
-            if key in state.definitions or key in state.managed:
+            if key in state.definitions or (key in state.managed and key in state.noted):
                 yield key
         elif claim.node != state.own:
             if _takes(state, key):
                 yield key
         elif not _gone(state, key):
-            digest = select_local_digest(state, key)
-            if claim.digests != (digest,) or state.copies.get(key) != digest:
-                yield key
+            yield key
 
 
 def _takes(state: DefinitionsState, key: str) -> bool:
@@ -253,29 +316,6 @@ def _gone(state: DefinitionsState, key: str) -> bool:
 
     A reinstalled node has no copies either, so its guests count as missing and not as deleted.
     """
-    used = {*state.definitions, *state.active, *state.managed, *state.noted}
-    return key in state.claims and key in state.copies and key not in used
-
-
-def _announced(state: DefinitionsState, key: str, digest: str) -> OwnershipClaim:
-    """Return the claim that is valid while a definition is being sent."""
-    claim = state.claims.get(key)
-    if claim is None:
-        return OwnershipClaim(state.own, (digest,), 1)
-    earlier = tuple(each for each in claim.digests if each != digest)
-    after = OwnershipClaim(state.own, (*earlier, digest), claim.generation)
-    return after if after == claim else replace(after, generation=claim.generation + 1)
-
-
-def _announce(state: DefinitionsState, key: str, digest: str) -> Iterator[SyncAction]:
-    after = _announced(state, key, digest)
-    if after != state.claims.get(key):
-        yield WriteClaim(key, after)
-    if state.copies.get(key) != digest:
-        yield CopyDefinition(key, digest)
-
-
-def _declare(state: DefinitionsState, key: str, digest: str) -> WriteClaim | None:
-    before = _announced(state, key, digest)
-    after = OwnershipClaim(state.own, (digest,), before.generation + 1)
-    return WriteClaim(key, after) if after != before else None
+    uses = (state.definitions, state.active, state.managed, state.noted)
+    owned = state.claims[key].node == state.own
+    return owned and key in state.copies and not any(key in each for each in uses)

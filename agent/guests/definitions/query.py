@@ -15,16 +15,20 @@ from agent.guest_model.container import ContainerConfig
 from agent.guest_model.document import InvalidDefinitionError
 from agent.guest_model.vm import Vm
 from agent.guests.containers.model import LXC_DIR as LXC
+from agent.guests.definitions.limits import select_fitting
+from agent.guests.definitions.mixed_versions import find_old_members, parse_copy_requests
 from agent.guests.definitions.model import (
+    CLAIMS,
     SUFFIXES,
+    OwnershipClaim,
     definition_copy_path,
     hash_definition,
     make_guest_key,
     parse_claims,
-    parse_copy_requests,
     parse_guest_key,
 )
 from agent.guests.definitions.plan import DefinitionsState
+from agent.guests.definitions.sealing import DefinitionCipher
 from agent.node import hypervisor
 
 # libvirt stores persistent definitions here.
@@ -66,6 +70,17 @@ def read_local_definitions(
     return found | {name: path.read_text() for name, path in containers.items()}
 
 
+def read_local_definition(key: str) -> str | None:
+    """Return the text of one local definition, in the form that members share."""
+    kind, name = parse_guest_key(key)
+    try:
+        if kind == "vm":
+            return _keeping_tpm((LIBVIRT_DEFINITIONS_DIR / f"{name}.xml").read_text())
+        return (LXC / name / "config").read_text()
+    except FileNotFoundError:
+        return None
+
+
 def _keeping_tpm(xml: str) -> str:
     """Pacemaker starts a copy as a transient domain, whose TPM state libvirt would delete."""
     with suppress(InvalidDefinitionError):
@@ -77,6 +92,31 @@ def read_copy_digests(folder: Path = COPIES) -> dict[str, str]:
     """Return the digest of every copy, by guest key."""
     paths = [path for suffix in SUFFIXES.values() for path in folder.glob(f"*{suffix}")]
     return {path.stem: hash_definition(path.read_text()) for path in paths if path.name[0] != "."}
+
+
+def read_copy_digest(key: str) -> str | None:
+    """Return the digest of one copy, if this node has it."""
+    try:
+        return hash_definition(definition_copy_path(key).read_text())
+    except FileNotFoundError:
+        return None
+
+
+def select_stored(claims: Mapping[str, OwnershipClaim]) -> frozenset[str]:
+    """Return the guests whose claim holds a definition that this node can open."""
+    cipher = DefinitionCipher()
+    return frozenset(key for key, claim in claims.items() if cipher.can_open(key, claim))
+
+
+def select_oversized(own: str, claims: Mapping[str, OwnershipClaim]) -> frozenset[str]:
+    """Return this node's guests whose claim has no definition, and has no room for the copy."""
+    cipher = DefinitionCipher()
+    sealed = {
+        key: cipher.seal(key, definition_copy_path(key).read_text())
+        for key, claim in claims.items()
+        if claim.node == own and not claim.sealed and definition_copy_path(key).exists()
+    }
+    return frozenset(sealed.keys() - select_fitting(sealed, claims))
 
 
 def list_ha_guests(folder: Path = COPIES) -> frozenset[str]:
@@ -157,21 +197,29 @@ def read_definitions_state(refused: Path, folder: Path = COPIES) -> DefinitionsS
     left = list_leftover_definitions(defined, by_pacemaker)
     defined = {name: text for name, text in defined.items() if name not in left}
     active = read_active_guests([*defined, *claimed])
+    running = frozenset(name for name, runs in active.items() if runs)
+    own, members = local_node_name(), frozenset(node.name for node in made.nodes)
+    waiting = frozenset(path.name for path in refused.glob("*"))
     return DefinitionsState(
-        own=local_node_name(),
-        members=frozenset(node.name for node in made.nodes),
+        own=own,
+        members=members,
         online=frozenset(view.online),
         definitions={name: hash_definition(text) for name, text in defined.items()},
         copies=copied,
         claims=claimed,
-        same=_same(defined, copied, folder),
+        same=_same(defined, running & copied.keys(), folder),
         active=frozenset(active),
-        running=frozenset(name for name, runs in active.items() if runs),
+        running=running,
         managed=by_pacemaker,
         wanting=parse_copy_requests(texts),
         left=left,
         noted=list_ha_markers(),
-        refused=frozenset(path.name for path in refused.glob("*")) & list_autostart_guests(),
+        refused=waiting and waiting & list_autostart_guests(),
+        stored=select_stored(claimed),
+        oversized=select_oversized(own, claimed),
+        old_members=find_old_members(texts, members),
+        void=frozenset(CLAIMS.read_all(texts).keys() - claimed.keys()),
+        records=texts,
     )
 
 
@@ -188,8 +236,8 @@ def list_autostart_guests(
     return frozenset([*machines, *containers])
 
 
-def _same(defined: Mapping[str, str], copied: Mapping[str, str], folder: Path) -> frozenset[str]:
-    both = defined.keys() & copied.keys()
+def _same(defined: Mapping[str, str], copied: Iterable[str], folder: Path) -> frozenset[str]:
+    both = defined.keys() & copied
     return frozenset(
         name
         for name in both

@@ -7,6 +7,7 @@ from pydantic import BaseModel, ConfigDict
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.errors import CommandFailed, CommandTimeout
 from agent.guests.definitions import plan, query
+from agent.guests.definitions.limits import LIMITS
 from agent.guests.definitions.model import format_guest_key, parse_claims
 from agent.guests.definitions.plan import DefinitionsState
 
@@ -16,9 +17,10 @@ class DefinitionsReport(BaseModel):
 
     Attributes:
         known: The number of guests in the cluster.
-        stale: Guests that cannot start here, because this node has no current copy.
+        stale: Guests that cannot start here, because this node cannot get a current copy.
         elsewhere: Guests that are defined here but owned by another member.
         missing: Guests that this node owns but has no definition of.
+        oversized: Guests of this node whose definition does not fit into the cluster store.
     """
 
     model_config = ConfigDict(frozen=True, extra="forbid")
@@ -27,6 +29,7 @@ class DefinitionsReport(BaseModel):
     stale: tuple[str, ...] = ()
     elsewhere: tuple[str, ...] = ()
     missing: tuple[str, ...] = ()
+    oversized: tuple[str, ...] = ()
 
 
 def read_definitions_report(own: str) -> DefinitionsReport:
@@ -39,8 +42,11 @@ def read_definitions_report(own: str) -> DefinitionsReport:
         return DefinitionsReport()
     defined = dict.fromkeys(query.exclude_ha_container_configs(found, managed), "")
     everyone = frozenset(claim.node for claim in claimed.values())
+    stored, oversized = query.select_stored(claimed), query.select_oversized(own, claimed)
     return build_definitions_report(
-        DefinitionsState(own, everyone, everyone, defined, copies, claimed)
+        DefinitionsState(
+            own, everyone, everyone, defined, copies, claimed, stored=stored, oversized=oversized
+        )
     )
 
 
@@ -55,6 +61,7 @@ def build_definitions_report(state: DefinitionsState) -> DefinitionsReport:
         stale=titles(plan.find_stale_copies(state)),
         elsewhere=titles(plan.find_ownership_conflicts(state)),
         missing=titles(plan.find_missing_definitions(state)),
+        oversized=titles(tuple(sorted(state.oversized))),
     )
 
 
@@ -63,4 +70,8 @@ def format_definitions_report(found: DefinitionsReport) -> list[str]:
     said = [f"{each}: the copy here is stale, so it does not start here" for each in found.stale]
     said += [f"{each}: defined here, and belongs to another member" for each in found.elsewhere]
     said += [f"{each}: belongs to this node and is not defined here" for each in found.missing]
+    said += [
+        f"{each}: starts on no other member, because the cluster stores at most {LIMITS}"
+        for each in found.oversized
+    ]
     return said

@@ -17,8 +17,9 @@ from agent.core.lock import file_lock
 from agent.guest_model import firmware
 from agent.guest_model.live import copy_disks_from_running_vm
 from agent.guest_model.vm import Vm
-from agent.guests.definitions import archive, firmware_sharing
+from agent.guests.definitions import firmware_sharing, query
 from agent.guests.definitions.bundles import list_bundles
+from agent.guests.definitions.copies import write_copy
 from agent.guests.definitions.firmware_state import FirmwareState
 from agent.guests.definitions.model import (
     definition_copy_path,
@@ -45,7 +46,7 @@ def save_and_sync_ha_vm_state(state: DefinitionsState, shared: RecordStore) -> b
     machines = {name for name in state.managed | state.noted if parse_guest_key(name)[0] == "vm"}
     if not machines and not list_bundles():
         return False
-    texts, changed = shared.texts(), False
+    texts, changed = state.records, False
     for name in sorted(machines & state.copies.keys()):
         try:
             changed |= save_vm_definition_and_firmware(name, state, texts)
@@ -83,10 +84,22 @@ def save_vm_definition_and_firmware(
             firmware_sharing.parse_announced_version(texts, name),
             lambda: hypervisor.list_active_vms().get(stored.name, False),
         )
+    return name not in state.definitions and _record_disks(name, stored.name)
+
+
+def _record_disks(name: str, domain: str) -> bool:
+    """Query libvirt only if its status file or the copy has changed since the last query."""
+    memo, status = WATCH_LIST_DIR / f"{name}.read", LIBVIRT_STATUS / f"{domain}.xml"
     # Read under the lock, so that an older state is never written after a newer one.
     with file_lock(WATCH_LIST_DIR / f"{name}.lock"):
-        xml = None if name in state.definitions else hypervisor.read_definition(stored.name)
-        return xml is not None and _replace_copy(name, Vm(xml))
+        stamps = query.read_inodes_and_mtimes((status, definition_copy_path(name)))
+        if all(stamps) and memo.exists() and memo.read_text() == str(stamps):
+            return False
+        if (xml := hypervisor.read_definition(domain)) is None:
+            return False
+        changed = _replace_copy(name, Vm(xml))
+        write_atomically(memo, str(stamps))
+        return changed
 
 
 def save_stopped_vm_state(stopped: Vm, own: str) -> None:
@@ -123,6 +136,5 @@ def _replace_copy(name: str, running: Vm | None) -> bool:
     log.info(
         "the definition of %s now has its current disks and keeps its TPM", format_guest_key(name)
     )
-    archive.archive_definition(path)
-    write_atomically(path, after.xml, mode=0o600)
+    write_copy(path, after.xml)
     return True

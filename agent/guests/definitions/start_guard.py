@@ -22,23 +22,25 @@ from agent.core.files import write_atomically
 from agent.core.wait import Backoff, retry_with_backoff
 from agent.guest_model.vm import Vm
 from agent.guests.definitions import query
+from agent.guests.definitions.claims import write_claim
+from agent.guests.definitions.copies import refresh_copy
 from agent.guests.definitions.model import (
     GuestKind,
     OwnershipClaim,
     definition_copy_path,
-    format_claim_name,
     format_guest_key,
     hash_definition,
     make_guest_key,
     parse_claims,
-    select_claim_names,
 )
+from agent.guests.definitions.plan import is_copy_outdated
 from agent.guests.definitions.replication_outcomes import apply_latest_outcome
 from agent.guests.definitions.replication_records import (
     parse_replication_jobs,
     plan_divergence_record,
     select_divergence_record,
 )
+from agent.guests.definitions.sealing import DefinitionCipher
 from agent.guests.definitions.takeover import prepare_firmware_for_start
 
 # A file for each guest whose start was refused because the cluster had no quorum.
@@ -55,7 +57,7 @@ class StartRequest:
 
     Attributes:
         definition: The digest of the local definition, if there is one.
-        copy: The digest of this node's copy, if there is one.
+        copy: The digest of this node's copy, if there is one, from before any refresh.
         managed: Whether Pacemaker starts the guest from the copies.
     """
 
@@ -87,7 +89,8 @@ def check_takeover(asked: StartRequest) -> None:
     if (asked.definition or asked.copy) not in asked.claim.digests:
         raise SlipwayError(
             f"the definition of {what} on {asked.own} is stale",
-            hint=f"{owner} has changed it since; current copies arrive when {owner} is online",
+            hint=f"{owner} has changed it since; start it again from the current copy. If "
+            "`slipway cluster status` lists the copy as stale, bring that node online first",
         )
 
 
@@ -125,7 +128,7 @@ def authorize_start(
     if not local_daemons.is_cluster_configured():
         return
     guest, own = make_guest_key(kind, name), local_node_name()
-    texts = _texts(shared)
+    copy, texts = query.read_copy_digest(guest), _texts(shared)
     if texts is None:
         write_atomically(REFUSED_START_DIR / guest, "")
         raise SlipwayError(
@@ -142,8 +145,11 @@ def authorize_start(
     managed = query.list_ha_guests()
     if source is not None:
         check_ha_container_start(guest, source, managed)
+    # libvirt or LXC may have read the outdated copy already, so only the next start profits.
+    if is_copy_outdated(claim, own, copy, managed=guest in managed):
+        refresh_copy(guest, claim, copy, DefinitionCipher())
     if claim.node != own:
-        _take_over(guest, claim, managed, texts, shared)
+        _take_over(guest, claim, copy, managed, texts, shared)
     elif guest in managed:
         _prepare(guest, claim, texts)
 
@@ -157,20 +163,23 @@ def _prepare(guest: str, claim: OwnershipClaim, texts: Mapping[str, str]) -> Non
 def _take_over(
     guest: str,
     claim: OwnershipClaim,
+    copy: str | None,
     managed: Collection[str],
     texts: Mapping[str, str],
     shared: RecordStore,
 ) -> None:
     own = local_node_name()
     made = corosync_conf.read_corosync_conf()
-    text = query.exclude_ha_container_configs(query.read_local_definitions(), managed).get(guest)
+    text = query.read_local_definition(guest)
+    if text is not None:
+        text = query.exclude_ha_container_configs({guest: text}, managed).get(guest)
     asked = StartRequest(
         own=own,
         guest=guest,
         claim=claim,
         members=[node.name for node in made.nodes] if made else [],
         definition=None if text is None else hash_definition(text),
-        copy=query.read_copy_digests().get(guest),
+        copy=copy,
         managed=guest in managed,
     )
     check_takeover(asked)
@@ -196,18 +205,8 @@ def transfer_claim(kind: GuestKind, name: str, node: str, shared: RecordStore = 
         if claim.node == own:
             write_claim(shared, guest, OwnershipClaim(node, claim.digests, claim.generation + 1))
 
-    # A new definition may be announced at the same moment, or the other member may claim it first.
+    # A new definition may be written at the same moment, or the other member may claim it first.
     retry_with_backoff(attempt, TransientError, lambda _error, _wait: None, TRANSFER_RETRIES)
-
-
-def write_claim(shared: RecordStore, guest: str, claim: OwnershipClaim) -> None:
-    """Write a claim. Raises Retry when another member has changed it since."""
-    if not shared.create(format_claim_name(guest, claim.generation), str(claim)):
-        raise TransientError(
-            f"another member has just changed the claim of {format_guest_key(guest)}"
-        )
-    for text in select_claim_names(shared.texts(), guest, below=claim.generation):
-        shared.delete(text)
 
 
 def _texts(shared: RecordStore) -> Mapping[str, str] | None:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import logging
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from itertools import groupby
 from pathlib import Path
 
 from agent.cluster.names import local_node_name
@@ -11,6 +13,7 @@ from agent.cluster.network import csync2
 from agent.cluster.network.csync2 import COPIES
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.store.backend import RecordStore
+from agent.cluster.store.registry import COPY_REQUESTS
 from agent.core.errors import TransientError
 from agent.core.files import write_atomically
 from agent.core.process import run
@@ -19,36 +22,51 @@ from agent.guest_model.vm import Vm
 from agent.guests.containers.model import CONFIG_FILE, container_dir
 from agent.guests.definitions import archive, query, running
 from agent.guests.definitions.archive import archive_definition
+from agent.guests.definitions.claims import ClaimConflictError, commit_claims
+from agent.guests.definitions.copies import refresh_copy, write_copy
 from agent.guests.definitions.firmware_state import FirmwareState
+from agent.guests.definitions.limits import LIMITS, select_fitting
+from agent.guests.definitions.mixed_versions import RequestCopies, SendCopies, declare_upgraded
 from agent.guests.definitions.model import (
-    COPY_REQUEST_PREFIX,
+    OwnershipClaim,
     definition_copy_path,
     format_guest_key,
     hash_definition,
+    parse_claims,
     parse_guest_key,
-    select_claim_names,
 )
 from agent.guests.definitions.plan import (
     CopyDefinition,
     DefineFromCopy,
+    DefinitionsState,
     DeleteClaim,
     DeleteCopy,
     DeleteLeftoverDefinition,
-    RequestCopies,
-    SendCopies,
     SetHaMarker,
     StartGuest,
     SyncAction,
     WriteClaim,
     plan_sync,
+    select_copies_to_refresh,
 )
-from agent.guests.definitions.start_guard import REFUSED_START_DIR, write_claim
+from agent.guests.definitions.sealing import DefinitionCipher
+from agent.guests.definitions.start_guard import REFUSED_START_DIR
 from agent.node import hypervisor
 
 START_SECONDS = 300
-# A changed definition takes two rounds, and other members may request copies meanwhile.
+# A changed definition takes two rounds, and others may change meanwhile.
 MAX_ROUNDS = 20
+# The watched paths as the last round found them. If they differ when slipway-guests.service has
+# ended, usr/lib/slipway/recheck-guests starts it again.
+STAMPS_FILE = Path("/run/slipway/guests-stamps")
 log = logging.getLogger(__name__)
+
+
+class DefinitionChangedError(TransientError):
+    """A definition or copy has changed since the plan was made."""
+
+    def __init__(self, key: str) -> None:
+        super().__init__(f"{format_guest_key(key)} has changed meanwhile")
 
 
 @dataclass(frozen=True)
@@ -69,32 +87,37 @@ class SyncExecutor:
     noted: Path = query.HA_MARKER_DIR
     earlier: Path = archive.ARCHIVE_DIR
 
+    def run(self, actions: Iterable[SyncAction], seen: Mapping[str, str]) -> None:
+        """Execute a plan that was made from the snapshot `seen`. Claims are written in batches."""
+        for _, group in groupby(actions, type):
+            batch = list(group)
+            if changes := [each for each in batch if isinstance(each, WriteClaim | DeleteClaim)]:
+                self._commit(changes, seen)
+            else:
+                for action in batch:
+                    self.do(action)
+
     def do(self, action: SyncAction) -> None:
         """Execute one action. Raises SlipwayError, OSError, and Retry after a concurrent change."""
         match action:
-            case WriteClaim(guest=name, claim=claim):
-                write_claim(self.shared, name, claim)
-            case CopyDefinition(guest=name, digest=announced):
-                text = query.read_local_definitions().get(name, "")
-                if hash_definition(text) != announced:
-                    raise TransientError(f"{format_guest_key(name)} has changed meanwhile")
-                archive_definition(definition_copy_path(name, self.folder), self.earlier)
-                write_atomically(definition_copy_path(name, self.folder), text, mode=0o600)
+            case WriteClaim() | DeleteClaim():
+                self._commit([action], self.shared.texts())
+            case CopyDefinition(guest=name, digest=planned):
+                text = query.read_local_definition(name) or ""
+                if hash_definition(text) != planned:
+                    raise DefinitionChangedError(name)
+                write_copy(definition_copy_path(name, self.folder), text, self.earlier)
             case SendCopies(guests=names, nodes=nodes):
                 csync2.send_files(
                     self.own, [definition_copy_path(name, self.folder) for name in names], nodes
                 )
-            case DeleteClaim(guest=name):
-                log.info("%s no longer exists", format_guest_key(name))
-                for text in select_claim_names(self.shared.texts(), name):
-                    self.shared.delete(text)
             case DeleteCopy(guest=name):
                 archive_definition(definition_copy_path(name, self.folder), self.earlier)
                 definition_copy_path(name, self.folder).unlink(missing_ok=True)
             case RequestCopies(wanted=True):
-                self.shared.replace(COPY_REQUEST_PREFIX + self.own, "yes")
+                COPY_REQUESTS[self.own].write(self.shared, True)
             case RequestCopies():
-                self.shared.delete(COPY_REQUEST_PREFIX + self.own)
+                COPY_REQUESTS[self.own].delete(self.shared)
             case SetHaMarker(guest=name, managed=True):
                 write_atomically(self.noted / name, "")
             case SetHaMarker(guest=name):
@@ -107,6 +130,35 @@ class SyncExecutor:
                 (query.LIBVIRT_DEFINITIONS_DIR / f"{parse_guest_key(name)[1]}.xml").unlink(
                     missing_ok=True
                 )
+
+    def _commit(self, actions: Sequence[WriteClaim | DeleteClaim], seen: Mapping[str, str]) -> None:
+        written = {each.guest: each.claim for each in actions if isinstance(each, WriteClaim)}
+        deleted = [each.guest for each in actions if isinstance(each, DeleteClaim)]
+        for key in deleted:
+            log.info("%s no longer exists", format_guest_key(key))
+        changes = {**self._attach_definitions(written, seen), **dict.fromkeys(deleted)}
+        commit_claims(self.shared, seen, changes)
+
+    def _attach_definitions(
+        self, claims: Mapping[str, OwnershipClaim], seen: Mapping[str, str]
+    ) -> dict[str, OwnershipClaim]:
+        """A claim whose definition does not fit is written without it, so old copies get stale."""
+        cipher, before, sealed = DefinitionCipher(), parse_claims(seen), {}
+        for key, claim in claims.items():
+            if key in before and claim.generation <= before[key].generation:
+                raise ClaimConflictError([key])
+            path = definition_copy_path(key, self.folder)
+            if path.exists() and claim.digests == (hash_definition(text := path.read_text()),):
+                sealed[key] = cipher.seal(key, text)
+            elif path.exists() and len(claim.digests) == 1:
+                raise DefinitionChangedError(key)
+        fitting = select_fitting(sealed, before)
+        for key in sealed.keys() - fitting:
+            log.error("%s does not fit into the cluster store: %s", format_guest_key(key), LIMITS)
+        return {
+            key: replace(claim, sealed=sealed[key] if key in fitting else "")
+            for key, claim in claims.items()
+        }
 
     def _hand_back(self, name: str) -> None:
         kind, plain = parse_guest_key(name)
@@ -140,16 +192,49 @@ def sync_definitions() -> None:
     """
     executor = SyncExecutor(local_node_name(), Cib())
     for _ in range(MAX_ROUNDS):
-        before = query.read_inodes_and_mtimes(query.WATCHED_PATHS)
+        before = _record_stamps()
         state = query.read_definitions_state(REFUSED_START_DIR)
         if state is None:
             raise TransientError("this node is in no cluster with quorum")
-        if running.save_and_sync_ha_vm_state(state, executor.shared):
+        if state.own in state.old_members and declare_upgraded(state.own, executor.shared):
             continue
+        state = _update_copies(state, executor.shared)
         actions = plan_sync(state)
         if not actions and query.read_inodes_and_mtimes(query.WATCHED_PATHS) == before:
             archive.delete_expired_definitions()
             return
-        for action in actions:
-            executor.do(action)
+        try:
+            executor.run(actions, state.records)
+        except (ClaimConflictError, DefinitionChangedError) as error:
+            log.info("%s", error.message)
     raise TransientError("guest definitions keep changing during synchronization")
+
+
+def _record_stamps() -> tuple[tuple[int, int] | None, ...]:
+    stamps = query.read_inodes_and_mtimes(query.WATCHED_PATHS)
+    lines = (
+        f"{f'{stamp[0]}:{stamp[1]}' if stamp else 'none'} {path}\n"
+        for stamp, path in zip(stamps, query.WATCHED_PATHS, strict=True)
+    )
+    write_atomically(STAMPS_FILE, "".join(lines))
+    return stamps
+
+
+def _update_copies(state: DefinitionsState, shared: RecordStore) -> DefinitionsState:
+    """Write outdated copies from the store, and then record what running VMs have changed.
+
+    In this order, a node that takes a VM over builds on the VM's newest definition.
+    """
+    cipher, outdated = DefinitionCipher(), select_copies_to_refresh(state)
+    for key in outdated:
+        refresh_copy(key, state.claims[key], state.copies.get(key), cipher)
+    if outdated:
+        state = _reread_copies(state)
+    return _reread_copies(state) if running.save_and_sync_ha_vm_state(state, shared) else state
+
+
+def _reread_copies(state: DefinitionsState) -> DefinitionsState:
+    # A copy that csync2 has delivered since the claims were read must not count as unclaimed.
+    known = state.copies.keys() | state.claims.keys()
+    copies = {key: digest for key, digest in query.read_copy_digests().items() if key in known}
+    return replace(state, copies=copies)

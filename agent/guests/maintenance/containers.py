@@ -23,6 +23,7 @@ from agent.core.wait import wait_until
 from agent.guests import shutdown
 from agent.guests.containers.model import CONFIG_FILE, container_dir
 from agent.guests.containers.plan import METADATA_FILE
+from agent.guests.definitions.claims import write_claim
 from agent.guests.definitions.model import (
     OwnershipClaim,
     definition_copy_path,
@@ -32,7 +33,6 @@ from agent.guests.definitions.model import (
     parse_guest_key,
 )
 from agent.guests.definitions.replication_outcomes import read_latest_outcome
-from agent.guests.definitions.start_guard import write_claim
 from agent.guests.replication.operations import run_final_replication, run_job
 
 HANDOVER_TIMEOUT_SECONDS = 300.0

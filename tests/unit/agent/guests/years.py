@@ -96,12 +96,17 @@ class Years(World):
             "read_corosync_conf",
             lambda: SimpleNamespace(nodes=self.members(members)),
         )
-        for name in ("texts", "create", "replace", "delete"):
+        for name in ("texts", "commit", "create", "replace", "delete"):
             patch.setattr(Cib, name, staticmethod(getattr(self.cib, name)))
         patch.setattr(
             query, "read_local_definitions", lambda: dict(self.nodes[self.here].definitions)
         )
         patch.setattr(query, "read_copy_digests", lambda: dict(self.nodes[self.here].copies))
+        patch.setattr(
+            query, "read_local_definition", lambda key: self.nodes[self.here].definitions.get(key)
+        )
+        patch.setattr(query, "read_copy_digest", lambda key: self.nodes[self.here].copies.get(key))
+        patch.setattr(start_guard, "refresh_copy", lambda *_: None)
         patch.setattr(start_guard, "hash_definition", str)
         patch.setattr(start_guard, "write_atomically", lambda *_: None)
         patch.setattr(hypervisor, "list_domain_definitions", self.machines)

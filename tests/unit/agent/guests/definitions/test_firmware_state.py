@@ -15,6 +15,7 @@ from agent.guest_model.vm import Vm
 from agent.guests.definitions import (
     archive,
     bundles,
+    copies,
     firmware_sharing,
     firmware_state,
     query,
@@ -165,7 +166,7 @@ def test_a_vm_that_ran_during_the_upgrade_keeps_its_tpm_at_its_first_stop(fresh,
     copy = fresh.folder / "copy.xml"
     copy.write_text(VM.xml)
     monkeypatch.setattr(running, "definition_copy_path", lambda _key: copy)
-    monkeypatch.setattr(archive, "archive_definition", lambda _path: None)
+    monkeypatch.setattr(copies, "archive_definition", lambda *_: None)
     query.HA_MARKER_DIR.mkdir()
     (query.HA_MARKER_DIR / KEY).touch()
     running.save_stopped_vm_state(Vm(VM.xml.replace("windows11.qcow2", "overlay")), "a")
@@ -179,7 +180,7 @@ def test_a_failed_start_leaves_the_copy_from_a_lost_old_node_current(fresh, monk
     copy = fresh.folder / "copy.xml"
     copy.write_text(VM.xml)
     monkeypatch.setattr(running, "definition_copy_path", lambda _key: copy)
-    monkeypatch.setattr(archive, "archive_definition", lambda _path: None)
+    monkeypatch.setattr(copies, "archive_definition", lambda *_: None)
     # libvirt also calls its release hook after a start that failed.
     running.save_stopped_vm_state(VM, fresh["b"].name)
     assert VM.with_persistent_tpm() != VM and copy.read_text() == VM.xml

@@ -15,17 +15,16 @@ from agent.cluster.network.csync2 import COPIES
 from agent.core.errors import SlipwayError
 from agent.guests.definitions import query, report
 from agent.guests.definitions.model import (
+    CLAIMS,
     GuestKind,
     OwnershipClaim,
     check_name,
     definition_copy_path,
-    format_claim_name,
     format_guest_key,
     hash_definition,
     make_guest_key,
     parse_claims,
     parse_guest_key,
-    select_claim_names,
 )
 from agent.guests.definitions.plan import DefinitionsState
 from installer.plan.storage.btrfs import GUESTS_DIR
@@ -40,7 +39,8 @@ def test_every_name_has_a_key_of_its_own(kind: GuestKind, name: str) -> None:
     # It is an XML ID and a file name, and splits from its generation.
     assert re.fullmatch(r"[A-Za-z][A-Za-z0-9._-]*", made) and "__" not in made
     claim = OwnershipClaim("node1", (hash_definition(name),), 7)
-    assert parse_claims({format_claim_name(made, 7): str(claim)}) == {made: claim}
+    assert parse_claims({f"guest-{made}__7": str(claim)}) == {made: claim}
+    assert parse_claims({f"guest-{made}": CLAIMS.codec.format(claim)}) == {made: claim}
 
 
 def test_common_names_stay_readable() -> None:
@@ -54,11 +54,9 @@ def test_the_highest_generation_counts_and_damaged_texts_do_not() -> None:
     one, two = OwnershipClaim("node1", ("1" * 64,), 9), OwnershipClaim(
         "node2", ("2" * 64, "3" * 64), 10
     )
-    texts = {format_claim_name("vm-web", each.generation): str(each) for each in (two, one)}
+    texts = {f"guest-vm-web__{each.generation}": str(each) for each in (two, one)}
     texts |= {"guest-vm-web__11": "rubbish", "guest-vm-mail": str(one), "rotation": "3"}
     assert parse_claims(texts) == {"vm-web": two} and parse_claims(texts)["vm-web"].generation == 10
-    assert select_claim_names(texts, "vm-web", below=10) == ("guest-vm-web__9",)
-    assert len(select_claim_names(texts, "vm-web")) == 3
 
 
 DOMAIN = "<domain type='kvm'><name>web</name><uuid>{}</uuid><memory>{}</memory></domain>"

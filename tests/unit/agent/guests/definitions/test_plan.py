@@ -10,11 +10,11 @@ from hypothesis import strategies as st
 
 from agent.core.errors import TransientError
 from agent.guests.definitions import plan as module
+from agent.guests.definitions.claims import write_claim
 from agent.guests.definitions.model import OwnershipClaim, parse_claims
 from agent.guests.definitions.plan import (
     CopyDefinition,
     DeleteLeftoverDefinition,
-    SendCopies,
     WriteClaim,
     plan_sync,
 )
@@ -39,15 +39,13 @@ def claim(world: World) -> OwnershipClaim:
 def test_a_new_guest_reaches_every_member(world: World) -> None:
     assert claim(world) == OwnershipClaim("node1", (ONE,))
     assert [node.copies for node in world.nodes.values()] == [{WEB: ONE}] * 3
-    assert len(world.cib.texts()) == 1
+    assert world.guest_records() == {"guest-vm-web"}
 
 
-def test_a_change_is_announced_sent_and_declared_in_this_order(world: World) -> None:
+def test_a_change_is_one_write(world: World) -> None:
     world.nodes["node1"].definitions[WEB] = TWO
     assert plan_sync(world.state("node1")) == (
-        WriteClaim(WEB, OwnershipClaim("node1", (ONE, TWO))),
         CopyDefinition(WEB, TWO),
-        SendCopies((WEB,), ("node2", "node3")),
         WriteClaim(WEB, OwnershipClaim("node1", (TWO,))),
     )
 
@@ -70,7 +68,7 @@ def test_while_a_definition_changes_every_copy_stays_good(steps: list[tuple[str,
     assert claim(world).digests == (world.nodes["node1"].definitions[WEB],)
 
 
-def test_a_member_that_was_off_asks_and_gets_current_copies(world: World) -> None:
+def test_a_member_that_was_off_gets_current_copies(world: World) -> None:
     world.nodes["node3"].online = False
     world.nodes["node1"].definitions[WEB] = TWO
     world.settle()
@@ -78,20 +76,39 @@ def test_a_member_that_was_off_asks_and_gets_current_copies(world: World) -> Non
     world.nodes["node3"].online = True
     assert world.stale() == {"node3": (WEB,)}
     world.settle()
-    assert not world.stale() and set(world.cib.texts()) == {"guest-vm-web__3"}
+    assert not world.stale() and world.guest_records() == {"guest-vm-web"}
 
 
-def test_nobody_asks_for_what_a_member_that_is_off_has(world: World) -> None:
+def test_a_copy_is_written_although_its_owner_is_off(world: World) -> None:
     world.nodes["node3"].copies.clear()
     world.nodes["node1"].online = False
+    assert not module.find_stale_copies(world.state("node3")), "a change in flight is no problem"
+    world.settle()
+    assert world.nodes["node3"].copies == {WEB: ONE}
+
+
+@pytest.mark.parametrize("owner_is_online", [True, False])
+def test_definitions_are_sealed_again_after_a_key_rotation(world, owner_is_online):
+    world.nodes["node1"].online, world.key = owner_is_online, "second"
+    world.nodes["node3"].copies[WEB] = TWO
+    assert module.find_stale_copies(world.state("node3")) == (WEB,)
     assert plan_sync(world.state("node3")) == ()
-    assert world.stale() == {"node3": (WEB,)}
+    world.settle()
+    assert claim(world) == OwnershipClaim("node1", (ONE,)) and claim(world).sealed == "second"
+    assert not world.stale()
+
+
+def test_an_outdated_copy_is_never_sealed_for_an_absent_owner(world):
+    world.nodes["node1"].online, world.key = False, "second"
+    world.nodes["node2"].copies[WEB] = TWO
+    world.settle()
+    assert claim(world).digests == (ONE,) and claim(world).sealed == "first"
 
 
 def test_a_guest_that_is_undefined_is_forgotten_everywhere(world: World) -> None:
     del world.nodes["node1"].definitions[WEB]
     world.settle()
-    assert world.cib.texts() == {}
+    assert not world.guest_records()
     assert all(not node.copies for node in world.nodes.values())
 
 
@@ -129,8 +146,23 @@ def test_pcs_takes_a_guest_out_of_ha_and_not_out_of_the_world(under_ha: World) -
     assert not any(node.copies for node in under_ha.nodes.values())
 
 
+def test_a_reinstalled_owner_gets_its_ha_guest_back(under_ha):
+    under_ha.nodes["node1"].copies.clear()
+    under_ha.nodes["node1"].noted.clear()
+    under_ha.settle()
+    assert under_ha.nodes["node1"].copies == {WEB: ONE}
+
+
+def test_a_node_takes_a_guest_over_with_the_newest_definition(under_ha):
+    under_ha.nodes["node1"].copies[WEB] = TWO
+    under_ha.run("node1")
+    under_ha.nodes["node2"].active.add(WEB)
+    under_ha.settle()
+    assert claim(under_ha) == OwnershipClaim("node2", (TWO,))
+
+
 def test_records_that_are_lost_cost_no_guest_under_ha(under_ha: World) -> None:
-    for text in list(under_ha.cib.texts()):
+    for text in under_ha.guest_records():
         under_ha.cib.delete(text)
     under_ha.settle()
     assert claim(under_ha) == OwnershipClaim("node1", (ONE,))
@@ -216,7 +248,7 @@ def test_a_guest_that_could_not_start_with_the_node_is_started(world: World) -> 
 def test_two_that_take_a_guest_at_once(world: World) -> None:
     """One is told that it was too late."""
     after = OwnershipClaim("node2", (ONE,), claim(world).generation + 1)
-    world.do("node2", WriteClaim(WEB, after))
+    write_claim(world.cib, WEB, after)
     with pytest.raises(TransientError, match="another member"):
-        world.do("node3", WriteClaim(WEB, OwnershipClaim("node3", (ONE,), after.generation)))
-    assert claim(world).node == "node2"
+        write_claim(world.cib, WEB, OwnershipClaim("node3", (ONE,), after.generation))
+    assert (claim(world).node, claim(world).sealed) == ("node2", world.key)

@@ -48,6 +48,19 @@ def test_the_copy_gets_the_overlay_of_an_external_snapshot(monkeypatch):
     assert (running.WATCH_LIST_DIR / "vm-db").read_text() == "/run/libvirt/qemu/db.xml\n"
 
 
+def test_libvirt_is_queried_only_for_a_vm_that_has_changed(monkeypatch):
+    xml, queried = DOMAIN.format("/nas/db.qcow2"), []
+    monkeypatch.setattr(
+        running.hypervisor, "read_definition", lambda name: queried.append(name) or xml
+    )
+    write_atomically(definition_copy_path("vm-db"), xml)
+    for expected in (1, 2):
+        write_atomically(running.LIBVIRT_STATUS / "db.xml", str(expected))
+        for _ in range(3):
+            running.save_and_sync_ha_vm_state(state("vm-db", runs=True), Memory())
+        assert len(queried) == expected
+
+
 @pytest.mark.parametrize(("owner", "changed"), [("node1", True), ("node2", False)])
 def test_the_owner_makes_a_copy_of_an_earlier_release_keep_its_tpm(owner, changed):
     write_atomically(definition_copy_path("vm-windows11"), VMS["windows11"].xml)

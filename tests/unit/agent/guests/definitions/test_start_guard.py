@@ -117,13 +117,13 @@ def test_a_guest_is_given_while_others_tell_of_it(refused: Path, faster: str) ->
     """Its definition changes as it moves, and the member that it reaches may see it first."""
 
     class Busy(Memory):
-        def create(self, name: str, text: str) -> bool:
-            if text.startswith("node2") and len(self.kept) == 1:
-                super().create(name, str(OwnershipClaim(faster, ("2" * 64,))))
-            return super().create(name, text)
+        def commit(self, changes, conditions=()):
+            if ":1:" in self.kept["guest-vm-web"]:
+                self.kept["guest-vm-web"] = f"{faster}:2:{TWO}::"
+            return super().commit(changes, conditions)
 
     shared = Busy()
-    start_guard.write_claim(shared, "vm-web", OwnershipClaim("node1", ("1" * 64,)))
+    shared.kept["guest-vm-web"] = f"node1:1:{ONE}::"
     start_guard.transfer_claim("vm", "web", "node2", shared)
     claim = parse_claims(shared.texts())["vm-web"]
     assert (claim.node, claim.digests) == ("node2", ("2" * 64,))

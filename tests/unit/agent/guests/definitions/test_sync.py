@@ -12,13 +12,13 @@ from agent.core.errors import TransientError
 from agent.core.files import write_atomically
 from agent.core.template import TEMPLATES
 from agent.guests.definitions import archive, query, sync
+from agent.guests.definitions.mixed_versions import RequestCopies
 from agent.guests.definitions.model import OwnershipClaim, hash_definition, parse_claims
 from agent.guests.definitions.plan import (
     CopyDefinition,
     DefinitionsState,
     DeleteClaim,
     DeleteCopy,
-    RequestCopies,
     WriteClaim,
 )
 from agent.guests.definitions.sync import SyncExecutor
@@ -28,9 +28,14 @@ from tests.unit.agent.guests.definitions.world import WEB
 TEXT = "<domain/>"
 
 
+@pytest.fixture(autouse=True)
+def stamps(tmp_path, monkeypatch):
+    monkeypatch.setattr(sync, "STAMPS_FILE", tmp_path / "stamps")
+
+
 @pytest.fixture
 def executor(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SyncExecutor:
-    monkeypatch.setattr(query, "read_local_definitions", lambda: {WEB: TEXT})
+    monkeypatch.setattr(query, "read_local_definition", {WEB: TEXT}.get)
     folders = [tmp_path / name for name in ("guests", "refused", "noted", "earlier")]
     return SyncExecutor("node1", Memory(), *folders)
 
@@ -64,7 +69,7 @@ def test_earlier_definitions_go_by_a_clock_that_is_right(
     assert old.exists() is stays
 
 
-def test_what_changed_since_it_was_announced_is_not_copied(executor: SyncExecutor) -> None:
+def test_what_changed_since_it_was_planned_is_not_copied(executor: SyncExecutor) -> None:
     with pytest.raises(TransientError, match="vm web has changed"):
         executor.do(CopyDefinition(WEB, hash_definition("another")))
     assert not executor.folder.exists()
@@ -74,7 +79,7 @@ def test_a_claim_replaces_the_one_before_and_is_withdrawn(executor: SyncExecutor
     for generation in (1, 2):
         executor.do(WriteClaim(WEB, OwnershipClaim("node1", (hash_definition(TEXT),), generation)))
     assert parse_claims(executor.shared.texts())[WEB].generation == 2
-    assert set(executor.shared.texts()) == {"guest-vm-web__2"}
+    assert set(executor.shared.texts()) == {"guest-vm-web"}
     executor.do(DeleteClaim(WEB))
     assert executor.shared.texts() == {}
 

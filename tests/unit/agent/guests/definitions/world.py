@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
-from agent.guests.definitions.model import (
-    COPY_REQUEST_PREFIX,
-    parse_claims,
+from agent.cluster.store.registry import COPY_REQUESTS, DEFINITION_READERS
+from agent.guests.definitions.claims import commit_claims
+from agent.guests.definitions.mixed_versions import (
+    RequestCopies,
+    SendCopies,
+    find_old_members,
     parse_copy_requests,
-    select_claim_names,
 )
+from agent.guests.definitions.model import CLAIMS, parse_claims
 from agent.guests.definitions.plan import (
     CopyDefinition,
     DefineFromCopy,
@@ -17,16 +20,14 @@ from agent.guests.definitions.plan import (
     DeleteClaim,
     DeleteCopy,
     DeleteLeftoverDefinition,
-    RequestCopies,
-    SendCopies,
     SetHaMarker,
     StartGuest,
     SyncAction,
     WriteClaim,
     find_stale_copies,
     plan_sync,
+    select_copies_to_refresh,
 )
-from agent.guests.definitions.start_guard import write_claim
 from tests.unit.agent.cluster.shared import Memory
 
 WEB = "vm-web"
@@ -53,23 +54,33 @@ class Node:
 
 @dataclass
 class World:
-    """The members, and their CIB."""
+    """The members, and their CIB. A sealed definition is the cluster's key at that time."""
 
     nodes: dict[str, Node] = field(
         default_factory=lambda: {name: Node() for name in ("node1", "node2", "node3")}
     )
     cib: Memory = field(default_factory=Memory)
+    key: str = "first"
+    old: frozenset[str] = frozenset()
+
+    def __post_init__(self) -> None:
+        for name in self.nodes.keys() - self.old:
+            DEFINITION_READERS[name].write(self.cib, True)
+
+    def guest_records(self) -> set[str]:
+        return {name for name in self.cib.texts() if name.startswith(("guest-", "copies-"))}
 
     def state(self, name: str) -> DefinitionsState:
         """What a member sees."""
-        node = self.nodes[name]
+        node, texts = self.nodes[name], self.cib.texts()
+        claims = parse_claims(texts)
         return DefinitionsState(
             own=name,
             members=frozenset(self.nodes),
             online=frozenset(other for other, each in self.nodes.items() if each.online),
             definitions=dict(node.definitions),
             copies=dict(node.copies),
-            claims=parse_claims(self.cib.texts()),
+            claims=claims,
             same=frozenset(node.definitions.keys() & node.copies.keys()),
             active=frozenset(node.active),
             running=frozenset(node.active),
@@ -78,21 +89,27 @@ class World:
             refused=frozenset(node.refused),
             left=frozenset(node.left),
             noted=frozenset(node.noted),
+            stored=frozenset(guest for guest, claim in claims.items() if claim.sealed == self.key),
+            old_members=find_old_members(texts, self.nodes),
+            void=frozenset(CLAIMS.read_all(texts).keys() - claims.keys()),
         )
 
     def run(self, name: str, at_most: int = 1000) -> int:
         """Do what is planned for a member, or only the first actions; gives how many."""
+        state = self.state(name)
+        outdated = select_copies_to_refresh(state)
+        self.nodes[name].copies |= {guest: state.claims[guest].digests[0] for guest in outdated}
         actions = plan_sync(self.state(name))[:at_most]
         for action in actions:
             self.do(name, action)
-        return len(actions)
+        return len(outdated) + len(actions)
 
     def do(self, name: str, action: SyncAction) -> None:
         """One action of a member."""
         node = self.nodes[name]
         match action:
             case WriteClaim(guest=guest, claim=claim):
-                write_claim(self.cib, guest, claim)
+                commit_claims(self.cib, self.cib.texts(), {guest: replace(claim, sealed=self.key)})
             case CopyDefinition(guest=guest):
                 node.copies[guest] = node.definitions[guest]
             case SendCopies(guests=guests, nodes=receivers):
@@ -100,13 +117,13 @@ class World:
                     assert self.nodes[receiver].online
                     self.nodes[receiver].copies |= {each: node.copies[each] for each in guests}
             case DeleteClaim(guest=guest):
-                for text in select_claim_names(self.cib.texts(), guest):
-                    self.cib.delete(text)
+                commit_claims(self.cib, self.cib.texts(), {guest: None})
             case DeleteCopy(guest=guest):
                 del node.copies[guest]
-            case RequestCopies(wanted=wanted):
-                change = self.cib.replace if wanted else lambda text, _: self.cib.delete(text)
-                change(COPY_REQUEST_PREFIX + name, "yes")
+            case RequestCopies(wanted=True):
+                COPY_REQUESTS[name].write(self.cib, True)
+            case RequestCopies():
+                COPY_REQUESTS[name].delete(self.cib)
             case StartGuest(guest=guest):
                 node.active.add(guest)
                 node.refused.discard(guest)
@@ -125,15 +142,16 @@ class World:
         raise AssertionError("the members never come to an end")
 
     def startable(self) -> set[tuple[str, str]]:
-        """Members with a current copy of a guest."""
+        """Members that have a current copy of a guest, or can write one from the store."""
         return {
             (name, guest)
             for name, node in self.nodes.items()
             for guest, claim in parse_claims(self.cib.texts()).items()
-            if node.copies.get(guest) in claim.digests
+            if node.copies.get(guest) in claim.digests or claim.sealed == self.key
         }
 
     def stale(self) -> dict[str, tuple[str, ...]]:
-        """Stale copies by member."""
-        found = {name: find_stale_copies(self.state(name)) for name in self.nodes}
+        """Outdated copies by member, even if the store has the definition."""
+        states = {name: replace(self.state(name), stored=frozenset()) for name in self.nodes}
+        found = {name: find_stale_copies(state) for name, state in states.items()}
         return {name: guests for name, guests in found.items() if guests}

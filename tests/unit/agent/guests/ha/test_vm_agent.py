@@ -1,5 +1,6 @@
 """What Pacemaker's agent adds for VMs: it ends libvirt's jobs, and has changes recorded."""
 
+import hashlib
 import os
 from pathlib import Path
 
@@ -53,6 +54,13 @@ def ask(action, seconds=900):
     }
     done = run(["sh", AGENT, "VirtualDomain", action], check=False, env=environment, timeout=120)
     return done.status, SAID.read_text().splitlines()
+
+
+@pytest.mark.parametrize(("status", "first"), [(0, "start"), (105, "guest sync")])
+def test_a_copy_that_no_claim_names_is_refreshed_before_the_start(status, first):
+    digest = hashlib.sha256((ROOT / "vm-web.xml").read_bytes()).hexdigest()
+    stand_in("cibadmin", f'case "$*" in *guest-vm-web*{digest}*) exit {status} ;; esac; exit 1')
+    assert ask("start")[1][0].startswith(first)
 
 
 def test_a_backup_is_aborted_before_a_migration():
