@@ -148,6 +148,8 @@ class Years(World):
                     raise Failed("CRITICAL ERROR: no matching snapshots")
             case "ssh", *_, host, asked:
                 return self.answer(host.partition("@")[2], asked)
+            case ("attrd_updater", *_) | ("crm_node", "--partition"):
+                raise Failed("The model keeps every record in the CIB.")
             case "corosync-quorumtool", "-s":
                 if not self.quorate(self.here):
                     raise Failed("Quorate: No")
