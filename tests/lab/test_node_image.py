@@ -61,6 +61,7 @@ ON = (
     "libvirtd.service",
     "mdcheck_start.timer",
     "slipway-agent.service",
+    "slipway-api.socket",
     "slipway-btrfs-scrub.timer",
     "slipway-leave.service",
     "slipway-overview.socket",
