@@ -2,6 +2,7 @@
 
 import configparser
 import json
+import tracemalloc
 
 import pytest
 
@@ -106,6 +107,20 @@ def test_an_index_has_a_limited_number_of_lists(streams, server):
     server.content["streams/v1/index.json"] = json.dumps({"index": index}).encode()
     with pytest.raises(TemplateError, match="more than 16 image lists"):
         sources.read_catalogue(streams, HttpClient(streams.ca))
+
+
+def test_an_oversized_catalogue_is_not_copied_for_each_chunk(streams, server):
+    """Copying takes quadratic time. It also doubles the peak memory, which needs no clock."""
+    limit = 8 << 20
+    server.content["large"] = bytes(limit + 1)
+    tracemalloc.start()
+    try:
+        with pytest.raises(TemplateError, match=f"larger than {limit} bytes"):
+            HttpClient(streams.ca).read(f"{server.address}/large", limit)
+        peak = tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+    assert peak < 1.5 * limit
 
 
 def test_the_service_writes_only_to_the_store():
