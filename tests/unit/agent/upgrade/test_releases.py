@@ -8,6 +8,7 @@ import os
 import shutil
 import time
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -223,3 +224,22 @@ def test_a_locked_package_database_is_waited_for(node: Path, monkeypatch) -> Non
         )
         packages.run_after_dpkg_lock_wait(["dpkg", "--configure", "--pending"])
         assert lock.closed
+
+
+@pytest.mark.lab
+def test_each_step_of_an_upgrade_waits_for_its_lock(
+    node: Path, keys: SiteKeys, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """`apt-get update` and `dpkg --configure` ignore apt's lock timeout."""
+    release = publish(node, keys, "1.0")
+    for path, step in (
+        ("/var/lib/apt/lists/lock", partial(releases.download_release, "1.0", f"file:{release}")),
+        ("/var/lib/dpkg/lock-frontend", releases.install_release),
+    ):
+        with open(path, "w") as lock:
+            fcntl.lockf(lock, fcntl.LOCK_EX)
+            tries = packages.Backoff(0, 0, 60, sleep=lambda _, held=lock: held.close())
+            monkeypatch.setattr(packages, "LOCK_TRIES", tries)
+            step(zfs=False)
+            assert lock.closed
+    assert installed() == "1.0"

@@ -138,6 +138,19 @@ def test_packages_are_rolled_back_and_everything_else_stays(top, tmp_path):
     assert_rolled_back(system)
 
 
+def test_a_mounted_file_system_keeps_its_files(top, monkeypatch):
+    """Its mount point is empty or missing in the old system, and a package may own the path."""
+    folder, _ = top
+    monkeypatch.setattr(os, "sync", lambda: None)
+    files = [folder / "@/srv/disk", folder / "@/usr/share/added/file"]
+    for file in files:
+        mount("tmpfs", file.parent, "tmpfs")
+        file.write_text("on a dataset")
+    restore.restore(folder / "@old-system", folder / "@", folder / "@/var/lib/slipway/1")
+    assert [file.read_text() for file in files] == ["on a dataset"] * 2
+    assert (folder / "@/usr/bin/daemon").read_text() == "1"
+
+
 @contextmanager
 def failing(call, error):
     """Have that call of os.link raise the error."""
