@@ -10,6 +10,7 @@ from agent.core.process import run
 from agent.core.template import TEMPLATES
 
 SCRIPT = TEMPLATES / "initramfs/etc/initramfs-tools/scripts/local-premount/slipway-zfs"
+BUILD_HOST_HOOK = TEMPLATES / "initramfs-live/etc/initramfs-tools/hooks/slipway-build-host"
 ROOT = "ZFS=rpool/ROOT/system"
 OTHER = "   pool: tank\n     id: 1\n  state: ONLINE\n config:\n\n\ttank  ONLINE\n"
 OURS = "   pool: rpool\n     id: 2\n  state: {0}\n config:\n\n\trpool  {0}\n"
@@ -51,3 +52,16 @@ def test_the_pool_of_the_root_is_waited_for(found: list[str], seconds: int, tmp_
 
 def test_other_roots_do_not_wait(tmp_path: Path) -> None:
     assert seconds_waited(tmp_path, "/dev/mapper/slipway-root", "") == 0
+
+
+def test_the_name_and_the_arrays_of_the_build_host_are_removed(tmp_path: Path) -> None:
+    name, arrays = tmp_path / "etc/hostname", tmp_path / "etc/mdadm/mdadm.conf"
+    arrays.parent.mkdir(parents=True)
+    name.write_text("builder\n")
+    arrays.write_text("HOMEHOST <system>\nARRAY /dev/md/0 metadata=1.2 name=builder:0\n")
+    # The tools tree has no initramfs-tools, whose functions the hook needs only to add a module.
+    hook = BUILD_HOST_HOOK.read_text().replace(
+        ". /usr/share/initramfs-tools/hook-functions", "manual_add_modules() { :; }"
+    )
+    run(["sh", "-ec", hook], env={"DESTDIR": str(tmp_path)})
+    assert (name.read_text(), arrays.read_text()) == ("slipway\n", "HOMEHOST <system>\n")
