@@ -59,7 +59,7 @@ def submit(
     caller = current_caller()
     # Failures before the operation begins are recorded here, and all others where it runs.
     with audit_failure(operation, request, caller):
-        _authorize(operation, caller)
+        authorize(operation, caller)
         node = node or (operation.locate(request) if operation.locate else "")
         connection = _connect(node) if node and node != local_node_name() else None
         is_task = operation.task and operation.is_change(request)
@@ -138,7 +138,8 @@ def _wait_or_cancel(task_id: str) -> Task:
         return task
 
 
-def _authorize(operation: Operation[Any, Any], caller: Caller) -> None:
+def authorize(operation: Operation[Any, Any], caller: Caller) -> None:
+    """Raise SlipwayError unless the caller's role may call the operation."""
     if caller.role >= operation.role:
         return
     needed = "root" if operation.role is Role.ROOT else f"the role {operation.role.name.lower()}"

@@ -17,7 +17,7 @@ from starlette.routing import Route
 
 from agent.cluster.names import local_node_name
 from agent.core.caller import acting_as
-from agent.core.errors import ErrorCode
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.failure import Failure
 from agent.core.operation import Operation
 from agent.core.progress import Message, listening
@@ -101,10 +101,17 @@ def _serve_call(
         send_reply(Reply(message=replace(message, text=text)))
 
     try:
-        with acting_as(identify_caller(peer, call.caller)), listening(relay):
-            # A forwarded call is never forwarded again, so it cannot circle.
-            node = local_node_name() if isinstance(peer, MemberPeer) else call.node
-            outcome = router.submit(operation, operation.parse_request(call.request), node)
+        caller = identify_caller(peer, call.caller)
+        try:
+            request = operation.parse_request(call.request)
+        except SlipwayError:
+            # Correcting the request would not help a caller who lacks the role.
+            router.authorize(operation, caller)
+            raise
+        # A forwarded call is never forwarded again, so it cannot circle.
+        node = local_node_name() if isinstance(peer, MemberPeer) else call.node
+        with acting_as(caller), listening(relay):
+            outcome = router.submit(operation, request, node)
         if isinstance(outcome, router.StartedTask):
             send_reply(Reply(task=outcome.id))
         else:

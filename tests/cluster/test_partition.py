@@ -9,7 +9,7 @@ import pytest
 
 from image.tryout.wait import wait_until
 from tests.cluster.laboratory import leader, wait_online, why_not_quorate
-from tests.cluster.members import three_members
+from tests.cluster.members import said, three_members
 
 pytestmark = pytest.mark.lab
 
@@ -58,6 +58,17 @@ def schedule(node, name):
 @pytest.fixture(scope="module")
 def members(lab):
     return three_members(lab)
+
+
+def test_a_command_is_forwarded_to_another_member(members):
+    first, second, _ = members
+    first.run(["useradd", "--groups", "sudo", "admin"])
+    command = ["runuser", "-u", "admin", "--", "slipway", "template", "remove", "absent"]
+    failed = first.run([*command, "--node", second.name], check=False)
+    assert failed.status == 1 and "absent" in failed.stderr, failed
+    event = said(second, "events", "--here")[-1]
+    assert (event["kind"], event["who"]) == ("failed", "admin") and "from node1" in event["what"]
+    assert said(first, "task", "list")["errors"] == {}
 
 
 def test_concurrent_increments_are_not_lost(members):

@@ -42,7 +42,7 @@ AS_ROOT_WITH_HOST_IDS = (
 # this script reports tar's errors about them, and fails after any other error. If a signal kills
 # tar, the script ends with the same signal.
 SKIP_DEVICES_SCRIPT = """said=$("$@" 2>&1); status=$?
-printf '%s\\n' "$said" | grep -v '^tar: Exiting with failure status' >&2
+printf '%s\\n' "$said" | grep -av '^tar: Exiting with failure status' >&2
 [ $status -le 128 ] || kill -$((status - 128)) $$
 [ $status = 2 ] || exit $status
 ! printf '%s\\n' "$said" | grep -qv -e ': Cannot mknod: Operation not permitted$' \\
