@@ -16,6 +16,7 @@ from agent.cluster.pacemaker import crm_mon, pcs, quorum
 from agent.cluster.pacemaker.quorum import Votes
 from agent.cluster.status import ClusterState, read_cluster
 from agent.cluster.store.backend import RecordStore
+from agent.cluster.store.records import Transaction
 from agent.cluster.store.registry import GUEST_CLAIMS, LEAVE_REQUESTS
 from agent.cluster.trust.records import TrustRecords, find_leaving_members
 from agent.cluster.trust.state_dir import ClusterStateDir
@@ -111,10 +112,12 @@ def remove_leaving_members(own: str, shared: RecordStore) -> bool:
 
 def delete_guest_ownership_records(node: str, shared: RecordStore) -> None:
     """Delete the claims of a former member's guests, which keep running on that node."""
+    change = Transaction()
     for key, claim in GUEST_CLAIMS.read_all(shared.texts()).items():
         if claim.startswith(f"{node}:"):
-            GUEST_CLAIMS[key].delete(shared)
-    LEAVE_REQUESTS[node].delete(shared)
+            change.delete(GUEST_CLAIMS[key])
+    change.delete(LEAVE_REQUESTS[node])
+    change.commit(shared)
 
 
 def become_standalone(folder: ClusterStateDir = ClusterStateDir()) -> None:
