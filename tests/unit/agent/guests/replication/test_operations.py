@@ -78,7 +78,7 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Memory]:
     """This is node1 of three; its machine `web` has a disk on ZFS. node3 is off."""
     with own_folders(tmp_path):
         shared = Memory()
-        for name in ("texts", "create", "replace", "delete"):
+        for name in ("texts", "commit", "create", "replace", "delete"):
             monkeypatch.setattr(Cib, name, getattr(shared, name))
         monkeypatch.setattr(ha, "read_cib", lambda: ElementTree.fromstring(EMPTY))
         monkeypatch.setattr(sbd, "read_sbd_state", lambda: sbd.SbdState(True, True, 10, 30))
