@@ -1,0 +1,51 @@
+"""This node's reports, which the node's service offers to the dashboard and other members.
+
+Reports contain no secrets, so every local account may request them. They are cached briefly, so
+that many open dashboards cost no more than one.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import time
+from pathlib import Path
+
+from agent.overview import collector
+from agent.overview.model import NodeReport, ReportSubject
+
+CACHE_DIR = Path("/run/slipway-overview")
+CACHE_SECONDS = 3.0
+# The backup report is cached longer, because it reads directories on remote servers.
+BACKUP_CACHE_SECONDS = 300.0
+
+
+def read_report(subject: ReportSubject) -> bytes:
+    """Return the JSON report on a subject, from the cache unless that has expired.
+
+    The calling process must have no threads, because the collector forks. Raises OSError.
+    """
+    from agent.__main__ import dispatch
+
+    CACHE_DIR.mkdir(mode=0o700, exist_ok=True)
+    max_age = BACKUP_CACHE_SECONDS if subject == "backups" else CACHE_SECONDS
+    with open(CACHE_DIR / subject, "a+b") as cache:
+        fcntl.flock(cache, fcntl.LOCK_EX)
+        status = os.fstat(cache.fileno())
+        # The clock may have been set back.
+        if status.st_size and abs(time.time() - status.st_mtime) < max_age:
+            cache.seek(0)
+            return cache.read()
+        together = collector.SHARED_PROCESS_SECTIONS.get(subject, ())
+        parts = collector.run_report_commands(
+            collector.SECTION_COMMANDS[subject], dispatch, together=together
+        )
+        document = NodeReport(parts=parts, heard=0).model_dump_json().encode()
+        cache.truncate(0)
+        cache.write(document)
+        return document
+
+
+def delete_cached_report(subject: ReportSubject) -> None:
+    """Delete the cached report on a subject. Raises OSError."""
+    (CACHE_DIR / subject).unlink(missing_ok=True)
