@@ -22,7 +22,7 @@ from agent.alerts.validators import Recipient, WebhookFormat
 from agent.cluster.network.csync2 import SHARED_SECRET
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import ALERT_SETTINGS
-from agent.core.errors import SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.files import write_atomically
 from agent.node.config import ALERTS
 
@@ -66,6 +66,17 @@ class AlertSettings(BaseModel):
         """Return the settings with their secrets masked."""
         hidden = {name: SECRET_MASK for name in SECRET_FIELDS if getattr(self, name)}
         return self.model_dump(mode="json") | hidden
+
+
+def replace_setting(before: AlertSettings, name: str, value: object) -> AlertSettings:
+    """Return validated settings with one value replaced. Raises SlipwayError."""
+    try:
+        return AlertSettings.model_validate(before.model_dump() | {name: value})
+    except ValidationError as error:
+        reasons = "; ".join(each["msg"] for each in error.errors(include_input=False))
+        raise SlipwayError(
+            f"invalid value for {name.replace('_', '-')}: {reasons}", code=ErrorCode.INVALID
+        ) from None
 
 
 def parse(text: str | bytes) -> AlertSettings:

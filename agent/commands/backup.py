@@ -20,7 +20,7 @@ from agent.guests.backup import operations as backup_operations
 from agent.guests.backup import schedule, status
 from agent.guests.backup.model import list_all_backups
 from agent.guests.backup.schedule import BackupSchedule
-from agent.overview import server
+from agent.overview import reports
 
 DEFAULT_RETENTION = 7
 TARGET_HELP = "backup target: a directory, or the name of a storage"
@@ -227,7 +227,7 @@ def _record_result(
         x.place for x in schedule.list_local_schedules().values()
     }:
         failures.record_results(options.place, tried, failed)
-        server.delete_cached_report("backups")
+        reports.delete_cached_report("backups")
 
 
 def set_encryption_certificate(options: argparse.Namespace) -> int:

@@ -7,12 +7,12 @@ import json
 from collections.abc import Sequence
 from datetime import datetime
 
-from agent.cluster.names import local_node_name
 from agent.commands.parsers import Subcommands, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.overview.client import OverviewPoller
+from agent.core.operation import Request
 from agent.overview.model import Problem, format_level
+from agent.overview.operations import list_problems
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -39,7 +39,7 @@ def show_problems(options: argparse.Namespace) -> int:
 
 def read_cluster_problems() -> tuple[Problem, ...]:
     """Query every node and return the cluster's problems."""
-    return OverviewPoller(local_node_name()).once().problems
+    return list_problems(Request())
 
 
 def format_problems(found: Sequence[Problem]) -> str:

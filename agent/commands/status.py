@@ -7,8 +7,10 @@ import argparse
 from agent.commands.parsers import Subcommands, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
+from agent.core.operation import Request
 from agent.core.wait import poll_until
 from agent.first_boot import status
+from agent.first_boot.operations import read_status
 
 READY, NOT_READY = 0, 3
 WAIT_SECONDS = 600.0
@@ -52,7 +54,8 @@ def show_status(options: argparse.Namespace) -> int:
 
 def wait_until_ready(seconds: float) -> status.AgentStatus:
     """Poll until the node is ready or the timeout expires, and return the last status."""
-    return poll_until(lambda seen: seen.ready, lambda: status.load(status.STATUS_PATH), seconds)
+    # The call bypasses the node's service, which may not have started yet.
+    return poll_until(lambda seen: seen.ready, lambda: read_status(Request()), seconds)
 
 
 def format_status(current: status.AgentStatus) -> str:

@@ -19,7 +19,7 @@ from agent.core.errors import SlipwayError
 from agent.core.obstacle import describe_error_with_remedy
 from agent.health import collector
 from agent.health.isolation import isolate_failure
-from agent.overview import server
+from agent.overview import reports
 from agent.overview.client import OverviewPoller
 from agent.overview.collector import collect_in_process
 from agent.overview.model import NodeReport, Overview
@@ -84,7 +84,7 @@ def run_monitoring(_options: argparse.Namespace) -> int:
         with cached_queries():
             with isolate_failure("this node's health"):
                 collector.save(watcher.look(time.time()))
-                server.delete_cached_report("node")
+                reports.delete_cached_report("node")
             time.sleep(PEER_WAIT_SECONDS)
             try:
                 notifier.round(time.time())

@@ -9,10 +9,11 @@ from __future__ import annotations
 import fcntl
 import os
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 from agent.overview import collector
-from agent.overview.model import NodeReport, ReportSubject
+from agent.overview.model import NodeReport, ReportSection, ReportSubject
 
 CACHE_DIR = Path("/run/slipway-overview")
 CACHE_SECONDS = 3.0
@@ -28,19 +29,30 @@ def read_report(subject: ReportSubject) -> bytes:
     from agent.__main__ import dispatch
 
     CACHE_DIR.mkdir(mode=0o700, exist_ok=True)
+    together = collector.SHARED_PROCESS_SECTIONS.get(subject, ())
+    commands = collector.SECTION_COMMANDS[subject]
+    return read_cached_report(
+        subject,
+        lambda _: collector.run_report_commands(commands, dispatch, together=together),
+        CACHE_DIR,
+    )
+
+
+def read_cached_report(
+    subject: ReportSubject,
+    collect: Callable[[ReportSubject], dict[str, ReportSection]],
+    folder: Path,
+) -> bytes:
+    """Return the report that is cached in `folder`, and collect it first if it has expired."""
     max_age = BACKUP_CACHE_SECONDS if subject == "backups" else CACHE_SECONDS
-    with open(CACHE_DIR / subject, "a+b") as cache:
+    with open(folder / subject, "a+b") as cache:
         fcntl.flock(cache, fcntl.LOCK_EX)
         status = os.fstat(cache.fileno())
         # The clock may have been set back.
         if status.st_size and abs(time.time() - status.st_mtime) < max_age:
             cache.seek(0)
             return cache.read()
-        together = collector.SHARED_PROCESS_SECTIONS.get(subject, ())
-        parts = collector.run_report_commands(
-            collector.SECTION_COMMANDS[subject], dispatch, together=together
-        )
-        document = NodeReport(parts=parts, heard=0).model_dump_json().encode()
+        document = NodeReport(parts=collect(subject), heard=0).model_dump_json().encode()
         cache.truncate(0)
         cache.write(document)
         return document

@@ -126,6 +126,7 @@ MODULES = {
     "agent.node.disk.unfinished": "agent.node.disk.install_marker",
     "agent.overview.ask": "agent.overview.client",
     "agent.overview.parts": "agent.overview.collector",
+    "agent.overview.server": "agent.released.overview_server",
     "agent.overview.problems.said": "agent.overview.problems.common",
     "agent.plan": "agent.first_boot.plan",
     "agent.probes": "agent.first_boot.probes",
@@ -151,7 +152,7 @@ MODULES = {
     "agent.upgrade.old_system": "agent.upgrade.rollback",
     "agent.upgrade.roots": "agent.upgrade.root_snapshots",
     "agent.upgrade.wake": "agent.upgrade.trigger",
-    "agent.upgrade.work": "agent.upgrade.operations",
+    "agent.upgrade.work": "agent.upgrade.steps",
     "agent.webhook": "agent.first_boot.webhook",
     "image.administrator_package": "image.admin.admin_deb",
     "image.build": "image.pipeline.build",
@@ -708,7 +709,7 @@ NAMES = {
     "agent.commands.alerts": {
         "KEYS": "SETTING_KEYS",
         "change": "change_setting",
-        "changed_settings": "replace_setting",
+        "changed_settings": "agent.alerts.settings.replace_setting",
         "show": "show_settings",
         "silence": "set_silence",
         "test": "send_test_notification",
@@ -761,7 +762,7 @@ NAMES = {
     },
     "agent.commands.events": {
         "line": "format_event",
-        "merged": "merge_events",
+        "merged": "agent.overview.events.merge_events",
         "show": "show_events",
     },
     "agent.commands.guest": {
@@ -799,9 +800,9 @@ NAMES = {
         "status": "show_status",
     },
     "agent.commands.overview": {
-        "FIRST_SOCKET": "SYSTEMD_SOCKET_FD",
-        "FOLDER": "CACHE_DIR",
-        "serve": "serve_status",
+        "FIRST_SOCKET": "agent.service.server.FIRST_SYSTEMD_FD",
+        "FOLDER": "agent.overview.reports.CACHE_DIR",
+        "serve": "serve_api",
         "show": "show_overview",
         "text": "format_overview",
     },
@@ -1958,15 +1959,15 @@ NAMES = {
         "RESUME": "RESUME_COMMAND",
         "of_upgrade": "evaluate_upgrade",
     },
-    "agent.overview.server": {
+    "agent.released.overview_server": {
         "CLIENT_SECONDS": "CLIENT_TIMEOUT",
         "Collect": "CollectFunction",
-        "FOLDER": "CACHE_DIR",
-        "FRESH_BACKUPS_SECONDS": "BACKUP_CACHE_SECONDS",
-        "FRESH_SECONDS": "CACHE_SECONDS",
+        "FOLDER": "agent.overview.reports.CACHE_DIR",
+        "FRESH_BACKUPS_SECONDS": "agent.overview.reports.BACKUP_CACHE_SECONDS",
+        "FRESH_SECONDS": "agent.overview.reports.CACHE_SECONDS",
         "Handler": "ReportHandler",
         "Server": "OverviewServer",
-        "forget": "delete_cached_report",
+        "forget": "agent.overview.reports.delete_cached_report",
     },
     "agent.storages.data_pools": {
         "attach": "attach_pool",
@@ -2071,7 +2072,7 @@ NAMES = {
         "turn": "select_node_to_upgrade_now",
         "upgrade": "parse_upgrade_plan",
     },
-    "agent.upgrade.operations": {
+    "agent.upgrade.steps": {
         "EMPTY_SECONDS": "DRAIN_SECONDS",
         "FORGET": "CLEANUP_TIMER",
         "LOOK_SECONDS": "POLL_SECONDS",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Literal, get_args
 
-from agent.core.errors import SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
 from agent.guests.maintenance.model import DrainPlan, MaintenanceRecord
 from agent.health.model import HealthReport
@@ -129,4 +129,8 @@ def require_checks_accepted(failed: Collection[FailedCheck], accepted: Collectio
     left = select_unwaived_failures(failed, accepted)
     if left:
         names = " ".join(f"--accept {name}" for name in sorted({each.name for each in left}))
-        raise SlipwayError("\n".join(map(str, left)), hint=f"fix the cause, or start with {names}")
+        raise SlipwayError(
+            "\n".join(map(str, left)),
+            hint=f"fix the cause, or start with {names}",
+            code=ErrorCode.CONFLICT,
+        )

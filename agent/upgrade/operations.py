@@ -1,272 +1,296 @@
-"""The steps by which a node upgrades itself in its turn, across reboots.
-
-There is no coordinator: the plan and each node's progress are in the CIB, so any member may fail.
-Every step is idempotent. Until the new system has been verified, a reboot starts the old system.
-"""
+"""The operations that check, start, resume and roll back an upgrade."""
 
 from __future__ import annotations
 
-import logging
 import time
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+from contextlib import ExitStack
+from datetime import date
+from pathlib import Path
+
+from pydantic import field_validator
 
 from agent.cluster import local_daemons
-from agent.cluster.local_store import LocalRecordStore
-from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.pacemaker.guard import NoQuorumError, OutcomeUnknownError
+from agent.cluster.names import local_node_name
+from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.store.backend import RecordStore
-from agent.core.errors import SlipwayError
-from agent.core.obstacle import describe_error_with_remedy
-from agent.core.process import run
-from agent.core.wait import poll_until
-from agent.first_boot import status
-from agent.guests.maintenance import operations as maintenance
-from agent.guests.maintenance.model import MaintenanceRecord, parse_maintenance_records
-from agent.upgrade import checks, installed, query, releases, rollback
+from agent.cluster.store.records import Transaction
+from agent.core.caller import Role
+from agent.core.cancellation import uninterruptible
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.lock import file_lock
+from agent.core.model import LenientModel
+from agent.core.operation import Request, operation
+from agent.core.progress import report_output
+from agent.upgrade import checks, order, query, releases, rollback, steps, trigger
+from agent.upgrade.checks import CheckName, FailedCheck
 from agent.upgrade.model import (
-    FOLDER,
+    PLAN,
     PROGRESS,
     UpgradePlan,
     UpgradeProgress,
-    UpgradeStep,
+    is_in_progress,
     parse_upgrade_plan,
     parse_upgrade_progress,
-    select_node_to_upgrade_now,
 )
-from agent.upgrade.trigger import UNIT
+from agent.upgrade.releases import NodeVersionAndKey, Release
 
-WATCHDOG, CLEANUP_TIMER = "slipway-trial.timer", "slipway-forget.timer"
-OWN = LocalRecordStore(FOLDER / "texts")
-# slipway-trial.timer restarts a node that is not ready after half an hour.
-READY_SECONDS = 1500.0
-DRAIN_SECONDS = 7200.0
-# The previous node has only just rebooted, so checks may fail for this long.
-SETTLE_SECONDS = 180.0
-POLL_SECONDS = 5.0
-EMPTY_PLAN = UpgradePlan(release="", source="", order=())
-NOT_READY = "the new system was not ready in time"
-INTERRUPTED = "the installation was interrupted"
-STUCK = "the rollback failed, so no guests run; see: journalctl -b -u slipway-take-over"
-ROLLBACK_REASONS: Mapping[UpgradeStep, str] = {
-    "starting": NOT_READY,
-    "returning": "the administrator requested the rollback",
-}
-# The reason must fit into a CIB attribute and a status line.
-WHY_CHARACTERS = 600
-# These are no failure of the upgrade: systemd restarts the unit, which repeats the step.
-WITHOUT_QUORUM = (NoQuorumError, OutcomeUnknownError)
-log = logging.getLogger(__name__)
+URL_SCHEMES = ("http://", "https://")
+# A second start would replace the release that the first one is sharing.
+START_LOCK = Path("/run/slipway/upgrade-start.lock")
 
 
-def open_upgrade_store() -> RecordStore:
-    """Return the store with the upgrade records: the CIB, or files on a standalone node."""
-    return Cib() if local_daemons.is_cluster_configured() else OWN
+class ReleaseRequest(Request):
+    """A release, by default the newest, and its source, by default that of the last release."""
+
+    release: str | None = None
+    source: str = ""
+
+    @field_validator("source")
+    @classmethod
+    def _check_source(cls, source: str) -> str:
+        if source and not source.startswith((*URL_SCHEMES, "/")):
+            raise ValueError("the source must be a URL or an absolute path")
+        return source
 
 
-def run_upgrade_steps(own: str, place: RecordStore) -> None:
-    """Run this node's pending upgrade steps. Raises SlipwayError if the cluster is unreachable."""
-    if rollback.has_rollback_failed():
-        publish_progress(own, "failed", place, STUCK)
-        return
-    if rollback.has_unreported_rollback():
-        _come_back(own, place)
-    elif parse_upgrade_progress(place.texts(), own).step == "returning":
-        if _try(own, _go_back, place) is None:
-            return
-    while select_node_to_upgrade_now(texts := place.texts()) == own:
-        after = _try(own, STEPS[parse_upgrade_progress(texts, own).step], place)
-        if after is None:
-            # The node reboots.
-            return
-        if after != "failed":
-            publish_progress(own, after, place)
-    with suppress(OSError):
-        releases.disable_release_apt_source()
-    run(["systemctl", "disable", UNIT])
+class StartRequest(ReleaseRequest):
+    """`accept` names the checks that may fail. With `pause`, the upgrade waits after one node."""
+
+    accept: tuple[CheckName, ...] = ()
+    pause: bool = False
 
 
-def _try(
-    own: str,
-    step: Callable[[str, UpgradePlan, RecordStore], UpgradeStep | None],
-    place: RecordStore,
-) -> UpgradeStep | None:
-    """Run a step, and return the next one; None if the node reboots."""
-    try:
-        return step(own, parse_upgrade_plan(place.texts()) or EMPTY_PLAN, place)
-    except WITHOUT_QUORUM:
-        raise
-    except (SlipwayError, OSError) as error:
-        log.error("%s", error)
-        _fail(own, describe_error_with_remedy(error).what, place)
-        return "failed"
+class ResumeRequest(Request):
+    """`skip` names a node that the upgrade leaves out."""
+
+    skip: str = ""
 
 
-def publish_progress(own: str, step: UpgradeStep, place: RecordStore, why: str = "") -> None:
-    """Publish a node's upgrade progress to the cluster."""
-    log.info("%s: %s", own, f"{step}: {why}" if why else step)
-    told = UpgradeProgress(step=step, time=int(time.time()), why=why[:WHY_CHARACTERS])
-    PROGRESS[own].write(place, told)
+class RollbackRequest(Request):
+    """The node to roll back."""
+
+    node: str
 
 
-def _fail(own: str, why: str, place: RecordStore) -> None:
-    """Record the failure, which stops the upgrade, and end the node's maintenance."""
-    publish_progress(own, "failed", place, why)
-    _take_guests(own, place)
+class UpgradeStatus(LenientModel):
+    """The current or last upgrade. `release` is None if none has been started."""
+
+    release: str | None = None
+    pause: bool = False
+    nodes: dict[str, UpgradeProgress] = {}
 
 
-def _begin(_own: str, _what: UpgradePlan, _place: RecordStore) -> UpgradeStep:
-    return "checking"
+@operation("upgrade.check", role=Role.ADMINISTRATOR, changes=False)
+def check_release(request: ReleaseRequest) -> list[FailedCheck]:
+    """Report the release, and return the preflight checks that fail."""
+    with ExitStack() as stack:
+        release, source = _find(request, stack)
+        report_output(
+            f"release {release.name}: Slipway {release.version}, packages of {release.date[:10]}"
+        )
+        return _run_preflight_checks(release, source)
 
 
-def _check(own: str, what: UpgradePlan, place: RecordStore) -> UpgradeStep:
+@operation("upgrade.start", role=Role.ADMINISTRATOR, changes=True, task=True)
+def begin_upgrade(request: StartRequest) -> tuple[str, ...]:
+    """Store the upgrade plan, and return the nodes in their order. Each runs its own part."""
+    with file_lock(START_LOCK), ExitStack() as committed:
+        place, own = steps.open_upgrade_store(), local_node_name()
+        texts = place.texts()
+        under_way = parse_upgrade_plan(texts)
+        if under_way and is_in_progress(texts):
+            raise SlipwayError(
+                f"the upgrade to {under_way.release} is still in progress",
+                hint="see: slipway upgrade status",
+                code=ErrorCode.CONFLICT,
+            )
+        with ExitStack() as stack:
+            release, source = _find(request, stack)
+            checks.require_checks_accepted(_run_preflight_checks(release, source), request.accept)
+            nodes = _leave_out_upgraded(order.read_upgrade_order(own), release, own, texts)
+            if isinstance(source, Path):
+                report_output(f"copying {release.name} …")
+                source = releases.share_release(source / release.name, _own_address(own))
+            committed.enter_context(uninterruptible())
+        change = Transaction()
+        for node in nodes:
+            change.require_unchanged(PROGRESS[node], texts)
+            change.write(PROGRESS[node], UpgradeProgress(time=int(time.time())))
+        plan = UpgradePlan(
+            release=release.name,
+            source=source,
+            order=nodes,
+            accepted=request.accept,
+            pause=request.pause,
+            begun=int(time.time()),
+        )
+        _commit_plan(place, texts, plan, change)
+        trigger.start_upgrade_if_needed(own, place.texts())
+    return nodes
+
+
+@operation("upgrade.status", role=Role.ANYONE, changes=False)
+def read_upgrade_status(_request: Request) -> UpgradeStatus:
+    """Read the progress of each node."""
+    texts = steps.open_upgrade_store().texts()
+    plan = parse_upgrade_plan(texts)
+    if plan is None:
+        return UpgradeStatus()
+    nodes = {node: parse_upgrade_progress(texts, node) for node in plan.order}
+    return UpgradeStatus(release=plan.release, pause=plan.pause, nodes=nodes)
+
+
+@operation("upgrade.resume", role=Role.ADMINISTRATOR, changes=True)
+def continue_upgrade(request: ResumeRequest) -> None:
+    """Continue after a pause, and retry the nodes that failed."""
+    place = steps.open_upgrade_store()
     texts = place.texts()
-    skipped = [node for node in what.order if parse_upgrade_progress(texts, node).step == "skipped"]
+    what = _require_upgrade(texts)
+    if request.skip:
+        _check_node(request.skip, what)
+        steps.publish_progress(request.skip, "skipped", place)
+    for node in what.order:
+        if node != request.skip and parse_upgrade_progress(texts, node).step == "failed":
+            steps.publish_progress(node, "waiting", place)
+    _commit_plan(place, texts, what.model_copy(update={"pause": False}), Transaction())
+    trigger.start_upgrade_if_needed(local_node_name(), place.texts())
 
-    def read_failed_checks() -> list[checks.FailedCheck]:
-        failed = (*query.run_cluster_checks(own), *query.run_node_checks(own))
-        return checks.select_unwaived_failures(
-            [x for x in failed if x.node not in skipped], what.accepted
+
+@operation("upgrade.rollback", role=Role.ADMINISTRATOR, changes=True)
+def begin_rollback(request: RollbackRequest) -> None:
+    """Request the rollback of a node, which then drains and reboots by itself."""
+    place = steps.open_upgrade_store()
+    _check_node(request.node, _require_upgrade(place.texts()))
+    steps.publish_progress(request.node, "returning", place)
+    trigger.start_upgrade_if_needed(local_node_name(), place.texts())
+
+
+@operation("upgrade.node", role=Role.ROOT, changes=False)
+def check_local_node(_request: Request) -> list[FailedCheck]:
+    """Return this node's failed preflight checks. They mount the EFI system partitions."""
+    return list(query.run_node_checks(local_node_name()))
+
+
+@operation("upgrade.installed", role=Role.ANYONE, changes=False)
+def read_installation(_request: Request) -> NodeVersionAndKey:
+    """Read this node's package version and the digest of its site key."""
+    return releases.read_node_version_and_key()
+
+
+@operation("upgrade.tonight", role=Role.VIEWER, changes=False)
+def is_security_update_turn(_request: Request) -> bool:
+    """Return whether this node installs security updates tonight; one node does per night."""
+    cluster = corosync_conf.read_corosync_conf()
+    members = [node.name for node in cluster.nodes] if cluster else [local_node_name()]
+    return order.select_security_update_node(date.today(), members) == local_node_name()
+
+
+@operation("upgrade.prepare-rollback", role=Role.ROOT, changes=True)
+def prepare_rollback(_request: Request) -> None:
+    """Install this release's rollback program in the previous system."""
+    rollback.verify_and_prepare_snapshot()
+
+
+@operation("upgrade.work", role=Role.ROOT, changes=True)
+def run_steps(_request: Request) -> None:
+    """Run this node's pending steps.
+
+    They replace Slipway's files, so this process must not import any of its modules afterwards.
+    """
+    steps.run_upgrade_steps(local_node_name(), steps.open_upgrade_store())
+
+
+@operation("upgrade.forget", role=Role.ROOT, changes=True)
+def prune_rollback(_request: Request) -> None:
+    """Delete expired rollback snapshots and old kernels."""
+    steps.delete_expired_rollback()
+
+
+def _find(request: ReleaseRequest, stack: ExitStack) -> tuple[Release, str | Path]:
+    """Return the release and its source: a URL for apt, or a local repository directory."""
+    place = request.source or releases.last_repository()
+    if place.startswith(URL_SCHEMES):
+        release = releases.select_release(releases.fetch_releases(place), request.release)
+        return release, f"{place.rstrip('/')}/{release.name}"
+    if not Path(place).exists():
+        raise SlipwayError(
+            "the source of the release does not exist",
+            where=place,
+            hint="--from URL, DEVICE or FOLDER",
+            code=ErrorCode.NOT_FOUND,
+        )
+    repository = stack.enter_context(releases.mount_medium(Path(place)))
+    return (
+        releases.select_release(releases.read_medium_releases(repository), request.release),
+        repository,
+    )
+
+
+def _run_preflight_checks(release: Release, source: str | Path) -> list[FailedCheck]:
+    own = local_node_name()
+    nodes = query.read_member_versions_and_keys(own)
+    mixed = len({each.version for each in nodes.values()}) > 1
+    of_release = query.run_release_checks(own, release.name, _locate(release, source), repeat=mixed)
+    return [
+        *query.run_cluster_checks(own),
+        *query.run_checks_on_all_nodes(own),
+        *of_release,
+        *checks.check_release_key_trusted(own, nodes),
+    ]
+
+
+def _locate(release: Release, source: str | Path) -> str:
+    """Return the address of a release for this node's apt."""
+    return f"file:{source.resolve() / release.name}" if isinstance(source, Path) else source
+
+
+def _leave_out_upgraded(
+    nodes: tuple[str, ...], release: Release, own: str, texts: dict[str, str]
+) -> tuple[str, ...]:
+    """Return the nodes that lack the release; all of them if a repetition was accepted."""
+    version = f"{release.version}+{release.build}"
+    upgraded = {
+        node
+        for node, installation in query.read_member_versions_and_keys(own).items()
+        if installation.version == version and parse_upgrade_progress(texts, node).step != "failed"
+    }
+    return tuple(node for node in nodes if node not in upgraded) or nodes
+
+
+def _own_address(own: str) -> str:
+    if not local_daemons.is_cluster_configured():
+        return ""
+    nodes = corosync_conf.require_corosync_conf().nodes
+    return next(node.addresses[0] for node in nodes if node.name == own)
+
+
+def _commit_plan(
+    place: RecordStore, texts: dict[str, str], plan: UpgradePlan, change: Transaction
+) -> None:
+    """Write the plan together with `change`, unless it has changed since `texts` were read."""
+    change.require_unchanged(PLAN, texts)
+    change.write(PLAN, plan)
+    if not change.commit(place):
+        raise SlipwayError(
+            "another command has changed the upgrade meanwhile",
+            hint="see: slipway upgrade status",
+            code=ErrorCode.CONFLICT,
         )
 
-    checks.require_checks_accepted(
-        poll_until(lambda found: not found, read_failed_checks, SETTLE_SECONDS, POLL_SECONDS), ()
-    )
-    return "fetching"
+
+def _require_upgrade(texts: dict[str, str]) -> UpgradePlan:
+    what = parse_upgrade_plan(texts)
+    if what is None:
+        raise SlipwayError(
+            "no upgrade has been started", hint="slipway upgrade start", code=ErrorCode.NOT_FOUND
+        )
+    return what
 
 
-def _fetch(own: str, what: UpgradePlan, _place: RecordStore) -> UpgradeStep:
-    checks.require_checks_accepted(
-        [*query.run_release_checks(own, what.release, what.source, repeat=True)], what.accepted
-    )
-    releases.download_release(what.release, what.source, zfs=releases.has_zfs())
-    return "emptying"
-
-
-def _empty(own: str, _what: UpgradePlan, place: RecordStore) -> UpgradeStep:
-    if not local_daemons.is_cluster_configured():
-        # Guests shut down with the node, and start with it.
-        return "installing"
-    if own not in parse_maintenance_records(place.texts()):
-        maintenance.enter_maintenance(own, place, stay=False)
-    maintenance.start_maintenance_if_needed(own, place.texts())
-
-    def read_maintenance() -> MaintenanceRecord | None:
-        return parse_maintenance_records(place.texts()).get(own)
-
-    seen = poll_until(_is_settled, read_maintenance, DRAIN_SECONDS, POLL_SECONDS)
-    if seen is None or seen.state != "empty":
-        why = seen.why if seen else "its maintenance was ended"
-        raise SlipwayError(f"{own} was not drained: {why or 'the timeout expired'}")
-    return "installing"
-
-
-def _is_settled(seen: MaintenanceRecord | None) -> bool:
-    return seen is None or seen.state == "empty" or bool(seen.why)
-
-
-def _install(own: str, what: UpgradePlan, place: RecordStore) -> None:
-    # The copy must not contain half of a security update.
-    with installed.pause_apt_daily_jobs():
-        _install_beside_copy(own, what, place)
-    _restart()
-
-
-def _install_beside_copy(own: str, what: UpgradePlan, place: RecordStore) -> None:
-    root = rollback.detect_root_volume()
-    if root and query.explain_no_snapshot_space(root):
-        # The administrator has accepted an upgrade without a snapshot.
-        rollback.delete_root_snapshot(root)
-        root = None
-    if root:
-        rollback.create_root_snapshot(root, what.begun)
-    try:
-        releases.install_release(zfs=releases.has_zfs())
-        rollback.sync_boot()
-        publish_progress(own, "starting", place)
-        if root:
-            run(["systemctl", "enable", WATCHDOG])
-            rollback.select_next_boot_system("new")
-    except WITHOUT_QUORUM:
-        raise
-    except (SlipwayError, OSError) as error:
-        if root is None:
-            raise
-        # The installation may be partial, so the old system boots next. A full disk can prevent
-        # recording the reason.
-        with suppress(SlipwayError, OSError):
-            publish_progress(own, "installing", place, describe_error_with_remedy(error).what)
-
-
-def _restart() -> None:
-    run(["systemctl", "--no-block", "reboot"])
-
-
-def _start(own: str, _what: UpgradePlan, place: RecordStore) -> UpgradeStep | None:
-    """Verify that the new system becomes ready, or reboot into the old one."""
-    seen = poll_until(
-        lambda one: one.ready, lambda: status.load(status.STATUS_PATH), READY_SECONDS, POLL_SECONDS
-    )
-    if seen.ready:
-        if rollback.read_snapshot_time():
-            rollback.confirm_new_system()
-            run(["systemctl", "disable", "--now", WATCHDOG])
-        run(["systemctl", "enable", "--now", CLEANUP_TIMER])
-        return "filling"
-    why = f"{NOT_READY}: {'; '.join(seen.unmet)}"
-    if not rollback.read_snapshot_time():
-        raise SlipwayError(why)
-    publish_progress(own, "starting", place, why)
-    _restart()
-    return None
-
-
-def _fill(own: str, _what: UpgradePlan, place: RecordStore) -> UpgradeStep:
-    _take_guests(own, place)
-    return "done"
-
-
-def _take_guests(own: str, place: RecordStore) -> None:
-    if own in parse_maintenance_records(place.texts()):
-        maintenance.leave_maintenance(own, place)
-
-
-def _go_back(own: str, what: UpgradePlan, place: RecordStore) -> None:
-    """Drain the node, and reboot into the old system at the administrator's request."""
-    rollback.verify_and_prepare_snapshot()
-    _empty(own, what, place)
-    rollback.select_next_boot_system("old")
-    _restart()
-
-
-def _come_back(own: str, place: RecordStore) -> None:
-    """The root has been rolled back."""
-    rollback.finish_rollback()
-    run(["systemctl", "enable", "--now", CLEANUP_TIMER])
-    before = parse_upgrade_progress(place.texts(), own)
-    if before.step != "failed":
-        why = before.why or ROLLBACK_REASONS.get(before.step, INTERRUPTED)
-        _fail(own, f"the old system is back: {why}", place)
-    _take_guests(own, place)
-    rollback.delete_rollback_marker()
-
-
-STEPS: Mapping[UpgradeStep, Callable[[str, UpgradePlan, RecordStore], UpgradeStep | None]] = {
-    "waiting": _begin,
-    "checking": _check,
-    "fetching": _fetch,
-    "emptying": _empty,
-    "installing": _install,
-    "starting": _start,
-    "filling": _fill,
-}
-
-
-def delete_expired_rollback() -> None:
-    """Delete the snapshots and files of upgrades after one week. Raises SlipwayError."""
-    root = rollback.detect_root_volume()
-    if rollback.is_snapshot_expired() and root:
-        rollback.delete_root_snapshot(root)
-    installed.remove_old_kernels()
-    if not rollback.prune_files_replaced_by_rollback() and not rollback.read_snapshot_time():
-        run(["systemctl", "disable", CLEANUP_TIMER])
+def _check_node(node: str, what: UpgradePlan) -> None:
+    if node not in what.order:
+        raise SlipwayError(
+            f"{node} is not in this upgrade",
+            hint=f"its nodes are: {', '.join(what.order)}",
+            code=ErrorCode.NOT_FOUND,
+        )

@@ -13,7 +13,7 @@ from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.view import read_members
-from agent.core.errors import SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.guests.definitions.query import read_local_definitions
 from agent.guests.maintenance.model import DrainPlan, parse_maintenance_records
@@ -46,7 +46,11 @@ def run_cluster_checks(own: str) -> Iterator[FailedCheck]:
         return
     view = read_members(own, Pcsd())
     if not view.quorate:
-        raise SlipwayError("the cluster has no quorum", hint="see: slipway cluster status")
+        raise SlipwayError(
+            "the cluster has no quorum",
+            hint="see: slipway cluster status",
+            code=ErrorCode.NO_QUORUM,
+        )
     yield from checks.check_members(
         view.members, view.online, parse_maintenance_records(Cib().texts())
     )

@@ -20,10 +20,11 @@ from pydantic import TypeAdapter, ValidationError
 
 from agent.cluster.package_holds import PACKAGES as CLUSTER_PACKAGES
 from agent.core import ports
-from agent.core.errors import CommandFailed, SlipwayError
+from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.files import write_atomically
 from agent.core.model import LenientModel
 from agent.core.process import run
+from agent.core.progress import Meter, metering
 from agent.core.template import render
 from agent.upgrade.installed import is_older, read_versions, run_after_dpkg_lock_wait
 
@@ -120,6 +121,7 @@ def fetch_releases(repository: str) -> tuple[Release, ...]:
             f"there are no releases: {error}",
             where=address,
             hint="--from names what ./build.sh leaves as out/repository, on a web server",
+            code=ErrorCode.UNAVAILABLE,
         ) from None
 
 
@@ -130,6 +132,7 @@ def last_repository() -> str:
         raise SlipwayError(
             "no release repository has been configured",
             hint="--from https://…/repository, or an ISO or a drive with one",
+            code=ErrorCode.NOT_FOUND,
         )
     return found[1].rstrip("/").rpartition("/")[0]
 
@@ -137,12 +140,18 @@ def last_repository() -> str:
 def select_release(releases: Sequence[Release], name: str | None) -> Release:
     """Return the release with this name, or the newest one. Raises SlipwayError."""
     if not releases:
-        raise SlipwayError("the repository has no release", hint="./build.sh makes one")
+        raise SlipwayError(
+            "the repository has no release", hint="./build.sh makes one", code=ErrorCode.NOT_FOUND
+        )
     known = {each.name: each for each in releases}
     if name is None:
         return releases[-1]
     if name not in known:
-        raise SlipwayError(f"there is no release {name}", hint=f"there are: {', '.join(known)}")
+        raise SlipwayError(
+            f"there is no release {name}",
+            hint=f"there are: {', '.join(known)}",
+            code=ErrorCode.NOT_FOUND,
+        )
     return known[name]
 
 
@@ -166,7 +175,10 @@ def read_medium_releases(repository: Path) -> tuple[Release, ...]:
         return _parse((repository / INDEX).read_bytes())
     except (OSError, ValidationError):
         raise SlipwayError(
-            "there is no release on it", where=str(repository), hint="Slipway's ISO has one"
+            "there is no release on it",
+            where=str(repository),
+            hint="Slipway's ISO has one",
+            code=ErrorCode.NOT_FOUND,
         ) from None
 
 
@@ -177,10 +189,19 @@ def share_release(release: Path, address: str) -> str:
     """
     shutil.rmtree(SHARED, ignore_errors=True)
     new = SHARED / f"{release.name}.new"
-    shutil.copytree(release, new)
-    new.rename(SHARED / release.name)
+    total = _measure_bytes(release)
+    try:
+        with metering(Meter(f"copying {release.name}", lambda: (_measure_bytes(new), total))):
+            shutil.copytree(release, new)
+        new.rename(SHARED / release.name)
+    finally:
+        shutil.rmtree(new, ignore_errors=True)
     host = f"http://{ports.format_endpoint(address, ports.TEMPLATES)}" if address else ""
     return f"{host}/{SHARED.name}/{release.name}"
+
+
+def _measure_bytes(folder: Path) -> int:
+    return sum(path.stat().st_size for path in folder.rglob("*") if path.is_file())
 
 
 def read_node_version_and_key() -> NodeVersionAndKey:
@@ -227,11 +248,13 @@ def refuse_unsupported(release: UpgradeDryRunResult, own: str) -> None:
         raise SlipwayError(
             f"the release is built on Debian {release.debian}, and {own} runs {debian}",
             hint="This version of Slipway cannot upgrade a node to another Debian release.",
+            code=ErrorCode.INVALID,
         )
     if is_older(release.offered, release.present):
         raise SlipwayError(
             f"the release ({release.offered}) is older than what {own} has ({release.present})",
             hint=f"To undo the last upgrade, run: slipway upgrade rollback {own}",
+            code=ErrorCode.INVALID,
         )
 
 

@@ -16,8 +16,8 @@ import pytest
 from agent import __version__
 from agent.core.errors import CommandTimeout
 from agent.upgrade.model import PROGRESS, UpgradeProgress
-from agent.upgrade.operations import OWN
 from agent.upgrade.releases import REPOSITORY
+from agent.upgrade.steps import OWN
 from image.core.site_keys import SiteKeys
 from image.packaging.agent_deb import agent_deb_path
 from image.packaging.deb import MAINTAINER, build_deb

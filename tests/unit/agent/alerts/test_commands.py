@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+import io
+import sys
+import time
+
 import pytest
 
-from agent.__main__ import dispatch
-from agent.alerts import settings, state
+from agent.__main__ import dispatch, main
+from agent.alerts import operations, settings, state
 from agent.alerts.outbox import Outbox
 from agent.alerts.settings import AlertSettings
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker.guard import NoQuorumError
-from agent.commands import alerts
+from agent.core import event_log
+from agent.core.errors import SlipwayError
 from tests.unit.agent.alerts.servers import submission
 from tests.unit.agent.cluster.shared import Memory
 from tests.unit.installer.answers.servers import reply, serving
@@ -27,7 +32,7 @@ def folder(tmp_path, monkeypatch):
         monkeypatch.setattr(function, "__defaults__", (own / "alerts.json",))
     monkeypatch.setattr(state, "STATE_DIR", own)
     monkeypatch.setattr(Outbox.__init__, "__defaults__", (own,))
-    monkeypatch.setattr(alerts, "LOCK_PATH", tmp_path / "lock")
+    monkeypatch.setattr(operations, "LOCK_PATH", tmp_path / "lock")
     monkeypatch.setattr(local_daemons, "is_cluster_configured", lambda: False)
     return own
 
@@ -95,3 +100,21 @@ def test_the_test_shows_what_each_server_answers(tmp_path, capsys):
     assert "mail: failed" in first and "553 5.7.1" in first and "alerts set sender" in first
     assert "webhook: sent: 127.0.0.1 responded with HTTP status 200: ok" in first
     assert "mail: sent" in second and "Queued as 42" in second and "404: no hook" in second
+
+
+@pytest.mark.parametrize("secret, status", [("https://example.org/hunter2", 0), ("hunter2", 1)])
+def test_a_secret_is_neither_audited_nor_shown(secret, status, tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr(event_log, "FOLDER", tmp_path / "history")
+    monkeypatch.setattr(sys, "stdin", io.StringIO(f"{secret}\n"))
+    assert main(["alerts", "set", "webhook"]) == status
+    assert main(["alerts", "set", "webhook", secret]) == 1
+    assert main(["alerts", "show", "--json"]) == 0
+    [event] = event_log.read_events(time.time(), event_log.FOLDER)
+    assert event.what.startswith("slipway alerts set key=webhook")
+    assert "hunter2" not in event.what + "".join(capsys.readouterr())
+    assert settings.load().webhook == ("" if status else secret)
+
+
+def test_a_request_with_a_secret_among_its_logged_values_is_invalid():
+    with pytest.raises(SlipwayError, match="secrets belong in `secret`"):
+        operations.SettingRequest(key="webhook", values=["https://example.org/hunter2"])

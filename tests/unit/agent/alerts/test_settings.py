@@ -8,9 +8,8 @@ from pathlib import Path
 import pytest
 
 from agent.alerts import mail, settings
-from agent.alerts.settings import SECRET_MASK, AlertSettings
+from agent.alerts.settings import SECRET_MASK, AlertSettings, replace_setting
 from agent.alerts.validators import split_smarthost
-from agent.commands.alerts import replace_setting
 from agent.core.errors import SlipwayError
 from tests.unit.agent.cluster.shared import Memory
 

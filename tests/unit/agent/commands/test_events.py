@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from agent.commands.events import format_event, merge_events
+from agent.commands.events import format_event
+from agent.overview.events import merge_events
 from agent.overview.model import NodeReport, ReportSection
 
 

@@ -19,8 +19,9 @@ import requests
 from agent.__main__ import main
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import ProblemWithRemedy
-from agent.overview import collector, server
+from agent.overview import collector, reports
 from agent.overview.model import NodeReport, ReportSection, ReportSubject
+from agent.released import overview_server as server
 
 # Only a failure takes so long.
 LIMIT = 300.0
@@ -105,7 +106,7 @@ def test_backups_are_looked_for_at_a_slower_pace(
             assert requests.get(f"{url}/{subject}", timeout=LIMIT).status_code == 200
         return collecting.times
 
-    assert [ask(0), ask(server.CACHE_SECONDS), ask(server.BACKUP_CACHE_SECONDS)] == [2, 3, 5]
+    assert [ask(0), ask(reports.CACHE_SECONDS), ask(reports.BACKUP_CACHE_SECONDS)] == [2, 3, 5]
     assert ask(-3600) == 7
 
 

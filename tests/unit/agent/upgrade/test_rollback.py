@@ -13,7 +13,7 @@ import pytest
 from agent.core.command_plan import run_plan
 from agent.core.process import run
 from agent.core.template import TEMPLATES
-from agent.upgrade import operations, restore, rollback
+from agent.upgrade import restore, rollback, steps
 from agent.upgrade.model import ROLLBACK_MARKER
 from agent.upgrade.root_snapshots import BtrfsRoot
 from tests.unit.agent.own_node import mount, own_folders, stand_in
@@ -195,7 +195,7 @@ def test_a_full_disk_costs_only_files_that_can_be_installed_again(top, monkeypat
 def test_replaced_files_stay_for_a_week_and_old_kernels_go(tmp_path, monkeypatch):
     asked = Path("/var/lib/asked")
     kernels = [f"6.12.{number}+deb13-amd64" for number in (9, 43, 100, 122, 130)]
-    monkeypatch.setattr(operations.installed.platform, "release", lambda: kernels[3])
+    monkeypatch.setattr(steps.installed.platform, "release", lambda: kernels[3])
     monkeypatch.setattr(rollback, "detect_root_volume", lambda: None)
     with own_folders(tmp_path):
         listed = "".join(f"installed linux-image-{version} 1\n" for version in kernels)
@@ -204,7 +204,7 @@ def test_replaced_files_stay_for_a_week_and_old_kernels_go(tmp_path, monkeypatch
             stand_in(program, f'echo "$*" >>{asked}')
         write(rollback.REPLACED, {"old/file": "", "young/file": ""})
         os.utime(rollback.REPLACED / "old", (time.time() - rollback.WEEK - 60,) * 2)
-        operations.delete_expired_rollback()
+        steps.delete_expired_rollback()
         assert [path.name for path in rollback.REPLACED.iterdir()] == ["young"]
         assert (
             asked.read_text() == f"--yes purge linux-image-{kernels[1]} linux-image-{kernels[0]}\n"

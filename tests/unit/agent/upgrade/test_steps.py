@@ -14,7 +14,7 @@ from agent.cluster.pacemaker.guard import NoQuorumError
 from agent.core.errors import SlipwayError
 from agent.first_boot import status
 from agent.guests.maintenance.model import MaintenanceRecord
-from agent.upgrade import operations
+from agent.upgrade import steps
 from agent.upgrade.checks import FailedCheck
 from agent.upgrade.model import PLAN, PROGRESS, UpgradePlan, UpgradeProgress, parse_upgrade_progress
 from tests.unit.agent.cluster.shared import Memory
@@ -75,7 +75,7 @@ class World:
         elif self.next == "old" and self.copy:
             self.back, self.root, self.copy = True, self.copy, ""
 
-    # What agent.upgrade.operations asks of agent.upgrade.rollback.
+    # What agent.upgrade.steps asks of agent.upgrade.rollback.
 
     def detect_root_volume(self) -> object:
         return self if self.copies else None
@@ -118,7 +118,7 @@ class World:
     def run(self, argv: Sequence[str], **_options: object) -> None:
         if "reboot" in argv:
             raise Off
-        if operations.UNIT in argv:
+        if steps.UNIT in argv:
             self.set(enabled=False)
 
     def install(self, **_options: object) -> None:
@@ -135,7 +135,7 @@ def upgrade(world: World, monkeypatch: pytest.MonkeyPatch, *failed: FailedCheck)
     texts = world.texts
     what = UpgradePlan(release="2", source="x", order=(DEAD, OWN), begun=7)
     texts.replace(PLAN.name, what.model_dump_json())
-    operations.publish_progress(DEAD, "skipped", texts)
+    steps.publish_progress(DEAD, "skipped", texts)
     for name, fake in {
         "rollback": world,
         "run": world.run,
@@ -143,33 +143,33 @@ def upgrade(world: World, monkeypatch: pytest.MonkeyPatch, *failed: FailedCheck)
         "SETTLE_SECONDS": 0,
         "local_daemons": type("Member", (), {"is_cluster_configured": lambda: True}),
     }.items():
-        monkeypatch.setattr(operations, name, fake)
-    monkeypatch.setattr(operations.query, "run_cluster_checks", lambda _own: failed)
+        monkeypatch.setattr(steps, name, fake)
+    monkeypatch.setattr(steps.query, "run_cluster_checks", lambda _own: failed)
     for name in ("run_node_checks", "run_release_checks"):
-        monkeypatch.setattr(operations.query, name, lambda *_words, **_options: ())
+        monkeypatch.setattr(steps.query, name, lambda *_words, **_options: ())
     monkeypatch.setattr(
-        operations.query, "explain_no_snapshot_space", lambda _root: "" if world.room else "none"
+        steps.query, "explain_no_snapshot_space", lambda _root: "" if world.room else "none"
     )
-    monkeypatch.setattr(operations.releases, "download_release", lambda *_words, **_options: None)
-    monkeypatch.setattr(operations.releases, "install_release", world.install)
-    monkeypatch.setattr(operations.releases, "has_zfs", lambda: False)
-    monkeypatch.setattr(operations.installed, "pause_apt_daily_jobs", nullcontext)
-    monkeypatch.setattr(operations.status, "load", world.seen)
+    monkeypatch.setattr(steps.releases, "download_release", lambda *_words, **_options: None)
+    monkeypatch.setattr(steps.releases, "install_release", world.install)
+    monkeypatch.setattr(steps.releases, "has_zfs", lambda: False)
+    monkeypatch.setattr(steps.installed, "pause_apt_daily_jobs", nullcontext)
+    monkeypatch.setattr(steps.status, "load", world.seen)
     empty = str(MaintenanceRecord("emptying" if world.stuck else "empty", 1, why=world.stuck))
     monkeypatch.setattr(
-        operations.maintenance,
+        steps.maintenance,
         "enter_maintenance",
         lambda own, place, stay: place.replace(f"maintenance-{own}", empty),
     )
-    monkeypatch.setattr(operations.maintenance, "start_maintenance_if_needed", lambda *_words: None)
+    monkeypatch.setattr(steps.maintenance, "start_maintenance_if_needed", lambda *_words: None)
     monkeypatch.setattr(
-        operations.maintenance,
+        steps.maintenance,
         "leave_maintenance",
         lambda own, place: place.delete(f"maintenance-{own}"),
     )
     for _ in range(10):
         try:
-            operations.run_upgrade_steps(OWN, texts)
+            steps.run_upgrade_steps(OWN, texts)
             break
         except Off:
             world.boot()
@@ -232,7 +232,7 @@ def test_a_node_alone_comes_back_from_a_disk_that_takes_no_reason(
 
     monkeypatch.setattr(world.texts, "replace", replace)
     end = upgrade(world, monkeypatch)
-    assert end.why == f"the old system is back: {operations.INTERRUPTED}" and world.root == "old"
+    assert end.why == f"the old system is back: {steps.INTERRUPTED}" and world.root == "old"
 
 
 def test_a_guest_that_cannot_move_is_the_reason(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -255,11 +255,11 @@ def test_the_node_before_has_time_to_be_a_member(monkeypatch: pytest.MonkeyPatch
         [FailedCheck(name="space", what="accepted")],
         [FailedCheck(name="members", what="node2 is off")],
     ]
-    monkeypatch.setattr(operations.query, "run_cluster_checks", lambda _own: looks.pop())
-    monkeypatch.setattr(operations.query, "run_node_checks", lambda _own: ())
-    monkeypatch.setattr(operations, "POLL_SECONDS", 0)
+    monkeypatch.setattr(steps.query, "run_cluster_checks", lambda _own: looks.pop())
+    monkeypatch.setattr(steps.query, "run_node_checks", lambda _own: ())
+    monkeypatch.setattr(steps, "POLL_SECONDS", 0)
     what = UpgradePlan(release="2", source="x", order=(OWN,), accepted=("space",))
-    assert operations.STEPS["checking"](OWN, what, Memory()) == "fetching" and not looks
+    assert steps.STEPS["checking"](OWN, what, Memory()) == "fetching" and not looks
 
 
 def test_a_release_that_cannot_be_fetched_changes_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -272,11 +272,11 @@ def test_a_release_that_cannot_be_fetched_changes_nothing(monkeypatch: pytest.Mo
     what = UpgradePlan(release="2", source="x", order=(OWN,), begun=7)
     texts.replace(PLAN.name, what.model_dump_json())
     texts.replace(PROGRESS.prefix + OWN, UpgradeProgress(step="fetching").model_dump_json())
-    monkeypatch.setattr(operations.releases, "download_release", away)
-    monkeypatch.setattr(operations.query, "run_release_checks", lambda *_words, **_options: ())
-    monkeypatch.setattr(operations, "rollback", world)
-    monkeypatch.setattr(operations, "run", world.run)
-    operations.run_upgrade_steps(OWN, texts)
+    monkeypatch.setattr(steps.releases, "download_release", away)
+    monkeypatch.setattr(steps.query, "run_release_checks", lambda *_words, **_options: ())
+    monkeypatch.setattr(steps, "rollback", world)
+    monkeypatch.setattr(steps, "run", world.run)
+    steps.run_upgrade_steps(OWN, texts)
     end = parse_upgrade_progress(texts.texts(), OWN)
     assert (end.step, end.why) == ("failed", "the server does not answer") and world.root == "old"
 

@@ -1,19 +1,8 @@
-"""The read-only HTTP server that serves this node's reports to the dashboard and other members.
-
-It listens on loopback only; members connect through the cluster's tunnel. Reports contain no
-secrets, so every local account may request them. They are cached briefly, so that many open
-dashboards cost no more than one.
-
-Each request runs in its own process. A slow subject therefore does not delay another, and the
-process has no threads, so it can safely fork the collectors.
-"""
+"""The forking HTTP server of 0.1.0 and 0.2.0, which the node's service has replaced."""
 
 from __future__ import annotations
 
-import fcntl
-import os
 import socket
-import time
 from collections.abc import Callable
 from contextlib import suppress
 from http import HTTPStatus
@@ -21,24 +10,15 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from socketserver import ForkingMixIn
 
-from agent.overview.model import SUBJECTS, NodeReport, ReportSection, ReportSubject
+from agent.overview.model import SUBJECTS, ReportSection, ReportSubject
+from agent.overview.reports import read_cached_report
 
 CollectFunction = Callable[[ReportSubject], dict[str, ReportSection]]
-# systemd creates this directory when the server starts, and deletes it when the server exits.
-CACHE_DIR = Path("/run/slipway-overview")
-CACHE_SECONDS = 3.0
-# The backup report is cached longer, because it reads directories on remote servers.
-BACKUP_CACHE_SECONDS = 300.0
 # The server exits after this idle time, and systemd starts it again on the next request. The
 # notifier polls more often than this, because a restart costs more than staying up.
 IDLE_SECONDS = 150.0
 # The timeout for a client that sends nothing.
 CLIENT_TIMEOUT = 5.0
-
-
-def delete_cached_report(subject: ReportSubject) -> None:
-    """Delete the cached report on a subject. Raises OSError."""
-    (CACHE_DIR / subject).unlink(missing_ok=True)
 
 
 class OverviewServer(ForkingMixIn, HTTPServer):
@@ -55,18 +35,7 @@ class OverviewServer(ForkingMixIn, HTTPServer):
 
     def answer(self, subject: ReportSubject) -> bytes:
         """Return the JSON report on a subject, from the cache unless that has expired."""
-        max_age = BACKUP_CACHE_SECONDS if subject == "backups" else CACHE_SECONDS
-        with open(self._folder / subject, "a+b") as cache:
-            fcntl.flock(cache, fcntl.LOCK_EX)
-            status = os.fstat(cache.fileno())
-            # The clock may have been set back.
-            if status.st_size and abs(time.time() - status.st_mtime) < max_age:
-                cache.seek(0)
-                return cache.read()
-            document = NodeReport(parts=self._collect(subject), heard=0).model_dump_json().encode()
-            cache.truncate(0)
-            cache.write(document)
-            return document
+        return read_cached_report(subject, self._collect, self._folder)
 
     def handle_timeout(self) -> None:
         """Mark the server as idle unless a request is still running."""
