@@ -72,11 +72,12 @@ def test_who_is_told(offline: Offline) -> None:
 def count_scheduler_runs(controller):
     """Wait until the controller is idle, and count the transitions that it has logged."""
     controller.run(["crm_resource", "--wait"])
+    status = ["crmadmin", "--quiet", f"--status={controller.name}"]
     wait_until(
-        lambda: "S_IDLE" in controller.run(["crmadmin", "--status", controller.name]).stdout
-        or None,
+        lambda: "S_IDLE" in controller.run(status).stdout or None,
         60,
         "the controller to be idle",
+        where=controller.name,
     )
     log = (controller.root / "var/log/pacemaker/pacemaker.log").read_text(errors="replace")
     return log.count("Calculated transition")
@@ -92,7 +93,10 @@ def test_a_transaction_reaches_the_other_member(lab, first):
 def test_scheduler_inputs_are_limited(first):
     argv = ["crm_attribute", "--query", "--quiet", "--name", "pe-input-series-max"]
     wait_until(
-        lambda: first.run(argv, check=False).stdout.strip() == "400" or None, 180, "the limit"
+        lambda: first.run(argv, check=False).stdout.strip() == "400" or None,
+        180,
+        "the limit",
+        where=first.name,
     )
 
 
@@ -108,7 +112,7 @@ def test_a_routine_replication_result_causes_no_scheduler_run(lab, first):
         def has_time():
             return int(first.run(python(READ_TIME)).stdout) == time or None
 
-        wait_until(has_time, 30, f"the result of {time}")
+        wait_until(has_time, 30, f"the result of {time}", where=first.name)
 
     # The target has not announced its support yet, like a member of 0.2.0.
     source.run(python(ANNOUNCE, source.name))
@@ -127,17 +131,26 @@ def test_a_routine_replication_result_causes_no_scheduler_run(lab, first):
         assert records(first)[OUTCOME] == "node2:2000:1:"
         return [runs] if records(first) == before else None
 
-    assert wait_until(measure, 120, "a period without other writes") == [0]
+    assert wait_until(measure, 120, "a period without other writes", where=first.name) == [0]
     runs = count_scheduler_runs(controller)
     save(4000, "no route")
-    assert count_scheduler_runs(controller) > runs
+    wait_until(
+        lambda: count_scheduler_runs(controller) > runs or None,
+        60,
+        "a scheduler run",
+        where=controller.name,
+    )
 
     save(5000)
     save(6000)
-    source.run(["systemctl", "stop", "pacemaker", "corosync"], timeout=300)
+    wait_for_time(6000)
+    source.shut_down()
     argv = ["attrd_updater", "--query", "--all", "--name", "slipway-updates-node2"]
     wait_until(
-        lambda: 'host="node2"' not in first.run(argv).stdout or None, 60, "attrd to drop the source"
+        lambda: 'host="node2"' not in first.run(argv).stdout or None,
+        60,
+        "attrd to drop the source",
+        where=first.name,
     )
     assert records(first)[OUTCOME] == "node2:5000:1:"
     wait_for_time(6000)
