@@ -4,24 +4,15 @@ from __future__ import annotations
 
 import argparse
 import json
-from collections.abc import Sequence
 from typing import Any
 
+from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.command_plan import Command, add_dry_run_option, run_or_print_plan
-from agent.core.progress import warn
-from agent.guest_model.container import ContainerConfig
-from agent.guest_model.parts import DeviceKind
-from agent.guest_model.policy import GuestOperation, group_devices_by_action
-from agent.guests.containers import lxc, model, plan
-from agent.guests.containers import query as containers_query
-from agent.guests.containers.model import ContainerMetadata, ContainerNetwork, ContainerSpec
-from agent.guests.definitions.owner import check_owned_locally
-from agent.guests.templates.store import TemplateStore
-from agent.node import config
-from agent.node.guest_lock import lock_guest, lock_guests
+from agent.core.command_plan import add_dry_run_option
+from agent.core.operation import Request
+from agent.guests.container_lifecycle import model, operations
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -30,7 +21,7 @@ def add_parser(commands: Subcommands) -> None:
         commands,
         "container",
         "manage containers",
-        "Create and manage unprivileged LXC containers on this node.",
+        "Create and manage unprivileged LXC containers.",
         "slipway container create web --template debian/13/amd64",
     )
     _add_create(actions)
@@ -43,13 +34,14 @@ def add_parser(commands: Subcommands) -> None:
         "slipway container list",
     )
     add_json_option(parser)
+    add_node_option(parser)
     set_handler(parser, show_containers)
 
     parser = add_command(
         actions,
         "start",
         "start a container",
-        "Start a container of this node. For an HA-managed container, use `slipway guest start`.",
+        "Start a container. For an HA-managed container, use `slipway guest start`.",
         "slipway container start web",
     )
     _add_common(parser)
@@ -59,8 +51,7 @@ def add_parser(commands: Subcommands) -> None:
         actions,
         "stop",
         "shut down a container",
-        "Shut down a container of this node. For an HA-managed container, use `slipway guest "
-        "stop`.",
+        "Shut down a container. For an HA-managed container, use `slipway guest stop`.",
         "slipway container stop web",
     )
     _add_common(parser)
@@ -120,6 +111,8 @@ def _add_create(actions: Subcommands) -> None:
     )
     parser.add_argument("--start-at-boot", action="store_true", help="start it when the node boots")
     _add_network(parser, "vmbr0")
+    add_node_option(parser)
+    add_no_wait_option(parser)
     set_handler(parser, create_container, report="Created container {name}.")
 
 
@@ -160,6 +153,7 @@ def _add_clone(actions: Subcommands) -> None:
         "--linked", action="store_true", help="share unchanged data instead of copying it"
     )
     _add_network(parser, None)
+    add_no_wait_option(parser)
     set_handler(parser, clone_container, report="Cloned container {name} to {new}.")
 
 
@@ -207,145 +201,85 @@ def _snapshot_report(options: argparse.Namespace) -> str:
 
 def create_container(options: argparse.Namespace) -> int:
     """Create a container from a template."""
-    settings = config.load()
-    container = ContainerSpec(
-        name=model.check_name(options.name),
-        network=_network(options),
-        memory_bytes=model.parse_size(options.memory, model.MIN_MEMORY_BYTES),
-        cores=model.parse_cores(options.cores),
+    request = model.CreateRequest(
+        **_select_common(options),
+        **_select_network(options),
+        template=options.template,
+        memory=options.memory,
+        cores=options.cores,
+        disk=options.disk,
+        storage=options.storage,
         start_at_boot=options.start_at_boot,
     )
-    record = ContainerMetadata(
-        storage=containers_query.choose_storage(settings, options.storage),
-        disk_bytes=model.parse_size(options.disk, model.MIN_DISK_BYTES),
-        template=options.template,
-    )
-    with lock_guest(container.name, "container create", skip=options.explain):
-        containers_query.check_name_unused(container.name)
-        template = TemplateStore().get(options.template)
-        volumes = containers_query.read_volume_backend(record.storage)
-        return _run_plan(options, plan.plan_create(container, record, volumes, template.path))
+    return call_change(options, operations.create_from_template, request)
 
 
 def clone_container(options: argparse.Namespace) -> int:
-    """Clone a container, and warn about the parts that are not copied."""
-    new = model.check_name(options.new)
-    with lock_guests((options.name, new), "container clone", skip=options.explain):
-        source = containers_query.read_container(options.name)
-        container = ContainerSpec(name=new, network=_network(options), memory_bytes=0, cores=0)
-        containers_query.check_name_unused(container.name)
-        volumes = containers_query.read_volume_backend(source.record.storage)
-        commands = plan.plan_clone(source, container, volumes, linked=options.linked)
-        verdict = group_devices_by_action(
-            ContainerConfig(source.configuration).parts, GuestOperation.CLONE
-        )
-        for part in verdict.omitted:
-            warn(f"{new}: left out of the clone: {part}")
-        for path in containers_query.list_nested_subvolumes(source.name, source.record.storage):
-            warn(f"{new}: left out of the clone: btrfs subvolume {path}")
-        for part in (part for part in verdict.carried if part.kind is DeviceKind.MOUNT):
-            warn(f"{new}: not copied, but shared with {source.name}: {part}")
-        return _run_plan(options, commands)
+    """Clone a container."""
+    request = model.CloneRequest(
+        **_select_common(options),
+        **_select_network(options),
+        new=options.new,
+        linked=options.linked,
+    )
+    return call_change(options, operations.create_clone, request)
 
 
 def start_container(options: argparse.Namespace) -> int:
     """Start a container."""
-    with lock_guest(options.name, "container start", skip=options.explain):
-        current = containers_query.read_container(options.name)
-        return _run_plan(
-            options,
-            plan.plan_start(current, containers_query.read_volume_backend(current.record.storage)),
-        )
+    request = model.ContainerRequest(**_select_common(options))
+    return call_change(options, operations.boot_container, request)
 
 
 def stop_container(options: argparse.Namespace) -> int:
     """Shut down a container."""
-    # A forced stop is for emergencies, so it does not wait for a backup.
-    with lock_guest(options.name, "container stop", skip=options.explain or options.force):
-        containers_query.read_container(options.name)
-        return _run_plan(options, (lxc.plan_lxc_stop(options.name, force=options.force),))
+    request = model.StopRequest(**_select_common(options), force=options.force)
+    return call_change(options, operations.shut_down_container, request)
 
 
 def delete_container(options: argparse.Namespace) -> int:
     """Delete a container with its disk and snapshots."""
-    with lock_guest(options.name, "container remove", skip=options.explain):
-        current = containers_query.read_container(options.name)
-        check_owned_locally("container", options.name)
-        return _run_plan(
-            options,
-            plan.plan_delete(current, containers_query.read_volume_backend(current.record.storage)),
-        )
+    request = model.ContainerRequest(**_select_common(options))
+    return call_change(options, operations.remove_container, request)
 
 
 def manage_snapshots(options: argparse.Namespace) -> int:
     """Create, delete or list snapshots."""
     if options.snapshot is None:
-        print("\n".join(containers_query.read_container(options.name).snapshots) or "no snapshots")
+        query = model.ContainerQuery(name=options.name)
+        snapshots = call_operation(options, operations.list_container_snapshots, query)
+        print("\n".join(snapshots) or "no snapshots")
         return 0
-    with lock_guest(options.name, "container snapshot", skip=options.explain):
-        current = containers_query.read_container(options.name)
-        volumes = containers_query.read_volume_backend(current.record.storage)
-        if options.remove:
-            return _run_plan(options, plan.plan_delete_snapshot(current, options.snapshot, volumes))
-        label = model.check_snapshot_name(options.snapshot)
-        return _run_plan(options, plan.plan_snapshot(current, label, volumes))
+    request = model.SnapshotRequest(**_select_common(options), snapshot=options.snapshot)
+    change = operations.delete_snapshot if options.remove else operations.create_snapshot
+    return call_change(options, change, request)
 
 
 def roll_back_container(options: argparse.Namespace) -> int:
     """Roll a container's disk back to a snapshot."""
-    with lock_guest(options.name, "container rollback", skip=options.explain):
-        current = containers_query.read_container(options.name)
-        check_owned_locally("container", options.name)
-        volumes = containers_query.read_volume_backend(current.record.storage)
-        return _run_plan(options, plan.plan_rollback(current, options.snapshot, volumes))
+    request = model.SnapshotRequest(**_select_common(options), snapshot=options.snapshot)
+    return call_change(options, operations.roll_back_to_snapshot, request)
 
 
 def show_containers(options: argparse.Namespace) -> int:
-    """Print the containers of this node."""
-    rows = [_row(name) for name in containers_query.list_containers()]
+    """Print the containers of a node."""
+    rows = call_operation(options, operations.list_local_containers, Request())
     if options.json:
-        print(json.dumps(rows, indent=2))
+        print(json.dumps([row.model_dump(mode="json") for row in rows], indent=2))
         return 0
     for row in rows:
-        memory = f"{row['memory_bytes'] >> 20} MiB" if row["memory_bytes"] else "all"
-        cores = f"{row['cores']:g}" if row["cores"] else "all"
-        words = [f"{row['name']:24}", f"{row['state']:11}", f"{memory} memory"]
-        words += [f"{row['disk_bytes'] >> 20} MiB disk", f"{cores} cores"]
-        words += ["starts at boot"] if row["start_at_boot"] else []
-        print("  ".join([*words, *row["addresses"]]))
+        memory = f"{row.memory_bytes >> 20} MiB" if row.memory_bytes else "all"
+        cores = f"{row.cores:g}" if row.cores else "all"
+        words = [f"{row.name:24}", f"{row.state:11}", f"{memory} memory"]
+        words += [f"{row.disk_bytes >> 20} MiB disk", f"{cores} cores"]
+        words += ["starts at boot"] if row.start_at_boot else []
+        print("  ".join([*words, *row.addresses]))
     return 0
 
 
-def _row(name: str) -> dict[str, Any]:
-    current = containers_query.read_container(name)
-    settings = lxc.parse_settings(lxc.parse_config_values(current.configuration))
-    running = current.state == plan.RUNNING
-    return {
-        "name": name,
-        "state": current.state,
-        "addresses": list(containers_query.list_ip_addresses(name)) if running else [],
-        "memory_bytes": settings.memory_bytes,
-        "cores": settings.cores,
-        "disk_bytes": current.record.disk_bytes,
-        "start_at_boot": settings.start_at_boot,
-        "snapshots": list(current.snapshots),
-        "template": current.record.template,
-    }
+def _select_common(options: argparse.Namespace) -> dict[str, Any]:
+    return {"name": options.name, "dry_run": options.explain}
 
 
-def _network(options: argparse.Namespace) -> ContainerNetwork:
-    if options.bridge is not None:
-        containers_query.check_bridge(options.bridge)
-    addresses = model.parse_addresses(options.ip)
-    return ContainerNetwork(
-        bridge=options.bridge or "",
-        mac=containers_query.generate_mac(),
-        addresses=addresses,
-        gateways=model.parse_gateways(options.gateway, addresses),
-        name_servers=containers_query.list_name_servers() if addresses else (),
-    )
-
-
-def _run_plan(options: argparse.Namespace, commands: Sequence[Command]) -> int:
-    run_or_print_plan(commands, explain=options.explain, undo=True)
-    return 0
+def _select_network(options: argparse.Namespace) -> dict[str, Any]:
+    return {"bridge": options.bridge, "addresses": options.ip, "gateways": options.gateway}

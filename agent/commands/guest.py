@@ -5,40 +5,23 @@ from __future__ import annotations
 import argparse
 import json
 import logging
-import os
 import sys
-from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
-from agent.cluster.names import local_node_name
-from agent.cluster.pacemaker.cib import Cib
+from agent.commands.calls import add_node_option, call_change, call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
+from agent.core.caller import acting_as, current_caller
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.command_plan import Command, add_dry_run_option, run_or_print_plan
-from agent.core.errors import SlipwayError, TransientError
-from agent.guest_model.vm import Vm
-from agent.guests import disaster_recovery, power
-from agent.guests import query as guests_query
-from agent.guests import shutdown
-from agent.guests.backup import schedule
-from agent.guests.containers import query as containers
-from agent.guests.definitions.model import JsonGuestKind
-from agent.guests.definitions.running import save_stopped_vm_state
-from agent.guests.definitions.start_guard import authorize_start, transfer_claim
-from agent.guests.definitions.sync import sync_definitions
-from agent.guests.ha import handover
-from agent.guests.maintenance import operations as maintenance
-from agent.guests.migration.firmware import send_firmware
-from agent.guests.model import Guest, GuestOwner
-from agent.guests.replication import reconcile as replication
-from agent.node import hypervisor
-from agent.node.guest_lock import lock_guest
-from agent.upgrade import trigger as upgrade
+from agent.core.command_plan import add_dry_run_option
+from agent.core.operation import Request
+from agent.guests import operations
+from agent.guests.definitions.model import GuestKind
+from agent.guests.model import GuestOwner
+from agent.reconcile.operations import reconcile_node
 
-_KINDS: dict[str, JsonGuestKind] = {"vm": "machine", "machine": "machine", "container": "container"}
-
-log = logging.getLogger(__name__)
+_KINDS: dict[str, GuestKind] = {"vm": "vm", "machine": "vm", "container": "container"}
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -60,6 +43,7 @@ def add_parser(commands: Subcommands) -> None:
     )
     parser.add_argument("--cluster", action="store_true", help="list the guests of all nodes")
     add_json_option(parser)
+    add_node_option(parser)
     set_handler(parser, show_guests)
 
     _add_power(actions)
@@ -98,7 +82,7 @@ def _add_power(actions: Subcommands) -> None:
         actions,
         "start",
         "start a guest",
-        "Start a guest of this node, or an HA-managed guest on any node.",
+        "Start a guest of any node.",
         "slipway guest start web",
         "slipway guest start vm web",
     )
@@ -112,7 +96,7 @@ def _add_power(actions: Subcommands) -> None:
         actions,
         "stop",
         "shut down a guest",
-        "Shut down a guest of this node, or an HA-managed guest on any node.",
+        "Shut down a guest of any node.",
         "slipway guest stop web",
         "slipway guest stop --force container mail",
     )
@@ -235,14 +219,16 @@ def _add_handover(actions: Subcommands) -> None:
 
 
 def show_guests(options: argparse.Namespace) -> int:
-    """Print the guests of this node or of the cluster."""
-    rows: Sequence[Guest | GuestOwner] = (
-        guests_query.list_guest_owners() if options.cluster else guests_query.list_guests()
-    )
+    """Print the guests of a node or of the cluster."""
+    result: operations.GuestList | operations.GuestOwnerList
+    if options.cluster:
+        result = call_operation(options, operations.list_cluster_guests, Request())
+    else:
+        result = call_operation(options, operations.list_local_guests, Request())
     if options.json:
-        print(json.dumps({"guests": [row.model_dump(mode="json") for row in rows]}, indent=2))
+        print(json.dumps(result.model_dump(mode="json"), indent=2))
         return 0
-    for row in rows:
+    for row in result.guests:
         tail = (
             row.node if isinstance(row, GuestOwner) else f"{row.state:8} {' '.join(row.addresses)}"
         )
@@ -252,111 +238,71 @@ def show_guests(options: argparse.Namespace) -> int:
 
 def start_or_stop_guest(options: argparse.Namespace) -> int:
     """Start or stop a guest. Raises SlipwayError."""
-    # Members of the group libvirt may start and stop VMs, but only root can take a lock. A forced
-    # stop is for emergencies, and is like a crash, which every operation must survive.
-    skip = options.explain or options.force or os.geteuid() != 0
-    with lock_guest(options.name, f"guest {options.action}", skip=skip):
-        run_or_print_plan(_plan_power(options), explain=options.explain)
-    return 0
-
-
-def _plan_power(options: argparse.Namespace) -> Sequence[Command]:
-    kind = options.kind or _find_kind(options.name, options.action)
-    resource = power.find_ha_resource_id(kind, options.name)
-    # An HA-managed guest may be on any node.
-    here = () if resource else _list_local_names(kind)
-    return power.plan_power_action(
-        options.action, kind, options.name, resource, here, force=options.force
-    )
-
-
-def _list_local_names(kind: JsonGuestKind) -> Sequence[str]:
-    if kind == "container":
-        return containers.list_containers()
-    return [each.name for each in hypervisor.list_vms()]
-
-
-def _find_kind(name: str, action: str) -> JsonGuestKind:
-    """Return the kind of a local or HA-managed guest. Raises SlipwayError unless it is unique."""
-    kinds = [
-        kind
-        for kind in set(_KINDS.values())
-        if name in _list_local_names(kind) or power.find_ha_resource_id(kind, name)
-    ]
-    if not kinds:
-        raise SlipwayError(
-            f"guest {name} is neither on this node nor HA-managed",
-            hint="Run the command on the guest's node. To find it, run: slipway guest list "
-            "--cluster",
-        )
-    if len(kinds) > 1:
-        raise SlipwayError(
-            f"both a VM and a container are named {name}",
-            hint=f"Add the kind: slipway guest {action} vm|container {name}",
-        )
-    return kinds[0]
+    guest = {"name": options.name, "kind": _KINDS.get(options.kind), "dry_run": options.explain}
+    if options.action == "start":
+        return call_change(options, operations.start_guest, operations.StartRequest(**guest))
+    request = operations.StopRequest(**guest, force=options.force)
+    return call_change(options, operations.stop_guest, request)
 
 
 def sync_guests(_options: argparse.Namespace) -> int:
-    """Synchronize definitions, then apply the cluster's records to this node.
-
-    A transient error is only logged, because the service runs again soon.
-    """
-    logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
-    try:
-        sync_definitions()
-    except TransientError as error:
-        log.info("%s", error.message)
-        return 0
-    replication.reconcile_replication()
-    records = Cib().texts()
-    schedule.reconcile_units(records)
-    disaster_recovery.sync_encryption_certificate(records)
-    maintenance.start_maintenance_if_needed(local_node_name(), records)
-    upgrade.start_upgrade_if_needed(local_node_name(), records)
+    """Synchronize definitions, then apply the cluster's records to this node."""
+    _log_to_stderr()
+    call_operation(_options, reconcile_node, Request())
     return 0
 
 
 def shut_down_guests(_options: argparse.Namespace) -> int:
     """Shut down all guests, because the node is shutting down."""
-    logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
-    shutdown.shut_down_local_guests(shutdown.read_shutdown_timeout())
+    _log_to_stderr()
+    call_operation(_options, operations.shut_down_all_guests, Request())
     return 0
 
 
 def start_previously_running_guests(_options: argparse.Namespace) -> int:
     """Start the guests that were running before the node shut down."""
-    logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
-    shutdown.start_previously_running_guests()
+    _log_to_stderr()
+    call_operation(_options, operations.resume_guests, Request())
     return 0
 
 
 def check_start_allowed(options: argparse.Namespace) -> int:
     """Raise SlipwayError with the reason if the guest may not start on this node."""
-    authorize_start(options.kind, options.name, options.source)
+    source = options.source and options.source.absolute()
+    request = operations.StartCheckRequest(kind=options.kind, name=options.name, source=source)
+    # LXC's hook inherits the login of the user who starts the container, but it is not their call.
+    with acting_as(replace(current_caller(), name="")):
+        call_operation(options, operations.authorize_guest_start, request)
     return 0
 
 
 def record_vm_stop(_options: argparse.Namespace) -> int:
     """Record the VM whose XML is on standard input."""
-    save_stopped_vm_state(Vm(sys.stdin.read()), local_node_name())
+    request = operations.StoppedVmRequest(xml=sys.stdin.read())
+    call_operation(_options, operations.record_stopped_vm, request)
     return 0
 
 
 def send_ha_vm_changes_to_members(options: argparse.Namespace) -> int:
     """Send what an HA-managed VM has changed."""
-    handover.save_and_publish_vm_state(options.resource)
+    request = operations.PublishRequest(resource=options.resource)
+    call_operation(options, operations.publish_vm_state, request)
     return 0
 
 
 def send_uefi_and_tpm_state(options: argparse.Namespace) -> int:
     """Copy a stopped VM's firmware state to another member."""
-    send_firmware(options.name, options.node)
+    request = operations.FirmwareRequest(name=options.name, node=options.node)
+    call_operation(options, operations.send_vm_firmware, request)
     return 0
 
 
 def transfer_ownership(options: argparse.Namespace) -> int:
     """Transfer the ownership of a guest to another node."""
-    with lock_guest(options.name, "guest give"):
-        transfer_claim(options.kind, options.name, options.node)
+    request = operations.TransferRequest(kind=options.kind, name=options.name, node=options.node)
+    call_operation(options, operations.transfer_guest, request)
     return 0
+
+
+def _log_to_stderr() -> None:
+    logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")

@@ -5,18 +5,16 @@ from __future__ import annotations
 import argparse
 import json
 import sys
-import threading
+from datetime import datetime
 
+from agent.commands.calls import add_no_wait_option, add_node_option, call_operation
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.errors import SlipwayError
-from agent.guests.templates.catalogue import TemplateError
-from agent.guests.templates.fetch import TemplateFetcher
-from agent.guests.templates.peer_source import list_peer_sources
-from agent.guests.templates.store import StoredTemplate, TemplateStore
+from agent.core.operation import Request
+from agent.guests.templates import operations
+from agent.guests.templates.node_fetcher import format_megabytes
 from agent.node import config
-from agent.node.template_logins import apply_stored_credentials
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -40,6 +38,7 @@ def add_parser(commands: Subcommands) -> None:
     output = parser.add_mutually_exclusive_group()
     output.add_argument("--available", action="store_true", help="list downloadable templates")
     add_json_option(output)
+    add_node_option(parser)
     set_handler(parser, show_templates)
 
     parser = add_command(
@@ -55,6 +54,8 @@ def add_parser(commands: Subcommands) -> None:
     parser.add_argument(
         "--wanted", action="store_true", help="download those in the node's configuration"
     )
+    add_node_option(parser)
+    add_no_wait_option(parser)
     set_handler(parser, fetch_templates)
 
     parser = add_command(
@@ -65,10 +66,12 @@ def add_parser(commands: Subcommands) -> None:
         "slipway template remove debian/13/amd64",
     )
     parser.add_argument("name", metavar="NAME", help="name of the template")
+    add_node_option(parser)
     set_handler(
         parser,
         delete_template,
-        question="Delete template {name} from this node?",
+        question=lambda options: "Delete template {name} from "
+        + ("{target_node}?" if options.target_node else "this node?"),
         report="Deleted template {name}.",
     )
 
@@ -76,95 +79,42 @@ def add_parser(commands: Subcommands) -> None:
 def show_templates(options: argparse.Namespace) -> int:
     """Print the templates. Returns the exit status."""
     if options.available:
-        return _show_available(make_fetcher(config.load().templates))
-    entries = TemplateStore().entries()
+        return _show_available(options)
+    result = call_operation(options, operations.list_templates, Request())
     if options.json:
-        print(json.dumps({"templates": [_object(entry) for entry in entries]}, indent=2))
+        print(json.dumps(result.model_dump(mode="json"), indent=2))
         return 0
-    rows = [_row(entry) for entry in entries]
-    width = max((len(name) for name, *_ in rows), default=0)
-    for name, size, fetched in rows:
-        print(f"{name:{width}}  {size:>10}  {fetched}")
+    width = max((len(each.name) for each in result.templates), default=0)
+    for each in result.templates:
+        size, fetched = format_megabytes(each.size_bytes), datetime.fromisoformat(each.fetched)
+        print(f"{each.name:{width}}  {size:>10}  {fetched:%Y-%m-%d %H:%M}")
     return 0
 
 
 def fetch_templates(options: argparse.Namespace) -> int:
-    """Download templates and print each result. Return 1 if any download failed."""
-    settings = config.load().templates
-    names = [*options.names, *(settings.fetch if options.wanted else ())]
-    if not names and not options.wanted:
-        raise TemplateError("no template was named", hint="slipway template fetch debian/13/amd64")
-    failed = False
-    for name, outcome in make_fetcher(settings, options.source).fetch_all(names).items():
-        if isinstance(outcome, SlipwayError):
-            failed = True
-            print(f"slipway: {outcome}", file=sys.stderr)
-        else:
-            print(f"{name}: {outcome.path}")
-    return 1 if failed else 0
+    """Download templates and print each result. Raises SlipwayError if one has failed."""
+    if options.wanted and not options.names and not getattr(options, "no_wait", False):
+        sources = operations.SourceRequest(source=options.source)
+        call_operation(options, operations.download_wanted_templates, sources)
+        return 0
+    request = operations.FetchRequest(
+        names=tuple(options.names), source=options.source, wanted=options.wanted
+    )
+    call_operation(options, operations.download_templates, request)
+    return 0
 
 
 def delete_template(options: argparse.Namespace) -> int:
     """Delete a template."""
-    TemplateStore().remove(options.name)
+    request = operations.TemplateRequest(name=options.name)
+    call_operation(options, operations.remove_template, request)
     return 0
 
 
-def make_fetcher(settings: config.TemplateConfig, only: str | None = None) -> TemplateFetcher:
-    """Return a fetcher for all sources, other nodes first, or for the source `only`.
-
-    Raises TemplateError if there is no such source.
-    """
-    known = (*list_peer_sources(), *apply_stored_credentials(settings.sources))
-    sources = [source for source in known if only in (None, source.name)]
-    if only and not sources:
-        names = ", ".join(source.name for source in known)
-        raise TemplateError(f"there is no source {only}", hint=f"known sources: {names or 'none'}")
-    return TemplateFetcher(
-        TemplateStore(), sources, proxy=settings.proxy, progress=DownloadProgress().show
-    )
-
-
-class DownloadProgress:
-    """Prints download progress every 10 %, or every 64 MiB if the size is unknown."""
-
-    def __init__(self) -> None:
-        self._shown: dict[str, int] = {}
-        self._printing = threading.Lock()
-
-    def show(self, name: str, done: int, size: int | None) -> None:
-        """Print a template's progress if it has reached the next step. Sizes are in bytes."""
-        part = done * 10 // size if size else done >> 26
-        with self._printing:
-            if self._shown.get(name) == part:
-                return
-            self._shown[name] = part
-            share = f"{part * 10:3} % of {_megabytes(size)}" if size else _megabytes(done)
-            print(f"{name}: {share}", flush=True)
-
-
-def _show_available(sources: TemplateFetcher) -> int:
-    failed = False
-    for source in sources.sources:
-        try:
-            templates = sources.available(source)
-        except SlipwayError as error:
-            failed = True
-            print(f"slipway: {source.name}: {error}", file=sys.stderr)
-            continue
-        for template in sorted(templates, key=lambda template: template.names[0]):
-            print(f"{source.name}  {template.version or '-'}  {' '.join(template.names)}")
-    return 1 if failed else 0
-
-
-def _row(entry: StoredTemplate) -> tuple[str, str, str]:
-    return entry.name, _megabytes(entry.size_bytes), f"{entry.fetched:%Y-%m-%d %H:%M}"
-
-
-def _object(entry: StoredTemplate) -> dict[str, object]:
-    fetched = entry.fetched.isoformat(timespec="seconds")
-    return {"name": entry.name, "size_bytes": entry.size_bytes, "fetched": fetched}
-
-
-def _megabytes(size: int) -> str:
-    return f"{size / 1e6:.1f} MB"
+def _show_available(options: argparse.Namespace) -> int:
+    result = call_operation(options, operations.list_available_templates, Request())
+    for each in result.templates:
+        print(f"{each.source}  {each.version or '-'}  {' '.join(each.names)}")
+    for source, error in result.errors.items():
+        print(f"slipway: {source}: {error}", file=sys.stderr)
+    return 1 if result.errors else 0

@@ -79,7 +79,7 @@ def _handle_signal(*_: object) -> None:
 
 def _stop_programs() -> None:
     """Stop this process's descendants, so that none writes while its work is undone."""
-    running = _list_descendants(os.getpid())
+    running = list_descendants(os.getpid())
     for number in (signal.SIGINT, signal.SIGKILL):
         for pid in filter(_is_running, running):
             with suppress(ProcessLookupError):
@@ -87,13 +87,14 @@ def _stop_programs() -> None:
         poll_until(bool, lambda: not any(map(_is_running, running)), GRACE_SECONDS)
 
 
-def _list_descendants(parent: int) -> list[int]:
+def list_descendants(parent: int) -> list[int]:
+    """Return the IDs of all processes below this one."""
     children: list[int] = []
     with suppress(OSError):
         for thread in Path(f"/proc/{parent}/task").iterdir():
             with suppress(OSError):
                 children += map(int, (thread / "children").read_text().split())
-    return [pid for child in children for pid in (child, *_list_descendants(child))]
+    return [pid for child in children for pid in (child, *list_descendants(child))]
 
 
 def _is_running(pid: int) -> bool:

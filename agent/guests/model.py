@@ -2,12 +2,26 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Annotated, Literal
+
+from pydantic import AfterValidator
 
 from agent.core.model import Model
 from agent.guests.definitions.model import JsonGuestKind
 
 GuestPowerState = Literal["running", "paused", "stopped", "other"]
+MAX_NAME_BYTES = 255
+
+
+def _check_guest_name(name: str) -> str:
+    is_plain = name.isprintable() and "/" not in name and not name.startswith("-")
+    if not is_plain or name in ("", ".", "..") or len(name.encode()) > MAX_NAME_BYTES:
+        raise ValueError(f"invalid guest name: {name[:MAX_NAME_BYTES]!r}")
+    return name
+
+
+# The name of an existing guest, which no program can take for an option or a path.
+GuestName = Annotated[str, AfterValidator(_check_guest_name)]
 
 
 class Guest(Model):

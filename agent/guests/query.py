@@ -7,7 +7,6 @@ from collections.abc import Mapping
 from agent.cluster.pacemaker.cib import Cib
 from agent.guests.containers import lxc
 from agent.guests.containers import query as containers_query
-from agent.guests.containers.model import CONFIG_FILE, container_dir
 from agent.guests.containers.plan import INCOMPLETE
 from agent.guests.definitions import model as definitions
 from agent.guests.model import Guest, GuestOwner, GuestPowerState
@@ -47,8 +46,7 @@ def describe_vm(machine: VmStatus) -> Guest:
 
 
 def _container(name: str, lxc_state: str, addresses: tuple[str, ...]) -> Guest:
-    path = container_dir(name) / CONFIG_FILE
-    values = lxc.parse_config_values(path.read_text() if path.exists() else "")
+    values = lxc.parse_config_values(containers_query.read_configuration(name))
     return describe_container(name, CONTAINER_STATES.get(lxc_state, "other"), values, addresses)
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from agent.core.command_plan import Command, command, destructive_command, plan_create_with_undo
 from agent.core.preconditions import Precondition, require_absent, require_output
+from agent.guests.containers.meters import plan_metered_copy
 from agent.guests.containers.model import temporary_snapshot_name
 from agent.node.storage import Directory
 
@@ -100,7 +101,9 @@ class BtrfsVolumes:
             replace(destructive_command(*_delete(temporary), proofs=()), may_fail=True),
             _snapshot(self.path(source), temporary, "-r"),
             *self.create(name, size),
-            command("cp", "--archive", "--reflink=never", f"{temporary}/.", self.path(name)),
+            plan_metered_copy(
+                "cp", "--archive", "--reflink=never", f"{temporary}/.", self.path(name)
+            ),
             destructive_command(
                 *_delete(temporary), proofs=[require_output(*self.question(name), says="")]
             ),

@@ -14,6 +14,7 @@ from agent.core.command_plan import (
     plan_create_with_undo,
 )
 from agent.core.preconditions import Precondition, require_output
+from agent.guests.containers.meters import plan_metered_copy
 from agent.guests.containers.model import ContainerError, rootfs_dir, temporary_snapshot_name
 from agent.node.storage import LvmThin
 
@@ -131,11 +132,12 @@ class LvmVolumes:
         return (
             *before,
             self._new_volume(name, size),
-            command(
+            plan_metered_copy(
                 "dd",
                 f"if={self._device(origin)}",
                 f"of={self._device(name)}",
                 *("bs=4M", f"conv={sparse}fsync", "status=none"),
+                total=size,
             ),
             *after,
         )

@@ -11,13 +11,7 @@ from agent.core.command_plan import Command, command
 from agent.core.template import render
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.policy import GuestOperation, group_devices_by_action
-from agent.guests.containers.model import (
-    CONFIG_FILE,
-    SIZE_UNITS,
-    ContainerNetwork,
-    ContainerSpec,
-    container_dir,
-)
+from agent.guests.containers.model import SIZE_UNITS, ContainerNetwork, ContainerSpec
 from agent.guests.containers.rootfs import FIRST_ID, ID_COUNT
 
 LOG_DIR = Path("/var/log/lxc")
@@ -129,15 +123,10 @@ def make_clone_config(text: str, name: str, rootfs: str, network: ContainerNetwo
     )
 
 
-def plan_lxc_start(name: str) -> tuple[Command, ...]:
-    """Plan to start the container. The plan ends when its init is running.
-
-    The check of the start hook runs first, because LXC would not show the hook's error message.
-    """
-    configuration = container_dir(name) / CONFIG_FILE
-    ask = command("slipway", "guest", "may-start", "container", name, "--from", configuration)
+def plan_lxc_start(name: str) -> Command:
+    """Plan to start the container. The command ends when its init is running."""
     log = ("--logfile", LOG_DIR / f"{name}.log", "--logpriority", "WARN")
-    return ask, command("lxc-start", "--name", name, *log)
+    return command("lxc-start", "--name", name, *log)
 
 
 def plan_lxc_stop(name: str, *, force: bool) -> Command:

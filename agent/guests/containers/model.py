@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from ipaddress import IPv4Interface, IPv6Interface, ip_address, ip_interface
 from pathlib import Path
 
-from agent.core.errors import SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.field_types import NODE_NAME
 from agent.core.model import Model
 from agent.node.storage import GuestStorage
@@ -28,6 +28,8 @@ SYNC_SNAPSHOT_PREFIX = "syncoid_"
 
 class ContainerError(SlipwayError):
     """A container operation is invalid or impossible."""
+
+    code = ErrorCode.INVALID
 
 
 @dataclass(frozen=True)

@@ -12,6 +12,7 @@ from agent.core.command_plan import (
     plan_create_directory,
     plan_write_file,
 )
+from agent.core.errors import ErrorCode
 from agent.core.preconditions import Precondition, require_absent, require_output
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.policy import GuestOperation, group_devices_by_action
@@ -81,6 +82,7 @@ def plan_clone(
         raise ContainerError(
             f"{source.name} is running, and its storage cannot copy a disk that is in use",
             hint=f"run: slipway container stop {source.name}",
+            code=ErrorCode.CONFLICT,
         )
     if refused := group_devices_by_action(
         ContainerConfig(source.configuration).parts, GuestOperation.CLONE
@@ -101,11 +103,6 @@ def plan_clone(
         *volumes.close(name),
         *_configure(name, text),
     )
-
-
-def plan_start(seen: ContainerState, volumes: VolumeBackend) -> tuple[Command, ...]:
-    """Plan to start a container. The plan ends when its init is running."""
-    return (*plan_undo_interrupted_rollback(seen, volumes), *lxc.plan_lxc_start(seen.name))
 
 
 def plan_undo_interrupted_rollback(
@@ -131,7 +128,7 @@ def plan_delete(seen: ContainerState, volumes: VolumeBackend) -> tuple[Command, 
 def plan_snapshot(seen: ContainerState, label: str, volumes: VolumeBackend) -> tuple[Command, ...]:
     """Plan a snapshot. Raises ContainerError if the name is in use."""
     if label in seen.snapshots:
-        raise ContainerError(f"{seen.name} already has a snapshot {label}")
+        raise ContainerError(f"{seen.name} already has a snapshot {label}", code=ErrorCode.CONFLICT)
     return (*plan_undo_interrupted_rollback(seen, volumes), *volumes.snapshot(seen.name, label))
 
 
@@ -197,7 +194,9 @@ def _check_stopped(seen: ContainerState) -> None:
     if seen.state not in (STOPPED, INCOMPLETE):
         does = "is running" if seen.state == RUNNING else f"is not stopped but {seen.state}"
         raise ContainerError(
-            f"the container {seen.name} {does}", hint=f"run: slipway container stop {seen.name}"
+            f"the container {seen.name} {does}",
+            hint=f"run: slipway container stop {seen.name}",
+            code=ErrorCode.CONFLICT,
         )
 
 
@@ -220,4 +219,5 @@ def _check_snapshot(seen: ContainerState, label: str) -> None:
         raise ContainerError(
             f"{seen.name} has no snapshot {label}",
             hint=f"available snapshots: {', '.join(seen.snapshots) or 'none'}",
+            code=ErrorCode.NOT_FOUND,
         )

@@ -13,6 +13,7 @@ from pydantic import TypeAdapter, ValidationError
 
 from agent.core import schema_version
 from agent.core.bounded import read_bounded
+from agent.core.errors import ErrorCode
 from agent.core.process import run
 from agent.guests.containers.model import (
     CLONE_SNAPSHOT_PREFIX,
@@ -34,6 +35,7 @@ MAX_RECORD_BYTES = 1 << 20
 _OBJECT = TypeAdapter(dict[str, object])
 # LXC's own tools use this prefix for MAC addresses.
 MAC_PREFIX = "00:16:3e"
+INTERNAL_SNAPSHOTS = (CLONE_SNAPSHOT_PREFIX, SYNC_SNAPSHOT_PREFIX)
 
 
 def list_containers() -> tuple[str, ...]:
@@ -47,21 +49,28 @@ def read_container(name: str) -> ContainerState:
     if not (folder / METADATA_FILE).exists():
         what = "was not created by Slipway" if folder.exists() else "does not exist"
         raise ContainerError(
-            f"the container {name} {what}", hint="see: slipway container list, lxc-ls --fancy"
+            f"the container {name} {what}",
+            hint="see: slipway container list, lxc-ls --fancy",
+            code=ErrorCode.NOT_FOUND,
         )
     record = read_metadata(folder)
-    configuration = folder / CONFIG_FILE
     there = has_disk(name, record.storage)
     return ContainerState(
         name=name,
         record=record,
-        configuration=configuration.read_text() if configuration.exists() else "",
-        state=read_state(name) if configuration.exists() else INCOMPLETE,
+        configuration=read_configuration(name),
+        state=read_state(name) if (folder / CONFIG_FILE).exists() else INCOMPLETE,
         snapshots=list_snapshots(name, record.storage),
         has_disk=there,
         disk=read_disk_id(name, record.storage) if there else "",
         aside=has_disk(f"{name}+old", record.storage),
     )
+
+
+def read_configuration(name: str) -> str:
+    """Return the container's LXC configuration; empty if its creation was interrupted."""
+    path = container_dir(name) / CONFIG_FILE
+    return path.read_text() if path.exists() else ""
 
 
 def read_state(name: str) -> str:
@@ -88,6 +97,7 @@ def check_name_unused(name: str) -> None:
         raise ContainerError(
             f"a container named {name} already exists",
             hint=f"choose another name, or run: slipway container remove {name}",
+            code=ErrorCode.CONFLICT,
         )
 
 
@@ -104,6 +114,7 @@ def check_bridge(bridge: str) -> None:
         raise ContainerError(
             f"{bridge} is not a bridge of this node",
             hint=f"available bridges: {', '.join(bridges) or 'none'}",
+            code=ErrorCode.NOT_FOUND,
         )
 
 
@@ -115,6 +126,7 @@ def choose_storage(config: NodeConfig, pool: str | None) -> GuestStorage:
         raise ContainerError(
             f"there is no pool {pool}",
             hint=f"available pools: {', '.join(config.data_pools) or 'none'}",
+            code=ErrorCode.NOT_FOUND,
         )
     return config.data_pools[pool]
 
@@ -133,14 +145,34 @@ def list_snapshots(name: str, storage: GuestStorage) -> tuple[str, ...]:
         case LvmThin(volume_group=group):
             return _strip_prefix(f"container-{name}.", _lvm_names(group))
         case Zfs(dataset=dataset):
-            labels = _strip_prefix(f"{dataset}/container-{name}@", _zfs_snapshots(dataset, name))
-            internal = (CLONE_SNAPSHOT_PREFIX, SYNC_SNAPSHOT_PREFIX)
-            return tuple(label for label in labels if not label.startswith(internal))
+            labels = _strip_prefix(
+                f"{dataset}/container-{name}@", _zfs_snapshots(f"{dataset}/container-{name}", 1)
+            )
+            return tuple(label for label in labels if not label.startswith(INTERNAL_SNAPSHOTS))
         case Directory(path=path):
-            paths = sorted(path.glob(f"container-{name}.*"), key=lambda each: each.stat().st_ctime)
-            return _strip_prefix(f"container-{name}.", [each.name for each in paths])
+            return _strip_prefix(f"container-{name}.", _btrfs_snapshots(path, name))
         case _:
             assert_never(storage)
+
+
+def group_snapshots_by_container(storage: GuestStorage) -> dict[str, list[str]]:
+    """Return the snapshots of all containers on a storage, oldest first, with a single query."""
+    match storage:
+        case LvmThin(volume_group=group):
+            found = [x.partition(".") for x in _strip_prefix("container-", _lvm_names(group))]
+        case Zfs(dataset=dataset):
+            names = _strip_prefix(f"{dataset}/container-", _zfs_snapshots(dataset, 2))
+            found = [x.partition("@") for x in names]
+        case Directory(path=path):
+            names = _strip_prefix("container-", _btrfs_snapshots(path, "*"))
+            found = [x.partition(".") for x in names]
+        case _:
+            assert_never(storage)
+    snapshots: dict[str, list[str]] = {}
+    for name, _, label in found:
+        if label and not label.startswith(INTERNAL_SNAPSHOTS):
+            snapshots.setdefault(name, []).append(label)
+    return snapshots
 
 
 def has_disk(name: str, storage: GuestStorage) -> bool:
@@ -195,9 +227,9 @@ def read_metadata(folder: Path) -> ContainerMetadata:
         data = _OBJECT.validate_json(read_bounded(path, MAX_RECORD_BYTES))
         return ContainerMetadata.model_validate(schema_version.strip_schema_version(data, path))
     except ValidationError as error:
-        raise ContainerError(f"the container's record is damaged: {error}", where=str(path)) from (
-            error
-        )
+        raise ContainerError(
+            f"the container's record is damaged: {error}", where=str(path), code=ErrorCode.FAILED
+        ) from (error)
 
 
 def _strip_prefix(prefix: str, found: Sequence[str]) -> tuple[str, ...]:
@@ -210,6 +242,11 @@ def _lvm_names(group: str) -> list[str]:
     return [str(row["lv_name"]) for row in report["report"][0]["lv"]]
 
 
-def _zfs_snapshots(dataset: str, name: str) -> list[str]:
-    options = ["-H", "-t", "snapshot", "-o", "name", "-s", "createtxg", "-d", "1"]
-    return run(["zfs", "list", *options, f"{dataset}/container-{name}"], check=False).stdout.split()
+def _zfs_snapshots(dataset: str, depth: int) -> list[str]:
+    options = ["-H", "-t", "snapshot", "-o", "name", "-s", "createtxg", "-d", str(depth)]
+    return run(["zfs", "list", *options, dataset], check=False).stdout.split()
+
+
+def _btrfs_snapshots(folder: Path, pattern: str) -> list[str]:
+    paths = sorted(folder.glob(f"container-{pattern}.*"), key=lambda each: each.stat().st_ctime)
+    return [each.name for each in paths]

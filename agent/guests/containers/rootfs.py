@@ -14,6 +14,7 @@ from pathlib import Path
 
 from agent.core.command_plan import EVERY_LINE, Command, command
 from agent.core.template import render
+from agent.guests.containers.meters import make_archive_meter
 from agent.guests.containers.model import ContainerSpec
 
 # The id range of all containers, starting with their root. It is above the node's accounts, and
@@ -82,7 +83,11 @@ def plan_extract_template(template: Path, root: Path) -> tuple[Command, ...]:
     inside = (*EXTRACT_COMMAND, *EXCLUDE_DEV_OPTIONS, "--directory", root, "--file", template)
     return (
         command("chown", f"{FIRST_ID}:{FIRST_ID}", root),
-        replace(command(*AS_CONTAINER_ROOT, *inside), warnings=EVERY_LINE),
+        replace(
+            command(*AS_CONTAINER_ROOT, *inside),
+            warnings=EVERY_LINE,
+            meter=make_archive_meter(template),
+        ),
     )
 
 

@@ -14,6 +14,7 @@ from agent.core.command_plan import (
     plan_create_with_undo,
 )
 from agent.core.preconditions import Precondition, require_output
+from agent.guests.containers.meters import plan_metered_copy
 from agent.guests.containers.model import CLONE_SNAPSHOT_PREFIX, ContainerError, rootfs_dir
 from agent.node.storage import Zfs
 
@@ -106,7 +107,7 @@ class ZfsVolumes:
         return (
             *taken,
             *self.create(name, size),
-            command("cp", "--archive", f"{files}/.", rootfs_dir(name)),
+            plan_metered_copy("cp", "--archive", f"{files}/.", rootfs_dir(name)),
             *self.limit(name, size),
             destructive_command("zfs", "destroy", snapshot, proofs=[_created_this_run(snapshot)]),
         )

@@ -10,6 +10,9 @@ from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from agent.core.cancellation import Cancelled
+from agent.core.errors import ErrorCode
+from agent.core.progress import Meter, metering
 from agent.guests.templates.catalogue import (
     Template,
     TemplateError,
@@ -47,11 +50,20 @@ class TemplateFetcher:
         self.progress = progress
         self._catalogues: dict[str, tuple[Template, ...]] = {}
         self._reading = threading.Lock()
+        self._cancelled = threading.Event()
 
     def fetch_all(self, names: Iterable[str]) -> dict[str, StoredTemplate | TemplateError]:
-        """Fetch templates in parallel. Return the entry or the error for each name."""
+        """Fetch templates in parallel. Return the entry or the error for each name.
+
+        Ctrl-C stops the downloads, and deletes their partial files.
+        """
+        self._cancelled.clear()
         with ThreadPoolExecutor(PARALLEL_DOWNLOADS) as pool:
-            return dict(pool.map(self._outcome, dict.fromkeys(names)))
+            try:
+                return dict(pool.map(self._outcome, dict.fromkeys(names)))
+            except KeyboardInterrupt:
+                self._cancelled.set()
+                raise
 
     def fetch(self, name: str) -> StoredTemplate:
         """Fetch a template unless it is stored. Raises TemplateError with each source's reason."""
@@ -68,6 +80,7 @@ class TemplateFetcher:
         raise TemplateError(
             f"the template {name} cannot be fetched",
             hint="\n  ".join(reasons) or "there are no sources",
+            code=ErrorCode.UNAVAILABLE,
         )
 
     def available(self, source: TemplateSource) -> tuple[Template, ...]:
@@ -110,9 +123,19 @@ class TemplateFetcher:
             # Another process may have fetched it while this one waited for the lock.
             if entry := self.store.find(name) or self._same_content(template, name):
                 return entry
-            self._transfer(source, template, partial, name)
+            try:
+                self._raise_if_cancelled()
+                self._transfer(source, template, partial, name)
+            finally:
+                if self._cancelled.is_set():
+                    partial.unlink(missing_ok=True)
+            self._raise_if_cancelled()
             verify_digests(partial, template)
             return self.store.keep(name, template.suffix, partial)
+
+    def _raise_if_cancelled(self) -> None:
+        if self._cancelled.is_set():
+            raise Cancelled
 
     def _same_content(self, template: Template, name: str) -> StoredTemplate | None:
         entry = self.store.with_digest(dict(template.digests).get("sha256", ""))
@@ -122,6 +145,7 @@ class TemplateFetcher:
         self, source: TemplateSource, template: Template, partial: Path, name: str
     ) -> None:
         def progress(done: int, size: int | None) -> None:
+            self._raise_if_cancelled()
             self.progress(name, done, size)
 
         try:
@@ -166,7 +190,8 @@ def copy_local_template(source: Path, target: Path) -> None:
         raise TemplateError(f"cannot be read: {error.strerror}", where=str(source)) from error
     target.write_bytes(b"")
     reserve_space(target, 0, size)
-    shutil.copyfile(source, target)
+    with metering(Meter(f"Copying {source.name}", lambda: (target.stat().st_size, size))):
+        shutil.copyfile(source, target)
 
 
 def _kept_name(template: Template, wanted: str) -> str:

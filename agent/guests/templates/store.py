@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
+from agent.core.errors import ErrorCode
 from agent.core.files import temporary_path, write_atomically
 from agent.core.lock import file_lock
 from agent.guests.templates import sha256sums
@@ -73,7 +74,9 @@ class TemplateStore:
         entry = self.find(name)
         if entry is None:
             raise TemplateError(
-                f"the node has no template {name}", hint=f"run: slipway template fetch {name}"
+                f"the node has no template {name}",
+                hint=f"run: slipway template fetch {name}",
+                code=ErrorCode.NOT_FOUND,
             )
         return entry
 

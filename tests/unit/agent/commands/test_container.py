@@ -10,7 +10,6 @@ import pytest
 from agent.__main__ import main
 from agent.guests.containers import query
 from agent.guests.containers.model import ContainerMetadata
-from agent.guests.containers.plan import ContainerState
 from agent.node.storage import Directory
 
 RECORD = ContainerMetadata(
@@ -20,9 +19,9 @@ RECORD = ContainerMetadata(
 
 def listed(configuration: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(query, "list_containers", lambda: ("db",))
-    monkeypatch.setattr(
-        query, "read_container", lambda name: ContainerState(name, RECORD, configuration, "STOPPED")
-    )
+    monkeypatch.setattr(query, "read_metadata", lambda _: RECORD)
+    monkeypatch.setattr(query, "read_configuration", lambda _: configuration)
+    monkeypatch.setattr(query, "list_states_and_addresses", lambda: {"db": ("STOPPED", ())})
 
 
 @pytest.mark.parametrize(

@@ -6,18 +6,18 @@ from types import SimpleNamespace
 import pytest
 
 from agent.__main__ import dispatch, make_parser
-from agent.commands import guest
 from agent.core.errors import SlipwayError
 from agent.core.template import TEMPLATES
+from agent.guests import power
 
 
 @pytest.fixture(autouse=True)
 def guests(monkeypatch):
     vms = [SimpleNamespace(name=name) for name in ("web", "twin", "container")]
-    monkeypatch.setattr(guest.hypervisor, "list_vms", lambda: vms)
-    monkeypatch.setattr(guest.containers, "list_containers", lambda: ("mail", "twin"))
+    monkeypatch.setattr(power.hypervisor, "list_vms", lambda: vms)
+    monkeypatch.setattr(power.containers, "list_containers", lambda: ("mail", "twin"))
     resources = {("machine", "db"): "vm-db"}
-    monkeypatch.setattr(guest.power, "find_ha_resource_id", lambda *key: resources.get(key, ""))
+    monkeypatch.setattr(power, "find_ha_resource_id", lambda *key: resources.get(key, ""))
 
 
 @pytest.mark.parametrize(

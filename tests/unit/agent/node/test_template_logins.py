@@ -1,7 +1,7 @@
 import json
 
-from agent.commands.template import make_fetcher
 from agent.core.files import write_atomically
+from agent.guests.templates.node_fetcher import make_fetcher
 from agent.node import config, template_logins
 from tests.unit.agent.own_node import own_folders
 

@@ -1,0 +1,1 @@
+"""The operations on containers, which also involve templates and the cluster."""

@@ -1,0 +1,155 @@
+"""The operations on guests of both kinds."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from agent.cluster.names import local_node_name
+from agent.core.caller import Role
+from agent.core.model import LenientModel
+from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
+from agent.guest_model.vm import Vm
+from agent.guests import power, query, shutdown
+from agent.guests.definitions.model import GuestKind
+from agent.guests.definitions.running import save_stopped_vm_state
+from agent.guests.definitions.start_guard import authorize_start, transfer_claim
+from agent.guests.ha import handover
+from agent.guests.migration.firmware import send_firmware
+from agent.guests.model import Guest, GuestName, GuestOwner
+from agent.node.guest_lock import lock_guest
+
+
+class GuestList(LenientModel):
+    """A node's VMs and then its containers."""
+
+    guests: tuple[Guest, ...]
+
+
+class GuestOwnerList(LenientModel):
+    """The cluster's guests."""
+
+    guests: tuple[GuestOwner, ...]
+
+
+class StartRequest(ChangeRequest):
+    """Names a guest. The kind is needed only if a VM and a container have the name."""
+
+    name: GuestName
+    kind: GuestKind | None = None
+
+
+class StopRequest(StartRequest):
+    """Names a guest to shut down, or with `force` to power off."""
+
+    force: bool = False
+
+
+class StartCheckRequest(Request):
+    """Names a guest that is about to start. `source` is a container's configuration file."""
+
+    kind: GuestKind
+    name: str
+    source: Path | None = None
+
+
+class TransferRequest(Request):
+    """Names a guest and its new owner."""
+
+    kind: GuestKind
+    name: str
+    node: str
+
+
+class StoppedVmRequest(Request):
+    """Holds a VM's XML, which may contain a console password."""
+
+    xml: Secret
+
+
+class PublishRequest(Request):
+    """Names the Pacemaker resource of a VM."""
+
+    resource: str
+
+
+class FirmwareRequest(Request):
+    """Names a stopped VM and the destination node."""
+
+    name: str
+    node: str
+
+
+def _locate(request: StartRequest) -> str:
+    return power.choose_power_node(request.name, request.kind)
+
+
+@operation("guest.list", role=Role.ANYONE, changes=False)
+def list_local_guests(_request: Request) -> GuestList:
+    """List this node's guests with their state."""
+    return GuestList(guests=query.list_guests())
+
+
+@operation("guest.list-cluster", role=Role.ANYONE, changes=False)
+def list_cluster_guests(_request: Request) -> GuestOwnerList:
+    """List the guests of all members with their owners."""
+    return GuestOwnerList(guests=query.list_guest_owners())
+
+
+@operation("guest.start", role=Role.OPERATOR, changes=True, locate=_locate)
+def start_guest(request: StartRequest) -> Plan:
+    """Start a guest, or have Pacemaker start it."""
+    with lock_guest(request.name, "guest start", skip=request.dry_run):
+        commands = power.prepare_power_plan("start", request.name, request.kind)
+        return apply_plan(commands, dry_run=request.dry_run)
+
+
+@operation("guest.stop", role=Role.OPERATOR, changes=True, locate=_locate)
+def stop_guest(request: StopRequest) -> Plan:
+    """Stop a guest, or have Pacemaker stop it."""
+    # A forced stop is for emergencies, and is like a crash, which every operation must survive.
+    with lock_guest(request.name, "guest stop", skip=request.dry_run or request.force):
+        commands = power.prepare_power_plan("stop", request.name, request.kind, force=request.force)
+        return apply_plan(commands, dry_run=request.dry_run)
+
+
+@operation("guest.shut-down", role=Role.ROOT, changes=True)
+def shut_down_all_guests(_request: Request) -> None:
+    """Shut down all guests, because the node is shutting down."""
+    shutdown.shut_down_local_guests(shutdown.read_shutdown_timeout())
+
+
+@operation("guest.resume", role=Role.ROOT, changes=True)
+def resume_guests(_request: Request) -> None:
+    """Start the guests that were running before the node shut down."""
+    shutdown.start_previously_running_guests()
+
+
+@operation("guest.may-start", role=Role.ROOT, changes=True)
+def authorize_guest_start(request: StartCheckRequest) -> None:
+    """Prepare a guest's start on this node, or raise SlipwayError if it must not start."""
+    authorize_start(request.kind, request.name, request.source)
+
+
+@operation("guest.give", role=Role.ROOT, changes=True)
+def transfer_guest(request: TransferRequest) -> None:
+    """Transfer the ownership of a guest to another node."""
+    with lock_guest(request.name, "guest give"):
+        transfer_claim(request.kind, request.name, request.node)
+
+
+@operation("guest.record-stop", role=Role.ROOT, changes=True)
+def record_stopped_vm(request: StoppedVmRequest) -> None:
+    """Record the disks and firmware state of an HA-managed VM that has just stopped."""
+    save_stopped_vm_state(Vm(request.xml.get_secret_value()), local_node_name())
+
+
+@operation("guest.publish", role=Role.ROOT, changes=True)
+def publish_vm_state(request: PublishRequest) -> None:
+    """Send what an HA-managed VM has changed to the other members."""
+    handover.save_and_publish_vm_state(request.resource)
+
+
+@operation("guest.send-firmware", role=Role.ROOT, changes=True)
+def send_vm_firmware(request: FirmwareRequest) -> None:
+    """Copy a stopped VM's firmware state to another member."""
+    send_firmware(request.name, request.node)

@@ -1,0 +1,1 @@
+"""Applies the cluster's records to this node, across all features."""

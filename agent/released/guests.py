@@ -1,0 +1,33 @@
+"""Starting containers and fetching templates, as 0.1.0 and 0.2.0 published them."""
+
+from __future__ import annotations
+
+from agent.core.cli_progress import printing_messages
+from agent.core.command_plan import Command
+from agent.guests.containers.plan import ContainerState, plan_undo_interrupted_rollback
+from agent.guests.containers.volumes import VolumeBackend
+from agent.guests.power import plan_container_start
+from agent.guests.templates.fetch import TemplateFetcher
+from agent.guests.templates.node_fetcher import DownloadReporter, make_fetcher
+from agent.node.config import TemplateConfig
+
+
+def start(seen: ContainerState, volumes: VolumeBackend) -> tuple[Command, ...]:
+    """Plan to start a container. The plan ends when its init is running."""
+    return (*plan_undo_interrupted_rollback(seen, volumes), *plan_container_start(seen.name))
+
+
+class Meter(DownloadReporter):
+    """Prints the progress of downloads."""
+
+    def show(self, name: str, done: int, size: int | None) -> None:
+        """Print a template's progress if it has reached the next step."""
+        with printing_messages():
+            super().show(name, done, size)
+
+
+def fetcher(settings: TemplateConfig, only: str | None = None) -> TemplateFetcher:
+    """Return a fetcher that prints its progress."""
+    made = make_fetcher(settings, only)
+    made.progress = Meter().show
+    return made
