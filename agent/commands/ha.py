@@ -3,26 +3,19 @@
 from __future__ import annotations
 
 import argparse
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, nullcontext
-from pathlib import Path
+from collections.abc import Sequence
 
-from agent.cluster import ha, status
-from agent.cluster.names import local_node_name
+from agent.cluster.status import format_cluster_state
+from agent.commands.calls import call_change, call_operation
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.command_plan import Command, add_dry_run_option, run_or_print_plan, run_plan
-from agent.core.errors import SlipwayError
-from agent.core.lock import file_lock
-from agent.guests.definitions import query as definitions
-from agent.guests.definitions.sync import sync_definitions
-from agent.guests.ha import handover, plan
-from agent.guests.ha import query as ha_query
+from agent.core.command_plan import add_dry_run_option
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.operation import Request
+from agent.guests.ha import operations
 from agent.guests.ha.model import HaGroup, HaGuest, HaOverview
-from agent.node.guest_lock import lock_guests
-
-LOCK_PATH = Path("/run/slipway/ha.lock")
+from agent.guests.ha.operations import AddGuestRequest, GroupRequest, HaGuestRequest, SetGroupRequest
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -53,8 +46,8 @@ def _add_guests(actions: Subcommands) -> None:
     parser = add_command(
         actions,
         "add",
-        "make a guest of this node HA-managed",
-        "Let Pacemaker run a guest of this node, and restart it on another node if this one "
+        "make a guest HA-managed",
+        "Let Pacemaker run a guest, and restart it on another node if its node "
         "fails. Fencing must be enabled, and the guest's disks must be shared or replicated.",
         "slipway ha add web",
         "slipway ha add db --group rack1 --failback",
@@ -73,7 +66,7 @@ def _add_guests(actions: Subcommands) -> None:
         actions,
         "remove",
         "remove a guest from HA",
-        "Remove a guest from HA. Run this on the guest's node. The guest keeps running.",
+        "Remove a guest from HA. The guest keeps running.",
         "slipway ha remove web",
     )
     parser.add_argument("guest", metavar="GUEST", help="name of the guest")
@@ -143,84 +136,46 @@ def _add_groups(actions: Subcommands) -> None:
     set_handler(parser, show_groups)
 
 
-def enable_ha(_options: argparse.Namespace) -> int:
+def enable_ha(options: argparse.Namespace) -> int:
     """Enable fencing, and show the cluster."""
-    own = local_node_name()
-    ha.enable_ha(own)
-    state, _ = status.read_cluster(own)
-    print(status.format_cluster_state(state))
+    print(format_cluster_state(call_operation(options, operations.enable_fencing, Request())))
     return 0
 
 
-@contextmanager
-def _lock(options: argparse.Namespace, operation: str, *guests: str) -> Iterator[None]:
-    """Lock the guests, then the HA configuration: changes share groups and cluster properties."""
-    with lock_guests(guests, operation, skip=options.explain):
-        with nullcontext() if options.explain else file_lock(LOCK_PATH):
-            yield
-
-
 def add_guest(options: argparse.Namespace) -> int:
-    """Make a guest HA-managed, after sending its definition to all nodes."""
-    with _lock(options, "ha add", options.guest):
-        situation = ha_query.read_ha_cluster_state(local_node_name())
-        if not options.explain and not situation.why_off:
-            sync_definitions()
-        candidate = ha_query.read_ha_candidate(options.guest)
-        commands = plan.plan_ha_add(candidate, options.group, situation, failback=options.failback)
-        if not options.explain:
-            handover.send_firmware_to_members(candidate.key)
-        return _run_plan(options, commands)
+    """Make a guest HA-managed."""
+    request = AddGuestRequest(guest=options.guest, group=options.group, failback=options.failback, dry_run=options.explain)
+    return call_change(options, operations.add_ha_guest, request)
 
 
 def remove_guest(options: argparse.Namespace) -> int:
     """Remove a guest from HA."""
-    with _lock(options, "ha remove", options.guest):
-        situation = ha_query.read_ha_cluster_state(local_node_name())
-        key, _ = ha_query.find_guest_claim(options.guest)
-        listing = ha_query.read_ha_overview(situation.own)
-        node = next((one.node for one in listing.guests if one.name == options.guest), None)
-        copied = key in definitions.read_copy_digests()
-        removal = plan.plan_ha_remove(key, situation, node=node, copied=copied)
-        if not options.explain:
-            handover.refresh_copy_before_ha_removal(key)
-        _run_plan(options, removal.begin)
-        if options.explain:
-            return _run_plan(options, removal.finish)
-        run_plan(removal.finish, undo=False)
-        return 0
+    request = HaGuestRequest(guest=options.guest, dry_run=options.explain)
+    return call_change(options, operations.remove_ha_guest, request)
 
 
 def add_group(options: argparse.Namespace) -> int:
     """Create or change an HA group."""
-    group = HaGroup(
-        name=options.name, nodes=_priorities(options.nodes), restricted=options.restricted
-    )
-    with _lock(options, "ha group add"):
-        return _run_plan(
-            options, plan.plan_set_group(group, ha_query.read_ha_cluster_state(local_node_name()))
-        )
+    request = SetGroupRequest(name=options.name, nodes=_priorities(options.nodes), restricted=options.restricted, dry_run=options.explain)
+    return call_change(options, operations.save_ha_group, request)
 
 
 def remove_group(options: argparse.Namespace) -> int:
     """Remove an HA group."""
-    with _lock(options, "ha group remove"):
-        return _run_plan(
-            options,
-            plan.plan_remove_group(options.name, ha_query.read_ha_cluster_state(local_node_name())),
-        )
+    request = GroupRequest(name=options.name, dry_run=options.explain)
+    return call_change(options, operations.remove_ha_group, request)
 
 
 def show_ha_status(options: argparse.Namespace) -> int:
     """Print the HA-managed guests and the HA groups."""
-    listing = ha_query.read_ha_overview(local_node_name())
+    listing = call_operation(options, operations.list_ha, Request())
     print(listing.model_dump_json(indent=2) if options.json else _text(listing))
     return 0
 
 
 def show_groups(options: argparse.Namespace) -> int:
     """Print the groups."""
-    listing = ha_query.read_ha_overview(local_node_name())
+    listing = call_operation(options, operations.list_ha, Request())
     if options.json:
         print(listing.model_dump_json(indent=2, include={"groups"}))
     else:
@@ -234,7 +189,7 @@ def _priorities(words: Sequence[str]) -> dict[str, int]:
     for word in words:
         node, _, priority = word.partition("=")
         if not priority.isdecimal() or node in priorities:
-            raise SlipwayError(f"{word} is not NODE=PRIORITY, or repeats a node")
+            raise SlipwayError(f"{word} is not NODE=PRIORITY, or repeats a node", code=ErrorCode.INVALID)
         priorities[node] = int(priority)
     return priorities
 
@@ -257,8 +212,3 @@ def _group_line(group: HaGroup) -> str:
     order = sorted(group.nodes.items(), key=lambda item: -item[1])
     nodes = " > ".join(f"{node} ({priority})" for node, priority in order)
     return f"  group {group.name}: {nodes}{', restricted' if group.restricted else ''}"
-
-
-def _run_plan(options: argparse.Namespace, commands: Sequence[Command]) -> int:
-    run_or_print_plan(commands, explain=options.explain, undo=True)
-    return 0

@@ -7,36 +7,24 @@ import datetime
 import json
 import logging
 import sys
-import time
 
-from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
-from agent.cluster.pacemaker import corosync_conf
-from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.store.registry import DRAIN_RULES
+from agent.cluster.pacemaker.corosync_conf import require_corosync_conf
+from agent.commands.calls import call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.duration import parse_duration
-from agent.core.errors import SlipwayError, TransientError
-from agent.core.wait import poll_until
-from agent.guests import shutdown
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.operation import Request
 from agent.guests.definitions.model import format_guest_key
-from agent.guests.definitions.unavailable_nodes import parse_leaving_nodes
-from agent.guests.ha.query import find_guest_claim
-from agent.guests.maintenance import operations as maintenance_operations
-from agent.guests.maintenance.model import (
-    STOP_RULE,
-    DrainPlan,
-    parse_home_nodes,
-    parse_maintenance_records,
-)
-from agent.guests.maintenance.plan import check_drain_plan, format_drain_plan
-from agent.guests.maintenance.query import read_drain_plan
+from agent.guests.maintenance import operations
+from agent.guests.maintenance.formatting import format_drain_plan
+from agent.guests.maintenance.model import STOP_RULE, DrainPlan
+from agent.guests.maintenance.operations import DrainPlanRequest, DrainRequest, NodeRequest, RuleRequest
 from agent.overview.client import fetch
 
 DEFAULT_TIMEOUT = datetime.timedelta(hours=2)
-POLL_SECONDS = 2.0
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -142,112 +130,76 @@ def add_parser(commands: Subcommands) -> None:
 
 def drain_node(options: argparse.Namespace) -> int:
     """Drain a node, and wait until it is drained."""
-    corosync_conf.require_corosync_conf()
-    node, shared = options.node, Cib()
-    drain_plan = _table(node)
+    node, reported = options.node, None
+    try:
+        drain_plan = call_operation(options, operations.read_drain_table, DrainPlanRequest(node=node))
+    except SlipwayError as error:
+        if error.code != ErrorCode.UNAVAILABLE or node == local_node_name():
+            raise
+        drain_plan = reported = _fetch_drain_plan(node)
     print(format_drain_plan(drain_plan), flush=True)
     if options.dry_run:
         return 0
-    check_drain_plan(drain_plan)
-    maintenance_operations.enter_maintenance(node, shared, stay=options.stay)
-    maintenance_operations.start_maintenance_if_needed(local_node_name(), shared.texts())
-    state = poll_until(
-        lambda current: current is None or bool(current.why) or current.state == "empty",
-        lambda: parse_maintenance_records(shared.texts()).get(node),
-        options.limit.total_seconds(),
-        POLL_SECONDS,
-    )
-    if state is None:
-        raise SlipwayError(f"another command ended the maintenance of {node}")
-    if state.why:
-        raise SlipwayError(
-            f"{node} could not be drained: {state.why}",
-            hint=f"to retry: slipway maintenance on {node}; to end it: slipway maintenance off "
-            f"{node}",
-        )
-    if state.state != "empty":
-        raise TransientError(
-            f"{node} is still draining after the timeout",
-            hint=f"Draining continues. To end it, run: slipway maintenance off {node}",
-        )
+    seconds = options.limit.total_seconds()
+    request = DrainRequest(node=node, stay=options.stay, timeout=seconds, plan=reported)
+    call_operation(options, operations.turn_maintenance_on, request)
     print(f"{node} is drained")
     return 0
 
 
 def end_maintenance(options: argparse.Namespace) -> int:
     """Return a node to service."""
-    corosync_conf.require_corosync_conf()
-    shared = Cib()
-    maintenance_operations.leave_maintenance(options.node, shared)
-    maintenance_operations.start_maintenance_if_needed(local_node_name(), shared.texts())
+    call_operation(options, operations.turn_maintenance_off, NodeRequest(node=options.node))
     print(f"{options.node} is in service again; its guests return within minutes")
     return 0
 
 
 def show_status(options: argparse.Namespace) -> int:
     """Print the nodes in maintenance, and the guests that will return to them."""
-    corosync_conf.require_corosync_conf()
-    texts = Cib().texts()
-    nodes, away = parse_maintenance_records(texts), parse_home_nodes(texts)
+    status = call_operation(options, operations.read_maintenance_status, Request())
     if options.json:
-        rows = {
-            name: {"state": one.state, "since": one.time, "stay": one.stay, "why": one.why}
-            for name, one in nodes.items()
-        }
-        down = {
-            name: int(time.time()) - since for name, since in parse_leaving_nodes(texts).items()
-        }
-        print(json.dumps({"nodes": rows, "away": away, "leaving": down}, indent=2))
+        print(json.dumps(status.model_dump(), indent=2))
         return 0
-    for name, one in nodes.items():
-        since = datetime.datetime.fromtimestamp(one.time).strftime("%Y-%m-%d %H:%M")
+    for name, one in status.nodes.items():
+        since = datetime.datetime.fromtimestamp(one.since).strftime("%Y-%m-%d %H:%M")
         print(f"{name:20} {one.state} since {since}{f': {one.why}' if one.why else ''}")
-    for key, home in away.items():
+    for key, home in status.away.items():
         print(f"{format_guest_key(key)} will return to {home}")
-    if not nodes and not away:
+    if not status.nodes and not status.away:
         print("no node is in maintenance")
     return 0
 
 
 def set_drain_rule(options: argparse.Namespace) -> int:
     """Store whether draining migrates or stops a guest."""
-    corosync_conf.require_corosync_conf()
-    key, _ = find_guest_claim(options.guest)
-    DRAIN_RULES[key].write(Cib(), options.rule)
+    request = RuleRequest(guest=options.guest, rule=options.rule)
+    call_operation(options, operations.save_drain_rule, request)
     return 0
 
 
-def show_drain_plan(_options: argparse.Namespace) -> int:
-    """Print this node's drain plan as JSON, for the other nodes."""
-    print(read_drain_plan(local_node_name()).model_dump_json())
+def show_drain_plan(options: argparse.Namespace) -> int:
+    """Print this node's drain plan as JSON."""
+    print(call_operation(options, operations.read_drain_table, DrainPlanRequest()).model_dump_json())
     return 0
 
 
-def run_pending_steps(_options: argparse.Namespace) -> int:
+def run_pending_steps(options: argparse.Namespace) -> int:
     """Run this node's pending maintenance steps. slipway-maintenance.service calls this."""
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
-    maintenance_operations.run_maintenance(local_node_name())
+    call_operation(options, operations.continue_maintenance, Request())
     return 0
 
 
-def drain_before_shutdown(_options: argparse.Namespace) -> int:
+def drain_before_shutdown(options: argparse.Namespace) -> int:
     """Migrate guests away, because the node is shutting down."""
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
-    if local_daemons.is_cluster_configured():
-        maintenance_operations.drain_for_shutdown(
-            local_node_name(), shutdown.read_shutdown_timeout()
-        )
+    call_operation(options, operations.drain_stopping_node, Request())
     return 0
 
 
-def _table(node: str) -> DrainPlan:
-    """Return a node's drain plan, as that node reports it. Raises SlipwayError."""
-    if node == local_node_name():
-        return read_drain_plan(node)
-    cluster = corosync_conf.require_corosync_conf()
-    addresses = {each.name: each.addresses[0] for each in cluster.nodes}
-    if node not in addresses:
-        raise SlipwayError(f"{node} is not a member", hint=f"members are: {', '.join(addresses)}")
+def _fetch_drain_plan(node: str) -> DrainPlan:
+    """Read a drain plan from a member's status report, which is all that 0.2.0 offers."""
+    addresses = {each.name: each.addresses[0] for each in require_corosync_conf().nodes}
     answer = fetch(addresses[node], "maintenance")
     part = answer.parts.get("table")
     if part is None or part.value is None:
@@ -256,5 +208,6 @@ def _table(node: str) -> DrainPlan:
             f"{node} did not report its guests: {why}",
             hint="If the node is off, its HA-managed guests fail over. Check: slipway cluster "
             "status",
+            code=ErrorCode.UNAVAILABLE,
         )
     return DrainPlan.model_validate(part.value)

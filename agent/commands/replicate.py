@@ -5,18 +5,17 @@ from __future__ import annotations
 import argparse
 import datetime
 
-from agent.cluster.pacemaker.cib import Cib
+from agent.commands.calls import add_no_wait_option, call_change, call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.command_plan import add_dry_run_option
 from agent.core.duration import parse_duration
-from agent.guests.definitions.replication_records import parse_replicated_disks
-from agent.guests.replication import diverged_disks
-from agent.guests.replication import operations as replication_operations
-from agent.guests.replication.align import roll_back_to_common_snapshot
-from agent.guests.replication.operations import DivergedDisks, ReplicaStatus
-from agent.node.guest_lock import lock_guest
+from agent.core.caller import current_caller
+from agent.core.operation import Request
+from agent.guests.replication import operations
+from agent.guests.replication.jobs import DivergedDisks, ReplicaStatus
+from agent.guests.replication.operations import AddJobRequest, HookRequest, JobRequest, SetAsideRequest
 
 DEFAULT_INTERVAL = datetime.timedelta(minutes=15)
 
@@ -35,7 +34,7 @@ def add_parser(commands: Subcommands) -> None:
         actions,
         "add",
         "create or change a replication job",
-        "Periodically send the changes on the disks of a guest of this node to other nodes. The "
+        "Periodically send the changes on the disks of a guest to other nodes. The "
         "disks must be on ZFS, under the same dataset on all of these nodes.",
         "slipway replicate add web node2 node3 --every 5m",
     )
@@ -64,10 +63,11 @@ def add_parser(commands: Subcommands) -> None:
         actions,
         "run",
         "replicate a guest now",
-        "Run the replication job of a guest of this node now.",
+        "Run the replication job of a guest now.",
         "slipway replicate run web",
     )
     _add_common(parser)
+    add_no_wait_option(parser)
     set_handler(parser, run_job_now, report="Ran the replication job of guest {guest}.")
 
     parser = add_command(
@@ -128,49 +128,48 @@ def _add_hooks(actions: Subcommands) -> None:
 def add_job(options: argparse.Namespace) -> int:
     """Create or change a replication job."""
     every = int(options.every.total_seconds())
-    with lock_guest(options.guest, "replicate add", skip=options.explain):
-        replication_operations.add_job(options.guest, options.nodes, every, show=options.explain)
-    return 0
+    request = AddJobRequest(guest=options.guest, nodes=options.nodes, every=every, dry_run=options.explain)
+    return call_change(options, operations.add_replication_job, request)
 
 
 def remove_job(options: argparse.Namespace) -> int:
     """Remove a replication job."""
-    with lock_guest(options.guest, "replicate remove", skip=options.explain):
-        replication_operations.remove_job(options.guest, show=options.explain)
-    return 0
+    request = JobRequest(guest=options.guest, dry_run=options.explain)
+    return call_change(options, operations.remove_replication_job, request)
 
 
 def run_job_now(options: argparse.Namespace) -> int:
     """Run a guest's replication job now."""
-    replication_operations.run_job(options.guest, show=options.explain)
-    return 0
+    request = JobRequest(guest=options.guest, dry_run=options.explain)
+    # The job's timer runs this command too. Its runs are neither forwarded nor listed as tasks.
+    is_timer = not current_caller().name
+    chosen = operations.run_scheduled_job if is_timer else operations.run_replication_job
+    return call_change(options, chosen, request)
 
 
 def replicate_after_stop(options: argparse.Namespace) -> int:
     """Replicate a guest that Pacemaker has just stopped."""
-    replication_operations.run_final_replication(options.key)
+    call_operation(options, operations.finish_replication, HookRequest(key=options.key))
     return 0
 
 
 def align_replica_disk_snapshots(options: argparse.Namespace) -> int:
     """Bring the disks of a replica to the same instant."""
-    roll_back_to_common_snapshot(parse_replicated_disks(Cib().texts(), options.key))
+    call_operation(options, operations.align_replica, HookRequest(key=options.key))
     return 0
 
 
 def preserve_newer_disk(options: argparse.Namespace) -> int:
     """Keep a newer disk under another name, and print that name."""
-    print(
-        diverged_disks.rename_diverged_disk(
-            options.dataset, options.suffix, options.guids.split(",")
-        )
-    )
+    guids = options.guids.split(",")
+    request = SetAsideRequest(dataset=options.dataset, suffix=options.suffix, guids=guids)
+    print(call_operation(options, operations.set_disk_aside, request))
     return 0
 
 
 def show_replicas(options: argparse.Namespace) -> int:
     """Print every replica."""
-    listing = replication_operations.read_replication_status()
+    listing = call_operation(options, operations.list_replicas, Request())
     if options.json:
         print(listing.model_dump_json(indent=2))
     else:

@@ -31,7 +31,7 @@ from agent.guests.ha import plan as ha_plan
 from agent.guests.ha import query as ha
 from agent.guests.ha.handover import refresh_copy_before_ha_removal
 from agent.guests.ha.model import build_ha_status, parse_ha_resources
-from agent.guests.replication import operations as replication_operations
+from agent.guests.replication import jobs as replication_jobs
 from agent.guests.replication import ssh_keys
 
 
@@ -157,7 +157,7 @@ def detach_guests(seen: GuestStateBeforeLeave, shared: RecordStore) -> None:
     # Standby keeps Pacemaker from moving other guests to this node.
     pcs.standby_node(seen.state.own)
     for key in set(select_guests_leaving(seen)) & seen.jobs.keys():
-        replication_operations.remove_job(parse_guest_key(key)[1], show=False)
+        replication_jobs.delete_job(parse_guest_key(key)[1])
     for key, job in plan_remaining_replication_jobs(seen).items():
         REPLICATION_JOBS[key].write(shared, job)
         select_outcome_record(key, seen.state.own).delete(shared)

@@ -12,7 +12,7 @@ from agent.core.operation import Request, operation
 from agent.guests import disaster_recovery
 from agent.guests.backup import schedule
 from agent.guests.definitions.sync import sync_definitions
-from agent.guests.maintenance.operations import start_maintenance_if_needed
+from agent.guests.maintenance.drain import start_maintenance_if_needed
 from agent.guests.replication.reconcile import reconcile_replication
 from agent.upgrade.trigger import start_upgrade_if_needed
 

@@ -95,14 +95,14 @@ MODULES = {
     "agent.guests.leave": "agent.guests.leave_cluster",
     "agent.guests.look": "agent.guests.query",
     "agent.guests.maintenance.look": "agent.guests.maintenance.query",
-    "agent.guests.maintenance.work": "agent.guests.maintenance.operations",
+    "agent.guests.maintenance.work": "agent.guests.maintenance.drain",
     "agent.guests.migration.processor": "agent.guests.migration.cpu_model",
-    "agent.guests.migration.work": "agent.guests.migration.operations",
+    "agent.guests.migration.work": "agent.guests.migration.query",
     "agent.guests.recovery": "agent.guests.disaster_recovery",
     "agent.guests.replication.aside": "agent.guests.replication.diverged_disks",
     "agent.guests.replication.refresh": "agent.guests.replication.reconcile",
     "agent.guests.replication.trust": "agent.guests.replication.ssh_keys",
-    "agent.guests.replication.work": "agent.guests.replication.operations",
+    "agent.guests.replication.work": "agent.guests.replication.jobs",
     "agent.guests.templates.members": "agent.guests.templates.peer_source",
     "agent.guests.templates.room": "agent.guests.templates.free_space",
     "agent.guests.templates.sums": "agent.guests.templates.sha256sums",
@@ -790,7 +790,7 @@ NAMES = {
     },
     "agent.commands.maintenance": {
         "LIMIT": "DEFAULT_TIMEOUT",
-        "LOOK_SECONDS": "POLL_SECONDS",
+        "LOOK_SECONDS": "agent.guests.maintenance.operations.POLL_SECONDS",
         "off": "end_maintenance",
         "on": "drain_node",
         "rule": "set_drain_rule",
@@ -1434,7 +1434,7 @@ NAMES = {
         "moved": "parse_home_nodes",
         "stopping": "parse_guests_to_stop_on_drain",
     },
-    "agent.guests.maintenance.operations": {
+    "agent.guests.maintenance.drain": {
         "DOWN_SECONDS": "NODE_SHUTDOWN_SECONDS",
         "HA_SECONDS": "HA_DRAIN_TIMEOUT_SECONDS",
         "RETURNING": "RETURN_RETRIES",
@@ -1451,7 +1451,7 @@ NAMES = {
         "Resident": "GuestToDrain",
         "check": "check_drain_plan",
         "table": "plan_drain",
-        "text": "format_drain_plan",
+        "text": "agent.guests.maintenance.formatting.format_drain_plan",
     },
     "agent.guests.maintenance.query": {
         "is_at": "is_on_node",
@@ -1467,9 +1467,10 @@ NAMES = {
         "of_members": "read_domain_capabilities",
         "option": "format_cpu_option",
     },
-    "agent.guests.migration.operations": {
+    "agent.guests.migration.query": {
         "cluster": "read_migration_members",
         "look_at": "read_migration_target",
+        "migrate": "agent.released.migration.migrate",
         "moving": "read_migrating_guest",
     },
     "agent.guests.migration.plan": {
@@ -1506,17 +1507,18 @@ NAMES = {
         "set_aside": "rename_diverged_disk",
         "snapshots_of": "list_snapshots",
     },
-    "agent.guests.replication.operations": {
+    "agent.guests.replication.jobs": {
         "ERROR_CHARACTERS": "MAX_ERROR_CHARACTERS",
         "Listed": "ReplicationStatus",
         "Newer": "DivergedDisks",
         "Row": "ReplicaStatus",
-        "add": "add_job",
+        "add": "agent.released.replication.add_job",
         "cluster": "read_replication_cluster_state",
         "disks": "read_guest_disks",
         "finish": "run_final_replication",
         "listed": "read_replication_status",
-        "remove": "remove_job",
+        "remove": "agent.released.replication.remove_job",
+        "run_job": "agent.released.replication.run_job",
     },
     "agent.guests.replication.plan": {
         "Cluster": "ReplicationClusterState",

@@ -21,7 +21,7 @@ from agent.core.obstacle import describe_error_with_remedy
 from agent.core.process import run
 from agent.core.wait import poll_until
 from agent.first_boot import status
-from agent.guests.maintenance import operations as maintenance
+from agent.guests.maintenance import drain as maintenance
 from agent.guests.maintenance.model import MaintenanceRecord, parse_maintenance_records
 from agent.upgrade import checks, installed, query, releases, rollback
 from agent.upgrade.model import (

@@ -7,11 +7,13 @@ from xml.etree import ElementTree
 from xml.etree.ElementTree import Element
 
 from agent.cluster import status
+from agent.cluster.names import local_node_name
+from agent.guests.definitions.owner import is_member_responding, locate_guest
 from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.cib import Cib, read_configuration
 from agent.cluster.pacemaker.crm_mon import PacemakerView
 from agent.cluster.status import ClusterState
-from agent.core.errors import SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.policy import GuestOperation
 from agent.guests.containers import query as containers
@@ -74,7 +76,7 @@ def require_quorate_cluster(own: str) -> tuple[ClusterState, PacemakerView]:
     """Read this node's view of the cluster. Raises SlipwayError without quorum."""
     state, view = status.read_cluster(own)
     if view is None or not view.quorate:
-        raise SlipwayError("this node is in no cluster with quorum", hint="slipway cluster status")
+        raise SlipwayError("this node is in no cluster with quorum", hint="slipway cluster status", code=ErrorCode.NO_QUORUM)
     return state, view
 
 
@@ -113,14 +115,18 @@ def find_guest_claim(name: str) -> tuple[str, OwnershipClaim]:
     ]
     if not found:
         raise SlipwayError(
-            f"the cluster knows no guest {name}", hint="a new guest is registered within a minute"
-        )
+            f"the cluster knows no guest {name}", hint="a new guest is registered within a minute", code=ErrorCode.NOT_FOUND)
     if len(found) > 1:
         raise SlipwayError(
             f"both a virtual machine and a container are called {name}",
-            hint="names are unique in a cluster: rename one of them",
-        )
+            hint="names are unique in a cluster: rename one of them", code=ErrorCode.CONFLICT)
     return found[0], claimed[found[0]]
+
+
+def locate_if_responding(name: str) -> str:
+    """Return a guest's node, or "" if that node is down or runs 0.2.0."""
+    node = locate_guest(name)
+    return node if node and node != local_node_name() and is_member_responding(node) else ""
 
 
 def read_placement(key: str) -> HaPlacement | None:

@@ -33,7 +33,7 @@ from agent.guests.definitions.model import (
     parse_guest_key,
 )
 from agent.guests.definitions.replication_outcomes import read_latest_outcome
-from agent.guests.replication.operations import run_final_replication, run_job
+from agent.guests.replication.jobs import replicate_guest, run_final_replication
 
 HANDOVER_TIMEOUT_SECONDS = 300.0
 _TEXT = re.compile(rf"({NODE_NAME}):(start|off):(.*)", re.DOTALL)
@@ -77,7 +77,7 @@ def replicate_before_move(key: str, node: str, shared: RecordStore) -> None:
     This verifies that replication works before the container is stopped, and keeps the downtime
     short if the member's replica is old.
     """
-    if not _reaches(key, node, shared, lambda: run_job(parse_guest_key(key)[1], show=False)):
+    if not _reaches(key, node, shared, lambda: replicate_guest(parse_guest_key(key)[1])):
         raise TransientError(f"{format_guest_key(key)} was not moved: replication to {node} failed")
 
 
@@ -116,7 +116,7 @@ def send_container(key: str, node: str, shared: RecordStore, stopped: Path) -> N
     (stopped / key).unlink(missing_ok=True)
 
 
-def _reaches(key: str, node: str, shared: RecordStore, replicate: Callable[[], None]) -> bool:
+def _reaches(key: str, node: str, shared: RecordStore, replicate: Callable[[], object]) -> bool:
     """Replicate, and return whether `node` is now up to date. Other targets may fail."""
     begin = int(time.time())
     try:

@@ -68,6 +68,28 @@ class DrainPlan(Model):
     rows: tuple[DrainPlanRow, ...]
 
 
+class NodeMaintenance(Model):
+    """A node in maintenance. The fields are those of MaintenanceRecord; `since` is its time."""
+
+    state: DrainState
+    since: int
+    stay: bool
+    why: str
+
+
+class MaintenanceStatus(Model):
+    """The output of `slipway maintenance status`.
+
+    Attributes:
+        away: The node that each moved guest returns to, by guest key.
+        leaving: The seconds since each node began to shut down.
+    """
+
+    nodes: dict[str, NodeMaintenance]
+    away: dict[str, str]
+    leaving: dict[str, int]
+
+
 def _parse_state(text: str) -> MaintenanceRecord | None:
     if not (match := _STATE.fullmatch(text)):
         return None

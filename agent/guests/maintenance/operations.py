@@ -1,269 +1,145 @@
-"""Drains this node for maintenance, and returns guests afterwards.
-
-Maintenance can be requested on any member. The node itself does the work, and continues after a
-reboot. A node that shuts down drains itself automatically, as far as time allows.
-"""
+"""The operations of `slipway maintenance`."""
 
 from __future__ import annotations
 
-import logging
-import threading
 import time
-from collections.abc import Mapping
-from pathlib import Path
+from typing import Literal
 
-from agent.cluster import package_holds
-from agent.cluster.pacemaker import pcs
+from agent.cluster import local_daemons
+from agent.cluster.names import local_node_name
+from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.store.backend import RecordStore
-from agent.cluster.store.registry import HOME_NODES, SHUTDOWNS
-from agent.core.errors import CommandFailed, SlipwayError, TransientError
-from agent.core.obstacle import describe_error_with_remedy
-from agent.core.process import run
-from agent.core.wait import Backoff, retry_with_backoff, wait_until
+from agent.cluster.store.registry import DRAIN_RULES
+from agent.core.caller import Role
+from agent.core.errors import ErrorCode, SlipwayError, TransientError
+from agent.core.operation import Request, operation
+from agent.core.wait import poll_until
+from agent.dispatch import router
 from agent.guests import shutdown
-from agent.guests.definitions.model import (
-    JSON_GUEST_KINDS,
-    format_guest_key,
-    make_guest_key,
-    parse_claims,
-    parse_guest_key,
-)
-from agent.guests.definitions.unavailable_nodes import parse_unavailable_nodes
-from agent.guests.maintenance import containers, query
-from agent.guests.maintenance.model import (
-    MAINTENANCE,
-    DrainPlanRow,
-    MaintenanceRecord,
-    parse_home_nodes,
-    parse_maintenance_records,
-)
+from agent.guests.definitions.unavailable_nodes import parse_leaving_nodes
+from agent.guests.ha.query import find_guest_claim
+from agent.guests.maintenance import drain
+from agent.guests.maintenance.model import DrainPlan, MaintenanceStatus, NodeMaintenance, parse_home_nodes, parse_maintenance_records
 from agent.guests.maintenance.plan import check_drain_plan
-from agent.guests.migration.operations import migrate, read_migrating_guest, read_migration_members
-from agent.guests.migration.plan import plan_ha_move
-from agent.node import config
-from agent.node.guest_lock import lock_guest, lock_guests
+from agent.guests.maintenance.query import read_drain_plan
 
-UNIT = "slipway-maintenance.service"
-# Holds a marker file for each guest that was shut down and starts again when maintenance ends.
-STOPPED_GUESTS_DIR = Path("/var/lib/slipway/maintenance")
-HA_DRAIN_TIMEOUT_SECONDS = 3600.0
-# systemd forces a power-off 1800 seconds into a shutdown. The remaining guests also need time.
-NODE_SHUTDOWN_SECONDS = 1700
-# The time for an aborted migration to delete its partial disks on the target.
-ABORT_SECONDS = 30.0
-# The storages of a node that has just booted may become available a little later.
-RETURN_RETRIES = Backoff(first=15, longest=60, total=900)
-# The reason must fit into a CIB attribute and a line of output.
-MAX_REASON_LENGTH = 300
-log = logging.getLogger(__name__)
+POLL_SECONDS = 2.0
 
 
-def enter_maintenance(node: str, shared: RecordStore, *, stay: bool) -> None:
-    """Request that a node drains itself."""
-    MAINTENANCE[node].write(shared, MaintenanceRecord("emptying", int(time.time()), stay))
+class DrainPlanRequest(Request):
+    """The member whose drain plan is wanted; by default, this node."""
+
+    node: str = ""
 
 
-def leave_maintenance(node: str, shared: RecordStore) -> None:
-    """Return a node to service, so that its guests move back."""
-    if node not in parse_maintenance_records(shared.texts()):
-        raise SlipwayError(f"{node} is not in maintenance", hint="slipway maintenance status")
-    MAINTENANCE[node].delete(shared)
-    pcs.unstandby_node(node)
+class NodeRequest(Request):
+    """A member."""
+
+    node: str
 
 
-def has_pending_work(
-    texts: Mapping[str, str], own: str, stopped: Path = STOPPED_GUESTS_DIR
-) -> bool:
-    """Return whether this node has maintenance work to do."""
-    if SHUTDOWNS[own].exists(texts):
-        return True
-    state = parse_maintenance_records(texts).get(own)
-    if state:
-        return state.state == "emptying" and not state.why
-    waiting = (
-        any(stopped.glob("*")) or containers.parse_arrivals(texts, own) or _returning(texts, own)
+class DrainRequest(NodeRequest):
+    """A member to drain.
+
+    Attributes:
+        stay: Whether its guests stay on their new nodes afterwards.
+        timeout: The seconds to wait until it is drained.
+        plan: Its drain plan, if it cannot be asked for that because it runs 0.2.0.
+    """
+
+    stay: bool = False
+    timeout: float
+    plan: DrainPlan | None = None
+
+
+class RuleRequest(Request):
+    """What a drain does with a guest."""
+
+    guest: str
+    rule: Literal["move", "stop"]
+
+
+def _check_member(node: str) -> str:
+    names = [each.name for each in corosync_conf.require_corosync_conf().nodes]
+    if node not in names:
+        raise SlipwayError(f"{node} is not a member", hint=f"members are: {', '.join(names)}", code=ErrorCode.NOT_FOUND)
+    return node
+
+
+@operation("maintenance.status", role=Role.ANYONE, changes=False)
+def read_maintenance_status(_request: Request) -> MaintenanceStatus:
+    """Return the nodes in maintenance, and the guests that will return to them."""
+    corosync_conf.require_corosync_conf()
+    texts, now = Cib().texts(), int(time.time())
+    return MaintenanceStatus(
+        nodes={
+            name: NodeMaintenance(state=one.state, since=one.time, stay=one.stay, why=one.why)
+            for name, one in parse_maintenance_records(texts).items()
+        },
+        away=parse_home_nodes(texts),
+        leaving={name: now - since for name, since in parse_leaving_nodes(texts).items()},
     )
-    return bool(waiting) or not package_holds.are_held()
 
 
-def start_maintenance_if_needed(own: str, texts: Mapping[str, str]) -> None:
-    """Start the maintenance service if it has work and is not running. Raises CommandFailed."""
-    if has_pending_work(texts, own):
-        run(["systemctl", "start", "--no-block", UNIT])
+@operation("maintenance.table", role=Role.ANYONE, changes=False, locate=lambda request: request.node and _check_member(request.node))
+def read_drain_table(_request: DrainPlanRequest) -> DrainPlan:
+    """Return what a drain would do with each guest of the node."""
+    return read_drain_plan(local_node_name())
 
 
-def run_maintenance(own: str, shared: RecordStore = Cib()) -> None:
-    """Drain this node, or accept and return guests, as the CIB requests. Raises SlipwayError."""
-    # The node has booted, so it is no longer shutting down.
-    SHUTDOWNS[own].delete(shared)
-    state = parse_maintenance_records(shared.texts()).get(own)
+@operation("maintenance.on", role=Role.ADMINISTRATOR, changes=True)
+def turn_maintenance_on(request: DrainRequest) -> None:
+    """Request a drain, and wait for it. The node does the work, also if the caller goes away."""
+    node, shared = _check_member(request.node), Cib()
+    check_drain_plan(request.plan or router.call(read_drain_table, DrainPlanRequest(node=node)))
+    drain.enter_maintenance(node, shared, stay=request.stay)
+    drain.start_maintenance_if_needed(local_node_name(), shared.texts())
+    state = poll_until(
+        lambda current: current is None or bool(current.why) or current.state == "empty",
+        lambda: parse_maintenance_records(shared.texts()).get(node),
+        request.timeout,
+        POLL_SECONDS,
+    )
     if state is None:
-        try:
-            package_holds.hold_packages()
-        except CommandFailed as error:
-            log.warning("cannot hold packages yet, apt may be running: %s", error)
-        containers.accept_containers(own, shared, STOPPED_GUESTS_DIR)
-        shutdown.schedule_guest_restart(STOPPED_GUESTS_DIR)
-        for one, home in _returning(shared.texts(), own).items():
-            # The claim may lag behind Pacemaker. Only the node that has the guest sends it.
-            if home != own or query.is_on_node(one, own):
-                _send_home(one, home, own, shared)
-        return
-    if state.state == "empty":
-        return
-    try:
-        _empty(own, state, shared)
-    except SlipwayError as error:
-        why = describe_error_with_remedy(error).what[:MAX_REASON_LENGTH]
-        _write_state(own, MaintenanceRecord("emptying", state.time, state.stay, why), shared)
-        raise
+        raise SlipwayError(f"another command ended the maintenance of {node}", code=ErrorCode.CONFLICT)
+    if state.why:
+        raise SlipwayError(
+            f"{node} could not be drained: {state.why}",
+            hint=f"to retry: slipway maintenance on {node}; to end it: slipway maintenance off "
+            f"{node}",
+        )
+    if state.state != "empty":
+        raise TransientError(
+            f"{node} is still draining after the timeout",
+            hint=f"Draining continues. To end it, run: slipway maintenance off {node}",
+        )
 
 
-def drain_for_shutdown(own: str, seconds: float, shared: RecordStore = Cib()) -> None:
-    """Move guests away while the node shuts down. Those that cannot move are shut down with it.
-
-    This returns in time even if other members do not respond.
-
-    Args:
-        seconds: The guests' shutdown timeout.
-    """
-    limit = min(seconds, NODE_SHUTDOWN_SECONDS - seconds)
-    end, machines = time.monotonic() + limit, set[str]()
-    mover = threading.Thread(target=_leave, args=(own, end, machines, shared), daemon=True)
-    mover.start()
-    mover.join(limit)
-    if mover.is_alive():
-        log.warning("drain timed out after %g seconds; shutting down the remaining guests", limit)
-        for name in machines:
-            run(["virsh", "domjobabort", name], check=False)
-        mover.join(ABORT_SECONDS)
+@operation("maintenance.off", role=Role.ADMINISTRATOR, changes=True)
+def turn_maintenance_off(request: NodeRequest) -> None:
+    """Return a node to service."""
+    corosync_conf.require_corosync_conf()
+    shared = Cib()
+    drain.leave_maintenance(request.node, shared)
+    drain.start_maintenance_if_needed(local_node_name(), shared.texts())
 
 
-def _leave(own: str, end: float, machines: set[str], shared: RecordStore) -> None:
-    """Move guests until `end`, and add each VM to `machines` when its migration begins."""
-    try:
-        SHUTDOWNS[own].write(shared, int(time.time()))
-        for row in query.read_drain_plan(own).rows:
-            if time.monotonic() >= end:
-                return
-            if row.fate == "moves" and row.kind == "machine":
-                machines.add(row.name)
-            try:
-                _give(row, own, shared, shutdown.RESUME_DIR)
-            except SlipwayError as error:
-                log.warning("%s %s is shut down: %s", row.kind, row.name, error)
-    except SlipwayError as error:
-        log.warning("cannot drain the node, so its guests are shut down: %s", error)
+@operation("maintenance.rule", role=Role.ADMINISTRATOR, changes=True)
+def save_drain_rule(request: RuleRequest) -> None:
+    """Store whether draining migrates or stops a guest."""
+    corosync_conf.require_corosync_conf()
+    key, _ = find_guest_claim(request.guest)
+    DRAIN_RULES[key].write(Cib(), request.rule)
 
 
-def _give(
-    row: DrainPlanRow, own: str, shared: RecordStore, stopped: Path, *, stay: bool = False
-) -> None:
-    """Move a guest, unless Pacemaker will move it when this node stops.
-
-    Args:
-        stopped: The directory of markers for guests that must start again here.
-        stay: Whether the guest stays on its new node.
-    """
-    one = _key(row)
-    # A guest that was already moved here from another node returns to that original node.
-    moves = row.fate in ("moves", "moves under HA")
-    if moves and not stay and not HOME_NODES[one].exists(shared.texts()):
-        HOME_NODES[one].write(shared, own)
-    if row.fate == "moves":
-        _move(one, row.node, own, shared, stopped)
+@operation("maintenance.work", role=Role.ROOT, changes=True)
+def continue_maintenance(_request: Request) -> None:
+    """Run this node's pending maintenance steps."""
+    drain.run_maintenance(local_node_name())
 
 
-def _move(one: str, node: str, own: str, shared: RecordStore, stopped: Path) -> None:
-    if parse_guest_key(one)[0] == "vm":
-        migrate(parse_guest_key(one)[1], node, own, show=False)
-        return
-    with lock_guest(parse_guest_key(one)[1], "maintenance"):
-        members = read_migration_members(own)
-        if node not in query.select_target_nodes(
-            own, members.nodes, parse_unavailable_nodes(shared.texts())
-        ):
-            raise TransientError(f"{node} cannot accept guests now")
-        containers.replicate_before_move(one, node, shared)
-        what = read_migrating_guest(parse_guest_key(one)[1])
-        if what.resource is None:
-            containers.send_container(one, node, shared, stopped)
-        else:
-            run(plan_ha_move(what, what.resource, node, members).argv)
-
-
-def _empty(own: str, state: MaintenanceRecord, shared: RecordStore) -> None:
-    made = query.read_drain_plan(own)
-    check_drain_plan(made)
-    # These guests were running before a reboot, and cannot start during maintenance.
-    shutdown.move_resume_markers(shutdown.RESUME_DIR, STOPPED_GUESTS_DIR)
-    stops = {_key(row) for row in made.rows if row.fate == "is shut down"}
-    seconds = config.load().shutdown_seconds
-    with lock_guests((parse_guest_key(one)[1] for one in stops), "maintenance"):
-        shutdown.shut_down_local_guests(seconds, STOPPED_GUESTS_DIR, only=stops)
-    for row in made.rows:
-        if own not in parse_maintenance_records(shared.texts()):
-            log.info("maintenance was ended before the node was drained")
-            return
-        try:
-            _give(row, own, shared, STOPPED_GUESTS_DIR, stay=state.stay)
-        except SlipwayError as error:
-            if row.kind == "machine":
-                raise
-            log.warning("%s; it starts again when the maintenance ends", error)
-            shutdown.shut_down_local_guests(seconds, STOPPED_GUESTS_DIR, only={_key(row)})
-    pcs.standby_node(own)
-    if own not in parse_maintenance_records(shared.texts()):
-        # Maintenance was ended meanwhile, and its unstandby may have preceded this standby.
-        pcs.unstandby_node(own)
-        return
-    what = "Pacemaker to move its guests"
-    wait_until(lambda: not query.list_local_ha_guests(own), HA_DRAIN_TIMEOUT_SECONDS, what, pause=2)
-    package_holds.release_packages()
-    _write_state(own, MaintenanceRecord("empty", state.time, state.stay), shared)
-
-
-def _write_state(own: str, state: MaintenanceRecord, shared: RecordStore) -> None:
-    # Maintenance may have been ended meanwhile.
-    while MAINTENANCE[own].read(texts := shared.texts()):
-        if MAINTENANCE[own].compare_and_swap(shared, texts, state):
-            return
-
-
-def _key(row: DrainPlanRow) -> str:
-    kind = next(kind for kind, name in JSON_GUEST_KINDS.items() if name == row.kind)
-    return make_guest_key(kind, row.name)
-
-
-def _returning(texts: Mapping[str, str], own: str) -> dict[str, str]:
-    """Return this node's moved guests whose original node is available, each with that node."""
-    owners, busy = parse_claims(texts), parse_unavailable_nodes(texts)
-    return {
-        one: home
-        for one, home in parse_home_nodes(texts).items()
-        if one in owners and owners[one].node == own and home not in busy
-    }
-
-
-def _send_home(one: str, home: str, own: str, shared: RecordStore) -> None:
-    """Move a guest back to its original node. If that fails, the guest stays here."""
-
-    def go() -> None:
-        # Pacemaker may already have moved the guest.
-        if not query.is_on_node(one, home):
-            _move(one, home, own, shared, STOPPED_GUESTS_DIR)
-
-    def log_retry(error: SlipwayError, wait: float) -> None:
-        log.info("%s cannot move back yet: %s", format_guest_key(one), error.message)
-
-    try:
-        if home != own:
-            # A container is not retried after it was stopped, to avoid repeated downtime.
-            passing = SlipwayError if parse_guest_key(one)[0] == "vm" else TransientError
-            retry_with_backoff(go, passing, log_retry, RETURN_RETRIES)
-    except SlipwayError as error:
-        log.error("%s stays on %s: %s", format_guest_key(one), own, error)
-        shutdown.schedule_guest_restart(STOPPED_GUESTS_DIR)
-    finally:
-        HOME_NODES[one].delete(shared)
+@operation("maintenance.leave", role=Role.ROOT, changes=True)
+def drain_stopping_node(_request: Request) -> None:
+    """Migrate guests away, because the node is shutting down."""
+    if local_daemons.is_cluster_configured():
+        drain.drain_for_shutdown(local_node_name(), shutdown.read_shutdown_timeout())

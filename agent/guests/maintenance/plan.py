@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from agent.core.errors import SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.obstacle import ProblemWithRemedy
 from agent.guests.definitions.model import JSON_GUEST_KINDS, parse_guest_key
 from agent.guests.maintenance.model import DrainPlan, DrainPlanRow
@@ -66,24 +66,8 @@ def check_drain_plan(made: DrainPlan) -> None:
     if not made.takers:
         raise SlipwayError(
             f"no other member can accept guests now, so {made.node} cannot be drained",
-            hint="see: slipway cluster status, slipway maintenance status",
-        )
+            hint="see: slipway cluster status, slipway maintenance status", code=ErrorCode.CONFLICT)
     stuck = [row for row in made.rows if row.fate == "cannot move"]
     if stuck:
         lines = [f"{row.kind} {row.name} cannot move: {row.why}" for row in stuck]
-        raise SlipwayError("\n".join(lines), hint="\n  ".join(row.todo for row in stuck))
-
-
-def format_drain_plan(made: DrainPlan) -> str:
-    """Format the drain plan for display."""
-    lines = [f"  {row.kind:9} {row.name:24} {_fate(row)}" for row in made.rows]
-    return "\n".join([f"{made.node}:", *(lines or ["  no guest runs there"])])
-
-
-def _fate(row: DrainPlanRow) -> str:
-    if row.fate == "moves":
-        how = "by live migration" if row.kind == "machine" else "with a restart"
-        return f"moves to {row.node} {how}"
-    if row.fate == "is shut down":
-        return f"{row.fate}, and started again by: slipway maintenance off"
-    return f"{row.fate}: {row.why}" if row.why else row.fate
+        raise SlipwayError("\n".join(lines), hint="\n  ".join(row.todo for row in stuck), code=ErrorCode.CONFLICT)

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
 
 from agent.cluster.network.libvirt import member_uri
 from agent.cluster.pacemaker.crm_mon import NodeState
-from agent.core.command_plan import Command, command, plan_create_with_undo
-from agent.core.errors import SlipwayError
+from agent.core.command_plan import Command, command, plan_call, plan_create_with_undo
+from agent.core.cancellation import uninterruptible
+from agent.guests.definitions.start_guard import transfer_claim
+from agent.guests.migration.firmware import send_firmware
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.guests.definitions.model import OwnershipClaim, format_guest_key, parse_guest_key
 from agent.guests.ha.model import HaGroup, HaResource
 from agent.guests.ha.node_dependencies import HINT as TIES_HINT
@@ -101,8 +105,7 @@ def check_migration(moving: MigratingGuest, node: str, cluster: MigrationMembers
             f"{format_guest_key(moving.key)} cannot be migrated while it runs: "
             "LXC has no live migration",
             hint="use slipway backup run on its node and slipway backup restore on the other, "
-            "with shared storage; or use HA with replicas for failover",
-        )
+            "with shared storage; or use HA with replicas for failover", code=ErrorCode.INVALID)
     if moving.resource is not None:
         _check_ha(moving, moving.resource, node, cluster)
         check_no_node_dependencies(moving)
@@ -110,17 +113,15 @@ def check_migration(moving: MigratingGuest, node: str, cluster: MigrationMembers
     if moving.claim.node != cluster.own:
         raise SlipwayError(
             f"{format_guest_key(moving.key)} is on {moving.claim.node}",
-            hint="run the command there",
-        )
+            hint="run the command there", code=ErrorCode.CONFLICT)
     if node == cluster.own:
-        raise SlipwayError(f"{format_guest_key(moving.key)} is on {node} already")
+        raise SlipwayError(f"{format_guest_key(moving.key)} is on {node} already", code=ErrorCode.CONFLICT)
     check_no_node_dependencies(moving)
     local = _local(moving)
     if local and not moving.runs:
         raise SlipwayError(
             f"{name} is stopped, and these disks are local: {', '.join(map(str, local))}",
-            hint=f"only live migration copies disks: virsh start {name}",
-        )
+            hint=f"only live migration copies disks: virsh start {name}", code=ErrorCode.CONFLICT)
 
 
 def check_no_node_dependencies(moving: MigratingGuest) -> None:
@@ -128,8 +129,7 @@ def check_no_node_dependencies(moving: MigratingGuest) -> None:
     if moving.ties:
         raise SlipwayError(
             f"{format_guest_key(moving.key)} cannot move to another node: {'; '.join(moving.ties)}",
-            hint=TIES_HINT,
-        )
+            hint=TIES_HINT, code=ErrorCode.CONFLICT)
 
 
 def compute_migration_timeout(moving: MigratingGuest) -> int:
@@ -142,15 +142,13 @@ def _check_node(node: str, cluster: MigrationMembers) -> None:
     if node not in cluster.members:
         raise SlipwayError(
             f"{node} is not a member of the cluster",
-            hint=f"members are: {', '.join(sorted(cluster.members))}",
-        )
+            hint=f"members are: {', '.join(sorted(cluster.members))}", code=ErrorCode.NOT_FOUND)
     seen = cluster.nodes.get(node)
     if seen is None or not seen.online or seen.pending or seen.unclean:
-        raise SlipwayError(f"{node} is offline", hint="see: slipway cluster status")
+        raise SlipwayError(f"{node} is offline", hint="see: slipway cluster status", code=ErrorCode.UNAVAILABLE)
     if seen.standby:
         raise SlipwayError(
-            f"{node} is in standby and accepts no guests", hint=f"pcs node unstandby {node}"
-        )
+            f"{node} is in standby and accepts no guests", hint=f"pcs node unstandby {node}", code=ErrorCode.CONFLICT)
 
 
 def _check_ha(
@@ -159,22 +157,19 @@ def _check_ha(
     what, name, group = format_guest_key(moving.key), parse_guest_key(moving.key)[1], moving.group
     if moving.state != "started":
         raise SlipwayError(
-            f"{what} is {moving.state or 'not started'}", hint=f"pcs resource enable {resource.id}"
-        )
+            f"{what} is {moving.state or 'not started'}", hint=f"pcs resource enable {resource.id}", code=ErrorCode.CONFLICT)
     if node == moving.claim.node:
-        raise SlipwayError(f"{what} is on {node} already")
+        raise SlipwayError(f"{what} is on {node} already", code=ErrorCode.CONFLICT)
     if resource.local and node not in moving.keeps:
         raise SlipwayError(
             f"{what} has local disks and no replica on {node}",
-            hint=f"slipway replicate add {name} {node}",
-        )
+            hint=f"slipway replicate add {name} {node}", code=ErrorCode.CONFLICT)
     if group is None:
         return
     if group.restricted and node not in group.nodes:
         raise SlipwayError(
             f"{what} is restricted to its group {group.name}: {', '.join(group.nodes)}",
-            hint=f"slipway ha group add {group.name} NODE=PRIORITY… with {node}",
-        )
+            hint=f"slipway ha group add {group.name} NODE=PRIORITY… with {node}", code=ErrorCode.CONFLICT)
     better = [
         other
         for other, priority in sorted(group.nodes.items(), key=lambda each: -each[1])
@@ -183,8 +178,7 @@ def _check_ha(
     if resource.failback and better:
         raise SlipwayError(
             f"{what} would fail back at once: its group {group.name} prefers {', '.join(better)}",
-            hint=f"change the priorities: slipway ha group add {group.name} {node}=999 …",
-        )
+            hint=f"change the priorities: slipway ha group add {group.name} {node}=999 …", code=ErrorCode.CONFLICT)
 
 
 def _accepts_guests(node: str, cluster: MigrationMembers) -> bool:
@@ -204,7 +198,7 @@ def plan_migration(
     local = _local(moving)
     new = [moving.volumes[d.target] for d in local if _label(moving, d) not in target.volumes]
     how = _migrate_arguments(moving, node)
-    firmware = command("slipway", "guest", "send-firmware", name, node)
+    firmware = plan_call(partial(send_firmware, name, node), "guest", "send-firmware", name, node)
     return MigrationPlan(
         begin=(
             *(_create(volume, node) for volume in new),
@@ -212,7 +206,7 @@ def plan_migration(
             command("virsh", "migrate", *how, "--persistent", name, member_uri(node)),
         ),
         finish=(
-            command("slipway", "guest", "give", "vm", name, node),
+            plan_call(partial(transfer_claim, "vm", name, node), "guest", "give", "vm", name, node),
             *(
                 (command("virsh", "--connect", member_uri(node), "autostart", name),)
                 if moving.autostart
@@ -250,26 +244,22 @@ def _check_target(moving: MigratingGuest, node: str, target: MigrationTarget) ->
     name = parse_guest_key(moving.key)[1]
     if name in target.guests:
         raise SlipwayError(
-            f"{node} already has a VM named {name}", hint=f"on {node}: virsh undefine {name}"
-        )
+            f"{node} already has a VM named {name}", hint=f"on {node}: virsh undefine {name}", code=ErrorCode.CONFLICT)
     for disk in _local(moving):
         volume = moving.volumes.get(disk.target)
         if volume is None:
             raise SlipwayError(
                 f"the disk {disk} is in no pool of libvirt, so it cannot be created on {node}",
-                hint="move it into a storage: slipway storage list",
-            )
+                hint="move it into a storage: slipway storage list", code=ErrorCode.CONFLICT)
         if volume.pool not in target.pools:
             raise SlipwayError(
                 f"{node} has no storage {volume.pool} for the disk {disk}",
-                hint=f"on {node}: slipway storage add",
-            )
+                hint=f"on {node}: slipway storage add", code=ErrorCode.NOT_FOUND)
         if _label(moving, disk) in target.volumes and node not in moving.keeps:
             raise SlipwayError(
                 f"{node} has a disk {volume.name} in {volume.pool} already",
                 hint=f"if it is unused, delete it on {node}: "
-                f"virsh vol-delete --pool {volume.pool} {volume.name}",
-            )
+                f"virsh vol-delete --pool {volume.pool} {volume.name}", code=ErrorCode.CONFLICT)
 
 
 def _local(moving: MigratingGuest) -> Sequence[VmDisk]:
@@ -284,11 +274,18 @@ def _label(moving: MigratingGuest, disk: VmDisk) -> str:
 def _create(volume: Volume, node: str) -> Command:
     there = ("virsh", "--connect", member_uri(node))
     form = ("--format", volume.format) if volume.format == "qcow2" else ()
-    return plan_create_with_undo(
+    create = plan_create_with_undo(
         *(*there, "vol-create-as", "--pool", volume.pool, "--name", volume.name),
         *("--capacity", str(volume.size), "--allocation", "0", *form),
         undo=(*there, "vol-delete", "--pool", volume.pool, volume.name),
     )
+    return replace(create, guard=_run_to_completion)
+
+
+def _run_to_completion(step: Callable[[], object]) -> object:
+    """A volume is deleted again only if its creation is known to have succeeded."""
+    with uninterruptible():
+        return step()
 
 
 def _delete_local_disks(

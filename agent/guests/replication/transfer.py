@@ -4,13 +4,41 @@ from __future__ import annotations
 
 import secrets
 import time
+from dataclasses import dataclass, field
 
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
 from agent.core.process import run
+from agent.core.progress import report_progress
 from agent.guests.definitions.model import parse_guest_key
 from agent.guests.replication import plan, snapshots
 from agent.guests.replication.diverged_disks import list_snapshots
+
+
+@dataclass
+class SendProgress:
+    """Reports one disk's progress from the output of syncoid, which may send several streams.
+
+    syncoid announces ZFS's estimate of each stream, and pv then counts that stream's bytes.
+    `messages` are all lines except pv's.
+    """
+
+    text: str
+    earlier: int = 0
+    done: int = 0
+    estimate: int = 0
+    messages: list[str] = field(default_factory=list)
+
+    def read_line(self, line: str) -> None:
+        """Take a line of output into account."""
+        if line.strip().isdecimal():
+            self.done = self.earlier + int(line)
+        else:
+            self.messages.append(line)
+            if not (estimate := plan.parse_sent_bytes(line)):
+                return
+            self.earlier, self.estimate = self.done, estimate
+        report_progress(self.text, self.done, max(self.done, self.earlier + self.estimate))
 
 
 def update_replica(what: plan.GuestDisks, node: str) -> int:
@@ -24,9 +52,11 @@ def update_replica(what: plan.GuestDisks, node: str) -> int:
     run_plan(plan.plan_snapshots(what, name, pause=pause))
     sent = 0
     for dataset, each in zip(what.datasets, plan.plan_send(what, node), strict=True):
-        done = run(each.argv)
-        sent += plan.parse_sent_bytes(done.stdout + done.stderr)
-        _verify(node, dataset, name, done.stdout)
+        progress = SendProgress(f"Replicating {dataset} to {node}")
+        run(each.argv, on_line=progress.read_line)
+        output = "\n".join(progress.messages)
+        sent += plan.parse_sent_bytes(output)
+        _verify(node, dataset, name, output)
     return sent
 
 

@@ -14,7 +14,7 @@ from agent.guests.ha import plan as ha_plan
 from agent.guests.ha import query as ha
 from agent.guests.ha.model import HaResource
 from agent.guests.maintenance import query as maintenance
-from agent.guests.migration import operations
+from agent.guests.migration import query as migration_query
 from agent.guests.migration import plan as migration
 from agent.node import hypervisor
 from tests.unit.agent.guest_model.samples import CONTAINER, STORAGES, VMS
@@ -78,10 +78,10 @@ def node(monkeypatch):
         (hypervisor, "list_active_vms", lambda: here.running),
         (hypervisor, "list_vm_snapshots_and_saved_state", lambda *_: ()),
         (hypervisor, "find_volume", volume),
-        (operations, "Cib", lambda: cib),
-        (operations, "parse_ha_resources", lambda _cib: here.managed),
-        (operations, "build_ha_status", lambda *_: (started,)),
-        (operations, "run", lambda _argv: SimpleNamespace(stdout=here.snapshots)),
+        (migration_query, "Cib", lambda: cib),
+        (migration_query, "parse_ha_resources", lambda _cib: here.managed),
+        (migration_query, "build_ha_status", lambda *_: (started,)),
+        (migration_query, "run", lambda _argv: SimpleNamespace(stdout=here.snapshots)),
         (maintenance, "Cib", lambda: cib),
         (maintenance, "read_migration_members", lambda _own: CLUSTER),
         (maintenance, "read_migration_target", lambda _node: TARGET),
@@ -102,7 +102,7 @@ def add_to_ha(name):
 def migrate(name):
     return format_plan(
         migration.plan_migration(
-            operations.read_migrating_guest(name), "node2", CLUSTER, TARGET
+            migration_query.read_migrating_guest(name), "node2", CLUSTER, TARGET
         ).begin
     )
 
@@ -162,7 +162,7 @@ def test_zfs_snapshots_keep_a_vm_here_unless_its_volumes_stay_as_replicas(node, 
         migrate("several-disks")
     job = SimpleNamespace(nodes=MEMBERS)
     monkeypatch.setattr(
-        operations, "parse_replication_jobs", lambda _texts: {"vm-several-disks": job}
+        migration_query, "parse_replication_jobs", lambda _texts: {"vm-several-disks": job}
     )
     assert "virsh migrate" in migrate("several-disks")
 
@@ -175,7 +175,7 @@ def test_only_an_offline_migration_sends_the_firmware_state_itself(node):
 
 def test_the_time_limit_of_a_migration_grows_with_its_disks(node):
     limits = [
-        migration.compute_migration_timeout(operations.read_migrating_guest(name))
+        migration.compute_migration_timeout(migration_query.read_migrating_guest(name))
         for name in ("windows11", "several-disks")
     ]
     assert limits == [3600, 3600 + 200_000]

@@ -16,7 +16,7 @@ from agent.guests.backup import operations as backup
 from agent.guests.backup.model import TIME_FORMAT
 from agent.guests.definitions import plan as definitions
 from agent.guests.definitions import start_guard
-from agent.guests.replication import operations as replication
+from agent.guests.replication import jobs as replication
 from tests.unit.agent.guests.events import EVENTS, virsh_define
 from tests.unit.agent.guests.years import Years
 

@@ -39,7 +39,7 @@ from agent.guests.definitions.model import (
 from agent.guests.definitions.replication_records import parse_replication_jobs
 from agent.guests.ha.model import HaPlacement
 from agent.guests.replication import diverged_disks
-from agent.guests.replication import operations as replication
+from agent.guests.replication import jobs as replication
 from agent.guests.replication import plan
 from agent.node import hypervisor
 from agent.storages.disks import list_vm_disks

@@ -12,10 +12,10 @@ from agent.guests.maintenance.model import (
     parse_home_nodes,
     parse_maintenance_records,
 )
+from agent.guests.maintenance.formatting import format_drain_plan
 from agent.guests.maintenance.plan import (
     GuestToDrain,
     check_drain_plan,
-    format_drain_plan,
     plan_drain,
 )
 

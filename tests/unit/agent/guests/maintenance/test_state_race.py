@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from agent.guests.maintenance import operations
+from agent.guests.maintenance import drain
 from agent.guests.maintenance.model import MAINTENANCE, MaintenanceRecord
 from tests.unit.agent.cluster.shared import Memory
 
@@ -17,5 +17,5 @@ class EndsMaintenanceAfterEachRead(Memory):
 def test_a_finished_drain_does_not_restart_maintenance():
     store = EndsMaintenanceAfterEachRead()
     MAINTENANCE["node1"].write(store, MaintenanceRecord("emptying", 1))
-    operations._write_state("node1", MaintenanceRecord("empty", 1), store)
+    drain._write_state("node1", MaintenanceRecord("empty", 1), store)
     assert store.kept == {}

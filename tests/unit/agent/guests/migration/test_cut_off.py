@@ -6,16 +6,18 @@ from __future__ import annotations
 
 import random
 import threading
+from contextlib import nullcontext
 from dataclasses import dataclass, field, replace
 
 import pytest
 
 from agent.cluster.network.libvirt import member_uri
 from agent.cluster.pacemaker.crm_mon import NodeState
+from agent.core.cancellation import Cancelled
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.process import ProcessResult
 from agent.guests.definitions.model import OwnershipClaim
-from agent.guests.migration import operations
+from agent.guests.migration import executor, plan
 from agent.guests.migration.plan import MigratingGuest, MigrationMembers, MigrationTarget
 from agent.node.hypervisor import Volume
 from agent.storages.disks import VmDisk
@@ -53,8 +55,9 @@ class Both:
             ("read_migration_target", self.look_at),
             ("check_unused_by_guests", self.check_unneeded),
         ):
-            monkeypatch.setattr(operations, name, stand_in)
-        monkeypatch.setattr(operations.hypervisor, "list_active_vms", lambda at: self.running(at))
+            monkeypatch.setattr(executor, name, stand_in)
+        monkeypatch.setattr(plan, "transfer_claim", lambda *words: self.run(["give", *words]))
+        monkeypatch.setattr(executor.hypervisor, "list_active_vms", lambda at: self.running(at))
 
     def check_unneeded(self, _disk, *, but):
         if self.twin:
@@ -86,7 +89,7 @@ class Both:
                 # It goes on.
                 self.newest += "+"
                 there.volumes["web"] = self.newest
-            case ["slipway", "guest", "give", "vm", "web", node]:
+            case ["give", "vm", "web", node]:
                 self.owner = node
             case ["virsh", "undefine", "web", *_] if "web" in here.guests:
                 del here.guests["web"]
@@ -100,7 +103,7 @@ class Both:
         return ProcessResult(tuple(argv), 0, "", "")
 
     def migrate(self):
-        operations.migrate("web", self.other, self.own, show=False)
+        executor.migrate_guest("web", self.other, self.own)
 
     def settle(self):
         """The members know again where it runs, and a person goes there, who has removed what an
@@ -180,8 +183,36 @@ def test_a_migration_that_does_not_converge_is_cancelled(monkeypatch):
             raise CommandFailed(argv, 1, "operation aborted")
         return both.run(argv, **options)
 
-    monkeypatch.setattr(operations, "run", run)
-    monkeypatch.setattr(operations, "compute_migration_timeout", lambda _moving: 0.01)
+    monkeypatch.setattr(executor, "run", run)
+    monkeypatch.setattr(executor, "compute_migration_timeout", lambda _moving: 0.01)
     with pytest.raises(SlipwayError, match="was cancelled"):
-        operations.migrate("web", "node2", "node1", show=False)
+        executor.migrate_guest("web", "node2", "node1")
     assert both.nodes["node1"].guests["web"] and "web" not in both.nodes["node2"].volumes
+
+
+@pytest.mark.parametrize("moment", ["copying", "virsh was killed", "switched over"])
+def test_a_cancelled_migration_leaves_the_vm_and_its_disk_on_one_node(monkeypatch, moment):
+    both, job = Both(monkeypatch), []
+    target = both.nodes["node2"]
+
+    def run(argv, **options):
+        if "domjobinfo" in argv:
+            return ProcessResult(tuple(argv), 0, f"Job type: {2 if job else 0}\n\n", "")
+        if "domjobabort" in argv:
+            return target.guests.pop(job.pop())
+        if "migrate" not in argv:
+            return both.run(argv, **options)
+        if moment == "switched over":
+            both.run(argv)
+        elif moment == "virsh was killed":
+            # libvirt continues, and lists the incoming VM as active on the target.
+            job.append("web")
+            target.guests["web"] = True
+        raise Cancelled
+
+    monkeypatch.setattr(executor, "run", run)
+    with nullcontext() if moment == "switched over" else pytest.raises(Cancelled):
+        both.migrate()
+    both.check()
+    assert both.owner == ("node2" if moment == "switched over" else "node1")
+    assert [x for x, node in both.nodes.items() if "web" in {*node.volumes, *node.guests}] == [both.owner]

@@ -19,12 +19,12 @@ from agent.guests.definitions import start_guard
 from agent.guests.definitions.replication_records import parse_replica_nodes
 from agent.guests.ha import plan as ha_plan
 from agent.guests.ha import query as ha
-from agent.guests.replication import operations, plan
+from agent.guests.replication import jobs, plan
 from agent.guests.replication.align import find_common_snapshot
 from agent.guests.replication.diverged_disks import DatasetState
 from agent.node.storage import Zfs
 from tests.places import DATA
-from tests.unit.agent.guests.replication.test_operations import GUARD, HERE, MACHINE, THERE, cib
+from tests.unit.agent.guests.replication.test_jobs import GUARD, HERE, MACHINE, THERE, cib
 from tests.unit.agent.own_node import PROGRAMS, stand_in
 
 __all__ = ["cib"]
@@ -45,7 +45,7 @@ def add_second_disk():
 
 @pytest.fixture
 def job(cib):
-    operations.add_job("web", ["node2"], 900, show=False)
+    jobs.save_job("web", ["node2"], 900)
     return cib
 
 
@@ -63,7 +63,7 @@ def list_snapshots(place):
 
 
 def replicate():
-    operations.run_job("web", show=False)
+    jobs.replicate_guest("web")
 
 
 def test_both_disks_are_from_one_instant_also_after_a_failure_between_them(job, monkeypatch):
@@ -122,7 +122,7 @@ def test_the_hook_aligns_once_and_never_after_a_migration(cib):
 def test_a_replica_of_the_last_release_continues_past_its_guard(job):
     add_second_disk()
     shutil.copy(OLD_GUARD, GUARD)
-    for each in plan.plan_send(operations.read_guest_disks("web"), "node2"):
+    for each in plan.plan_send(jobs.read_guest_disks("web"), "node2"):
         run([word.replace("--no-sync-snap", "--identifier=node2") for word in each.argv])
     stand_in("syncoid", f'{SYNCOID} "$@" | tee -a /etc/said')
     write("second")
@@ -188,11 +188,11 @@ def test_a_syncoid_that_succeeds_without_sending_is_a_failure(job, cause):
 def test_a_final_replication_that_is_killed_is_listed_as_failed(job, monkeypatch):
     replicate()
     with monkeypatch.context() as patched, pytest.raises(SystemExit):
-        patched.setattr(operations, "update_replica", lambda *_: sys.exit())
-        operations.run_final_replication("vm-web")
-    assert operations.read_replication_status().jobs[0].error == operations.UNFINISHED_MESSAGE
-    operations.run_final_replication("vm-web")
-    assert operations.read_replication_status().jobs[0].error == ""
+        patched.setattr(jobs, "update_replica", lambda *_: sys.exit())
+        jobs.run_final_replication("vm-web")
+    assert jobs.read_replication_status().jobs[0].error == jobs.UNFINISHED_MESSAGE
+    jobs.run_final_replication("vm-web")
+    assert jobs.read_replication_status().jobs[0].error == ""
 
 
 def test_no_replica_is_complete_after_a_disk_was_added(job):

@@ -22,7 +22,7 @@ from agent.guests.definitions.model import OwnershipClaim
 from agent.guests.definitions.replication_records import ReplicationOutcome, select_outcome_record
 from agent.guests.definitions.unavailable_nodes import parse_unavailable_nodes
 from agent.guests.ha.model import HaResource
-from agent.guests.maintenance import operations
+from agent.guests.maintenance import drain
 from agent.guests.maintenance.model import parse_home_nodes, parse_maintenance_records
 from agent.guests.maintenance.plan import GuestToDrain, plan_drain
 from agent.guests.migration.plan import MIGRATION_TIMEOUT_SECONDS, MigratingGuest, MigrationMembers
@@ -45,30 +45,30 @@ class Node:
             GuestToDrain("vm-ha", True),
         )
         self.stopped = path / "stopped"
-        monkeypatch.setattr(operations, "STOPPED_GUESTS_DIR", self.stopped)
+        monkeypatch.setattr(drain, "STOPPED_GUESTS_DIR", self.stopped)
         monkeypatch.setattr(shutdown, "RESUME_DIR", path / "ran")
         monkeypatch.setattr(
-            operations.query,
+            drain.query,
             "read_drain_plan",
             lambda own: plan_drain(own, self.residents, ["node2"]),
         )
         self.home = set[str]()
-        monkeypatch.setattr(operations.query, "is_on_node", lambda one, _node: one in self.home)
-        monkeypatch.setattr(operations.query, "list_local_ha_guests", lambda _own: frozenset())
-        monkeypatch.setattr(operations.shutdown, "shut_down_local_guests", self.shut_down)
+        monkeypatch.setattr(drain.query, "is_on_node", lambda one, _node: one in self.home)
+        monkeypatch.setattr(drain.query, "list_local_ha_guests", lambda _own: frozenset())
+        monkeypatch.setattr(drain.shutdown, "shut_down_local_guests", self.shut_down)
         monkeypatch.setattr(
-            operations, "migrate", lambda name, node, *_, show: self.say(f"{name} {node}")
+            drain, "migrate_guest", lambda name, node, *_: self.say(f"{name} {node}")
         )
-        for module in (operations, operations.pcs):
+        for module in (drain, drain.pcs):
             monkeypatch.setattr(module, "run", lambda argv, **_: self.say(" ".join(argv[1:])))
         monkeypatch.setattr(
-            operations.config, "load", lambda: type("Config", (), {"shutdown_seconds": 9})
+            drain.config, "load", lambda: type("Config", (), {"shutdown_seconds": 9})
         )
         for name in ("hold", "release"):
             monkeypatch.setattr(
-                operations.package_holds, f"{name}_packages", lambda name=name: self.say(name)
+                drain.package_holds, f"{name}_packages", lambda name=name: self.say(name)
             )
-        monkeypatch.setattr(operations.package_holds, "are_held", lambda: True)
+        monkeypatch.setattr(drain.package_holds, "are_held", lambda: True)
 
     def say(self, what: str) -> None:
         self.ran.append(what)
@@ -78,7 +78,7 @@ class Node:
         self.ran += [f"stop {key}" for key in sorted(only)]
 
     def needed(self) -> bool:
-        return operations.has_pending_work(self.shared.texts(), "node1", self.stopped)
+        return drain.has_pending_work(self.shared.texts(), "node1", self.stopped)
 
 
 @pytest.fixture
@@ -89,9 +89,9 @@ def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Node:
 @pytest.mark.parametrize("stay", [False, True])
 def test_a_node_is_emptied_and_notes_who_comes_back(node: Node, stay: bool) -> None:
     assert not node.needed()
-    operations.enter_maintenance("node1", node.shared, stay=stay)
+    drain.enter_maintenance("node1", node.shared, stay=stay)
     assert node.needed()
-    operations.run_maintenance("node1", node.shared)
+    drain.run_maintenance("node1", node.shared)
     steps = ["stop container-mail", "web node2", "node standby node1", "release"]
     assert node.ran == steps
     assert (
@@ -101,42 +101,42 @@ def test_a_node_is_emptied_and_notes_who_comes_back(node: Node, stay: bool) -> N
     home = {} if stay else {"vm-web": "node1", "vm-ha": "node1"}
     assert parse_home_nodes(node.shared.texts()) == home
     # After a restart.
-    operations.run_maintenance("node1", node.shared)
+    drain.run_maintenance("node1", node.shared)
     assert node.ran == steps
 
 
 def test_what_keeps_it_from_being_empty_is_told_and_not_tried_for_ever(node: Node) -> None:
     node.residents = (WEB, STUCK)
-    operations.enter_maintenance("node1", node.shared, stay=False)
+    drain.enter_maintenance("node1", node.shared, stay=False)
     with pytest.raises(SlipwayError, match="machine db cannot move: node2: it has no storage nas"):
-        operations.run_maintenance("node1", node.shared)
+        drain.run_maintenance("node1", node.shared)
     assert node.ran == []
     assert "machine db cannot move" in parse_maintenance_records(node.shared.texts())["node1"].why
     assert not node.needed()
-    operations.enter_maintenance("node1", node.shared, stay=False)
+    drain.enter_maintenance("node1", node.shared, stay=False)
     assert node.needed()
 
 
 def test_it_ends_between_two_guests(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     def migrate(name: str, *_: Any, show: bool) -> None:
         node.say(name)
-        operations.leave_maintenance("node1", node.shared)
+        drain.leave_maintenance("node1", node.shared)
 
-    monkeypatch.setattr(operations, "migrate", migrate)
+    monkeypatch.setattr(drain, "migrate_guest", migrate)
     node.residents = (WEB, GuestToDrain("vm-zoo"))
-    operations.enter_maintenance("node1", node.shared, stay=False)
-    operations.run_maintenance("node1", node.shared)
+    drain.enter_maintenance("node1", node.shared, stay=False)
+    drain.run_maintenance("node1", node.shared)
     assert node.ran == ["web", "node unstandby node1"]
     assert not parse_maintenance_records(node.shared.texts())
 
 
 def test_it_ends_with_the_last_guest(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
-        operations, "migrate", lambda *_, show: operations.leave_maintenance("node1", node.shared)
+        drain, "migrate_guest", lambda *_: drain.leave_maintenance("node1", node.shared)
     )
     node.residents = (WEB,)
-    operations.enter_maintenance("node1", node.shared, stay=False)
-    operations.run_maintenance("node1", node.shared)
+    drain.enter_maintenance("node1", node.shared, stay=False)
+    drain.run_maintenance("node1", node.shared)
     assert node.ran[-1] == "node unstandby node1"
 
 
@@ -144,7 +144,7 @@ def test_who_is_home_already_does_not_wait(node: Node) -> None:
     node.shared.replace("guest-vm-far__1", "node1:" + "1" * 64)
     node.shared.replace("moved-vm-far", "node3")
     node.home = {"vm-far"}
-    operations.run_maintenance("node1", node.shared)
+    drain.run_maintenance("node1", node.shared)
     assert node.ran == ["hold"] and not parse_home_nodes(node.shared.texts())
 
 
@@ -152,31 +152,31 @@ def test_a_node_that_is_back_keeps_the_note_of_who_is_not(node: Node) -> None:
     """Its own record is of before the restart: Pacemaker has the machine elsewhere."""
     node.shared.replace("guest-vm-far__1", "node1:" + "1" * 64)
     node.shared.replace("moved-vm-far", "node1")
-    operations.run_maintenance("node1", node.shared)
+    drain.run_maintenance("node1", node.shared)
     assert parse_home_nodes(node.shared.texts()) == {"vm-far": "node1"}
     node.home = {"vm-far"}
-    operations.run_maintenance("node1", node.shared)
+    drain.run_maintenance("node1", node.shared)
     assert not parse_home_nodes(node.shared.texts())
 
 
 def test_guests_go_home_when_their_node_takes_them(node: Node) -> None:
     node.shared.replace("guest-vm-far__1", "node1:" + "1" * 64)
     node.shared.replace("moved-vm-far", "node3")
-    operations.enter_maintenance("node3", node.shared, stay=False)
+    drain.enter_maintenance("node3", node.shared, stay=False)
     assert not node.needed()
-    operations.leave_maintenance("node3", node.shared)
+    drain.leave_maintenance("node3", node.shared)
     assert node.needed()
-    operations.run_maintenance("node1", node.shared)
+    drain.run_maintenance("node1", node.shared)
     assert node.ran == ["node unstandby node3", "hold", "far node3"]
     assert not parse_home_nodes(node.shared.texts())
     with pytest.raises(SlipwayError, match="node3 is not in maintenance"):
-        operations.leave_maintenance("node3", node.shared)
+        drain.leave_maintenance("node3", node.shared)
 
 
 def test_a_node_that_goes_down_gives_away_what_can_move(node: Node) -> None:
     node.residents = (*node.residents, STUCK)
     node.shared.replace("moved-vm-ha", "node3")
-    operations.drain_for_shutdown("node1", 300, node.shared)
+    drain.drain_for_shutdown("node1", 300, node.shared)
     assert node.ran == ["web node2"]
     assert parse_home_nodes(node.shared.texts()) == {"vm-web": "node1", "vm-ha": "node3"}
     assert parse_unavailable_nodes(node.shared.texts()) == {
@@ -184,7 +184,7 @@ def test_a_node_that_goes_down_gives_away_what_can_move(node: Node) -> None:
     } and not parse_maintenance_records(node.shared.texts())
     # It starts again, and others send its guests back.
     assert node.needed()
-    operations.run_maintenance("node1", node.shared)
+    drain.run_maintenance("node1", node.shared)
     assert not parse_unavailable_nodes(node.shared.texts()) and not node.needed()
 
 
@@ -211,14 +211,14 @@ def test_a_member_that_does_not_answer_holds_no_node_up(
         node.say(" ".join(argv))
         aborted.set()
 
-    monkeypatch.setattr(operations, "migrate", migrate)
-    monkeypatch.setattr(operations, "run", run)
-    monkeypatch.setattr(operations, "threading", SimpleNamespace(Thread=Mover))
+    monkeypatch.setattr(drain, "migrate_guest", migrate)
+    monkeypatch.setattr(drain, "run", run)
+    monkeypatch.setattr(drain, "threading", SimpleNamespace(Thread=Mover))
     monkeypatch.setattr(
-        operations, "time", SimpleNamespace(monotonic=clock.monotonic, time=time.time)
+        drain, "time", SimpleNamespace(monotonic=clock.monotonic, time=time.time)
     )
     node.residents = (WEB, GuestToDrain("vm-zoo"))
-    operations.drain_for_shutdown("node1", 120, node.shared)
+    drain.drain_for_shutdown("node1", 120, node.shared)
     assert node.ran == ["web", "virsh domjobabort web"]
     assert node.needed()
 
@@ -228,10 +228,10 @@ def test_guests_may_take_longest_without_a_cut_of_power(
 ) -> None:
     limits: list[float] = []
     monkeypatch.setattr(
-        operations.threading.Thread, "join", lambda _self, limit: limits.append(limit)
+        drain.threading.Thread, "join", lambda _self, limit: limits.append(limit)
     )
     for seconds in (300, 1500):
-        operations.drain_for_shutdown("node1", seconds, node.shared)
+        drain.drain_for_shutdown("node1", seconds, node.shared)
     assert limits[0] == 300 and 1500 + limits[-1] < 1800
 
 
@@ -243,7 +243,7 @@ def reached(node: Node, monkeypatch: pytest.MonkeyPatch) -> set[str]:
         x: NodeState(x, online=True, unclean=False, standby=False, pending=False) for x in found
     }
 
-    def run_job(name: str, *, show: bool) -> None:
+    def replicate_guest(name: str: bool) -> None:
         node.say(f"copy {name}")
         for target in found:
             node.shared.replace(
@@ -251,16 +251,16 @@ def reached(node: Node, monkeypatch: pytest.MonkeyPatch) -> set[str]:
                 str(ReplicationOutcome("node1", 1 << 40)),
             )
 
-    monkeypatch.setattr(operations, "read_migrating_guest", lambda _name: MAIL)
+    monkeypatch.setattr(drain, "read_migrating_guest", lambda _name: MAIL)
     monkeypatch.setattr(
-        operations,
+        drain,
         "read_migration_members",
         lambda own: MigrationMembers(own, frozenset(nodes), nodes),
     )
-    monkeypatch.setattr(operations, "RETURN_RETRIES", Backoff(first=0, longest=0, total=0.1))
-    monkeypatch.setattr(operations.containers, "run_job", run_job)
+    monkeypatch.setattr(drain, "RETURN_RETRIES", Backoff(first=0, longest=0, total=0.1))
+    monkeypatch.setattr(drain.containers, "replicate_guest", replicate_guest)
     monkeypatch.setattr(
-        operations.containers, "send_container", lambda key, to, *_: node.say(f"{key} {to}")
+        drain.containers, "send_container", lambda key, to, *_: node.say(f"{key} {to}")
     )
     return found
 
@@ -269,14 +269,14 @@ def goes_home(node: Node, home: str) -> list[str]:
     """What is done for the container, of which no replica was ever sent to its home."""
     node.ran.clear()
     node.shared.kept = {f"guest-{MAIL.key}__1": str(MAIL.claim), f"moved-{MAIL.key}": home}
-    operations.run_maintenance("node1", node.shared)
+    drain.run_maintenance("node1", node.shared)
     assert node.ran[0] == "hold" and not parse_home_nodes(node.shared.texts())
     return node.ran[1:]
 
 
 def test_a_container_goes_to_its_replica_and_back(node: Node, reached: set[str]) -> None:
     node.residents = (GuestToDrain("container-mail", copied=["node2"]),)
-    operations.drain_for_shutdown("node1", 300, node.shared)
+    drain.drain_for_shutdown("node1", 300, node.shared)
     assert node.ran == ["copy mail", "container-mail node2"]
     assert parse_home_nodes(node.shared.texts()) == {"container-mail": "node1"}
     assert goes_home(node, "node3") == ["copy mail", "container-mail node3"]
@@ -295,16 +295,16 @@ def test_a_container_that_fails_to_go_home_is_stopped_once(
         node.say("send")
         raise SlipwayError("its last copy has not reached node3")
 
-    monkeypatch.setattr(operations.containers, "send_container", send)
-    monkeypatch.setattr(operations, "RETURN_RETRIES", Backoff(first=0, longest=0, total=60))
+    monkeypatch.setattr(drain.containers, "send_container", send)
+    monkeypatch.setattr(drain, "RETURN_RETRIES", Backoff(first=0, longest=0, total=60))
     assert goes_home(node, "node3") == ["copy mail", "send"]
 
 
 def test_a_container_that_cannot_leave_is_shut_down(node: Node, reached: set[str]) -> None:
     reached.clear()
     node.residents = (GuestToDrain("container-mail", copied=["node2"]),)
-    operations.enter_maintenance("node1", node.shared, stay=False)
-    operations.run_maintenance("node1", node.shared)
+    drain.enter_maintenance("node1", node.shared, stay=False)
+    drain.run_maintenance("node1", node.shared)
     assert node.ran == ["copy mail", "stop container-mail", "node standby node1", "release"]
 
 
@@ -314,7 +314,7 @@ def test_a_container_under_ha_is_sent_home_by_pacemaker(
     """Stopped by anybody else, it would be started again while its disk is copied."""
     resource = HaResource(MAIL.key, None, "started", failback=False, local=True)
     managed = replace(MAIL, resource=resource, state="started", keeps=frozenset({"node3"}))
-    monkeypatch.setattr(operations, "read_migrating_guest", lambda _name: managed)
+    monkeypatch.setattr(drain, "read_migrating_guest", lambda _name: managed)
     move = f"resource move container-mail node3 --wait={MIGRATION_TIMEOUT_SECONDS}"
     assert goes_home(node, "node3") == ["copy mail", move]
 

@@ -1,0 +1,106 @@
+"""The operations of `slipway ha`."""
+
+from __future__ import annotations
+
+from agent.cluster import ha, status
+from agent.cluster.names import local_node_name
+from agent.cluster.status import ClusterState
+from agent.core.caller import Role
+from agent.core.operation import ChangeRequest, Plan, Request, apply_plan, operation
+from agent.guests.definitions import query as definitions
+from agent.guests.definitions.owner import locate_guest
+from agent.guests.definitions.sync import sync_definitions
+from agent.guests.ha import handover, plan, query
+from agent.guests.ha.lock import lock_ha_configuration
+from agent.guests.ha.model import HaGroup, HaOverview
+
+
+class HaGuestRequest(ChangeRequest):
+    """A guest."""
+
+    guest: str
+
+
+class AddGuestRequest(HaGuestRequest):
+    """A guest, its HA group, and whether it returns to the group's preferred node."""
+
+    group: str | None = None
+    failback: bool = False
+
+
+class GroupRequest(ChangeRequest):
+    """An HA group."""
+
+    name: str
+
+
+class SetGroupRequest(GroupRequest):
+    """An HA group's priorities by node, and whether its guests may run only there."""
+
+    nodes: dict[str, int]
+    restricted: bool = False
+
+
+@operation("ha.list", role=Role.ANYONE, changes=False)
+def list_ha(_request: Request) -> HaOverview:
+    """Return the HA-managed guests and the HA groups."""
+    return query.read_ha_overview(local_node_name())
+
+
+@operation("ha.enable", role=Role.ADMINISTRATOR, changes=True)
+def enable_fencing(_request: Request) -> ClusterState:
+    """Enable fencing on all nodes, and return the cluster's state."""
+    own = local_node_name()
+    ha.enable_ha(own)
+    return status.read_cluster(own)[0]
+
+
+@operation("ha.add", role=Role.ADMINISTRATOR, changes=True, locate=lambda request: locate_guest(request.guest))
+def add_ha_guest(request: AddGuestRequest) -> Plan:
+    """Make a guest HA-managed, after sending its definition to all nodes."""
+    with lock_ha_configuration("ha add", request.guest, skip=request.dry_run):
+        situation = query.read_ha_cluster_state(local_node_name())
+        if not request.dry_run and not situation.why_off:
+            sync_definitions()
+        candidate = query.read_ha_candidate(request.guest)
+        commands = plan.plan_ha_add(candidate, request.group, situation, failback=request.failback)
+        if not request.dry_run:
+            handover.send_firmware_to_members(candidate.key)
+        return apply_plan(commands, dry_run=request.dry_run, undo=True)
+
+
+@operation("ha.remove", role=Role.ADMINISTRATOR, changes=True, locate=lambda request: query.locate_if_responding(request.guest))
+def remove_ha_guest(request: HaGuestRequest) -> Plan:
+    """Remove a guest from HA. It keeps running.
+
+    A stopped guest whose node does not respond becomes a guest of the node that was asked.
+    """
+    with lock_ha_configuration("ha remove", request.guest, skip=request.dry_run):
+        situation = query.read_ha_cluster_state(local_node_name())
+        key, _ = query.find_guest_claim(request.guest)
+        listing = query.read_ha_overview(situation.own)
+        node = next((one.node for one in listing.guests if one.name == request.guest), None)
+        copied = key in definitions.read_copy_digests()
+        removal = plan.plan_ha_remove(key, situation, node=node, copied=copied)
+        if not request.dry_run:
+            handover.refresh_copy_before_ha_removal(key)
+        begun = apply_plan(removal.begin, dry_run=request.dry_run, undo=True)
+        return begun + apply_plan(removal.finish, dry_run=request.dry_run)
+
+
+@operation("ha.group.add", role=Role.ADMINISTRATOR, changes=True)
+def save_ha_group(request: SetGroupRequest) -> Plan:
+    """Create or change an HA group."""
+    group = HaGroup(name=request.name, nodes=request.nodes, restricted=request.restricted)
+    with lock_ha_configuration("ha group add", skip=request.dry_run):
+        commands = plan.plan_set_group(group, query.read_ha_cluster_state(local_node_name()))
+        return apply_plan(commands, dry_run=request.dry_run, undo=True)
+
+
+@operation("ha.group.remove", role=Role.ADMINISTRATOR, changes=True)
+def remove_ha_group(request: GroupRequest) -> Plan:
+    """Remove an HA group that has no guests."""
+    with lock_ha_configuration("ha group remove", skip=request.dry_run):
+        situation = query.read_ha_cluster_state(local_node_name())
+        commands = plan.plan_remove_group(request.name, situation)
+        return apply_plan(commands, dry_run=request.dry_run, undo=True)
