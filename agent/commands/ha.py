@@ -15,7 +15,12 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
 from agent.guests.ha import operations
 from agent.guests.ha.model import HaGroup, HaGuest, HaOverview
-from agent.guests.ha.operations import AddGuestRequest, GroupRequest, HaGuestRequest, SetGroupRequest
+from agent.guests.ha.operations import (
+    AddGuestRequest,
+    GroupRequest,
+    HaGuestRequest,
+    SetGroupRequest,
+)
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -144,7 +149,9 @@ def enable_ha(options: argparse.Namespace) -> int:
 
 def add_guest(options: argparse.Namespace) -> int:
     """Make a guest HA-managed."""
-    request = AddGuestRequest(guest=options.guest, group=options.group, failback=options.failback, dry_run=options.explain)
+    request = AddGuestRequest(
+        guest=options.guest, group=options.group, failback=options.failback, dry_run=options.explain
+    )
     return call_change(options, operations.add_ha_guest, request)
 
 
@@ -156,7 +163,12 @@ def remove_guest(options: argparse.Namespace) -> int:
 
 def add_group(options: argparse.Namespace) -> int:
     """Create or change an HA group."""
-    request = SetGroupRequest(name=options.name, nodes=_priorities(options.nodes), restricted=options.restricted, dry_run=options.explain)
+    request = SetGroupRequest(
+        name=options.name,
+        nodes=_priorities(options.nodes),
+        restricted=options.restricted,
+        dry_run=options.explain,
+    )
     return call_change(options, operations.save_ha_group, request)
 
 
@@ -189,7 +201,9 @@ def _priorities(words: Sequence[str]) -> dict[str, int]:
     for word in words:
         node, _, priority = word.partition("=")
         if not priority.isdecimal() or node in priorities:
-            raise SlipwayError(f"{word} is not NODE=PRIORITY, or repeats a node", code=ErrorCode.INVALID)
+            raise SlipwayError(
+                f"{word} is not NODE=PRIORITY, or repeats a node", code=ErrorCode.INVALID
+            )
         priorities[node] = int(priority)
     return priorities
 

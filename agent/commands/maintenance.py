@@ -21,7 +21,12 @@ from agent.guests.definitions.model import format_guest_key
 from agent.guests.maintenance import operations
 from agent.guests.maintenance.formatting import format_drain_plan
 from agent.guests.maintenance.model import STOP_RULE, DrainPlan
-from agent.guests.maintenance.operations import DrainPlanRequest, DrainRequest, NodeRequest, RuleRequest
+from agent.guests.maintenance.operations import (
+    DrainPlanRequest,
+    DrainRequest,
+    NodeRequest,
+    RuleRequest,
+)
 from agent.overview.client import fetch
 
 DEFAULT_TIMEOUT = datetime.timedelta(hours=2)
@@ -132,7 +137,9 @@ def drain_node(options: argparse.Namespace) -> int:
     """Drain a node, and wait until it is drained."""
     node, reported = options.node, None
     try:
-        drain_plan = call_operation(options, operations.read_drain_table, DrainPlanRequest(node=node))
+        drain_plan = call_operation(
+            options, operations.read_drain_table, DrainPlanRequest(node=node)
+        )
     except SlipwayError as error:
         if error.code != ErrorCode.UNAVAILABLE or node == local_node_name():
             raise
@@ -179,7 +186,9 @@ def set_drain_rule(options: argparse.Namespace) -> int:
 
 def show_drain_plan(options: argparse.Namespace) -> int:
     """Print this node's drain plan as JSON."""
-    print(call_operation(options, operations.read_drain_table, DrainPlanRequest()).model_dump_json())
+    print(
+        call_operation(options, operations.read_drain_table, DrainPlanRequest()).model_dump_json()
+    )
     return 0
 
 

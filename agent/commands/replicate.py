@@ -7,15 +7,20 @@ import datetime
 
 from agent.commands.calls import add_no_wait_option, call_change, call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
+from agent.core.caller import current_caller
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.command_plan import add_dry_run_option
 from agent.core.duration import parse_duration
-from agent.core.caller import current_caller
 from agent.core.operation import Request
 from agent.guests.replication import operations
 from agent.guests.replication.jobs import DivergedDisks, ReplicaStatus
-from agent.guests.replication.operations import AddJobRequest, HookRequest, JobRequest, SetAsideRequest
+from agent.guests.replication.operations import (
+    AddJobRequest,
+    HookRequest,
+    JobRequest,
+    SetAsideRequest,
+)
 
 DEFAULT_INTERVAL = datetime.timedelta(minutes=15)
 
@@ -128,7 +133,9 @@ def _add_hooks(actions: Subcommands) -> None:
 def add_job(options: argparse.Namespace) -> int:
     """Create or change a replication job."""
     every = int(options.every.total_seconds())
-    request = AddJobRequest(guest=options.guest, nodes=options.nodes, every=every, dry_run=options.explain)
+    request = AddJobRequest(
+        guest=options.guest, nodes=options.nodes, every=every, dry_run=options.explain
+    )
     return call_change(options, operations.add_replication_job, request)
 
 

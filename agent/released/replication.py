@@ -8,8 +8,8 @@ from datetime import datetime
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.store.backend import RecordStore
 from agent.core.cli_progress import printing_messages
-from agent.guests.replication import jobs
 from agent.core.wait import wait_until
+from agent.guests.replication import jobs
 from agent.guests.replication.diverged_disks import list_snapshots
 
 
@@ -24,7 +24,9 @@ def wait_for_a_name(dataset: str) -> None:
     wait_until(free, 2, "a name for the next snapshot")
 
 
-def add_job(name: str, nodes: Sequence[str], every: int, *, show: bool, shared: RecordStore = Cib()) -> None:
+def add_job(
+    name: str, nodes: Sequence[str], every: int, *, show: bool, shared: RecordStore = Cib()
+) -> None:
     """Add or change a job, or with `show` only print the commands. Raises SlipwayError."""
     with printing_messages():
         for line in jobs.save_job(name, nodes, every, dry_run=show, shared=shared).commands:

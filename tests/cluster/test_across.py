@@ -93,8 +93,7 @@ def test_a_guest_goes_where_its_group_prefers(members: Members) -> None:
     first, second, third = members
     first.run(["slipway", "ha", "group", "add", "prod", "node2=200", "node1=100"])
     assert "not a member" in refused(first, "ha", "group", "add", "other", "node9=1")
-    assert "vm web belongs to node1" in refused(second, "ha", "add", "web")
-    plan = first.run(["slipway", "ha", "add", "web", "--group", "prod", "--explain"]).stdout
+    plan = second.run(["slipway", "ha", "add", "web", "--group", "prod", "--explain"]).stdout
     assert "pcs resource" not in plan and "resource create vm-web" in plan
     assert said(first, "ha", "list")["guests"] == []
     begin = time.monotonic()
@@ -154,9 +153,8 @@ def test_power_lost_and_back(members: Members) -> None:
 
 def test_a_guest_leaves_ha_and_runs_on(members: Members) -> None:
     first, _, third = members
-    assert "vm web runs on node3" in refused(first, "ha", "remove", "web")
     before = third.run(["virsh", "domid", "web"]).stdout
-    third.run(["slipway", "ha", "remove", "web"])
+    first.run(["slipway", "ha", "remove", "web"])
     assert said(first, "ha", "list")["guests"] == []
     assert third.run(["virsh", "domid", "web"]).stdout == before
     assert defined(third) == ["web"]
@@ -173,12 +171,11 @@ def test_a_guest_without_ha_moves_with_its_disk(members: Members) -> None:
     wait_for_owner(second, "mail", "node1")
     assert "these disks are local" in refused(first, "migrate", "mail", "node2")
     first.run(["virsh", "start", "mail"])
-    assert "vm mail is on node1" in refused(second, "migrate", "mail", "node2")
     second.run(["pcs", "node", "standby", "node3"])
     assert "node3 is in standby" in refused(first, "migrate", "mail", "node3")
     second.run(["pcs", "node", "unstandby", "node3"])
     begin = time.monotonic()
-    first.run(["slipway", "migrate", "mail", "node2"])
+    third.run(["slipway", "migrate", "mail", "node2"])
     record(test="migrated with a disk of 8 MiB", seconds=time.monotonic() - begin)
     assert running(first) == [] and "mail" not in defined(first)
     assert running(second) == ["mail"] and "mail" in defined(second)

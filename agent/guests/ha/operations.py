@@ -55,7 +55,12 @@ def enable_fencing(_request: Request) -> ClusterState:
     return status.read_cluster(own)[0]
 
 
-@operation("ha.add", role=Role.ADMINISTRATOR, changes=True, locate=lambda request: locate_guest(request.guest))
+@operation(
+    "ha.add",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    locate=lambda request: locate_guest(request.guest),
+)
 def add_ha_guest(request: AddGuestRequest) -> Plan:
     """Make a guest HA-managed, after sending its definition to all nodes."""
     with lock_ha_configuration("ha add", request.guest, skip=request.dry_run):
@@ -69,7 +74,12 @@ def add_ha_guest(request: AddGuestRequest) -> Plan:
         return apply_plan(commands, dry_run=request.dry_run, undo=True)
 
 
-@operation("ha.remove", role=Role.ADMINISTRATOR, changes=True, locate=lambda request: query.locate_if_responding(request.guest))
+@operation(
+    "ha.remove",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    locate=lambda request: query.locate_if_responding(request.guest),
+)
 def remove_ha_guest(request: HaGuestRequest) -> Plan:
     """Remove a guest from HA. It keeps running.
 

@@ -113,10 +113,14 @@ def plan_ha_add(
     if situation.why_off:
         raise SlipwayError(
             f"HA is off: {situation.why_off}",
-            hint="without fencing a guest could run on two nodes at once and destroy its disks", code=ErrorCode.CONFLICT)
+            hint="without fencing a guest could run on two nodes at once and destroy its disks",
+            code=ErrorCode.CONFLICT,
+        )
     _check_new(candidate, situation)
     if failback and group is None:
-        raise SlipwayError("--failback requires an HA group", hint="name one with --group", code=ErrorCode.INVALID)
+        raise SlipwayError(
+            "--failback requires an HA group", hint="name one with --group", code=ErrorCode.INVALID
+        )
     chosen = None if group is None else _group(group, situation)
     if candidate.local:
         _check_disks(candidate.key, f": {', '.join(candidate.local)}", chosen, situation)
@@ -162,19 +166,31 @@ def _check_new(candidate: HaCandidate, situation: HaClusterState) -> None:
         raise SlipwayError(
             f"{what} is already HA-managed",
             hint=f"to change its group: slipway ha remove {parse_guest_key(candidate.key)[1]}, "
-            "then add it", code=ErrorCode.CONFLICT)
+            "then add it",
+            code=ErrorCode.CONFLICT,
+        )
     if claim is None:
-        raise SlipwayError(f"the cluster knows no {what}", hint="see: slipway cluster status", code=ErrorCode.NOT_FOUND)
+        raise SlipwayError(
+            f"the cluster knows no {what}",
+            hint="see: slipway cluster status",
+            code=ErrorCode.NOT_FOUND,
+        )
     if claim.node != situation.own:
-        raise SlipwayError(f"{what} belongs to {claim.node}", hint="run the command there", code=ErrorCode.CONFLICT)
+        raise SlipwayError(
+            f"{what} belongs to {claim.node}", hint="run the command there", code=ErrorCode.CONFLICT
+        )
     if len(claim.digests) != 1:
         raise SlipwayError(
             f"the definition of {what} is still being sent to other members",
-            hint="try again in a minute", code=ErrorCode.UNAVAILABLE)
+            hint="try again in a minute",
+            code=ErrorCode.UNAVAILABLE,
+        )
     if candidate.ties:
         raise SlipwayError(
             f"{what} cannot move to another node: {'; '.join(candidate.ties)}",
-            hint=TIES_HINT, code=ErrorCode.CONFLICT)
+            hint=TIES_HINT,
+            code=ErrorCode.CONFLICT,
+        )
 
 
 def _group(name: str, situation: HaClusterState) -> HaGroup:
@@ -183,7 +199,9 @@ def _group(name: str, situation: HaClusterState) -> HaGroup:
     except KeyError:
         raise SlipwayError(
             f"there is no group {name}",
-            hint=f"there are: {', '.join(situation.groups) or 'none'}; see: slipway ha group add", code=ErrorCode.NOT_FOUND) from None
+            hint=f"there are: {', '.join(situation.groups) or 'none'}; see: slipway ha group add",
+            code=ErrorCode.NOT_FOUND,
+        ) from None
 
 
 def _check_disks(key: str, which: str, group: HaGroup | None, situation: HaClusterState) -> None:
@@ -195,7 +213,9 @@ def _check_disks(key: str, which: str, group: HaGroup | None, situation: HaClust
             f"{format_guest_key(key)} has disks that are not shared, and no replica on "
             f"{', '.join(bare)}{which}",
             hint=f"slipway replicate add {name} {' '.join(bare)}, then slipway replicate run "
-            f"{name}; or a restricted group of nodes with replicas; or shared storage", code=ErrorCode.CONFLICT)
+            f"{name}; or a restricted group of nodes with replicas; or shared storage",
+            code=ErrorCode.CONFLICT,
+        )
 
 
 def _check_replica(candidate: HaCandidate, node: str, situation: HaClusterState) -> None:
@@ -204,9 +224,17 @@ def _check_replica(candidate: HaCandidate, node: str, situation: HaClusterState)
     hint = f"run: slipway replicate run {parse_guest_key(candidate.key)[1]}"
     unsent = [d for d, name in candidate.datasets.items() if sent is not None and name not in sent]
     if unsent:
-        raise SlipwayError(f"the replica of {what} on {node} lacks {', '.join(unsent)}", hint=hint, code=ErrorCode.CONFLICT)
+        raise SlipwayError(
+            f"the replica of {what} on {node} lacks {', '.join(unsent)}",
+            hint=hint,
+            code=ErrorCode.CONFLICT,
+        )
     if error := situation.failures.get((candidate.key, node)):
-        raise SlipwayError(f"the last replication of {what} to {node} failed: {error}", hint=hint, code=ErrorCode.CONFLICT)
+        raise SlipwayError(
+            f"the last replication of {what} to {node} failed: {error}",
+            hint=hint,
+            code=ErrorCode.CONFLICT,
+        )
 
 
 def select_allowed_nodes(group: HaGroup | None, situation: HaClusterState) -> frozenset[str]:
@@ -289,12 +317,22 @@ def plan_ha_remove(
     """
     if key not in situation.resources:
         raise SlipwayError(
-            f"{format_guest_key(key)} is not HA-managed", hint="see: slipway ha list", code=ErrorCode.CONFLICT)
+            f"{format_guest_key(key)} is not HA-managed",
+            hint="see: slipway ha list",
+            code=ErrorCode.CONFLICT,
+        )
     if node is not None and node != situation.own:
-        raise SlipwayError(f"{format_guest_key(key)} runs on {node}", hint="run the command there", code=ErrorCode.CONFLICT)
+        raise SlipwayError(
+            f"{format_guest_key(key)} runs on {node}",
+            hint="run the command there",
+            code=ErrorCode.CONFLICT,
+        )
     if not copied:
         raise SlipwayError(
-            f"this node has no copy of {format_guest_key(key)}", hint="try another member", code=ErrorCode.CONFLICT)
+            f"this node has no copy of {format_guest_key(key)}",
+            hint="try another member",
+            code=ErrorCode.CONFLICT,
+        )
     kind, _ = parse_guest_key(key)
     resource = situation.resources[key].id
     # By default Pacemaker stops a running resource that is missing from its configuration.
@@ -340,7 +378,9 @@ def plan_set_group(group: HaGroup, situation: HaClusterState) -> tuple[Command, 
         raise SlipwayError(
             f"the group {group.name} cannot become "
             f"{'restricted' if group.restricted else 'open'} while it has guests",
-            hint=f"remove these from HA first, with slipway ha remove: {', '.join(users)}", code=ErrorCode.CONFLICT)
+            hint=f"remove these from HA first, with slipway ha remove: {', '.join(users)}",
+            code=ErrorCode.CONFLICT,
+        )
     for key, resource in situation.resources.items():
         if resource.group == group.name and resource.local:
             _check_disks(key, "", group, situation)
@@ -350,20 +390,30 @@ def plan_set_group(group: HaGroup, situation: HaClusterState) -> tuple[Command, 
 def _check_group(group: HaGroup, situation: HaClusterState) -> None:
     if not GROUP_NAME_PATTERN.fullmatch(group.name):
         raise SlipwayError(
-            f"a group cannot be called {group.name!r}", hint="use a-z, 0-9 and -, a letter first", code=ErrorCode.INVALID)
+            f"a group cannot be called {group.name!r}",
+            hint="use a-z, 0-9 and -, a letter first",
+            code=ErrorCode.INVALID,
+        )
     if not group.nodes:
         raise SlipwayError(
-            "a group needs at least one node", hint="slipway ha group add NAME NODE=PRIORITY…", code=ErrorCode.INVALID)
+            "a group needs at least one node",
+            hint="slipway ha group add NAME NODE=PRIORITY…",
+            code=ErrorCode.INVALID,
+        )
     strangers = sorted(set(group.nodes) - situation.members)
     if strangers:
         raise SlipwayError(
             f"not a member of the cluster: {', '.join(strangers)}",
-            hint=f"members are: {', '.join(sorted(situation.members))}", code=ErrorCode.NOT_FOUND)
+            hint=f"members are: {', '.join(sorted(situation.members))}",
+            code=ErrorCode.NOT_FOUND,
+        )
     for node, priority in group.nodes.items():
         if not 1 <= priority <= MAX_PRIORITY:
             raise SlipwayError(
                 f"the priority of {node} is {priority}",
-                hint=f"use 1 to {MAX_PRIORITY}; highest first", code=ErrorCode.INVALID)
+                hint=f"use 1 to {MAX_PRIORITY}; highest first",
+                code=ErrorCode.INVALID,
+            )
 
 
 def _attributes(before: HaGroup | None, after: HaGroup) -> Iterator[tuple[str, ...]]:
@@ -382,7 +432,9 @@ def plan_remove_group(name: str, situation: HaClusterState) -> tuple[Command, ..
     if users:
         raise SlipwayError(
             f"the group {name} has guests: {', '.join(users)}",
-            hint="remove them from HA first: slipway ha remove GUEST", code=ErrorCode.CONFLICT)
+            hint="remove them from HA first: slipway ha remove GUEST",
+            code=ErrorCode.CONFLICT,
+        )
     return plan_cib_transaction(
         ("node", "attribute", node, f"{group.attribute}=") for node in sorted(group.nodes)
     )

@@ -8,7 +8,6 @@ from xml.etree.ElementTree import Element
 
 from agent.cluster import status
 from agent.cluster.names import local_node_name
-from agent.guests.definitions.owner import is_member_responding, locate_guest
 from agent.cluster.pacemaker import crm_mon
 from agent.cluster.pacemaker.cib import Cib, read_configuration
 from agent.cluster.pacemaker.crm_mon import PacemakerView
@@ -24,6 +23,7 @@ from agent.guests.definitions.model import (
     parse_claims,
     parse_guest_key,
 )
+from agent.guests.definitions.owner import is_member_responding, locate_guest
 from agent.guests.definitions.replication_records import (
     parse_replica_nodes,
     parse_replicated_disks,
@@ -76,7 +76,11 @@ def require_quorate_cluster(own: str) -> tuple[ClusterState, PacemakerView]:
     """Read this node's view of the cluster. Raises SlipwayError without quorum."""
     state, view = status.read_cluster(own)
     if view is None or not view.quorate:
-        raise SlipwayError("this node is in no cluster with quorum", hint="slipway cluster status", code=ErrorCode.NO_QUORUM)
+        raise SlipwayError(
+            "this node is in no cluster with quorum",
+            hint="slipway cluster status",
+            code=ErrorCode.NO_QUORUM,
+        )
     return state, view
 
 
@@ -115,11 +119,16 @@ def find_guest_claim(name: str) -> tuple[str, OwnershipClaim]:
     ]
     if not found:
         raise SlipwayError(
-            f"the cluster knows no guest {name}", hint="a new guest is registered within a minute", code=ErrorCode.NOT_FOUND)
+            f"the cluster knows no guest {name}",
+            hint="a new guest is registered within a minute",
+            code=ErrorCode.NOT_FOUND,
+        )
     if len(found) > 1:
         raise SlipwayError(
             f"both a virtual machine and a container are called {name}",
-            hint="names are unique in a cluster: rename one of them", code=ErrorCode.CONFLICT)
+            hint="names are unique in a cluster: rename one of them",
+            code=ErrorCode.CONFLICT,
+        )
     return found[0], claimed[found[0]]
 
 

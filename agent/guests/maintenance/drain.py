@@ -40,8 +40,8 @@ from agent.guests.maintenance.model import (
 )
 from agent.guests.maintenance.plan import check_drain_plan
 from agent.guests.migration.executor import migrate_guest
-from agent.guests.migration.query import read_migrating_guest, read_migration_members
 from agent.guests.migration.plan import plan_ha_move
+from agent.guests.migration.query import read_migrating_guest, read_migration_members
 from agent.node import config
 from agent.node.guest_lock import lock_guest, lock_guests
 
@@ -68,7 +68,11 @@ def enter_maintenance(node: str, shared: RecordStore, *, stay: bool) -> None:
 def leave_maintenance(node: str, shared: RecordStore) -> None:
     """Return a node to service, so that its guests move back."""
     if node not in parse_maintenance_records(shared.texts()):
-        raise SlipwayError(f"{node} is not in maintenance", hint="slipway maintenance status", code=ErrorCode.CONFLICT)
+        raise SlipwayError(
+            f"{node} is not in maintenance",
+            hint="slipway maintenance status",
+            code=ErrorCode.CONFLICT,
+        )
     MAINTENANCE[node].delete(shared)
     pcs.unstandby_node(node)
 

@@ -19,7 +19,13 @@ from agent.guests import shutdown
 from agent.guests.definitions.unavailable_nodes import parse_leaving_nodes
 from agent.guests.ha.query import find_guest_claim
 from agent.guests.maintenance import drain
-from agent.guests.maintenance.model import DrainPlan, MaintenanceStatus, NodeMaintenance, parse_home_nodes, parse_maintenance_records
+from agent.guests.maintenance.model import (
+    DrainPlan,
+    MaintenanceStatus,
+    NodeMaintenance,
+    parse_home_nodes,
+    parse_maintenance_records,
+)
 from agent.guests.maintenance.plan import check_drain_plan
 from agent.guests.maintenance.query import read_drain_plan
 
@@ -62,7 +68,11 @@ class RuleRequest(Request):
 def _check_member(node: str) -> str:
     names = [each.name for each in corosync_conf.require_corosync_conf().nodes]
     if node not in names:
-        raise SlipwayError(f"{node} is not a member", hint=f"members are: {', '.join(names)}", code=ErrorCode.NOT_FOUND)
+        raise SlipwayError(
+            f"{node} is not a member",
+            hint=f"members are: {', '.join(names)}",
+            code=ErrorCode.NOT_FOUND,
+        )
     return node
 
 
@@ -81,7 +91,12 @@ def read_maintenance_status(_request: Request) -> MaintenanceStatus:
     )
 
 
-@operation("maintenance.table", role=Role.ANYONE, changes=False, locate=lambda request: request.node and _check_member(request.node))
+@operation(
+    "maintenance.table",
+    role=Role.ANYONE,
+    changes=False,
+    locate=lambda request: request.node and _check_member(request.node),
+)
 def read_drain_table(_request: DrainPlanRequest) -> DrainPlan:
     """Return what a drain would do with each guest of the node."""
     return read_drain_plan(local_node_name())
@@ -101,7 +116,9 @@ def turn_maintenance_on(request: DrainRequest) -> None:
         POLL_SECONDS,
     )
     if state is None:
-        raise SlipwayError(f"another command ended the maintenance of {node}", code=ErrorCode.CONFLICT)
+        raise SlipwayError(
+            f"another command ended the maintenance of {node}", code=ErrorCode.CONFLICT
+        )
     if state.why:
         raise SlipwayError(
             f"{node} could not be drained: {state.why}",

@@ -66,8 +66,12 @@ def check_drain_plan(made: DrainPlan) -> None:
     if not made.takers:
         raise SlipwayError(
             f"no other member can accept guests now, so {made.node} cannot be drained",
-            hint="see: slipway cluster status, slipway maintenance status", code=ErrorCode.CONFLICT)
+            hint="see: slipway cluster status, slipway maintenance status",
+            code=ErrorCode.CONFLICT,
+        )
     stuck = [row for row in made.rows if row.fate == "cannot move"]
     if stuck:
         lines = [f"{row.kind} {row.name} cannot move: {row.why}" for row in stuck]
-        raise SlipwayError("\n".join(lines), hint="\n  ".join(row.todo for row in stuck), code=ErrorCode.CONFLICT)
+        raise SlipwayError(
+            "\n".join(lines), hint="\n  ".join(row.todo for row in stuck), code=ErrorCode.CONFLICT
+        )

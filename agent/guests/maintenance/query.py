@@ -20,12 +20,12 @@ from agent.guests.ha.node_dependencies import describe_node_dependencies
 from agent.guests.maintenance.model import DrainPlan, parse_guests_to_stop_on_drain
 from agent.guests.maintenance.plan import GuestToDrain, plan_drain
 from agent.guests.migration import plan as migration
+from agent.guests.migration.plan import MigrationMembers, MigrationTarget
 from agent.guests.migration.query import (
     read_migrating_guest,
     read_migration_members,
     read_migration_target,
 )
-from agent.guests.migration.plan import MigrationMembers, MigrationTarget
 
 
 def list_local_ha_guests(own: str) -> frozenset[str]:

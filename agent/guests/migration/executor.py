@@ -17,8 +17,20 @@ from agent.core.progress import Meter, metering, report_note
 from agent.core.wait import poll_until
 from agent.guests.definitions.disk_dependencies import check_unused_by_guests, resolve_disk_path
 from agent.guests.definitions.model import parse_guest_key
-from agent.guests.migration.plan import MigratingGuest, MigrationPlan, MigrationTarget, check_migration, compute_migration_timeout, plan_migration
-from agent.guests.migration.query import read_migrating_guest, read_migration_members, read_migration_progress, read_migration_target
+from agent.guests.migration.plan import (
+    MigratingGuest,
+    MigrationPlan,
+    MigrationTarget,
+    check_migration,
+    compute_migration_timeout,
+    plan_migration,
+)
+from agent.guests.migration.query import (
+    read_migrating_guest,
+    read_migration_members,
+    read_migration_progress,
+    read_migration_target,
+)
 from agent.node import hypervisor
 from agent.node.guest_lock import lock_guest
 

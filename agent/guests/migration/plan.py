@@ -8,15 +8,15 @@ from functools import partial
 
 from agent.cluster.network.libvirt import member_uri
 from agent.cluster.pacemaker.crm_mon import NodeState
-from agent.core.command_plan import Command, command, plan_call, plan_create_with_undo
 from agent.core.cancellation import uninterruptible
-from agent.guests.definitions.start_guard import transfer_claim
-from agent.guests.migration.firmware import send_firmware
+from agent.core.command_plan import Command, command, plan_call, plan_create_with_undo
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guests.definitions.model import OwnershipClaim, format_guest_key, parse_guest_key
+from agent.guests.definitions.start_guard import transfer_claim
 from agent.guests.ha.model import HaGroup, HaResource
 from agent.guests.ha.node_dependencies import HINT as TIES_HINT
 from agent.guests.ha.plan import MIGRATION_URI, build_migrate_options
+from agent.guests.migration.firmware import send_firmware
 from agent.node.hypervisor import Volume
 from agent.storages.disks import VmDisk
 
@@ -105,7 +105,9 @@ def check_migration(moving: MigratingGuest, node: str, cluster: MigrationMembers
             f"{format_guest_key(moving.key)} cannot be migrated while it runs: "
             "LXC has no live migration",
             hint="use slipway backup run on its node and slipway backup restore on the other, "
-            "with shared storage; or use HA with replicas for failover", code=ErrorCode.INVALID)
+            "with shared storage; or use HA with replicas for failover",
+            code=ErrorCode.INVALID,
+        )
     if moving.resource is not None:
         _check_ha(moving, moving.resource, node, cluster)
         check_no_node_dependencies(moving)
@@ -113,15 +115,21 @@ def check_migration(moving: MigratingGuest, node: str, cluster: MigrationMembers
     if moving.claim.node != cluster.own:
         raise SlipwayError(
             f"{format_guest_key(moving.key)} is on {moving.claim.node}",
-            hint="run the command there", code=ErrorCode.CONFLICT)
+            hint="run the command there",
+            code=ErrorCode.CONFLICT,
+        )
     if node == cluster.own:
-        raise SlipwayError(f"{format_guest_key(moving.key)} is on {node} already", code=ErrorCode.CONFLICT)
+        raise SlipwayError(
+            f"{format_guest_key(moving.key)} is on {node} already", code=ErrorCode.CONFLICT
+        )
     check_no_node_dependencies(moving)
     local = _local(moving)
     if local and not moving.runs:
         raise SlipwayError(
             f"{name} is stopped, and these disks are local: {', '.join(map(str, local))}",
-            hint=f"only live migration copies disks: virsh start {name}", code=ErrorCode.CONFLICT)
+            hint=f"only live migration copies disks: virsh start {name}",
+            code=ErrorCode.CONFLICT,
+        )
 
 
 def check_no_node_dependencies(moving: MigratingGuest) -> None:
@@ -129,7 +137,9 @@ def check_no_node_dependencies(moving: MigratingGuest) -> None:
     if moving.ties:
         raise SlipwayError(
             f"{format_guest_key(moving.key)} cannot move to another node: {'; '.join(moving.ties)}",
-            hint=TIES_HINT, code=ErrorCode.CONFLICT)
+            hint=TIES_HINT,
+            code=ErrorCode.CONFLICT,
+        )
 
 
 def compute_migration_timeout(moving: MigratingGuest) -> int:
@@ -142,13 +152,20 @@ def _check_node(node: str, cluster: MigrationMembers) -> None:
     if node not in cluster.members:
         raise SlipwayError(
             f"{node} is not a member of the cluster",
-            hint=f"members are: {', '.join(sorted(cluster.members))}", code=ErrorCode.NOT_FOUND)
+            hint=f"members are: {', '.join(sorted(cluster.members))}",
+            code=ErrorCode.NOT_FOUND,
+        )
     seen = cluster.nodes.get(node)
     if seen is None or not seen.online or seen.pending or seen.unclean:
-        raise SlipwayError(f"{node} is offline", hint="see: slipway cluster status", code=ErrorCode.UNAVAILABLE)
+        raise SlipwayError(
+            f"{node} is offline", hint="see: slipway cluster status", code=ErrorCode.UNAVAILABLE
+        )
     if seen.standby:
         raise SlipwayError(
-            f"{node} is in standby and accepts no guests", hint=f"pcs node unstandby {node}", code=ErrorCode.CONFLICT)
+            f"{node} is in standby and accepts no guests",
+            hint=f"pcs node unstandby {node}",
+            code=ErrorCode.CONFLICT,
+        )
 
 
 def _check_ha(
@@ -157,19 +174,26 @@ def _check_ha(
     what, name, group = format_guest_key(moving.key), parse_guest_key(moving.key)[1], moving.group
     if moving.state != "started":
         raise SlipwayError(
-            f"{what} is {moving.state or 'not started'}", hint=f"pcs resource enable {resource.id}", code=ErrorCode.CONFLICT)
+            f"{what} is {moving.state or 'not started'}",
+            hint=f"pcs resource enable {resource.id}",
+            code=ErrorCode.CONFLICT,
+        )
     if node == moving.claim.node:
         raise SlipwayError(f"{what} is on {node} already", code=ErrorCode.CONFLICT)
     if resource.local and node not in moving.keeps:
         raise SlipwayError(
             f"{what} has local disks and no replica on {node}",
-            hint=f"slipway replicate add {name} {node}", code=ErrorCode.CONFLICT)
+            hint=f"slipway replicate add {name} {node}",
+            code=ErrorCode.CONFLICT,
+        )
     if group is None:
         return
     if group.restricted and node not in group.nodes:
         raise SlipwayError(
             f"{what} is restricted to its group {group.name}: {', '.join(group.nodes)}",
-            hint=f"slipway ha group add {group.name} NODE=PRIORITY… with {node}", code=ErrorCode.CONFLICT)
+            hint=f"slipway ha group add {group.name} NODE=PRIORITY… with {node}",
+            code=ErrorCode.CONFLICT,
+        )
     better = [
         other
         for other, priority in sorted(group.nodes.items(), key=lambda each: -each[1])
@@ -178,7 +202,9 @@ def _check_ha(
     if resource.failback and better:
         raise SlipwayError(
             f"{what} would fail back at once: its group {group.name} prefers {', '.join(better)}",
-            hint=f"change the priorities: slipway ha group add {group.name} {node}=999 …", code=ErrorCode.CONFLICT)
+            hint=f"change the priorities: slipway ha group add {group.name} {node}=999 …",
+            code=ErrorCode.CONFLICT,
+        )
 
 
 def _accepts_guests(node: str, cluster: MigrationMembers) -> bool:
@@ -244,22 +270,31 @@ def _check_target(moving: MigratingGuest, node: str, target: MigrationTarget) ->
     name = parse_guest_key(moving.key)[1]
     if name in target.guests:
         raise SlipwayError(
-            f"{node} already has a VM named {name}", hint=f"on {node}: virsh undefine {name}", code=ErrorCode.CONFLICT)
+            f"{node} already has a VM named {name}",
+            hint=f"on {node}: virsh undefine {name}",
+            code=ErrorCode.CONFLICT,
+        )
     for disk in _local(moving):
         volume = moving.volumes.get(disk.target)
         if volume is None:
             raise SlipwayError(
                 f"the disk {disk} is in no pool of libvirt, so it cannot be created on {node}",
-                hint="move it into a storage: slipway storage list", code=ErrorCode.CONFLICT)
+                hint="move it into a storage: slipway storage list",
+                code=ErrorCode.CONFLICT,
+            )
         if volume.pool not in target.pools:
             raise SlipwayError(
                 f"{node} has no storage {volume.pool} for the disk {disk}",
-                hint=f"on {node}: slipway storage add", code=ErrorCode.NOT_FOUND)
+                hint=f"on {node}: slipway storage add",
+                code=ErrorCode.NOT_FOUND,
+            )
         if _label(moving, disk) in target.volumes and node not in moving.keeps:
             raise SlipwayError(
                 f"{node} has a disk {volume.name} in {volume.pool} already",
                 hint=f"if it is unused, delete it on {node}: "
-                f"virsh vol-delete --pool {volume.pool} {volume.name}", code=ErrorCode.CONFLICT)
+                f"virsh vol-delete --pool {volume.pool} {volume.name}",
+                code=ErrorCode.CONFLICT,
+            )
 
 
 def _local(moving: MigratingGuest) -> Sequence[VmDisk]:

@@ -16,9 +16,9 @@ from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.store.backend import RecordStore
 from agent.core.command_plan import Command
-from agent.core.operation import Plan, apply_plan
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.lock import file_lock
+from agent.core.operation import Plan, apply_plan
 from agent.core.process import run
 from agent.core.progress import report_note
 from agent.guest_model.container import ContainerConfig
@@ -168,7 +168,12 @@ def _container_disks(key: str, claim: OwnershipClaim) -> GuestDisks:
 
 
 def save_job(
-    name: str, nodes: Sequence[str], every: int, *, dry_run: bool = False, shared: RecordStore = Cib()
+    name: str,
+    nodes: Sequence[str],
+    every: int,
+    *,
+    dry_run: bool = False,
+    shared: RecordStore = Cib(),
 ) -> Plan:
     """Add or change a job. Raises SlipwayError."""
     own = local_node_name()
@@ -203,7 +208,9 @@ def delete_job(name: str, *, dry_run: bool = False, shared: RecordStore = Cib())
 
 def _warn_of_omissions(what: GuestDisks) -> None:
     if parts := (*what.refused, *what.omitted):
-        report_note(f"the replicas of {format_guest_key(what.key)} do not include: {'; '.join(parts)}")
+        report_note(
+            f"the replicas of {format_guest_key(what.key)} do not include: {'; '.join(parts)}"
+        )
 
 
 def _delete_records(

@@ -7,10 +7,10 @@ from agent.core.caller import Role
 from agent.core.operation import ChangeRequest, Plan, Request, operation
 from agent.guests.definitions.owner import locate_guest
 from agent.guests.definitions.replication_records import parse_replicated_disks
+from agent.guests.ha.query import locate_if_responding
 from agent.guests.replication import diverged_disks, jobs
 from agent.guests.replication.align import roll_back_to_common_snapshot
 from agent.guests.replication.jobs import ReplicationStatus
-from agent.guests.ha.query import locate_if_responding
 from agent.node.guest_lock import lock_guest
 
 
@@ -58,7 +58,12 @@ def add_replication_job(request: AddJobRequest) -> Plan:
         return jobs.save_job(request.guest, request.nodes, request.every, dry_run=request.dry_run)
 
 
-@operation("replicate.remove", role=Role.ADMINISTRATOR, changes=True, locate=lambda request: locate_if_responding(request.guest))
+@operation(
+    "replicate.remove",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    locate=lambda request: locate_if_responding(request.guest),
+)
 def remove_replication_job(request: JobRequest) -> Plan:
     """Remove a job. This changes only records, so it also works while the guest's node is down."""
     with lock_guest(request.guest, "replicate remove", skip=request.dry_run):

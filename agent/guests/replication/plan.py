@@ -122,9 +122,15 @@ def plan_job(
         raise SlipwayError(
             f"{format_guest_key(what.key)} cannot be replicated, "
             f"because only this node has these parts: {'; '.join(what.refused)}",
-            hint="remove them from the guest, or move them to shared storage: slipway storage list", code=ErrorCode.CONFLICT)
+            hint="remove them from the guest, or move them to shared storage: slipway storage list",
+            code=ErrorCode.CONFLICT,
+        )
     if every < MIN_INTERVAL_SECONDS:
-        raise SlipwayError("the minimum replication interval is one minute", hint="use --every 15m", code=ErrorCode.INVALID)
+        raise SlipwayError(
+            "the minimum replication interval is one minute",
+            hint="use --every 15m",
+            code=ErrorCode.INVALID,
+        )
     _check_nodes(nodes, cluster)
     made = ReplicationJob(every, tuple(sorted({*nodes, cluster.own})))
     _check_needed(what.key, made.nodes, cluster)
@@ -136,23 +142,31 @@ def check_disks(what: GuestDisks) -> None:
     if what.others:
         raise SlipwayError(
             f"{format_guest_key(what.key)} has disks that are not on ZFS: {', '.join(what.others)}",
-            hint="only ZFS volumes can be replicated; create the disks in local-zfs", code=ErrorCode.CONFLICT)
+            hint="only ZFS volumes can be replicated; create the disks in local-zfs",
+            code=ErrorCode.CONFLICT,
+        )
     if not what.datasets:
         raise SlipwayError(
             f"{format_guest_key(what.key)} has no local disks",
-            hint="there is nothing to replicate", code=ErrorCode.CONFLICT)
+            hint="there is nothing to replicate",
+            code=ErrorCode.CONFLICT,
+        )
     for dataset in what.datasets:
         if not DATASET_NAME_PATTERN.fullmatch(dataset):
             raise SlipwayError(
                 f"the dataset {dataset!r} has an unsupported name",
-                hint="rename it with: zfs rename", code=ErrorCode.INVALID)
+                hint="rename it with: zfs rename",
+                code=ErrorCode.INVALID,
+            )
 
 
 def _check_here(what: GuestDisks, own: str) -> None:
     if what.claim.node != own:
         raise SlipwayError(
             f"{format_guest_key(what.key)} belongs to {what.claim.node}",
-            hint="run the command there", code=ErrorCode.CONFLICT)
+            hint="run the command there",
+            code=ErrorCode.CONFLICT,
+        )
 
 
 def _check_nodes(nodes: Sequence[str], cluster: ReplicationClusterState) -> None:
@@ -160,9 +174,15 @@ def _check_nodes(nodes: Sequence[str], cluster: ReplicationClusterState) -> None
     if unknown:
         raise SlipwayError(
             f"not a member of the cluster: {', '.join(unknown)}",
-            hint=f"members are: {', '.join(sorted(cluster.members))}", code=ErrorCode.NOT_FOUND)
+            hint=f"members are: {', '.join(sorted(cluster.members))}",
+            code=ErrorCode.NOT_FOUND,
+        )
     if not set(nodes) - {cluster.own}:
-        raise SlipwayError("a replica must be on another node", hint="name at least one other node", code=ErrorCode.INVALID)
+        raise SlipwayError(
+            "a replica must be on another node",
+            hint="name at least one other node",
+            code=ErrorCode.INVALID,
+        )
 
 
 def _check_needed(key: str, nodes: Sequence[str], cluster: ReplicationClusterState) -> None:
@@ -171,7 +191,9 @@ def _check_needed(key: str, nodes: Sequence[str], cluster: ReplicationClusterSta
         raise SlipwayError(
             f"{format_guest_key(key)} is HA-managed and may start on "
             f"{', '.join(without_replica)} from a replica",
-            hint=f"change its HA group, or first run: slipway ha remove {parse_guest_key(key)[1]}", code=ErrorCode.CONFLICT)
+            hint=f"change its HA group, or first run: slipway ha remove {parse_guest_key(key)[1]}",
+            code=ErrorCode.CONFLICT,
+        )
 
 
 def require_removable_job(key: str, cluster: ReplicationClusterState) -> ReplicationJob:
@@ -179,7 +201,10 @@ def require_removable_job(key: str, cluster: ReplicationClusterState) -> Replica
     found = cluster.jobs.get(key)
     if found is None:
         raise SlipwayError(
-            f"{format_guest_key(key)} is not replicated", hint="see: slipway replicate list", code=ErrorCode.NOT_FOUND)
+            f"{format_guest_key(key)} is not replicated",
+            hint="see: slipway replicate list",
+            code=ErrorCode.NOT_FOUND,
+        )
     _check_needed(key, (cluster.own,), cluster)
     return found
 
@@ -196,12 +221,16 @@ def require_runnable_job(
     if found is None:
         raise SlipwayError(
             f"{format_guest_key(what.key)} is not replicated",
-            hint=f"slipway replicate add {parse_guest_key(what.key)[1]} NODE…", code=ErrorCode.NOT_FOUND)
+            hint=f"slipway replicate add {parse_guest_key(what.key)[1]} NODE…",
+            code=ErrorCode.NOT_FOUND,
+        )
     _check_here(what, cluster.own)
     if place and place.node is not None and (place.node, place.state) != (cluster.own, "started"):
         raise SlipwayError(
             f"{format_guest_key(what.key)} is {place.state} on {place.node}",
-            hint="the next scheduled run will retry", code=ErrorCode.CONFLICT)
+            hint="the next scheduled run will retry",
+            code=ErrorCode.CONFLICT,
+        )
     return found
 
 
@@ -275,7 +304,9 @@ def parse_sent_bytes(said: str) -> int:
 
 def parse_failure_reason(said: str) -> str:
     """Return why syncoid failed: the first line of output from a program that it ran."""
-    lines = [line.strip() for line in said.splitlines() if line.strip() and not line.strip().isdecimal()]
+    lines = [
+        line.strip() for line in said.splitlines() if line.strip() and not line.strip().isdecimal()
+    ]
     return next((line for line in lines if not line.startswith(_SYNCOID)), " ".join(lines))
 
 

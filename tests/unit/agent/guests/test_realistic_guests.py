@@ -14,8 +14,8 @@ from agent.guests.ha import plan as ha_plan
 from agent.guests.ha import query as ha
 from agent.guests.ha.model import HaResource
 from agent.guests.maintenance import query as maintenance
-from agent.guests.migration import query as migration_query
 from agent.guests.migration import plan as migration
+from agent.guests.migration import query as migration_query
 from agent.node import hypervisor
 from tests.unit.agent.guest_model.samples import CONTAINER, STORAGES, VMS
 

@@ -22,7 +22,9 @@ def test_a_change_waits_for_that_of_another_member(monkeypatch, tmp_path):
     monkeypatch.setattr(lock, "local_node_name", lambda: "node1")
     monkeypatch.setattr(lock, "require_quorate_cluster", release_at_third_attempt)
     monkeypatch.setattr(lock, "LOCK_RETRIES", Backoff(first=0, longest=0, total=60))
-    monkeypatch.setattr(lock, "lock_membership", partial(lock.lock_membership, file=tmp_path / "node1.lock"))
+    monkeypatch.setattr(
+        lock, "lock_membership", partial(lock.lock_membership, file=tmp_path / "node1.lock")
+    )
     with lock.lock_ha_configuration("ha group add"):
         assert attempts == ["node2"] * 3
         assert membership_lock.LOCK.read(store.texts())[0] == "node1"

@@ -243,7 +243,7 @@ def reached(node: Node, monkeypatch: pytest.MonkeyPatch) -> set[str]:
         x: NodeState(x, online=True, unclean=False, standby=False, pending=False) for x in found
     }
 
-    def replicate_guest(name: str: bool) -> None:
+    def replicate_guest(name: str) -> None:
         node.say(f"copy {name}")
         for target in found:
             node.shared.replace(

@@ -6,13 +6,13 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import ProblemWithRemedy
+from agent.guests.maintenance.formatting import format_drain_plan
 from agent.guests.maintenance.model import (
     MaintenanceRecord,
     parse_guests_to_stop_on_drain,
     parse_home_nodes,
     parse_maintenance_records,
 )
-from agent.guests.maintenance.formatting import format_drain_plan
 from agent.guests.maintenance.plan import (
     GuestToDrain,
     check_drain_plan,

@@ -215,4 +215,6 @@ def test_a_cancelled_migration_leaves_the_vm_and_its_disk_on_one_node(monkeypatc
         both.migrate()
     both.check()
     assert both.owner == ("node2" if moment == "switched over" else "node1")
-    assert [x for x, node in both.nodes.items() if "web" in {*node.volumes, *node.guests}] == [both.owner]
+    assert [x for x, node in both.nodes.items() if "web" in {*node.volumes, *node.guests}] == [
+        both.owner
+    ]

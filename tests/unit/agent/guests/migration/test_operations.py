@@ -14,7 +14,9 @@ from agent.guests.migration.operations import MigrateRequest, migrate_vm
     ("managed", "responds", "node"),
     [(False, True, "node2"), (False, False, "node2"), (True, True, "node2"), (True, False, "")],
 )
-def test_only_an_ha_managed_vm_migrates_without_its_nodes_service(monkeypatch, managed, responds, node):
+def test_only_an_ha_managed_vm_migrates_without_its_nodes_service(
+    monkeypatch, managed, responds, node
+):
     placement = HaPlacement("node2", "started") if managed else None
     for module in (operations, ha):
         monkeypatch.setattr(module, "locate_guest", lambda _name: "node2")

@@ -203,9 +203,7 @@ def test_a_disk_that_returns_is_kept_before_a_replica_is_received_over_it(cib: M
     assert replica() == "goes on"
     kept = THERE / "web.returned-19700101T001640Z"
     assert (kept / "data").read_text() == "written after the last replica"
-    assert jobs.read_replication_status().newer[0].kept == (
-        "tank/web.returned-19700101T001640Z",
-    )
+    assert jobs.read_replication_status().newer[0].kept == ("tank/web.returned-19700101T001640Z",)
     (HERE / "web/data").write_text("and on")
     jobs.replicate_guest("web")
     assert replica() == "and on" and (kept / "data").exists()
@@ -216,9 +214,7 @@ def test_a_disk_that_returns_with_nothing_newer_is_not_told_of(cib: Memory) -> N
     jobs.replicate_guest("web")
     cib.replace(select_divergence_record("vm-web", "node2").name, str(Divergence(1000, 940)))
     jobs.replicate_guest("web")
-    assert jobs.read_replication_status().newer == () and list(THERE.iterdir()) == [
-        THERE / "web"
-    ]
+    assert jobs.read_replication_status().newer == () and list(THERE.iterdir()) == [THERE / "web"]
 
 
 def test_timers_that_were_written_stay_when_one_does_not_start(cib: Memory) -> None:
@@ -471,8 +467,7 @@ def test_every_target_that_fails_is_told_of_in_a_line(cib: Memory) -> None:
         assert str(raised.value).splitlines() == said
     assert list((HERE / "web").glob("@syncoid_node9_*"))
     assert (
-        cib.texts()["disks-vm-web"] == "node1:tank/web"
-        and not jobs.read_replication_status().newer
+        cib.texts()["disks-vm-web"] == "node1:tank/web" and not jobs.read_replication_status().newer
     )
 
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from agent.commands import replicate
 from agent.__main__ import make_parser
+from agent.commands import replicate
 from agent.core.caller import Caller, Role, acting_as
 from agent.core.errors import SlipwayError
 from agent.core.progress import listening
@@ -13,7 +13,9 @@ from tests.unit.agent.guests.replication.test_jobs import cib
 __all__ = ["cib"]
 
 
-@pytest.mark.parametrize(("caller", "error"), [("", "belongs to node2"), ("root", "elsewhere is not a member")])
+@pytest.mark.parametrize(
+    ("caller", "error"), [("", "belongs to node2"), ("root", "elsewhere is not a member")]
+)
 def test_a_timer_is_not_forwarded_to_the_guests_new_node(cib, monkeypatch, caller, error):
     jobs.save_job("web", ["node2"], 900)
     cib.replace("guest-vm-web__2", "node2:" + "1" * 64)
