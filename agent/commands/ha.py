@@ -141,9 +141,9 @@ def _add_groups(actions: Subcommands) -> None:
     set_handler(parser, show_groups)
 
 
-def enable_ha(options: argparse.Namespace) -> int:
+def enable_ha(_options: argparse.Namespace) -> int:
     """Enable fencing, and show the cluster."""
-    print(format_cluster_state(call_operation(options, operations.enable_fencing, Request())))
+    print(format_cluster_state(call_operation(_options, operations.enable_fencing, Request())))
     return 0
 
 

@@ -184,25 +184,25 @@ def set_drain_rule(options: argparse.Namespace) -> int:
     return 0
 
 
-def show_drain_plan(options: argparse.Namespace) -> int:
+def show_drain_plan(_options: argparse.Namespace) -> int:
     """Print this node's drain plan as JSON."""
     print(
-        call_operation(options, operations.read_drain_table, DrainPlanRequest()).model_dump_json()
+        call_operation(_options, operations.read_drain_table, DrainPlanRequest()).model_dump_json()
     )
     return 0
 
 
-def run_pending_steps(options: argparse.Namespace) -> int:
+def run_pending_steps(_options: argparse.Namespace) -> int:
     """Run this node's pending maintenance steps. slipway-maintenance.service calls this."""
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
-    call_operation(options, operations.continue_maintenance, Request())
+    call_operation(_options, operations.continue_maintenance, Request())
     return 0
 
 
-def drain_before_shutdown(options: argparse.Namespace) -> int:
+def drain_before_shutdown(_options: argparse.Namespace) -> int:
     """Migrate guests away, because the node is shutting down."""
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
-    call_operation(options, operations.drain_stopping_node, Request())
+    call_operation(_options, operations.drain_stopping_node, Request())
     return 0
 
 

@@ -118,7 +118,7 @@ def test_what_keeps_it_from_being_empty_is_told_and_not_tried_for_ever(node: Nod
 
 
 def test_it_ends_between_two_guests(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
-    def migrate(name: str, *_: Any, show: bool) -> None:
+    def migrate(name: str, *_: Any) -> None:
         node.say(name)
         drain.leave_maintenance("node1", node.shared)
 
@@ -201,7 +201,7 @@ def test_a_member_that_does_not_answer_holds_no_node_up(
             assert moving.wait(60)
             clock.sleep(timeout)
 
-    def migrate(name: str, *_: Any, show: bool) -> None:
+    def migrate(name: str, *_: Any) -> None:
         node.say(name)
         moving.set()
         assert aborted.wait(60)
