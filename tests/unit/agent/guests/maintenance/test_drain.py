@@ -214,9 +214,7 @@ def test_a_member_that_does_not_answer_holds_no_node_up(
     monkeypatch.setattr(drain, "migrate_guest", migrate)
     monkeypatch.setattr(drain, "run", run)
     monkeypatch.setattr(drain, "threading", SimpleNamespace(Thread=Mover))
-    monkeypatch.setattr(
-        drain, "time", SimpleNamespace(monotonic=clock.monotonic, time=time.time)
-    )
+    monkeypatch.setattr(drain, "time", SimpleNamespace(monotonic=clock.monotonic, time=time.time))
     node.residents = (WEB, GuestToDrain("vm-zoo"))
     drain.drain_for_shutdown("node1", 120, node.shared)
     assert node.ran == ["web", "virsh domjobabort web"]
@@ -227,9 +225,7 @@ def test_guests_may_take_longest_without_a_cut_of_power(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     limits: list[float] = []
-    monkeypatch.setattr(
-        drain.threading.Thread, "join", lambda _self, limit: limits.append(limit)
-    )
+    monkeypatch.setattr(drain.threading.Thread, "join", lambda _self, limit: limits.append(limit))
     for seconds in (300, 1500):
         drain.drain_for_shutdown("node1", seconds, node.shared)
     assert limits[0] == 300 and 1500 + limits[-1] < 1800
