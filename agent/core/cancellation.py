@@ -24,6 +24,8 @@ class _State:
     protected: int = 0
     pending: bool = False
     armed: bool = False
+    # An uninterruptible block has ended, and no further step of a plan has begun.
+    committed: bool = False
 
 
 _state = _State()
@@ -61,11 +63,13 @@ def uninterruptible() -> Iterator[None]:
     try:
         yield
     finally:
+        _state.committed = True
         _state.protected -= 1
 
 
 def raise_if_cancelled() -> None:
     """Raise Cancelled if a cancellation is pending and not deferred."""
+    _state.committed = False
     if _state.pending and _state.armed and not _state.protected:
         _state.armed = False
         _stop_programs()
@@ -74,7 +78,8 @@ def raise_if_cancelled() -> None:
 
 def _handle_signal(*_: object) -> None:
     _state.pending = True
-    raise_if_cancelled()
+    if not _state.committed:
+        raise_if_cancelled()
 
 
 def _stop_programs() -> None:

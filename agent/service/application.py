@@ -51,12 +51,13 @@ def make_application(
             work = partial(_serve_call, operations[name], Call.model_validate_json(body), peer)
         except (ValidationError, ClientDisconnect):
             return _refuse(HTTPStatus.BAD_REQUEST, "the request is not a valid call")
-        lines = stream_from_worker(work, must_finish=operations[name].changes)
+        lines = stream_from_worker(
+ work, request.is_disconnected, must_finish=operations[name].changes)
         return StreamingResponse(lines, media_type=JSON_LINES)
 
     def report(subject: ReportSubject) -> Callable[[Request], Awaitable[Response]]:
-        async def respond(_request: Request) -> Response:
-            chunks = stream_from_worker(lambda send: send(read_report(subject)), must_finish=False)
+        async def respond(request: Request) -> Response:
+            chunks = stream_from_worker(lambda send: send(read_report(subject)), request.is_disconnected, must_finish=False)
             document = b"".join([chunk async for chunk in chunks]).strip()
             status = HTTPStatus.OK if document else HTTPStatus.INTERNAL_SERVER_ERROR
             return Response(document, status, media_type="application/json")

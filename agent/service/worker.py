@@ -13,7 +13,7 @@ import os
 import signal
 import socket
 import traceback
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import suppress
 from typing import NoReturn
 
@@ -24,36 +24,42 @@ Work = Callable[[Callable[[bytes], None]], None]
 CHUNK_BYTES = 2**16
 
 
-async def stream_from_worker(work: Work, *, must_finish: bool) -> AsyncIterator[bytes]:
+async def stream_from_worker(
+    work: Work, is_disconnected: Callable[[], Awaitable[bool]], *, must_finish: bool
+) -> AsyncIterator[bytes]:
     """Run `work` in a child process, and yield its lines, or an empty line while it is silent.
 
-    If the client disconnects, the child is killed unless it `must_finish`.
+    If the client disconnects, the child is killed unless it `must_finish`. That has to be polled,
+    because uvicorn silently discards what is sent on a closed connection.
     """
     ours, theirs = socket.socketpair()
-    with ours:
-        with theirs:
-            pid = os.fork()
-            if pid == 0:
-                _run_child(work, theirs)
-        loop, reaped = asyncio.get_running_loop(), _reap_when_ended(pid)
-        ours.setblocking(False)
-        at_line_start = True
-        try:
-            while True:
-                try:
-                    async with asyncio.timeout(KEEPALIVE_SECONDS if at_line_start else None):
-                        chunk = await loop.sock_recv(ours, CHUNK_BYTES)
-                except TimeoutError:
-                    chunk = b"\n"
-                if not chunk:
-                    return
-                at_line_start = chunk.endswith(b"\n")
-                yield chunk
-        finally:
-            if not must_finish and not reaped.is_set():
-                for kill in (os.killpg, os.kill):
-                    with suppress(ProcessLookupError):
-                        kill(pid, signal.SIGKILL)
+    with theirs:
+        pid = os.fork()
+        if pid == 0:
+            _run_child(work, theirs)
+    reaped = _reap_when_ended(pid)
+    reader, writer = await asyncio.open_unix_connection(sock=ours)
+    at_line_start = True
+    try:
+        while not await is_disconnected():
+            try:
+                # A stream keeps its data if the timeout cancels the read; a bare socket does not.
+                async with asyncio.timeout(KEEPALIVE_SECONDS):
+                    chunk = await reader.read(CHUNK_BYTES)
+            except TimeoutError:
+                if not at_line_start:
+                    continue
+                chunk = b"\n"
+            if not chunk:
+                return
+            at_line_start = chunk.endswith(b"\n")
+            yield chunk
+    finally:
+        writer.close()
+        if not must_finish and not reaped.is_set():
+            for kill in (os.killpg, os.kill):
+                with suppress(ProcessLookupError):
+                    kill(pid, signal.SIGKILL)
 
 
 def _reap_when_ended(pid: int) -> asyncio.Event:

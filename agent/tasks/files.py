@@ -1,7 +1,7 @@
 """The files of this node's tasks, which only root can read.
 
 A task's record and log are durable. Its pending request, which may hold secrets, its progress and
-the lock of its process are in memory. So is its record while the disk is full.
+the lock of its process are in memory. So are its record and log while the disk is full.
 """
 
 from __future__ import annotations
@@ -26,6 +26,7 @@ VOLATILE = Path("/run/slipway/tasks")
 # The retention is per operation, so that frequent replication does not displace the backups.
 KEPT_PER_OPERATION = 100
 MAX_LOG_BYTES = 2**20
+LOG_IS_FULL = Message("warning", "the task's log is full; further messages are only in the journal")
 # A request that no process has picked up for this long never will be.
 PICKUP_SECONDS = 600
 
@@ -94,24 +95,28 @@ class TaskFiles:
         return 0
 
     def append_message(self, message: Message) -> None:
-        """Store a message. A full disk or a full log loses the message, but not the task."""
-        text = json.dumps(asdict(message))
-        with suppress(OSError):
-            if message.kind == "progress":
-                self._write(VOLATILE, "progress", text)
+        """Store a message. Once the disk has been full, the log continues in memory."""
+        if message.kind == "progress":
+            with suppress(OSError):
+                self._write(VOLATILE, "progress", _encode(message))
+            return
+        self._path(VOLATILE, "progress").unlink(missing_ok=True)
+        for folder in (VOLATILE,) if self._path(VOLATILE, "log").exists() else (DURABLE, VOLATILE):
+            with suppress(OSError):
+                with self._path(folder, "log").open("a") as log:
+                    if log.tell() < MAX_LOG_BYTES:
+                        log.write(_encode(message))
+                        log.write(_encode(LOG_IS_FULL) if log.tell() >= MAX_LOG_BYTES else "")
                 return
-            self._path(VOLATILE, "progress").unlink(missing_ok=True)
-            with self._path(DURABLE, "log").open("a") as log:
-                if log.tell() < MAX_LOG_BYTES:
-                    log.write(text + "\n")
 
     def read_log(self) -> list[Message]:
         """Return the logged messages, without a line that is incomplete."""
         messages = []
-        with suppress(FileNotFoundError):
-            for line in self._path(DURABLE, "log").read_bytes().splitlines():
-                with suppress(ValueError):
-                    messages.append(Message(**json.loads(line)))
+        for folder in (DURABLE, VOLATILE):
+            with suppress(FileNotFoundError, NotADirectoryError):
+                for line in self._path(folder, "log").read_bytes().splitlines():
+                    with suppress(ValueError):
+                        messages.append(Message(**json.loads(line)))
         return messages
 
     def delete(self) -> None:
@@ -139,6 +144,10 @@ class TaskFiles:
     def _write(self, folder: Path, suffix: str, text: str) -> None:
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         write_atomically(self._path(folder, suffix), text, mode=0o600)
+
+
+def _encode(message: Message) -> str:
+    return json.dumps(asdict(message)) + "\n"
 
 
 def load_tasks() -> list[Task]:

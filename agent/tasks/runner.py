@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -116,9 +117,13 @@ def _run_and_record(
         TaskFiles(task.id).append_message(message)
         outer(message)
 
+    def function(request: RequestT) -> ResultT:
+        with cancellable():
+            return operation(request)
+
     try:
-        with cancellable(), listening(store):
-            result = run_audited(operation, request, caller)
+        with listening(store):
+            result = run_audited(replace(operation, function=function), request, caller)
     except KeyboardInterrupt:
         end_task(task, state="cancelled")
         raise

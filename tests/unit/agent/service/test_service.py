@@ -235,6 +235,22 @@ def test_a_task_survives_its_client_and_a_restart_of_the_service(service, monkey
     assert read_audit_log() == [("done", "nobody", "slipway sample copy")]
 
 
+def test_a_querys_worker_ends_when_its_client_disconnects(service):
+    def list_workers():
+        pid = service.process.pid
+        return Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
+
+    task_id = start_copy()
+    wait_for(lambda: not list_workers(), "the first worker to end")
+    body = Call(request={"id": task_id, "follow": True}).model_dump_json()
+    with connect_as(0) as connection:
+        head = f"POST /v1/operations/task.log HTTP/1.1\r\nHost: x\r\nContent-Length: {len(body)}"
+        connection.sendall(f"{head}\r\n\r\n{body}".encode())
+        wait_for(list_workers, "a worker")
+    wait_for(lambda: not list_workers(), "the worker to end")
+    assert main(["task", "cancel", task_id]) == 0
+
+
 def test_a_cancelled_task_stops_its_programs_before_it_undoes_its_work():
     task_id = start_copy()
     with raises_code("forbidden"):
@@ -295,7 +311,9 @@ def test_a_task_runs_while_its_records_cannot_be_written_to_disk(monkeypatch, tm
     GATE.touch()
     with acting_as(Caller("", Role.ROOT)):
         router.call(samples.copy, Copy())
-    assert [task.state for task in files.load_tasks()] == ["succeeded"]
+    (task,) = files.load_tasks()
+    assert task.state == "succeeded"
+    assert [each.text for each in TaskFiles(task.id).read_log()] == ["before", "after"]
 
 
 def test_retention_is_per_operation_and_logs_are_limited(monkeypatch):
@@ -310,4 +328,4 @@ def test_retention_is_per_operation_and_logs_are_limited(monkeypatch):
             WORK.rmdir()
     tasks = files.load_tasks()
     assert [task.operation for task in tasks] == ["sample.whoami", *["sample.copy"] * 3]
-    assert TaskFiles(tasks[-1].id).read_log() == [Message("note", "before")]
+    assert TaskFiles(tasks[-1].id).read_log() == [Message("note", "before"), files.LOG_IS_FULL]
