@@ -1182,7 +1182,7 @@ NAMES = {
     "agent.guests.containers.query": {
         "INTERFACES": "SYSFS_NET_DIR",
         "RESOLVER": "RESOLV_CONF",
-        "addresses": "list_ip_addresses",
+        "addresses": "agent.released.guests.addresses",
         "check_new": "check_name_unused",
         "disk_of": "read_disk_id",
         "doing": "list_states_and_addresses",

@@ -1,9 +1,10 @@
-"""Starting containers and fetching templates, as 0.1.0 and 0.2.0 published them."""
+"""Functions for containers and templates, as 0.1.0 and 0.2.0 published them."""
 
 from __future__ import annotations
 
 from agent.core.cli_progress import printing_messages
 from agent.core.command_plan import Command
+from agent.core.process import run
 from agent.guests.containers.plan import ContainerState, plan_undo_interrupted_rollback
 from agent.guests.containers.volumes import VolumeBackend
 from agent.guests.power import plan_container_start
@@ -15,6 +16,12 @@ from agent.node.config import TemplateConfig
 def start(seen: ContainerState, volumes: VolumeBackend) -> tuple[Command, ...]:
     """Plan to start a container. The plan ends when its init is running."""
     return (*plan_undo_interrupted_rollback(seen, volumes), *plan_container_start(seen.name))
+
+
+def addresses(name: str) -> tuple[str, ...]:
+    """Return the IP addresses of a running container."""
+    output = run(["lxc-info", "--name", name, "--ips", "--no-humanize"], check=False)
+    return tuple(output.stdout.split())
 
 
 class Meter(DownloadReporter):

@@ -85,12 +85,6 @@ def list_states_and_addresses() -> dict[str, tuple[str, tuple[str, ...]]]:
     return {row[0]: (row[1], tuple(word for word in row[2:] if word != "-")) for row in rows}
 
 
-def list_ip_addresses(name: str) -> tuple[str, ...]:
-    """Return the IP addresses of a running container."""
-    output = run(["lxc-info", "--name", name, "--ips", "--no-humanize"], check=False)
-    return tuple(output.stdout.split())
-
-
 def check_name_unused(name: str) -> None:
     """Raise ContainerError if the name is in use."""
     if is_name_used(name):

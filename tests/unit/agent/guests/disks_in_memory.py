@@ -128,6 +128,10 @@ class Disks:
         match words:
             case ("lxc-info", "--name", name, *_):
                 return self.states.get(name, "STOPPED")
+            case ("lxc-ls", "--fancy", *_):
+                names = (path.parent.name for path in LXC_DIR.glob("*/config"))
+                rows = (f"{name} {self.states.get(name, 'STOPPED')} - -" for name in names)
+                return "\n".join(("NAME STATE IPV4 IPV6", *rows))
             case ("lxc-start", "--name", name, *_):
                 if not any(disk.endswith(f"/container-{name}") for disk in self.disks):
                     raise Failed(f"{name} has no disk")
@@ -278,6 +282,8 @@ class Disks:
 
     def _list(self, dataset: str, words: tuple[str, ...]) -> str:
         found = self.snapshots(dataset)
+        if words[-3:-1] == ("-d", "2"):
+            found += [name for name in self.disks if name.startswith(f"{dataset}/") and "@" in name]
         if "name,guid" in words:
             return "\n".join(f"{each}\t{self.disks[each].number}" for each in reversed(found))
         return "\n".join(found)
