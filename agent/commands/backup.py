@@ -3,26 +3,22 @@
 from __future__ import annotations
 
 import argparse
-from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from datetime import timedelta
 from pathlib import Path
 
-from agent.cluster import local_daemons
+from pydantic import SecretStr
+
+from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
 from agent.commands.parsers import Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.command_plan import add_dry_run_option, run_or_print_plan
-from agent.core.errors import SlipwayError
-from agent.core.obstacle import describe_error_with_remedy
-from agent.guests import disaster_recovery
-from agent.guests.backup import failures
-from agent.guests.backup import operations as backup_operations
-from agent.guests.backup import schedule, status
-from agent.guests.backup.model import list_all_backups
-from agent.guests.backup.schedule import BackupSchedule
-from agent.overview import reports
+from agent.core.command_plan import add_dry_run_option
+from agent.core.operation import Request
+from agent.guests.backup import operations
+from agent.guests.backup.model import DEFAULT_RETENTION
+from agent.overview.reports import delete_cached_report
 
-DEFAULT_RETENTION = 7
 TARGET_HELP = "backup target: a directory, or the name of a storage"
 
 
@@ -47,6 +43,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway backup list --from nas",
     )
     _add_source(parser)
+    add_node_option(parser)
     set_handler(parser, show_backups)
 
     parser = add_command(
@@ -58,6 +55,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway backup status",
     )
     add_json_option(parser)
+    add_node_option(parser)
     set_handler(parser, show_backup_status)
 
 
@@ -67,7 +65,8 @@ def _add_run(actions: Subcommands) -> None:
         "run",
         "back up guests now",
         "Back up guests while they run, then delete their oldest backups beyond the retention "
-        "count (--keep). The exit status is 1 if any backup fails.",
+        "count (--keep). Each guest is backed up by its own node. The exit "
+        "status is 1 if any backup fails.",
         "slipway backup run web db --to nas --keep 14",
         "slipway backup run --all --to /mnt/backups",
     )
@@ -83,6 +82,7 @@ def _add_run(actions: Subcommands) -> None:
         "--here", action="store_true", help="skip guests that belong to other nodes"
     )
     _add_target(parser)
+    add_no_wait_option(parser)
     set_handler(parser, run_backup, report="Finished the backup to {place}.")
 
 
@@ -118,12 +118,13 @@ def _add_restore(actions: Subcommands) -> None:
         actions,
         "restore",
         "restore a guest from a backup",
-        "Restore a guest from a backup onto this node. The guest is not started.",
+        "Restore a guest from a backup onto this node, or the one given. The guest is not started.",
         "slipway backup restore web --from nas",
         "slipway backup restore web --from nas --as web-copy",
     )
     parser.add_argument("guest", metavar="GUEST", help="name of the guest in the backup")
     _add_source(parser)
+    add_node_option(parser)
     parser.add_argument(
         "--time", help="time of the backup, as `list` shows it; default: the newest"
     )
@@ -132,6 +133,7 @@ def _add_restore(actions: Subcommands) -> None:
         "--storage", metavar="POOL", help="storage for its disks; default: the node's own"
     )
     add_dry_run_option(parser)
+    add_no_wait_option(parser)
     set_handler(
         parser,
         restore_guest,
@@ -169,6 +171,7 @@ def _add_disaster_recovery(actions: Subcommands) -> None:
         "folder", type=Path, metavar="FOLDER", help="directory with the decrypted settings"
     )
     _add_source(parser)
+    add_node_option(parser)
     set_handler(parser, print_recovery_commands)
 
 
@@ -197,61 +200,48 @@ def _positive(text: str) -> int:
 
 def run_backup(options: argparse.Namespace) -> int:
     """Back up guests. Raises SlipwayError if any guest's backup failed."""
-    if bool(options.guests) is options.all and (options.guests or not options.cluster):
-        raise SlipwayError("name the guests, or give --all")
-    settings = options.cluster or (options.all and disaster_recovery.CERTIFICATE.exists())
-    own = backup_operations.list_guests_to_back_up() if options.all or options.here else {}
-    names = [name for name in options.guests if name in own] if options.here else options.guests
-    names = sorted(own) if options.all else names
-    if options.here and not names and not settings:
-        return 0
+    request = operations.BackupRequest(
+        target=options.place,
+        guests=tuple(options.guests),
+        keep=options.keep,
+        all=options.all,
+        cluster=options.cluster,
+        here=options.here,
+        dry_run=options.explain,
+    )
     try:
-        place = backup_operations.resolve_backup_target(options.place)
-        failed = backup_operations.run_backups(names, place, options.keep, show=options.explain)
-    except (SlipwayError, OSError) as error:
-        _record_result(options, names, dict.fromkeys(names, describe_error_with_remedy(error).what))
-        raise
-    _record_result(options, names, dict(line.split(": ", 1) for line in failed))
-    if settings and not options.explain:
-        disaster_recovery.back_up_configuration(place, options.keep)
-    if failed:
-        raise SlipwayError("\n".join(failed))
-    return 0
-
-
-def _record_result(
-    options: argparse.Namespace, tried: Sequence[str], failed: Mapping[str, str]
-) -> None:
-    """Record the result for `slipway problems`, if a schedule uses this backup target."""
-    if not options.explain and options.place in {
-        x.place for x in schedule.list_local_schedules().values()
-    }:
-        failures.record_results(options.place, tried, failed)
-        reports.delete_cached_report("backups")
+        return call_change(options, operations.create_backups, request)
+    finally:
+        # `slipway problems` then shows the result at once. Only root can delete the report.
+        with suppress(PermissionError):
+            delete_cached_report("backups")
 
 
 def set_encryption_certificate(options: argparse.Namespace) -> int:
     """Store the certificate that encrypts backups of settings."""
-    disaster_recovery.set_backup_encryption_cert(options.certificate.read_text())
+    request = operations.CertificateRequest(certificate=SecretStr(options.certificate.read_text()))
+    call_operation(options, operations.store_certificate, request)
     return 0
 
 
 def print_recovery_commands(options: argparse.Namespace) -> int:
     """Print the commands for disaster recovery."""
-    print("\n".join(disaster_recovery.build_recovery_commands(options.folder, options.place)))
+    request = operations.RecoveryRequest(folder=options.folder.absolute(), target=options.place)
+    print("\n".join(call_operation(options, operations.list_recovery_commands, request)))
     return 0
 
 
 def show_backups(options: argparse.Namespace) -> int:
     """Show every complete backup."""
-    for backup in list_all_backups(backup_operations.resolve_backup_target(options.place)):
+    request = operations.TargetRequest(target=options.place)
+    for backup in call_operation(options, operations.list_target_backups, request):
         print(f"{backup.kind:9}  {backup.time}  {backup.guest}")
     return 0
 
 
 def show_backup_status(options: argparse.Namespace) -> int:
-    """Print the backup status of each guest of this node."""
-    result = status.read_backup_status()
+    """Print the backup status of each guest of a node."""
+    result = call_operation(options, operations.read_status, Request())
     if options.json:
         print(result.model_dump_json(indent=2))
         return 0
@@ -265,36 +255,28 @@ def show_backup_status(options: argparse.Namespace) -> int:
 
 def restore_guest(options: argparse.Namespace) -> int:
     """Restore a guest; it is not started."""
-    place = backup_operations.resolve_backup_target(options.place)
-    name = options.name or options.guest
-    backup_operations.restore_guest(
-        options.guest, place, options.time, name, options.storage, show=options.explain
+    request = operations.RestoreRequest(
+        guest=options.guest,
+        target=options.place,
+        time=options.time,
+        name=options.name,
+        storage=options.storage,
+        dry_run=options.explain,
     )
-    return 0
+    return call_change(options, operations.restore_backup, request)
 
 
 def change_schedule(options: argparse.Namespace) -> int:
     """Create, change or remove a schedule."""
     if options.remove:
-        # An invalid record has no units.
-        only_record = not schedule.has_units(options.name) and schedule.is_cluster_schedule(
-            options.name
-        )
-        commands = () if only_record else schedule.plan_remove_schedule(options.name)
-    else:
-        if not options.on or not options.place:
-            raise SlipwayError("a schedule needs --on and --to")
-        schedule.check_calendar(options.on)
-        backup_operations.resolve_backup_target(options.place)
-        new_schedule = BackupSchedule(
-            options.keep, options.place, tuple(options.guests), options.on
-        )
-        commands = schedule.plan_install_units(
-            options.name, new_schedule, shared=local_daemons.is_cluster_configured()
-        )
-        if local_daemons.is_cluster_configured():
-            schedule.publish_schedule(options.name, new_schedule, show=options.explain)
-    run_or_print_plan(commands, explain=options.explain, undo=True)
-    if options.remove:
-        schedule.delete_cluster_schedule(options.name, show=options.explain)
-    return 0
+        removal = operations.RemoveScheduleRequest(name=options.name, dry_run=options.explain)
+        return call_change(options, operations.remove_schedule, removal)
+    request = operations.ScheduleRequest(
+        name=options.name,
+        calendar=options.on or "",
+        target=options.place or "",
+        guests=tuple(options.guests),
+        keep=options.keep,
+        dry_run=options.explain,
+    )
+    return call_change(options, operations.save_schedule, request)

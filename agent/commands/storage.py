@@ -4,40 +4,23 @@ from __future__ import annotations
 
 import argparse
 import json
-import re
 import sys
-import time
 from dataclasses import asdict
 from pathlib import Path
 from typing import get_origin
 
-from pydantic import ValidationError
+from pydantic import SecretStr, ValidationError
 
+from agent.commands.calls import add_node_option, call_change, call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.command_plan import add_dry_run_option
-from agent.core.errors import SlipwayError
-from agent.core.field_types import PLAIN_NAME
-from agent.guests.definitions.disk_dependencies import check_unused_by_guests
-from agent.node import hypervisor
-from agent.node.systemd import Systemd
-from agent.storages import operations as storages_operations
-from agent.storages import registry
-from agent.storages import usage as storages_usage
-from agent.storages.model import (
-    KINDS,
-    Storage,
-    format_location,
-    list_storage_fields,
-    needs_secret,
-    parse_storage,
-)
-from agent.storages.mounts import is_unmounted_share
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.operation import Request
+from agent.storages.management import operations
+from agent.storages.model import KINDS, Storage, list_storage_fields, needs_secret, parse_storage
 
-AGENT_UNIT = "slipway-agent.service"
-# Seconds between two connection attempts.
-RETRY_SECONDS = 15.0
 # The arguments of the example for each kind of storage.
 _EXAMPLES = {
     "directory": "bulk --path /srv/bulk",
@@ -81,6 +64,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway storage list",
     )
     add_json_option(parser)
+    add_node_option(parser)
     set_handler(parser, show_storages)
 
     parser = add_command(
@@ -92,6 +76,7 @@ def add_parser(commands: Subcommands) -> None:
         "slipway storage remove nas",
     )
     parser.add_argument("name", metavar="NAME", help="name of the storage")
+    add_node_option(parser)
     add_dry_run_option(parser)
     set_handler(
         parser,
@@ -139,35 +124,22 @@ def _add_kind(kinds: Subcommands, kind: str) -> None:
             type=Path,
             help='file with the password or key; "-" reads standard input',
         )
+    add_node_option(parser)
     add_dry_run_option(parser)
     parser.set_defaults(secret_file=None)
     set_handler(parser, add_storage, report="Added storage {name}.")
 
 
 def add_storage(options: argparse.Namespace) -> int:
-    """Register and connect a storage. The registration is undone if connecting fails."""
+    """Register and connect a storage."""
     storage = parse_storage_options(options)
-    name = options.name
-    if not re.fullmatch(PLAIN_NAME, name):
-        raise SlipwayError(
-            "the name must begin with a letter and have at most 31 lowercase letters, digits, _ "
-            "and -",
-            where=f"storage {name}",
-        )
-    if name in registry.load() or name in hypervisor.read_pool_states():
-        raise SlipwayError("a storage with this name already exists", where=f"storage {name}")
-    secret = _read_secret(storage, options.secret_file)
-    if options.explain:
-        storages_operations.connect(name, storage, explain=True)
-        return 0
-    registry.save(name, storage, secret)
-    try:
-        storages_operations.connect(name, storage)
-    except BaseException:
-        storages_operations.force_disconnect(name, storage)
-        registry.delete_storage_config(name)
-        raise
-    return 0
+    request = operations.AddStorageRequest(
+        name=options.name,
+        storage=storage,
+        secret=SecretStr(_read_secret(storage, options.secret_file)),
+        dry_run=options.explain,
+    )
+    return call_change(options, operations.register_storage, request)
 
 
 def parse_storage_options(options: argparse.Namespace) -> Storage:
@@ -180,45 +152,31 @@ def parse_storage_options(options: argparse.Namespace) -> Storage:
         first = error.errors(include_url=False)[0]
         option = str(first["loc"][1]).replace("_", "-") if len(first["loc"]) > 1 else ""
         raise SlipwayError(
-            f"--{option} cannot be {first['input']!r}", where=f"storage {options.name}"
+            f"--{option} cannot be {first['input']!r}",
+            where=f"storage {options.name}",
+            code=ErrorCode.INVALID,
         ) from error
 
 
 def _read_secret(storage: Storage, path: Path | None) -> str:
-    if not needs_secret(storage):
+    if path is None or not needs_secret(storage):
         return ""
-    if path is None:
-        raise SlipwayError(
-            "the storage needs a password or key",
-            hint="give --secret-file FILE, or --secret-file - for standard input",
-        )
     text = sys.stdin.read() if str(path) == "-" else path.read_text()
     secret = text.strip("\r\n")
     if not secret or not secret.isprintable():
-        raise SlipwayError("the secret must be one line", where=str(path))
+        raise SlipwayError("the secret must be one line", where=str(path), code=ErrorCode.INVALID)
     return secret
 
 
 def show_storages(options: argparse.Namespace) -> int:
     """Print libvirt's pools and the registered storages."""
     if options.json:
-        usage = [asdict(one) for one in storages_usage.storage_usage()]
-        print(json.dumps({"storages": usage}, indent=2))
+        found = call_operation(options, operations.list_storages, Request())
+        print(json.dumps(asdict(found), indent=2))
         return 0
-    registered, pools = registry.load(), hypervisor.read_pool_states()
     rows = [("NAME", "KIND", "STATE", "WHERE")]
-    for name in sorted({*registered, *pools}):
-        storage = registered.get(name)
-        used = pools.get(name) and not is_unmounted_share(name, storage)
-        state = "in use" if used else "not in use"
-        rows.append(
-            (
-                name,
-                storage.kind if storage else "",
-                state,
-                format_location(storage) if storage else "",
-            )
-        )
+    for each in call_operation(options, operations.list_storage_states, Request()):
+        rows.append((each.name, each.kind, "in use" if each.in_use else "not in use", each.where))
     widths = [max(len(row[column]) for row in rows) for column in range(3)]
     for row in rows:
         print(
@@ -231,27 +189,11 @@ def show_storages(options: argparse.Namespace) -> int:
 
 def remove_storage(options: argparse.Namespace) -> int:
     """Disconnect and unregister a storage. Its data is kept."""
-    registered = registry.load()
-    if options.name not in registered:
-        raise SlipwayError(
-            "no storage with this name is registered",
-            where=f"storage {options.name}",
-            hint=f"registered storages: {', '.join(registered) or 'none'}",
-        )
-    for place in storages_operations.list_backing_paths(options.name, registered[options.name]):
-        check_unused_by_guests(place)
-    storages_operations.disconnect(options.name, registered[options.name], explain=options.explain)
-    if not options.explain:
-        registry.delete_storage_config(options.name)
-    return 0
+    request = operations.RemoveStorageRequest(name=options.name, dry_run=options.explain)
+    return call_change(options, operations.unregister_storage, request)
 
 
 def wait_for_storages(options: argparse.Namespace) -> int:
-    """Retry until every storage is connected, then restart the agent to refresh the status."""
-    if options.once:
-        storages_operations.connect_all()
-        return 0
-    while storages_operations.connect_all():
-        time.sleep(RETRY_SECONDS)
-    Systemd().restart(AGENT_UNIT)
+    """Connect every storage as soon as its server is reachable."""
+    call_operation(options, operations.connect_storages, operations.WaitRequest(once=options.once))
     return 0

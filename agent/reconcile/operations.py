@@ -9,8 +9,7 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.core.caller import Role
 from agent.core.errors import TransientError
 from agent.core.operation import Request, operation
-from agent.guests import disaster_recovery
-from agent.guests.backup import schedule
+from agent.guests.backup import disaster_recovery, schedule
 from agent.guests.definitions.sync import sync_definitions
 from agent.guests.maintenance.drain import start_maintenance_if_needed
 from agent.guests.replication.reconcile import reconcile_replication

@@ -80,7 +80,7 @@ MODULES = {
     "agent.disk.cli": "agent.commands.disk",
     "agent.guests.backup.own": "agent.guests.backup.local_guests",
     "agent.guests.backup.pieces": "agent.guests.backup.legacy_raw",
-    "agent.guests.backup.work": "agent.guests.backup.operations",
+    "agent.guests.backup.work": "agent.guests.backup.executor",
     "agent.guests.containers.guest": "agent.guests.containers.rootfs",
     "agent.guests.containers.look": "agent.guests.containers.query",
     "agent.guests.definitions.away": "agent.guests.definitions.unavailable_nodes",
@@ -98,7 +98,7 @@ MODULES = {
     "agent.guests.maintenance.work": "agent.guests.maintenance.drain",
     "agent.guests.migration.processor": "agent.guests.migration.cpu_model",
     "agent.guests.migration.work": "agent.guests.migration.query",
-    "agent.guests.recovery": "agent.guests.disaster_recovery",
+    "agent.guests.recovery": "agent.guests.backup.disaster_recovery",
     "agent.guests.replication.aside": "agent.guests.replication.diverged_disks",
     "agent.guests.replication.refresh": "agent.guests.replication.reconcile",
     "agent.guests.replication.trust": "agent.guests.replication.ssh_keys",
@@ -144,7 +144,7 @@ MODULES = {
     "agent.storages.fill": "agent.storages.usage",
     "agent.storages.pool": "agent.storages.secret",
     "agent.storages.reach": "agent.storages.reachability",
-    "agent.storages.use": "agent.storages.operations",
+    "agent.storages.use": "agent.storages.connection",
     "agent.storages.users": "agent.storages.guest_disks",
     "agent.systemd": "agent.node.systemd",
     "agent.templates": "agent.guests.templates",
@@ -831,8 +831,8 @@ NAMES = {
         "wait": "wait_until_ready",
     },
     "agent.commands.storage": {
-        "AGENT": "AGENT_UNIT",
-        "INTERVAL": "RETRY_SECONDS",
+        "AGENT": "agent.storages.management.operations.AGENT_UNIT",
+        "INTERVAL": "agent.storages.management.operations.RETRY_SECONDS",
         "run_add": "add_storage",
         "run_list": "show_storages",
         "run_remove": "remove_storage",
@@ -1075,13 +1075,14 @@ NAMES = {
         "name_of": "make_backup_name",
         "outdated": "select_expired_backups",
     },
-    "agent.guests.backup.operations": {
+    "agent.guests.backup.executor": {
         "DEVICES": "BLOCK_POOL_TYPES",
         "FILES": "FILE_POOL_TYPES",
         "FOLDER": "BACKUP_DIR_NAME",
         "guests": "list_guests_to_back_up",
         "place_of": "resolve_backup_target",
-        "restore": "restore_guest",
+        "restore": "agent.released.backup.restore",
+        "run_backups": "agent.released.backup.run_backups",
     },
     "agent.guests.backup.plan": {
         "ARCHIVE": "ROOTFS_ARCHIVE",
@@ -1335,7 +1336,7 @@ NAMES = {
         "away": "parse_unavailable_nodes",
         "leaving": "parse_leaving_nodes",
     },
-    "agent.guests.disaster_recovery": {
+    "agent.guests.backup.disaster_recovery": {
         "DEFINITIONS": "DEFINITIONS_DIR",
         "ENDING": "ARCHIVE_SUFFIX",
         "SETTINGS": "NODE_CONFIG_PATH",
@@ -2000,12 +2001,14 @@ NAMES = {
         "devices": "read_mount_sources",
         "is_bare": "is_unmounted_share",
     },
-    "agent.storages.operations": {
+    "agent.storages.connection": {
         "NotThere": "StorageUnreachableError",
+        "connect": "agent.released.storages.connect",
+        "disconnect": "agent.released.storages.disconnect",
         "places": "list_backing_paths",
         "start_guests": "start_autostart_vms",
         "state_of": "read_pool_state",
-        "take_back": "force_disconnect",
+        "take_back": "agent.released.storages.take_back",
         "unused": "list_inactive_storages",
     },
     "agent.storages.plan": {

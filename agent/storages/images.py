@@ -10,8 +10,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
-from agent.core.command_plan import Command, run_or_print_plan
+from agent.core.command_plan import Command
 from agent.core.errors import OperatorRequiredError
+from agent.core.operation import apply_plan
 from agent.core.process import run
 from agent.core.template import render
 from agent.node.storage import LvmThin, StorageKind, Zfs
@@ -59,7 +60,7 @@ class VmImageDirectoryMount:
                     hint="move them away, run systemctl restart slipway-agent, and move them back",
                 )
             self.path.mkdir(parents=True, exist_ok=True)
-            run_or_print_plan(self.commands())
+            apply_plan(self.commands())
             self.path.chmod(MODE)
 
     def commands(self) -> tuple[Command, ...]:

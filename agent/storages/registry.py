@@ -15,6 +15,7 @@ from agent.storages.model import Storage, parse_storage
 
 FOLDER = Path("/etc/slipway/storages")
 SECRET_MODE = 0o600
+OTHER_NODE_HINT = "for the storages of another node, add --node NODE"
 
 
 def config_path(name: str, folder: Path = FOLDER) -> Path:

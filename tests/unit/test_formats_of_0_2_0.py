@@ -15,7 +15,7 @@ from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.pacemaker.cib import Cib
 from agent.core import event_log, process
 from agent.core.process import run
-from agent.guests.backup import failures, local_guests, operations, schedule
+from agent.guests.backup import executor, failures, local_guests, schedule
 from agent.guests.definitions import replication_records, unavailable_nodes
 from agent.guests.maintenance import model as maintenance
 from agent.node import nics
@@ -130,7 +130,7 @@ def test_a_vm_is_restored_from_its_backup(tmp_path, monkeypatch):
     """`vda` was a qcow2 image, `vdb` a raw one."""
     monkeypatch.setattr(local_guests, "_claims", dict)
     with libvirt():
-        operations.restore_guest("old", SAMPLES / "srv/backups", None, "old", show=False)
+        executor.restore_guest("old", SAMPLES / "srv/backups", None, "old")
     for target in ("vda", "vdb"):
         original = Path(tmp_path, target)
         original.write_text(f"made-up {target}\n" * 5000)

@@ -33,8 +33,9 @@ from agent.core.model import Model
 from agent.core.process import run
 from agent.first_boot import journal, status, webhook
 from agent.first_boot.steps.cluster import ClusterStep
+from agent.guests.backup import executor
 from agent.guests.backup import local_guests as own_guests
-from agent.guests.backup import operations, schedule
+from agent.guests.backup import schedule
 from agent.guests.backup.schedule import BackupSchedule
 from agent.guests.containers import lxc
 from agent.guests.containers import query as containers
@@ -348,7 +349,7 @@ def test_a_container_comes_back_from_its_backup(
 
     before = read_without_comments()
     shutil.rmtree(CONTAINERS / "log")
-    operations.restore_guest("log", BACKUPS, None, "log", show=False)
+    executor.restore_guest("log", BACKUPS, None, "log")
     hostname = place / "container-log/etc/hostname"
     assert hostname.read_text() == "log\n" and hostname.stat().st_uid == FIRST_ID + 42
     assert before == read_without_comments()
@@ -360,7 +361,7 @@ def test_a_machine_comes_back_from_its_backup(
     """`vda` was an image, `vdb` a raw disk, as volumes of ZFS are."""
     monkeypatch.setattr(own_guests, "_claims", dict)
     with libvirt():
-        operations.restore_guest("old", BACKUPS, None, "old", show=False)
+        executor.restore_guest("old", BACKUPS, None, "old")
         listed = run(["virsh", "domblklist", "old"]).stdout
     for target in ("vda", "vdb"):
         disk, before = POOL_PATH / f"old-{target}.qcow2", tmp_path / target
@@ -403,4 +404,4 @@ def test_records_and_backups_of_a_later_version_are_not_misread(tmp_path: Path) 
     place = shutil.copytree(BACKUPS, tmp_path / "backups")
     (place / "vm/old/20260301T030000Z/schema_version").write_text("2\n")
     with pytest.raises(SlipwayError, match="stored as version 2"):
-        operations.restore_guest("old", place, None, "old", show=True)
+        print(*executor.restore_guest("old", place, None, "old", dry_run=True).commands, sep="\n")

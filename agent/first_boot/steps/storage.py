@@ -17,9 +17,7 @@ from agent.node.config import ZFS_POOL
 from agent.node.disk.arrays import describe_degraded, list_arrays
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 from agent.node.systemd import Systemd
-from agent.storages import data_pools
-from agent.storages import operations as storages_operations
-from agent.storages import system_space, thin, zvols
+from agent.storages import connection, data_pools, system_space, thin, zvols
 from agent.storages.data_pools import DATA_POOLS
 from agent.storages.images import POOL_PATH, VmImageDirectoryMount
 
@@ -117,7 +115,7 @@ class LocalStorageStep(Step):
         for name, pool in self.pools.items():
             hypervisor.register_pool(name, pool)
         if late:
-            storages_operations.start_autostart_vms()
+            connection.start_autostart_vms()
         if not self._lxc_is_configured():
             write_atomically(self.lxc_configuration, self.lxc_text)
 

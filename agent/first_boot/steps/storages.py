@@ -5,8 +5,7 @@ from __future__ import annotations
 from agent.core.errors import OperatorRequiredError, SlipwayError
 from agent.first_boot.step import Step
 from agent.node.systemd import Systemd
-from agent.storages import operations as storages_operations
-from agent.storages import reachability, registry
+from agent.storages import connection, reachability, registry
 from agent.storages.model import Storage
 
 # This unit retries the unreachable storages, and exits when all are connected.
@@ -34,18 +33,18 @@ class NetworkStorageStep(Step):
         declared = self._declared()
         reachable = [
             name
-            for name in storages_operations.list_inactive_storages()
+            for name in connection.list_inactive_storages()
             if reachability.find_reachable_server(declared[name]) is not None
         ]
         return tuple(f"the storage {name} is not connected" for name in reachable)
 
     def act(self) -> None:
-        storages_operations.connect_all()
+        connection.connect_all()
 
     def prove(self) -> str:
-        if not storages_operations.list_inactive_storages():
+        if not connection.list_inactive_storages():
             return ""
-        failed = storages_operations.connect_all()
+        failed = connection.connect_all()
         if failed:
             self.systemd.bring_up((RETRY_UNIT,))
         return "; ".join(

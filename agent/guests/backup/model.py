@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Literal
 
 from agent.core.bounded import read_bounded
-from agent.core.errors import SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.vm import Vm
 
@@ -20,6 +20,7 @@ KINDS: tuple[BackupKind, ...] = ("vm", "container")
 TIME_FORMAT = "%Y%m%dT%H%M%SZ"
 BACKUP_NAME_PATTERN = re.compile(r"\d{8}T\d{6}Z", re.ASCII)
 PARTIAL_SUFFIX = ".partial"
+DEFAULT_RETENTION = 7
 # The file with the guest's definition in a backup.
 DEFINITION_FILES: dict[BackupKind, str] = {"vm": "vmconfig.copy.xml", "container": "config"}
 # The limit for a definition or a record in a backup.
@@ -107,11 +108,13 @@ def select_backup(backups: Sequence[Backup], guest: str, time: str | None) -> Ba
         raise SlipwayError(
             f"there is no backup of {guest}" + (f" from {time}" if time else ""),
             hint=f"available backups: {times or 'none'}",
+            code=ErrorCode.NOT_FOUND,
         )
     if len({backup.kind for backup in matching}) > 1:
         raise SlipwayError(
             f"both a VM and a container are named {guest}",
             hint="rename the directory of one of them in vm/ or container/",
+            code=ErrorCode.CONFLICT,
         )
     newest = {backup.owner: backup.time for backup in matching}
     if len(newest) > 1:

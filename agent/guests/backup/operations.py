@@ -1,228 +1,243 @@
-"""Backs up and restores guests: reads the node's state, plans, and runs the plan."""
+"""The operations of `slipway backup`."""
 
 from __future__ import annotations
 
-import sys
-from collections.abc import Sequence
-from contextlib import nullcontext
-from datetime import UTC, datetime
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
-from xml.etree import ElementTree
+
+from pydantic import PositiveInt
 
 from agent.cluster import local_daemons
-from agent.core import schema_version
-from agent.core.command_plan import Command, format_plan, run_plan
-from agent.core.errors import SlipwayError
-from agent.core.lock import file_lock
-from agent.core.process import run
-from agent.core.progress import warn
-from agent.guest_model.container import ContainerConfig
-from agent.guest_model.policy import GuestOperation, group_devices_by_action
-from agent.guests.backup import files, local_guests, plan, vms
-from agent.guests.backup.model import (
-    KINDS,
-    Backup,
-    BackupKind,
-    guest_backup_dir,
-    list_backups,
-    make_backup_name,
-    select_backup,
-    select_expired_backups,
-)
-from agent.guests.containers import lxc
-from agent.guests.containers import query as containers_query
-from agent.guests.containers.model import CONFIG_FILE
-from agent.guests.containers.model import container_dir as container_folder
-from agent.guests.definitions.model import check_name
-from agent.node import config
-from agent.node.guest_lock import lock_guest
-from agent.node.storage import Directory
-from agent.storages import registry
-from agent.storages.images import POOL_PATH
-
-# The backup directory on a storage, beside the disks.
-BACKUP_DIR_NAME = "backup"
-LOCK = Path("/run/slipway-backup.lock")
-# The types of libvirt pools whose volumes are files, and those whose volumes are block devices.
-FILE_POOL_TYPES, BLOCK_POOL_TYPES = ("dir", "fs", "netfs"), ("zfs", "logical")
+from agent.cluster.names import local_node_name
+from agent.core.caller import Role, current_caller
+from agent.core.cancellation import uninterruptible
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.obstacle import describe_error_with_remedy
+from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
+from agent.core.progress import report_output
+from agent.dispatch import router
+from agent.guests.backup import disaster_recovery, executor, failures, schedule, status
+from agent.guests.backup.model import DEFAULT_RETENTION, BackupKind, list_all_backups
+from agent.guests.definitions.owner import locate_guest
 
 
-def resolve_backup_target(word: str) -> Path:
-    """Return the directory of a backup target: a path or a storage name. Raises SlipwayError."""
-    if word.startswith("/"):
-        if not Path(word).is_dir():
-            raise SlipwayError("the backup directory does not exist", where=word)
-        return Path(word)
-    storage = registry.load().get(word)
-    if storage is None:
-        raise SlipwayError(f"there is no storage {word}", hint="see: slipway storage list")
-    root = storage.folder(word)
-    if root is None:
-        raise SlipwayError("this storage cannot hold backup files", where=f"storage {word}")
-    if storage.MOUNTED and not root.is_mount():
-        raise SlipwayError("the storage is not mounted", where=f"storage {word}")
-    files.check_inside_target(root / BACKUP_DIR_NAME, root)
-    return root / BACKUP_DIR_NAME
+class BackupRequest(ChangeRequest):
+    """What to back up.
 
-
-def list_guests_to_back_up() -> dict[str, BackupKind]:
-    """Return the kind of every guest that this node backs up, by name."""
-    return local_guests.list_owned_guests()
-
-
-def _report_busy() -> None:
-    # Two schedules may come due at once.
-    print("another backup is running; waiting for it to finish", file=sys.stderr, flush=True)
-
-
-def run_backups(
-    names: Sequence[str], place: Path, keep: int, *, show: bool, lock: Path = LOCK
-) -> tuple[str, ...]:
-    """Back up the guests one after the other, and return a message for each failure.
-
-    `keep` is the retention per guest. Older backups are deleted after the new one is complete.
+    Attributes:
+        target: A directory or a storage, on the node of each guest.
+        all: Back up every guest of this node.
+        cluster: Also back up the settings of this node and its cluster.
+        here: Skip the guests of other nodes.
+        forward: If false, a guest of another node fails instead of being backed up there.
     """
-    with nullcontext() if show else file_lock(lock, _report_busy):
-        return _run_backups(names, place, keep, show=show)
+
+    target: str
+    guests: tuple[str, ...] = ()
+    keep: PositiveInt = DEFAULT_RETENTION
+    all: bool = False
+    cluster: bool = False
+    here: bool = False
+    forward: bool = True
 
 
-def _run_backups(names: Sequence[str], place: Path, keep: int, *, show: bool) -> tuple[str, ...]:
-    known, failed = list_guests_to_back_up(), []
-    for name in names:
+class RestoreRequest(ChangeRequest):
+    """A backup to restore. The defaults are the newest one, its name, and the node's storage."""
+
+    guest: str
+    target: str
+    time: str | None = None
+    name: str | None = None
+    storage: str | None = None
+
+
+class TargetRequest(Request):
+    """A backup target: a directory or a storage."""
+
+    target: str
+
+
+class RecoveryRequest(TargetRequest):
+    """`folder` has the decrypted settings."""
+
+    folder: Path
+
+
+class CertificateRequest(Request):
+    """A certificate in PEM format. It is not logged, because the file may include its key."""
+
+    certificate: Secret
+
+
+class ScheduleRequest(ChangeRequest):
+    """A schedule. Without `guests`, it covers all."""
+
+    name: str
+    calendar: str = ""
+    target: str = ""
+    guests: tuple[str, ...] = ()
+    keep: PositiveInt = DEFAULT_RETENTION
+
+
+class RemoveScheduleRequest(ChangeRequest):
+    """The schedule to remove."""
+
+    name: str
+
+
+@dataclass(frozen=True)
+class ListedBackup:
+    """A row of `slipway backup list`."""
+
+    kind: BackupKind
+    time: str
+    guest: str
+
+
+def _group_by_node(request: BackupRequest) -> dict[str, list[str]]:
+    """Return the named guests by the member that backs them up; "" is this node."""
+    caller = current_caller()
+    # A schedule's unit has no caller, and never forwards.
+    forward = request.forward and not request.here and bool(caller.name or caller.origin)
+    groups = defaultdict(list)
+    for name in request.guests:
+        node = ""
+        # A guest that cannot be located fails here, without stopping the others.
+        with suppress(SlipwayError):
+            node = locate_guest(name) if forward else ""
+        groups["" if node == local_node_name() else node].append(name)
+    return dict(groups)
+
+
+def _locate_backup(request: BackupRequest) -> str:
+    nodes = [] if request.all or request.cluster else list(_group_by_node(request))
+    return nodes[0] if len(nodes) == 1 else ""
+
+
+@operation("backup.run", role=Role.ADMINISTRATOR, changes=True, task=True, locate=_locate_backup)
+def create_backups(request: BackupRequest) -> Plan:
+    """Back up each guest on its node. Raises SlipwayError at the end if any backup failed."""
+    if bool(request.guests) is request.all and (request.guests or not request.cluster):
+        raise SlipwayError("name the guests, or give --all", code=ErrorCode.INVALID)
+    groups = _group_by_node(request)
+    if not any(groups):
+        return _back_up_here(request)
+    if request.cluster:
+        groups.setdefault("", [])
+    plan, errors = Plan(), []
+    for node, names in sorted(groups.items()):
+        update = {"guests": tuple(names), "forward": False, "cluster": request.cluster and not node}
+        part = request.model_copy(update=update)
         try:
-            kind = known.get(check_name(name))
-            if kind is None:
-                raise SlipwayError(f"there is no guest {name}")
-            with lock_guest(name, "backup", skip=show):
-                _run(_plan(name, kind, place), show=show)
-            _run(plan.plan_prune(_outdated(name, kind, place, keep)), show=show)
+            plan += router.call(create_backups, part, node) if node else _back_up_here(part)
         except (SlipwayError, OSError) as error:
-            failed.append(f"{name}: {error}")
-    return tuple(failed)
+            errors.append(f"on {node or local_node_name()} ({', '.join(names)}): {error}")
+    return _return_unless_failed(plan, errors)
 
 
-def _outdated(name: str, kind: BackupKind, place: Path, keep: int) -> tuple[Backup, ...]:
-    """Return the expired backups of the guest that owns the newest backup of this name."""
-    own = list_backups(place, kind, name)
-    return select_expired_backups(own, kind, name, keep, own[-1].owner) if own else ()
+def _back_up_here(request: BackupRequest) -> Plan:
+    settings = request.cluster or (request.all and disaster_recovery.CERTIFICATE.exists())
+    own = executor.list_guests_to_back_up() if request.all or request.here else {}
+    names = [name for name in request.guests if name in own or not request.here]
+    names = sorted(own) if request.all else names
+    if request.here and not names and not settings:
+        return Plan()
+    if request.dry_run:
+        place = executor.resolve_backup_target(request.target)
+        return _return_unless_failed(*executor.plan_backups(names, place, request.keep))
+    try:
+        place = executor.resolve_backup_target(request.target)
+        failed = executor.back_up_guests(names, place, request.keep)
+    except (SlipwayError, OSError) as error:
+        reason = describe_error_with_remedy(error).what
+        _record_result(request.target, names, dict.fromkeys(names, reason))
+        raise
+    _record_result(request.target, names, dict(line.split(": ", 1) for line in failed))
+    if settings:
+        with uninterruptible():
+            disaster_recovery.back_up_configuration(place, request.keep)
+    return _return_unless_failed(Plan(), failed)
 
 
-def _plan(name: str, kind: BackupKind, place: Path) -> tuple[Command, ...]:
-    files.check_inside_target(guest_backup_dir(place, kind, name), place)
-    time = make_backup_name(
-        datetime.now(UTC), [each.time for each in list_backups(place, kind, name)]
+def _return_unless_failed(plan: Plan, failed: Sequence[str]) -> Plan:
+    """Return the plan, or else report the part that could be planned and raise the failures."""
+    if not failed:
+        return plan
+    for line in plan.commands:
+        report_output(line)
+    unknown = all(executor.UNKNOWN_GUEST in line for line in failed)
+    raise SlipwayError("\n".join(failed), code=ErrorCode.NOT_FOUND if unknown else None)
+
+
+def _record_result(target: str, tried: Sequence[str], failed: Mapping[str, str]) -> None:
+    """Record the result for `slipway problems`, if a schedule uses this backup target."""
+    if target in {each.place for each in schedule.list_local_schedules().values()}:
+        failures.record_results(target, tried, failed)
+
+
+@operation("backup.restore", role=Role.ADMINISTRATOR, changes=True, task=True)
+def restore_backup(request: RestoreRequest) -> Plan:
+    """Restore a guest; it is not started."""
+    place, name = executor.resolve_backup_target(request.target), request.name or request.guest
+    return executor.restore_guest(
+        request.guest, place, request.time, name, request.storage, dry_run=request.dry_run
     )
-    if kind == "vm":
-        return vms.plan_backup(name, place, time)
-    seen = local_guests.read_owned_container(name)
-    if not seen.configuration:
-        raise SlipwayError("its configuration is missing", where=str(container_folder(name)))
-    for part in group_devices_by_action(
-        ContainerConfig(seen.configuration).parts, GuestOperation.BACKUP
-    ).omitted:
-        warn(f"{name}: not in the backup: {part}")
-    storage = seen.record.storage
-    for path in containers_query.list_nested_subvolumes(name, storage):
-        warn(f"{name}: not in the backup: btrfs subvolume {path}")
-    leftover = containers_query.has_disk(plan.temporary_clone_name(name), storage)
-    return plan.plan_container_backup(
-        place, seen, containers_query.read_volume_backend(storage), time, leftover=leftover
-    )
 
 
-def restore_guest(
-    guest: str,
-    place: Path,
-    time: str | None,
-    name: str,
-    storage: str | None = None,
-    *,
-    show: bool,
-) -> None:
-    """Restore `guest` as `name`. Raises SlipwayError if that name is in use.
-
-    `storage` is the pool for its disks; the default is the node's guest storage.
-    """
-    found = [each for kind in KINDS for each in list_backups(place, kind, check_name(guest))]
-    backup = select_backup(found, guest, time)
-    files.check_regular_files(backup.path, place)
-    if (version := backup.path / schema_version.KEY).exists():
-        schema_version.check_schema_version(files.read_text(version), backup.path)
-    with lock_guest(check_name(name), "restore", skip=show):
-        _restore(backup, name, storage, show=show)
+@operation("backup.list", role=Role.ADMINISTRATOR, changes=False)
+def list_target_backups(request: TargetRequest) -> tuple[ListedBackup, ...]:
+    """Return every complete backup in a target."""
+    found = list_all_backups(executor.resolve_backup_target(request.target))
+    return tuple(ListedBackup(each.kind, each.time, each.guest) for each in found)
 
 
-def _restore(backup: Backup, name: str, storage: str | None, *, show: bool) -> None:
-    if name in local_guests.list_used_names():
+@operation("backup.status", role=Role.ANYONE, changes=False)
+def read_status(_request: Request) -> status.BackupStatus:
+    """Return the backup status of each guest of this node."""
+    return status.read_backup_status()
+
+
+@operation("backup.key", role=Role.ADMINISTRATOR, changes=True)
+def store_certificate(request: CertificateRequest) -> None:
+    """Store the certificate that encrypts backups of settings."""
+    disaster_recovery.set_backup_encryption_cert(request.certificate.get_secret_value())
+
+
+@operation("backup.recover", role=Role.ADMINISTRATOR, changes=False)
+def list_recovery_commands(request: RecoveryRequest) -> tuple[str, ...]:
+    """Return the commands for disaster recovery."""
+    if not request.folder.is_dir():
         raise SlipwayError(
-            f"a guest named {name} already exists", hint="delete it first, or use --as NEW_NAME"
+            "the directory does not exist", where=str(request.folder), code=ErrorCode.NOT_FOUND
         )
-    if backup.kind == "vm":
-        commands = _restore_vm(backup, name, storage, show=show)
-    else:
-        commands = _restore_container(backup, name, storage)
-    tell = (plan.SYNC_DEFINITIONS_COMMAND,) if local_daemons.is_cluster_configured() else ()
-    _run((*commands, *tell), show=show)
+    return disaster_recovery.build_recovery_commands(request.folder, request.target)
 
 
-def _restore_vm(
-    backup: Backup, name: str, storage: str | None, *, show: bool
-) -> tuple[Command, ...]:
-    images, devices = _pool(storage) if storage else (_images(), False)
-    if storage and devices:
-        return vms.plan_restore(backup, name, images, POOL_PATH, storage, show=show)
-    return vms.plan_restore(backup, name, images, images, show=show)
+@operation("backup.schedule", role=Role.ADMINISTRATOR, changes=True)
+def save_schedule(request: ScheduleRequest) -> Plan:
+    """Create or replace a schedule; in a cluster, for every member."""
+    if not request.calendar or not request.target:
+        raise SlipwayError("a schedule needs --on and --to", code=ErrorCode.INVALID)
+    schedule.check_calendar(request.calendar)
+    executor.resolve_backup_target(request.target)
+    new = schedule.BackupSchedule(request.keep, request.target, request.guests, request.calendar)
+    shared = local_daemons.is_cluster_configured()
+    commands = schedule.plan_install_units(request.name, new, shared=shared)
+    if shared:
+        schedule.publish_schedule(request.name, new, show=request.dry_run)
+    return apply_plan(commands, dry_run=request.dry_run, undo=True)
 
 
-def _pool(name: str) -> tuple[Path, bool]:
-    """Return a pool's directory, and whether its volumes are devices. Raises SlipwayError."""
-    pool = ElementTree.fromstring(run(["virsh", "pool-dumpxml", name]).stdout)
-    kind, path = pool.get("type"), pool.findtext("target/path")
-    if path is None or kind not in (*FILE_POOL_TYPES, *BLOCK_POOL_TYPES):
-        raise SlipwayError(
-            f"disks cannot be restored to a pool of type {kind}",
-            where=f"storage {name}",
-            hint="restore them to another pool, then copy them with this storage's own tools",
-        )
-    return Path(path), kind in BLOCK_POOL_TYPES
-
-
-def _images() -> Path:
-    """Return the directory of libvirt's pool `local`, which holds the disks of new VMs."""
-    storage = config.load().storage
-    return storage.path if isinstance(storage, Directory) else POOL_PATH
-
-
-def _restore_container(backup: Backup, name: str, storage: str | None) -> tuple[Command, ...]:
-    if name != backup.guest:
-        raise SlipwayError(
-            "--as is not supported for containers",
-            hint=f"restore it without --as, then run: "
-            f"slipway container clone {backup.guest} {name}",
-        )
-    if containers_query.is_name_used(name):
-        raise SlipwayError(
-            "the container's directory already exists", where=str(container_folder(name))
-        )
-    record = containers_query.read_metadata(backup.path)
-    settings = config.load()
-    # A backup is not trusted, so it may name only storage that this node has configured.
-    if storage or record.storage not in (settings.storage, *settings.data_pools.values()):
-        own = containers_query.choose_storage(settings, storage)
-        record = record.model_copy(update={"storage": own})
-    volumes = containers_query.read_volume_backend(record.storage)
-    saved = files.read_text(backup.path / CONFIG_FILE)
-    text, left = lxc.make_restored_config(saved, name, volumes.rootfs(name))
-    if left:
-        lines = "\n".join(f"  {line}" for line in left)
-        print(
-            f"these configuration lines were not restored; review them:\n{lines}", file=sys.stderr
-        )
-    return plan.plan_container_restore(backup, record, volumes, text)
-
-
-def _run(commands: Sequence[Command], *, show: bool) -> None:
-    if not show:
-        run_plan(commands)
-    elif commands:
-        print(format_plan(commands))
+@operation("backup.schedule.remove", role=Role.ADMINISTRATOR, changes=True)
+def remove_schedule(request: RemoveScheduleRequest) -> Plan:
+    """Remove a schedule, and keep its backups."""
+    name = request.name
+    # An invalid record has no units.
+    only_record = not schedule.has_units(name) and schedule.is_cluster_schedule(name)
+    commands = () if only_record else schedule.plan_remove_schedule(name)
+    plan = apply_plan(commands, dry_run=request.dry_run, undo=True)
+    schedule.delete_cluster_schedule(name, show=request.dry_run)
+    return plan

@@ -30,6 +30,7 @@ from agent.guests.backup.extras import (
     plan_write_secret,
 )
 from agent.guests.backup.files import read_firmware_state
+from agent.guests.backup.meters import meter_archiving, meter_reading, meter_vm_backup
 from agent.guests.backup.model import (
     DEFINITION_FILES,
     PARTIAL_SUFFIX,
@@ -37,7 +38,7 @@ from agent.guests.backup.model import (
     BackupKind,
     guest_backup_dir,
 )
-from agent.guests.backup.virtnbd import run_and_print_warnings
+from agent.guests.backup.virtnbd import run_backup_tool, run_restore_tool
 from agent.guests.containers.lxc import make_restored_config
 from agent.guests.containers.model import CONFIG_FILE, ContainerMetadata
 from agent.guests.containers.model import container_dir as container_folder
@@ -57,8 +58,11 @@ QEMU_USER = "libvirt-qemu"
 # Used instead of a disk's format when the backup has a qcow2 image, or the LZ4 frames of 0.1.0.
 QCOW2_IMAGE_FORMAT, LEGACY_LZ4_FORMAT = "image", "pieces"
 ROOTFS_ARCHIVE = "root.tar.zst"
-# The cluster must know a restored guest before the next command, which may add it to HA.
-SYNC_DEFINITIONS_COMMAND = Command(("systemctl", "start", "slipway-guests.service"), may_fail=True)
+# The cluster must know a restored guest before the next command, which may add it to HA. The unit
+# keeps two synchronizations from running at once. A published guest is not undone.
+SYNC_DEFINITIONS_COMMAND = Command(
+    ("systemctl", "start", "slipway-guests.service"), may_fail=True, final=True
+)
 # Owners are saved as the node's numeric ids. Capabilities and ACLs are saved too.
 TAR_OPTIONS = ("--numeric-owner", "--xattrs", "--xattrs-include=*", "--acls", "--zstd", "--sparse")
 # Programs create their sockets again.
@@ -89,7 +93,8 @@ def plan_vm_backup(
         command("fallocate", "--dig-holes", get_virtnbdbackup_file_path(partial, disk))
         for disk in raw
     )
-    scratch = ("--scratchdir", SCRATCH_DIR, "--socketfile", SCRATCH_DIR / f"{guest}.socket")
+    socket, disks = SCRATCH_DIR / f"{guest}.socket", tuple(disks)
+    scratch = ("--scratchdir", SCRATCH_DIR, "--socketfile", socket)
     copy = command("virtnbdbackup", "--domain", guest, *options, *scratch, "--output", partial)
     saved = tuple(
         require_output(
@@ -105,7 +110,10 @@ def plan_vm_backup(
         command("install", "--directory", "--owner", QEMU_USER, "--mode=0700", SCRATCH_DIR),
         *begin,
         *(plan_save_non_disk_data(extras, partial) if extras else ()),
-        replace(copy, guard=functools.partial(run_and_print_warnings, guest)),
+        replace(
+            meter_vm_backup(copy, guest, disks, partial),
+            guard=functools.partial(run_backup_tool, guest, socket),
+        ),
         # Not every file system can punch holes.
         *(replace(each, may_fail=True) for each in thin),
         _flush(end),
@@ -142,7 +150,11 @@ def plan_offline_vm_backup(
         plan_write_secret(partial / DEFINITION_FILES["vm"], xml.encode()),
         *(plan_save_non_disk_data(extras, partial) if extras else ()),
         *(
-            command(*read, "-f", form, path, disk_image_path(partial, disk))
+            meter_reading(
+                command(*read, "-f", form, path, disk_image_path(partial, disk)),
+                f"backing up {guest}: {disk}",
+                Path(path),
+            )
             for disk, (form, path) in disks.items()
         ),
         *(
@@ -183,6 +195,7 @@ def plan_container_backup(
     source = copy if live else seen.name
     own = container_folder(copy)
     files = ("--file", Path(partial, ROOTFS_ARCHIVE), "--directory", volumes.path(source), ".")
+    archive = command("tar", "--create", *TAR_OPTIONS, TAR_IGNORE_SOCKETS, *files)
     cloning = volumes.linked_clone(seen.name, copy, seen.record.disk_bytes) if live else ()
     return (
         *begin,
@@ -194,9 +207,8 @@ def plan_container_backup(
         destructive_command(*delete_tree_argv(own), proofs=()),
         *map(_always_undo, (plan_create_directory(own), *cloning)),
         *volumes.open(source),
-        replace(
-            command("tar", "--create", *TAR_OPTIONS, TAR_IGNORE_SOCKETS, *files),
-            warnings=EVERY_LINE,
+        meter_archiving(
+            replace(archive, warnings=EVERY_LINE), f"backing up {seen.name}", volumes.path(source)
         ),
         *volumes.close(source),
         *(volumes.remove(copy, (), ()) if live else ()),
@@ -324,6 +336,7 @@ def _restore_disk(
     The conversion drops zeros, which would otherwise fill the storage.
     """
     data, whole = get_virtnbdbackup_file_path(backup.path, target), folder / f"{disk.name}.complete"
+    text = f"restoring {backup.guest}: {target}"
     if form == QCOW2_IMAGE_FORMAT:
         data, form = disk_image_path(backup.path, target), "qcow2"
     elif form == LEGACY_LZ4_FORMAT:
@@ -337,9 +350,13 @@ def _restore_disk(
         yield plan_create_with_undo(
             "virsh", *create, undo=("virsh", "vol-delete", "--pool", volume.pool, volume.name)
         )
-        yield command("qemu-img", "convert", "-n", "-f", form, "-O", RAW, data, disk)
+        yield meter_reading(
+            command("qemu-img", "convert", "-n", "-f", form, "-O", RAW, data, disk), text, data
+        )
         return
-    yield command("qemu-img", "convert", "-f", form, "-O", "qcow2", data, whole)
+    yield meter_reading(
+        command("qemu-img", "convert", "-f", form, "-O", "qcow2", data, whole), text, data
+    )
     yield plan_create_with_undo("ln", whole, disk, undo=("rm", disk))
 
 
@@ -353,7 +370,8 @@ def _restore_stream(guest: str, data: Path, folder: Path) -> Iterator[Command]:
     yield plan_create_directory(given)
     yield command("ln", "--symbolic", data, given / data.name)
     yield plan_write_file(given / DEFINITION_FILES["vm"], "<domain/>")
-    yield replace(unpack_stream, guard=functools.partial(run_and_print_warnings, guest))
+    metered = meter_reading(unpack_stream, f"unpacking {guest}: {data.name}", data)
+    yield replace(metered, guard=functools.partial(run_restore_tool, guest, folder))
 
 
 def restored_disk_path(
@@ -371,13 +389,17 @@ def plan_container_restore(
     The default for `configuration` is the safe part of the saved configuration.
     """
     name, folder = backup.guest, container_folder(backup.guest)
+    archive = backup.path / ROOTFS_ARCHIVE
     if not configuration:
         text = (backup.path / CONFIG_FILE).read_text()
         configuration, _ = make_restored_config(text, name, volumes.rootfs(name))
     return (
         *plan_container_dir(name, record, volumes),
         *volumes.create(name, record.disk_bytes),
-        *unpack(backup.path / ROOTFS_ARCHIVE, volumes.path(name)),
+        *(
+            meter_reading(step, f"restoring {name}", archive, "zstd")
+            for step in unpack(archive, volumes.path(name))
+        ),
         *volumes.limit(name, record.disk_bytes),
         *volumes.close(name),
         plan_write_file(folder / CONFIG_FILE, configuration),

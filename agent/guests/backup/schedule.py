@@ -17,7 +17,7 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.store import registry
 from agent.cluster.store.backend import RecordStore
 from agent.core.command_plan import Command, command, plan_write_file, run_plan
-from agent.core.errors import SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.core.template import render
 from agent.guests.definitions.model import check_name
@@ -76,12 +76,20 @@ def check_calendar(calendar: str) -> None:
     """Raise SlipwayError unless the calendar expression is valid and occurs in the future."""
     hint = 'write "daily" or "Mon..Fri 22:30"'
     if not calendar.isprintable():
-        raise SlipwayError(f"invalid calendar expression: {calendar!r}", hint=hint)
+        raise SlipwayError(
+            f"invalid calendar expression: {calendar!r}", hint=hint, code=ErrorCode.INVALID
+        )
     result = run(["systemd-analyze", "calendar", "--", calendar], check=False)
     if result.status != 0:
-        raise SlipwayError(f"invalid calendar expression: {calendar!r}", hint=hint)
+        raise SlipwayError(
+            f"invalid calendar expression: {calendar!r}", hint=hint, code=ErrorCode.INVALID
+        )
     if "Next elapse: never" in result.stdout:
-        raise SlipwayError(f"the schedule would never run: {calendar!r} is in the past", hint=hint)
+        raise SlipwayError(
+            f"the schedule would never run: {calendar!r} is in the past",
+            hint=hint,
+            code=ErrorCode.INVALID,
+        )
 
 
 def plan_add_schedule(
@@ -119,7 +127,9 @@ def render_units(name: str, made: BackupSchedule, *, shared: bool) -> dict[str, 
     place = made.place
     if not SAFE_TARGET_PATTERN.fullmatch(place):
         raise SlipwayError(
-            "a schedule's target may contain only letters, digits and . _ / : + -", where=place
+            "a schedule's target may contain only letters, digits and . _ / : + -",
+            where=place,
+            code=ErrorCode.INVALID,
         )
     words = [*(check_name(guest) for guest in made.guests)] or ["--all"]
     words += [CLUSTER_SCHEDULE_OPTION] if shared else []
@@ -214,7 +224,11 @@ def plan_remove_schedule(name: str) -> tuple[Command, ...]:
     """
     unit = unit_name(name)
     if not has_units(name):
-        raise SlipwayError(f"there is no schedule {name}", hint="see: systemctl list-timers")
+        raise SlipwayError(
+            f"there is no schedule {name}",
+            hint="see: systemctl list-timers",
+            code=ErrorCode.NOT_FOUND,
+        )
     return (
         command("systemctl", "disable", "--now", f"{unit}.timer"),
         # Without its unit file, a running service would be killed and could not clean up.
@@ -227,5 +241,7 @@ def plan_remove_schedule(name: str) -> tuple[Command, ...]:
 def unit_name(name: str) -> str:
     """Return the name of the schedule's units, without a suffix. Raises SlipwayError."""
     if not NAME_PATTERN.fullmatch(name):
-        raise SlipwayError(f"invalid schedule name: {name!r}", hint="use a-z, 0-9 and -")
+        raise SlipwayError(
+            f"invalid schedule name: {name!r}", hint="use a-z, 0-9 and -", code=ErrorCode.INVALID
+        )
     return f"slipway-backup-{name}"

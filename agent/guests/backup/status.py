@@ -11,7 +11,7 @@ from pathlib import Path
 from agent.core.errors import SlipwayError
 from agent.core.model import Model
 from agent.core.process import run
-from agent.guests.backup import failures, operations, schedule
+from agent.guests.backup import executor, failures, schedule
 from agent.guests.backup.model import TIME_FORMAT, Backup, BackupKind, list_all_backups
 from agent.guests.backup.schedule import BackupSchedule
 from agent.guests.definitions.model import JSON_GUEST_KINDS, JsonGuestKind
@@ -54,12 +54,12 @@ class BackupStatus(Model):
 
 
 def read_backup_status() -> BackupStatus:
-    own, known = operations.list_guests_to_back_up(), schedule.list_local_schedules()
+    own, known = executor.list_guests_to_back_up(), schedule.list_local_schedules()
     found: dict[str, tuple[Backup, ...]] = {}
     errors: dict[str, str] = {}
     for place in {each.place for each in known.values()} if own else ():
         try:
-            found[place] = list_all_backups(Path(operations.resolve_backup_target(place)))
+            found[place] = list_all_backups(Path(executor.resolve_backup_target(place)))
         except (SlipwayError, OSError) as error:
             errors[place] = str(error)
     pauses = {name: _pause(each.calendar) for name, each in known.items()}

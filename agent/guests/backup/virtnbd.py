@@ -1,10 +1,17 @@
-"""The warnings of virtnbdbackup and virtnbdrestore, which exit with status 0 in spite of them."""
+"""Runs virtnbdbackup and virtnbdrestore: reports their warnings, and cleans up after them."""
 
 from __future__ import annotations
 
+import os
 import re
+import signal
 from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
 
+from agent.core.cancellation import uninterruptible
+from agent.core.errors import SlipwayError
+from agent.core.process import run
 from agent.core.progress import warn
 
 WARNING_PATTERN = re.compile(r"WARNING \S+ \S+ - (?P<function>\S+) \[[^]]*\]: (?P<text>.*)")
@@ -23,8 +30,46 @@ WARNING_CONSEQUENCES = {
 }
 
 
-def run_and_print_warnings(guest: str, call: Callable[[], object]) -> object:
-    """Run one of the tools and print its warnings. This is a `Command.guard`."""
+def run_backup_tool(guest: str, socket: Path, call: Callable[[], object]) -> object:
+    """Run virtnbdbackup, whose socket is given. This is a `Command.guard`.
+
+    When it is interrupted, it may leave the backup job running and the file systems frozen. For a
+    stopped VM it leaves qemu-nbd running, whose lock on the disk keeps the VM from starting.
+    """
+    try:
+        return _run_and_report_warnings(guest, call)
+    except KeyboardInterrupt:
+        with uninterruptible():
+            _stop_nbd_servers(f"{socket}.")
+            with suppress(SlipwayError):
+                if str(socket) in run(["virsh", "backup-dumpxml", guest], check=False).stdout:
+                    run(["virsh", "domjobabort", guest], check=False)
+                run(["virsh", "domfsthaw", guest], check=False)
+            for path in socket.parent.glob(f"{socket.name}.*"):
+                path.unlink(missing_ok=True)
+        raise
+
+
+def run_restore_tool(guest: str, folder: Path, call: Callable[[], object]) -> object:
+    """Run virtnbdrestore, which writes into `folder`. This is a `Command.guard`."""
+    try:
+        return _run_and_report_warnings(guest, call)
+    except KeyboardInterrupt:
+        _stop_nbd_servers(f"{folder}/")
+        raise
+
+
+def _stop_nbd_servers(prefix: str) -> None:
+    """Stop each qemu-nbd that has an argument with this prefix. They are no descendants of ours."""
+    for path in Path("/proc").glob("[0-9]*/cmdline"):
+        with suppress(OSError):
+            program, *words = os.fsdecode(path.read_bytes()).split("\0")
+            if Path(program).name == "qemu-nbd" and any(x.startswith(prefix) for x in words):
+                os.kill(int(path.parent.name), signal.SIGTERM)
+
+
+def _run_and_report_warnings(guest: str, call: Callable[[], object]) -> object:
+    """Report the tool's warnings, in spite of which it exits with status 0."""
     result = call()
     for match in WARNING_PATTERN.finditer(getattr(result, "stderr", "")):
         if not match["text"].startswith(EXPECTED_WARNINGS):

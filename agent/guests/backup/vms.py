@@ -8,7 +8,7 @@ from pathlib import Path
 from uuid import uuid4
 
 from agent.core.command_plan import Command
-from agent.core.errors import SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.progress import warn
 from agent.guest_model import firmware, restore
 from agent.guest_model.parts import DeviceKind, DeviceSource
@@ -49,7 +49,11 @@ def plan_backup(name: str, place: Path, time: str) -> tuple[Command, ...]:
 
     def unless_started(call: Callable[[], object]) -> object:
         if local_guests.read_vm_start_marker(name, paths.values()) != before:
-            raise SlipwayError(f"{name} has started during the backup", hint="run the backup again")
+            raise SlipwayError(
+                f"{name} has started during the backup",
+                hint="run the backup again",
+                code=ErrorCode.CONFLICT,
+            )
         return call()
 
     *commands, end = plan.plan_offline_vm_backup(place, name, time, xml, disks, extras=extras)
@@ -66,7 +70,7 @@ def _find_media(vm: Vm) -> Iterator[tuple[str, Path]]:
 
 
 def plan_restore(
-    backup: Backup, name: str, images: Path, files: Path, pool: str = "", *, show: bool
+    backup: Backup, name: str, images: Path, files: Path, pool: str = "", *, dry_run: bool = False
 ) -> tuple[Command, ...]:
     """Plan a restore, and warn about what the restored VM will lack. Raises SlipwayError.
 
@@ -74,7 +78,7 @@ def plan_restore(
         images: The directory for the disks.
         files: The directory for the VM's other files.
         pool: If given, the disks become volumes of this pool.
-        show: The plan will be printed, so it must contain no passwords.
+        dry_run: The plan will be shown, so it must contain no passwords.
     """
     running, stored = backup_files.read_definitions(backup.path)
     disks = _find_disks(backup, running)
@@ -99,7 +103,9 @@ def plan_restore(
             copies[new], boot_files[role] = saved, new
     if taken := [str(path) for path in (*places.values(), *copies) if path.exists()]:
         raise SlipwayError(
-            f"these files already exist: {', '.join(taken)}", hint="move or rename them"
+            f"these files already exist: {', '.join(taken)}",
+            hint="move or rename them",
+            code=ErrorCode.CONFLICT,
         )
     vm, omitted = definition.make_restored_definition(
         stored, name, str(uuid4()), sources, boot_files
@@ -113,7 +119,7 @@ def plan_restore(
         notes.append("this backup has no console password, so the console is now local")
     for note in notes:
         warn(f"{name}: {note}")
-    xml = (restore.mask_passwords(vm) if show else vm).xml
+    xml = (restore.mask_passwords(vm) if dry_run else vm).xml
     # A copy beside the original must not start with the node.
     autostart = stored.name == name and (backup.path / backup_files.AUTOSTART_MARKER).exists()
     return plan.plan_vm_restore(
@@ -158,6 +164,7 @@ def _check_identity(vm: Vm, name: str) -> None:
             raise SlipwayError(
                 f"the VM {other.name} has the same UUID or the same file of UEFI variables",
                 hint="restore under another name with --as",
+                code=ErrorCode.CONFLICT,
             )
 
 

@@ -10,6 +10,7 @@ from agent.__main__ import main, make_parser
 from agent.commands.storage import parse_storage_options
 from agent.core.errors import SlipwayError
 from agent.node.storage import Directory, StorageKind, Zfs
+from agent.storages.management import operations
 from agent.storages.model import (
     KINDS,
     Gluster,
@@ -69,3 +70,10 @@ def test_help_tells_what_each_option_is(kind: str, capsys: pytest.CaptureFixture
     said = " ".join(capsys.readouterr().out.split())
     for field in list_storage_fields(kind).values():
         assert field.description and " ".join(field.description.split()) in said
+
+
+def test_a_secret_reaches_the_other_node_but_no_log():
+    add, storage = operations.register_storage, Smb(server="nas", share="a", username="node")
+    request = operations.AddStorageRequest(name="a", storage=storage, secret="hunter22")
+    assert add.parse_request(request.model_dump(mode="json")) == request
+    assert "hunter22" not in add.describe(request) + repr(request)

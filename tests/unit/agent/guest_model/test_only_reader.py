@@ -11,10 +11,10 @@ XML_READERS = {
         "cluster/floating_ip.py",
         "guests/backup/local_guests.py",
         "guests/ha/query.py",
-        "guests/disaster_recovery.py",
+        "guests/backup/disaster_recovery.py",
         "health/fail_counts.py",
     },
-    "pools and volumes": {"guests/backup/operations.py", "node/hypervisor.py"},
+    "pools and volumes": {"guests/backup/executor.py", "node/hypervisor.py"},
     "a CPU baseline": {"guests/migration/cpu_model.py"},
 }
 PARSERS = {"fromstring", "XML", "iterparse", "XMLParser", "ParserCreate", "parseString"}

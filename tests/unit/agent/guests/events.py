@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
-from agent.guests.backup import operations as backup
+from agent.guests.backup import executor as backup
 from agent.guests.definitions.model import parse_claims
 from agent.guests.definitions.replication_records import (
     REPLICATION_JOBS,
@@ -157,7 +157,7 @@ def backup_run(world: Years, name: str, guest: str) -> None:
     if guest in {*world.nodes[name].definitions, *world.nodes[name].active}:
         with world.on(name) as node:
             lock = world.place / "lock"
-            failed = backup.run_backups([guest[3:]], world.place, KEEP, show=False, lock=lock)
+            failed = backup.back_up_guests([guest[3:]], world.place, KEEP, lock=lock)
         if not failed:
             world.saved.setdefault(guest, []).append(node.pool[disk(guest)].text)
 

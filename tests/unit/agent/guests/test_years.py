@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.guests.backup import operations as backup
+from agent.guests.backup import executor as backup
 from agent.guests.backup.model import TIME_FORMAT
 from agent.guests.definitions import plan as definitions
 from agent.guests.definitions import start_guard

@@ -27,7 +27,7 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import process
 from agent.core.errors import SlipwayError
-from agent.guests.backup import operations as backup
+from agent.guests.backup import executor as backup
 from agent.guests.containers import query as containers
 from agent.guests.definitions import query, start_guard
 from agent.guests.definitions.model import (

@@ -12,8 +12,9 @@ import libvirt
 import pytest
 from pydantic import TypeAdapter
 
-from agent.core.command_plan import command, run_or_print_plan
+from agent.core.command_plan import command
 from agent.core.errors import SlipwayError
+from agent.core.operation import apply_plan
 from agent.core.process import ProcessResult, run
 from agent.node.storage import MOUNTS, Directory, Zfs, pool_xml
 from agent.storages import plan, reachability, registry, thin
@@ -289,10 +290,10 @@ def test_a_thin_pool_gives_its_mount_up(tmp_path: Path) -> None:
         install("systemctl")
         unit = mount_unit_name(MOUNTS / "thin")
         (UNITS / unit).write_text("[Mount]\n[Install]\nWantedBy=local-fs.target\n")
-        run_or_print_plan(
+        apply_plan(
             [command("systemctl", "daemon-reload"), command("systemctl", "enable", "--now", unit)]
         )
-        run_or_print_plan(plan.plan_disconnect("thin", STORAGES["thin"], PoolState(mounted=True)))
+        apply_plan(plan.plan_disconnect("thin", STORAGES["thin"], PoolState(mounted=True)))
         assert list(ACTIVE.iterdir()) == [] and not list(UNITS.rglob(f"*{unit}"))
 
 

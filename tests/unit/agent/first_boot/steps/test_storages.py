@@ -11,10 +11,11 @@ from agent.__main__ import main
 from agent.cluster import local_daemons
 from agent.core.command_plan import Command
 from agent.core.errors import CommandFailed, OperatorRequiredError
+from agent.core.operation import Plan
 from agent.first_boot.steps.storages import RETRY_UNIT, NetworkStorageStep
 from agent.node import hypervisor
 from agent.node.systemd import Systemd
-from agent.storages import operations, reachability, registry
+from agent.storages import connection, reachability, registry
 from agent.storages.model import Nfs
 
 NAS = Nfs(server="192.0.2.9", export="/guests")
@@ -41,20 +42,21 @@ class Node:
         monkeypatch.setattr(hypervisor, "read_pool_states", lambda: dict(self.active))
         monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: tuple(self.guests))
         monkeypatch.setattr(reachability, "_answers", lambda _host, _port: self.answers)
-        monkeypatch.setattr(operations, "run_or_print_plan", self.execute)
+        monkeypatch.setattr(connection, "apply_plan", self.execute)
         for name in ("load", "save", "delete_storage_config"):
             inside = partial(getattr(registry, name), folder=folder)
             monkeypatch.setattr(registry, name, inside)
         registry.save("nas", NAS, "")
         self.step = NetworkStorageStep(self.systemd)
 
-    def execute(self, commands: list[Command], *, explain: bool = False) -> None:
+    def execute(self, commands: list[Command], *, dry_run: bool = False) -> Plan:
         for command in commands:
             self.ran.append(" ".join(command.argv))
             if command.argv[:2] == ("virsh", "pool-start"):
                 if self.fails:
                     raise CommandFailed(command.argv, 1, "access denied by server")
                 self.active[command.argv[2]] = True
+        return Plan()
 
 
 @pytest.fixture
@@ -71,9 +73,9 @@ def test_ready_without_the_server(node: Node) -> None:
 
 
 def test_taken_into_use_when_the_server_is_back(node: Node) -> None:
-    assert set(operations.connect_all()) == {"nas"}
+    assert set(connection.connect_all()) == {"nas"}
     node.answers = True
-    assert operations.connect_all() == {}
+    assert connection.connect_all() == {}
     assert "virsh pool-start nas" in node.ran
     assert [line for line in node.ran if line.startswith("virsh start")] == ["virsh start a"]
     assert node.step.prove() == ""

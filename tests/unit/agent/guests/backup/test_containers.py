@@ -12,7 +12,7 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.guests.backup import model, operations
+from agent.guests.backup import executor, model
 from agent.guests.containers import lxc, query
 from agent.guests.containers.model import (
     LXC_DIR,
@@ -139,10 +139,10 @@ def test_a_lost_container_comes_back_with_all_that_belongs_to_its_files(
 ) -> None:
     before = files(mail)
     configuration, record = ((LXC_DIR / "mail" / n).read_text() for n in ("config", "slipway.json"))
-    assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    assert executor.back_up_guests(["mail"], tmp_path, 1) == ()
     assert files(mail) == before and leftovers(disks) == []
     remove(disks)
-    operations.restore_guest("mail", tmp_path, None, "mail", show=False)
+    executor.restore_guest("mail", tmp_path, None, "mail")
     assert files(mail) == before
     assert (LXC_DIR / "mail/config").read_text() == configuration
     assert ContainerMetadata.model_validate_json((LXC_DIR / "mail/slipway.json").read_text()) == (
@@ -156,7 +156,7 @@ def test_a_container_comes_back_to_another_kind_of_storage(
 ) -> None:
     """It was on LVM; this node has its guests elsewhere."""
     before = files(mail)
-    assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    assert executor.back_up_guests(["mail"], tmp_path, 1) == ()
     remove(disks)
     (path,) = tmp_path.glob("container/mail/*/slipway.json")
     record = ContainerMetadata.model_validate_json(path.read_text())
@@ -164,7 +164,7 @@ def test_a_container_comes_back_to_another_kind_of_storage(
     path.write_text(record.model_copy(update={"storage": old}).model_dump_json())
     with config.PATH.open("a") as settings:
         settings.write(f'[data_pools.fast]\nkind = "directory"\npath = "{disks}"\n')
-    operations.restore_guest("mail", tmp_path, None, "mail", asked, show=False)
+    executor.restore_guest("mail", tmp_path, None, "mail", asked)
     assert files(mail) == before
     assert query.read_container("mail").record.storage == Directory(path=disks)
 
@@ -177,7 +177,7 @@ def test_what_an_interrupted_backup_left_goes(mail: Path, disks: Path, tmp_path:
     # Another node with a guest of this name writes to the same place now.
     other = place / f"{TIMES[0]}.another.partial"
     other.mkdir()
-    assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    assert executor.back_up_guests(["mail"], tmp_path, 1) == ()
     (made,) = set(place.iterdir()) - {other}
     assert made.name > TIMES[0] and not made.name.endswith(".partial")
     assert leftovers(disks) == []
@@ -192,7 +192,7 @@ def test_as_many_backups_stay_as_were_asked_for(
         for time in TIMES:
             (folder / time).mkdir(parents=True)
             shutil.copy(LXC_DIR / "mail/config", folder / time)
-    assert operations.run_backups(["mail"], tmp_path, keep, show=False) == ()
+    assert executor.back_up_guests(["mail"], tmp_path, keep) == ()
     kept = sorted(path.name for path in (tmp_path / "container/mail").iterdir())
     assert kept[:-1] == list(TIMES[3 - stay :]) and kept[-1] > TIMES[-1]
     for folder in others:
@@ -203,7 +203,7 @@ def test_a_failed_backup_removes_no_other(mail: Path, disks: Path, tmp_path: Pat
     folder = tmp_path / "container/mail"
     (folder / TIMES[0]).mkdir(parents=True)
     (LXC_DIR / "mail/config").unlink()
-    (problem, unknown) = operations.run_backups(["mail", "web"], tmp_path, 1, show=False)
+    (problem, unknown) = executor.back_up_guests(["mail", "web"], tmp_path, 1)
     assert problem.startswith("mail: ") and "config" in problem
     assert unknown == "web: there is no guest web"
     assert [path.name for path in folder.iterdir()] == [TIMES[0]]
@@ -211,19 +211,19 @@ def test_a_failed_backup_removes_no_other(mail: Path, disks: Path, tmp_path: Pat
 
 
 def test_nothing_is_restored_over_a_container(mail: Path, tmp_path: Path) -> None:
-    assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    assert executor.back_up_guests(["mail"], tmp_path, 1) == ()
     (mail / "letter").write_text("newer than the backup")
     before = files(mail)
     with pytest.raises(SlipwayError, match="a guest named mail already exists"):
-        operations.restore_guest("mail", tmp_path, None, "mail", show=False)
+        executor.restore_guest("mail", tmp_path, None, "mail")
     # A container that others made.
     (LXC_DIR / "mail/slipway.json").unlink()
     with pytest.raises(SlipwayError, match="the container's directory already exists"):
-        operations.restore_guest("mail", tmp_path, None, "mail", show=False)
+        executor.restore_guest("mail", tmp_path, None, "mail")
     # Only the disk is left, as where it was replicated to.
     shutil.rmtree(LXC_DIR / "mail")
     with pytest.raises(SlipwayError):
-        operations.restore_guest("mail", tmp_path, None, "mail", show=False)
+        executor.restore_guest("mail", tmp_path, None, "mail")
     assert files(mail) == before
     assert not (LXC_DIR / "mail").exists()
 
@@ -232,7 +232,7 @@ def test_a_backup_that_others_changed_makes_nobody_root(
     mail: Path, disks: Path, tmp_path: Path
 ) -> None:
     """Whoever can write to the share may choose what is in the container, and nothing else."""
-    assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    assert executor.back_up_guests(["mail"], tmp_path, 1) == ()
     remove(disks)
     (backup,) = tmp_path.glob("container/mail/*")
     forged = tmp_path / "forged"
@@ -248,7 +248,7 @@ def test_a_backup_that_others_changed_makes_nobody_root(
     (backup / "config").write_text("\n".join([text, hook, root, *more, "lxc.net.2.type = phys"]))
     record = (backup / "slipway.json").read_text()
     (backup / "slipway.json").write_text(record.replace(str(disks), "/etc"))
-    operations.restore_guest("mail", tmp_path, None, "mail", show=False)
+    executor.restore_guest("mail", tmp_path, None, "mail")
     made = (LXC_DIR / "mail/config").read_text()
     assert hook not in made and root not in made and "phys" not in made
     assert all(line in made for line in more)
@@ -257,24 +257,28 @@ def test_a_backup_that_others_changed_makes_nobody_root(
 
 
 def test_a_container_keeps_its_name(mail: Path, tmp_path: Path) -> None:
-    assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    assert executor.back_up_guests(["mail"], tmp_path, 1) == ()
     with pytest.raises(SlipwayError, match="--as is not supported for containers"):
-        operations.restore_guest("mail", tmp_path, None, "post", show=False)
+        executor.restore_guest("mail", tmp_path, None, "post")
 
 
 def test_what_would_be_done_is_only_told(
     mail: Path, disks: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """In a cluster the others are told of the guest that has come back."""
-    assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    assert executor.back_up_guests(["mail"], tmp_path, 1) == ()
     before = sorted(tmp_path.rglob("*"))
-    assert operations.run_backups(["mail"], tmp_path, 0, show=True) == ()
-    assert "tar --create" in capsys.readouterr().out and sorted(tmp_path.rglob("*")) == before
+    planned, failed = executor.plan_backups(["mail"], tmp_path, 0)
+    assert failed == () and "tar --create" in "".join(planned.commands)
+    assert sorted(tmp_path.rglob("*")) == before
     remove(disks)
     with pytest.MonkeyPatch.context() as patched:
-        patched.setattr(operations.local_guests, "list_used_names", dict)
-        patched.setattr(operations.local_daemons, "is_cluster_configured", lambda: True)
-        operations.restore_guest("mail", tmp_path, None, "mail", show=True)
+        patched.setattr(executor.local_guests, "list_used_names", dict)
+        patched.setattr(executor, "check_guest_limit", lambda _key: None)
+        patched.setattr(executor.local_daemons, "is_cluster_configured", lambda: True)
+        print(
+            *executor.restore_guest("mail", tmp_path, None, "mail", dry_run=True).commands, sep="\n"
+        )
     assert capsys.readouterr().out.endswith("\nsystemctl start slipway-guests.service || true\n")
     assert not mail.exists()
 
@@ -283,7 +287,7 @@ def test_a_backup_reads_only_the_backups_of_its_guest(mail, tmp_path, monkeypatc
     (tmp_path / "container/web" / TIMES[0]).mkdir(parents=True)
     read = []
     monkeypatch.setattr(model, "_owner", lambda _, folder: read.append(folder.parent.name) or "")
-    assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    assert executor.back_up_guests(["mail"], tmp_path, 1) == ()
     assert set(read) == {"mail"}
 
 
@@ -295,6 +299,6 @@ def test_every_line_that_a_restore_leaves_out_is_listed() -> None:
 def test_a_backup_names_the_mounts_that_it_lacks(mail, tmp_path, capsys) -> None:
     with (LXC_DIR / "mail/config").open("a") as configuration:
         configuration.write("lxc.mount.entry = /srv/spool var/mail none bind 0 0\n")
-    assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    assert executor.back_up_guests(["mail"], tmp_path, 1) == ()
     warning = "warning: mail: not in the backup: mount /var/mail (/srv/spool)\n"
     assert capsys.readouterr().err == warning

@@ -15,7 +15,7 @@ import pytest
 from agent.core import process
 from agent.core.errors import SlipwayError
 from agent.core.process import sh
-from agent.guests.backup import local_guests, operations
+from agent.guests.backup import executor, local_guests
 from tests.accidents.actions import CUTS, FAILURES, Incident
 
 XML = """<domain type='qemu'><name>web</name><uuid>1</uuid><devices>
@@ -48,7 +48,8 @@ class Node:
         monkeypatch.setattr(
             local_guests, "list_used_names", lambda: dict.fromkeys(self.machines, "vm")
         )
-        monkeypatch.setattr(operations, "_images", lambda: self.images)
+        monkeypatch.setattr(executor, "_images", lambda: self.images)
+        monkeypatch.setattr(executor, "check_guest_limit", lambda _key: None)
 
     def __getattr__(self, name):
         return getattr(sh, name)
@@ -100,7 +101,7 @@ class Node:
         return False
 
     def restore(self):
-        operations.restore_guest("web", self.place, None, "web", show=False)
+        executor.restore_guest("web", self.place, None, "web")
 
     def disks(self):
         """What they say, by their names."""

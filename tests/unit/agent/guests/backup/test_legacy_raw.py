@@ -11,7 +11,7 @@ import lz4.frame
 import pytest
 
 from agent.core.process import run
-from agent.guests.backup import legacy_raw, operations, plan
+from agent.guests.backup import executor, legacy_raw, plan
 from tests.places import DATA
 
 KIB, MIB = 1 << 10, 1 << 20
@@ -94,9 +94,12 @@ def test_who_restores_is_told_what_is_not_in_the_backup(
     (backup,) = tmp_path.glob("vm/old/*")
     raw = plan.get_virtnbdbackup_file_path(backup, "vdb")
     image(raw, MIB, {0: os.urandom(64 * KIB), second: b"then"})
-    monkeypatch.setattr(operations.local_guests, "list_used_names", dict)
-    monkeypatch.setattr(operations, "_pool", lambda _: (tmp_path, True))
-    operations.restore_guest("old", tmp_path, None, "old", "tank", show=True)
+    monkeypatch.setattr(executor.local_guests, "list_used_names", dict)
+    monkeypatch.setattr(executor, "_pool", lambda _: (tmp_path, True))
+    print(
+        *executor.restore_guest("old", tmp_path, None, "old", "tank", dry_run=True).commands,
+        sep="\n",
+    )
     said = capsys.readouterr()
     assert f"-m {legacy_raw.__name__} {raw} " in said.out
     assert f"vol-create-as tank old-vdb {MIB}B" in said.out

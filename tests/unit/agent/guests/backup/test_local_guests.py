@@ -14,7 +14,7 @@ from agent.cluster.pacemaker.corosync_conf import READER
 from agent.core import schema_version
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.guests.backup import local_guests, operations
+from agent.guests.backup import executor, local_guests
 from agent.guests.definitions.model import definition_copy_path
 from agent.node import config, hypervisor
 from agent.node.hypervisor import DomainDefinition
@@ -78,22 +78,24 @@ def test_names_of_other_members_guests_are_taken(monkeypatch: pytest.MonkeyPatch
 def test_a_new_backup_comes_after_the_guests_own_whatever_the_clock_says(tmp_path: Path) -> None:
     for guest, year in (("db", 2900), ("other", 2950)):
         (tmp_path / f"vm/{guest}/{year}0101T000000Z").mkdir(parents=True)
-    assert operations._plan("db", "vm", tmp_path)[-1].argv[-1].endswith("/vm/db/29000101T000001Z")
+    assert executor._plan("db", "vm", tmp_path)[-1].argv[-1].endswith("/vm/db/29000101T000001Z")
 
 
 def test_restored_disks_lie_where_the_nodes_own_do() -> None:
-    assert operations._images() == operations.POOL_PATH
+    assert executor._images() == executor.POOL_PATH
     config.PATH.write_text(SETTINGS.replace('"zfs"\ndataset = "tank"', '"directory"\npath = "/d"'))
-    assert operations._images() == Path("/d")
+    assert executor._images() == Path("/d")
 
 
 def test_what_is_no_name_or_of_a_later_version_is_refused(tmp_path: Path) -> None:
-    (problem,) = operations.run_backups(["../x"], tmp_path, 1, show=True)
+    (problem,) = executor.plan_backups(["../x"], tmp_path, 1)[1]
     assert "there is no guest" not in problem
     backup = tmp_path / "vm/old/20260101T000000Z"
     backup.mkdir(parents=True)
     with pytest.raises(SlipwayError, match=re.escape(problem.partition(": ")[2])):
-        operations.restore_guest("old", tmp_path, None, "../x", show=False)
+        executor.restore_guest("old", tmp_path, None, "../x")
     (backup / schema_version.KEY).write_text("2")
     with pytest.raises(SlipwayError, match="stored as version"):
-        operations.restore_guest("old", tmp_path, None, "old", show=True)
+        print(
+            *executor.restore_guest("old", tmp_path, None, "old", dry_run=True).commands, sep="\n"
+        )

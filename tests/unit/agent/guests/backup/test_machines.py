@@ -12,7 +12,7 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.guests.backup import definition, local_guests, operations, plan, vms
+from agent.guests.backup import definition, executor, local_guests, plan, vms
 from agent.guests.backup.model import list_all_backups
 from agent.guests.definitions.model import OwnershipClaim
 from agent.node import config
@@ -64,7 +64,7 @@ def lost(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
         define("web", DEVICES + DEVICE.format(device))
         kinds = set(re.findall("<disk type='([a-z]+)'", run(["virsh", "dumpxml", "web"]).stdout))
         assert kinds == set(definition.SUPPORTED_DISK_TYPES)
-        problems = operations.run_backups(["web"], place, 1, show=False)
+        problems = executor.back_up_guests(["web"], place, 1)
         run(["losetup", "--detach", device])
         assert problems == ()
         run(["virsh", "undefine", "web"])
@@ -101,7 +101,7 @@ def machines() -> list[str]:
 
 
 def test_a_lost_machine_comes_back_with_all_its_disks(lost: Path) -> None:
-    operations.restore_guest("web", lost, None, "web", show=False)
+    executor.restore_guest("web", lost, None, "web")
     assert machines() == ["web"]
     listed = run(["virsh", "domblklist", "web"]).stdout
     for target in DISKS:
@@ -114,7 +114,7 @@ def test_a_lost_machine_comes_back_with_all_its_disks(lost: Path) -> None:
 
 def test_disks_come_back_to_the_storage_that_is_asked_for(lost: Path) -> None:
     tank = DISKS["vdb"][1].parent
-    operations.restore_guest("web", lost, None, "web", "tank", show=False)
+    executor.restore_guest("web", lost, None, "web", "tank")
     listed = run(["virsh", "domblklist", "web"]).stdout
     for target in DISKS:
         disk = tank / f"web-{target}.qcow2"
@@ -127,8 +127,8 @@ def test_disks_come_back_to_the_storage_that_is_asked_for(lost: Path) -> None:
 def test_disks_come_back_as_volumes(lost: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The pool's volumes are files here, as the machine has no volume group; libvirt makes them."""
     tank = DISKS["vdb"][1].parent
-    monkeypatch.setattr(operations, "_pool", lambda _: (tank, True))
-    operations.restore_guest("web", lost, None, "web", "tank", show=False)
+    monkeypatch.setattr(executor, "_pool", lambda _: (tank, True))
+    executor.restore_guest("web", lost, None, "web", "tank")
     for target in DISKS:
         disk = tank / f"web-{target}"
         run(["qemu-img", "compare", "-f", "raw", "-F", "raw", disk, lost / target])
@@ -159,12 +159,12 @@ def test_a_machine_under_ha_that_is_off_is_backed_up_from_its_copy(
         "_claims",
         lambda: {"vm-db": OwnershipClaim(socket.gethostname(), ("1" * 64,))},
     )
-    assert "db" in operations.list_guests_to_back_up()
-    assert operations.run_backups(["db"], tmp_path, 1, show=False) == ()
+    assert "db" in executor.list_guests_to_back_up()
+    assert executor.back_up_guests(["db"], tmp_path, 1) == ()
     disk.unlink()
     raw.unlink()
     monkeypatch.setattr(local_guests, "_claims", dict)
-    operations.restore_guest("db", tmp_path, None, "db", show=False)
+    executor.restore_guest("db", tmp_path, None, "db")
     for target in ("vda", "vdb"):
         new = IMAGES / f"db-{target}.qcow2"
         run(["qemu-img", "compare", "-f", "qcow2", "-F", "raw", new, tmp_path / "db"])
@@ -177,13 +177,13 @@ def test_a_machine_under_ha_that_is_off_is_backed_up_from_its_copy(
 def test_a_machine_that_is_there_is_not_restored_over(lost: Path) -> None:
     define("web")
     with pytest.raises(SlipwayError, match="a guest named web already exists"):
-        operations.restore_guest("web", lost, None, "web", show=False)
+        executor.restore_guest("web", lost, None, "web")
     # Only its disk is left, under the name that a restored one would get.
     run(["virsh", "undefine", "web"])
     left = IMAGES / "web-vdb.qcow2"
     left.write_text("the only copy")
     with pytest.raises(SlipwayError, match="these files already exist: .*/web-vdb.qcow2"):
-        operations.restore_guest("web", lost, None, "web", show=False)
+        executor.restore_guest("web", lost, None, "web")
     assert left.read_text() == "the only copy"
     assert machines() == []
 
@@ -192,7 +192,7 @@ def test_a_disk_that_would_be_left_out_is_told(tmp_path: Path) -> None:
     far = """<disk type='network' device='disk'><driver name='qemu' type='raw'/>
     <source protocol='rbd' name='pool/web'/><target dev='vdd'/></disk>"""
     define("web", DEVICES + far)
-    (problem,) = operations.run_backups(["web"], tmp_path, 1, show=False)
+    (problem,) = executor.back_up_guests(["web"], tmp_path, 1)
     assert "the disk vdd cannot be backed up" in problem
     assert list(tmp_path.iterdir()) == []
 
@@ -200,7 +200,7 @@ def test_a_disk_that_would_be_left_out_is_told(tmp_path: Path) -> None:
 def test_a_failed_backup_leaves_nothing(tmp_path: Path) -> None:
     # Its disks are gone.
     define("web", DEVICES)
-    (problem,) = operations.run_backups(["web"], tmp_path, 1, show=False)
+    (problem,) = executor.back_up_guests(["web"], tmp_path, 1)
     assert problem.startswith("web: ") and "virtnbdbackup" in problem
     assert list((tmp_path / "vm/web").iterdir()) == []
 
@@ -215,11 +215,11 @@ def test_firmware_finds_its_variables_again(tmp_path: Path) -> None:
     raw = f"""<disk type='file' device='disk'><driver name='qemu' type='raw'/>
     <source file='{disk}'/><target dev='vda'/></disk>"""
     define("efi", raw, f"{LOADER}<nvram>{variables}</nvram>")
-    assert operations.run_backups(["efi"], tmp_path, 1, show=False) == ()
+    assert executor.back_up_guests(["efi"], tmp_path, 1) == ()
     run(["virsh", "undefine", "efi", "--nvram"])
     assert not variables.exists()
     disk.unlink()
-    operations.restore_guest("efi", tmp_path, None, "efi", show=False)
+    executor.restore_guest("efi", tmp_path, None, "efi")
     assert variables.read_text() == "boot this"
     run(["virsh", "undefine", "efi", "--nvram"])
     run(["umount", tmp_path])

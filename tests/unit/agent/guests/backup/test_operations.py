@@ -1,98 +1,114 @@
-"""Where backups are kept, and that a node makes one after the other."""
+"""Backups run on their guests' nodes, report bytes, and clean up when they are cancelled."""
 
 from __future__ import annotations
 
-import threading
-from collections.abc import Iterator
-from pathlib import Path
+import os
+import subprocess
 
 import pytest
 
-from agent.core.errors import SlipwayError
+from agent.core import progress
+from agent.core.caller import Caller, Role
+from agent.core.cancellation import Cancelled
+from agent.core.command_plan import command, run_plan
+from agent.core.errors import ErrorCode, SlipwayError, TransientError
+from agent.core.operation import Plan
 from agent.core.process import run
-from agent.guests.backup import operations
-from agent.guests.backup.model import BackupKind
-from agent.node import storage as kinds
-from agent.node.storage import Directory, LvmThin, Zfs
-from agent.storages import registry
-from agent.storages.model import Nfs, Smb
-from image.tryout.wait import wait_until
-from tests.unit.agent.own_node import own_folders, stand_in
+from agent.core.wait import poll_until
+from agent.guests.backup import executor, meters, operations, virtnbd
+from agent.guests.backup.operations import BackupRequest, create_backups
 
-
-def test_backups_wait_for_each_other(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
-    begun: list[str] = []
-    free = threading.Event()
-
-    def guests() -> dict[str, BackupKind]:
-        begun.append(threading.current_thread().name)
-        assert free.wait(30)
-        return {}
-
-    monkeypatch.setattr(operations, "list_guests_to_back_up", guests)
-
-    def back_up() -> None:
-        operations.run_backups([], tmp_path, 1, show=False, lock=tmp_path / "lock")
-
-    threads = [threading.Thread(target=back_up) for _ in range(2)]
-    for thread in threads:
-        thread.start()
-    said = "another backup is running"
-    wait_until(lambda: said in capsys.readouterr().err or None, 30, said, where="the second")
-    wait_until(lambda: begun or None, 30, "that the first begins", where="the first")
-    assert len(begun) == 1
-    free.set()
-    for thread in threads:
-        thread.join(30)
-    assert len(begun) == 2
+OWNERS = {"web": "node1", "db": "node2", "mail": "node3"}
 
 
 @pytest.fixture
-def mounts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
-    """Where the storages of a node are mounted: `there` is, and the others are not."""
-    with own_folders(tmp_path):
-        monkeypatch.setattr(kinds, "MOUNTS", tmp_path)
-        for name in ("there", "away"):
-            (tmp_path / name).mkdir()
-            registry.save(name, Nfs(server="192.0.2.9", export="/export"), "")
-        run(["mount", "--types", "tmpfs", "tmpfs", tmp_path / "there"])
-        yield tmp_path
+def backed_up(monkeypatch):
+    """The guests that were backed up, by node. This is node1, and node2 is down."""
+    done = {}
 
+    def call(_operation, request, node):
+        assert not request.forward and not request.cluster
+        if node == "node2":
+            raise TransientError("node2 does not respond")
+        done[node] = list(request.guests)
+        return Plan()
 
-def test_a_place_is_a_folder_or_a_storage_that_is_in_use(mounts: Path) -> None:
-    assert operations.resolve_backup_target(str(mounts)) == mounts
-    assert operations.resolve_backup_target("there") == mounts / "there/backup"
-    registry.save("plain", Directory(path=mounts / "plain"), "")
-    assert operations.resolve_backup_target("plain") == mounts / "plain/backup"
-    for word, problem in (
-        (f"{mounts}/missing", "directory does not exist"),
-        ("missing", "no storage missing"),
-        # Its folder is there, on the disk of the node, which a backup would fill.
-        ("away", "the storage is not mounted"),
-    ):
-        with pytest.raises(SlipwayError, match=problem):
-            operations.resolve_backup_target(word)
-
-
-def test_every_storage_with_files_takes_backups(mounts: Path) -> None:
-    for storage in (Smb(server="nas", share="x"), LvmThin(volume_group="x", thin_pool="y")):
-        registry.save("there", storage, "")
-        assert operations.resolve_backup_target("there") == mounts / "there/backup"
-    registry.save("there", Zfs(dataset="tank"), "")
-    with pytest.raises(SlipwayError, match="cannot hold backup files"):
-        operations.resolve_backup_target("there")
+    monkeypatch.setattr(operations, "locate_guest", OWNERS.get)
+    monkeypatch.setattr(operations, "local_node_name", lambda: "node1")
+    monkeypatch.setattr(operations, "current_caller", lambda: Caller("root", Role.ROOT))
+    monkeypatch.setattr(operations.router, "call", call)
+    monkeypatch.setattr(executor, "back_up_guests", lambda x, *_: done.update(node1=x) or ())
+    return done
 
 
 @pytest.mark.parametrize(
-    ("kind", "devices"),
-    [("dir", False), ("fs", False), ("netfs", False), ("zfs", True), ("logical", True)],
+    ("values", "node"),
+    [
+        ({"guests": ("db",)}, "node2"),
+        ({"guests": ("db", "mail")}, ""),
+        ({"guests": ("db",), "here": True}, ""),
+        ({"guests": ("db",), "cluster": True}, ""),
+        ({"all": True}, ""),
+    ],
 )
-def test_pools_that_disks_are_restored_to(tmp_path: Path, kind: str, devices: bool) -> None:
-    pool = "<pool type='$2'><target><path>/place</path></target></pool>"
-    with own_folders(tmp_path):
-        stand_in("virsh", f'[ "$1" = pool-dumpxml ] && echo "{pool}"')
-        assert operations._pool(kind) == (Path("/place"), devices)
-        with pytest.raises(SlipwayError, match="to a pool of type iscsi"):
-            operations._pool("iscsi")
+def test_a_backup_is_forwarded_if_one_other_node_has_all_the_work(backed_up, values, node):
+    assert create_backups.locate(BackupRequest(target="nas", **values)) == node
+
+
+def test_a_failed_node_does_not_stop_the_others(backed_up, tmp_path):
+    with pytest.raises(SlipwayError, match=r"on node2 \(db\): node2 does not respond"):
+        create_backups(BackupRequest(target=str(tmp_path), guests=tuple(OWNERS)))
+    assert backed_up == {"node1": ["web"], "node3": ["mail"]}
+
+
+def test_a_schedule_never_forwards(backed_up, tmp_path, monkeypatch):
+    monkeypatch.setattr(operations, "current_caller", lambda: Caller("", Role.ROOT))
+    request = BackupRequest(target=str(tmp_path), guests=("mail",))
+    assert create_backups.locate(request) == ""
+    create_backups(request)
+    assert backed_up == {"node1": ["mail"]}
+
+
+def test_an_unknown_storage_is_not_found():
+    with pytest.raises(SlipwayError, match="--node") as caught:
+        operations.list_target_backups(operations.TargetRequest(target="missing"))
+    assert caught.value.code == ErrorCode.NOT_FOUND
+
+
+def test_a_program_reports_what_it_has_read(tmp_path, monkeypatch):
+    source, fifo, size, seen = tmp_path / "disk", tmp_path / "fifo", 8 << 20, []
+    source.write_bytes(os.urandom(size))
+    os.mkfifo(fifo)
+    pipe = os.open(fifo, os.O_RDWR | os.O_NONBLOCK)
+
+    def listen(message):
+        seen.append(message)
+        # dd waits for its output to be read.
+        os.read(pipe, 1 << 16)
+
+    monkeypatch.setattr(progress, "METER_SECONDS", 0.01)
+    copy = command("dd", f"if={source}", f"of={fifo}", "bs=64K", "count=8")
+    with progress.listening(listen):
+        run_plan([meters.meter_reading(copy, "copying", source)])
+    assert {each.total for each in seen} == {size}
+    assert 0 < seen[0].done < seen[-1].done < size
+
+
+def test_a_cancelled_backup_leaves_no_job_frozen_file_system_or_disk_lock(tmp_path):
+    disk, socket, log = tmp_path / "disk.qcow2", tmp_path / "web.socket", tmp_path / "log"
+    run(["qemu-img", "create", "-f", "qcow2", disk, "1M"])
+
+    def start_and_cancel():
+        serve = ["qemu-nbd", "--fork", "--persistent", "-k", f"{socket}.vda", disk]
+        subprocess.run(serve, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        raise Cancelled
+
+    virsh = tmp_path / "virsh"
+    virsh.write_text(f'#!/bin/sh\necho "$1" >>{log}\necho "<server socket=\'{socket}\'/>"\n')
+    virsh.chmod(0o755)
+    with pytest.MonkeyPatch.context() as patch, pytest.raises(Cancelled):
+        patch.setattr(virtnbd, "run", lambda argv, **options: run([virsh, *argv[1:]], **options))
+        virtnbd.run_backup_tool("web", socket, start_and_cancel)
+    assert log.read_text().split() == ["backup-dumpxml", "domjobabort", "domfsthaw"]
+    assert poll_until(bool, lambda: run(["qemu-img", "check", disk], check=False).status == 0, 10)
+    assert not list(tmp_path.glob("web.socket*"))

@@ -16,7 +16,7 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.core.command_plan import run_plan
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.guests.backup import operations, schedule, status
+from agent.guests.backup import executor, schedule, status
 from agent.guests.backup.schedule import BackupSchedule
 from agent.overview.model import NodeReport, ReportSection
 from agent.overview.problems.node import evaluate_node
@@ -72,10 +72,10 @@ def test_a_backup_that_fails_is_a_problem_until_one_works(
         return [each.what for each in evaluate_node("node1", answer, "") if each.level == "danger"]
 
     def back_up(*words: str, failed: tuple[str, ...] = ()) -> None:
-        monkeypatch.setattr(operations, "run_backups", lambda *_words, **_options: failed)
+        monkeypatch.setattr(executor, "back_up_guests", lambda *_words, **_options: failed)
         main(["backup", "run", *words])
 
-    monkeypatch.setattr(operations, "list_guests_to_back_up", lambda: {"web": "vm", "db": "vm"})
+    monkeypatch.setattr(executor, "list_guests_to_back_up", lambda: {"web": "vm", "db": "vm"})
     place = tmp_path / "nas"
     run_plan(schedule.plan_add_schedule("nightly", (), str(place), 7, "daily"))
     back_up("--all", "--to", "/mistyped")

@@ -15,7 +15,7 @@ from agent.__main__ import main
 from agent.core.command_plan import run_plan
 from agent.core.errors import CommandFailed
 from agent.core.process import run
-from agent.guests.backup import operations, plan
+from agent.guests.backup import executor, plan
 from agent.guests.containers import lxc, query, rootfs
 from agent.guests.containers.model import LXC_DIR, ContainerMetadata
 from agent.guests.containers.plan import plan_create
@@ -66,9 +66,9 @@ def remove_containers(disks):
 def test_backup_and_restore_preserve_a_tree(root, tmp_path, capsys, seed):
     draw_tree(root, seed)
     before = describe_tree(root)
-    assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
+    assert executor.back_up_guests(["mail"], tmp_path, 1) == ()
     remove_containers(root.parent)
-    operations.restore_guest("mail", tmp_path, None, "mail", show=False)
+    executor.restore_guest("mail", tmp_path, None, "mail")
     assert describe_tree(root) == before
     # A backup of another test may hold the node's backup lock.
     assert [line for line in capsys.readouterr().err.splitlines() if "waiting" not in line] == []
@@ -145,7 +145,7 @@ def test_backup_and_clone_name_the_subvolumes_that_they_lack(root, tmp_path, cap
     os.chown(root, FIRST_ID, FIRST_ID)
     run(["btrfs", "subvolume", "create", root / "machines"])
     try:
-        assert operations.run_backups(["mail"], tmp_path, 1, show=False) == ()
+        assert executor.back_up_guests(["mail"], tmp_path, 1) == ()
         assert main(["container", "clone", "mail", "post"]) == 0
     finally:
         run(["btrfs", "subvolume", "delete", root / "machines"])

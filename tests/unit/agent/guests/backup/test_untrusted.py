@@ -12,7 +12,7 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.guests.backup import files, operations
+from agent.guests.backup import executor, files
 from agent.guests.backup.files import UnsafeBackupError
 from tests.unit.agent.guests.backup.test_vm_parts import (  # noqa: F401
     DISK,
@@ -58,7 +58,7 @@ def made(tmp_path):
 
 
 def restore(made):
-    operations.restore_guest("web", made.parents[2], None, "web", show=False)
+    executor.restore_guest("web", made.parents[2], None, "web")
 
 
 @pytest.mark.parametrize("legacy", [False, True])
@@ -135,5 +135,5 @@ def test_a_backup_follows_no_link_out_of_its_target(tmp_path):
     other.mkdir()
     (tmp_path / "place/vm").mkdir(parents=True)
     (tmp_path / "place/vm/web").symlink_to(other)
-    (problem,) = operations.run_backups(["web"], tmp_path / "place", 1, show=False)
+    (problem,) = executor.back_up_guests(["web"], tmp_path / "place", 1)
     assert "a symbolic link leads out" in problem and list(other.iterdir()) == []

@@ -16,8 +16,9 @@ from agent.core.process import run
 from agent.guest_model import firmware
 from agent.guest_model.parts import DeviceKind
 from agent.guest_model.vm import Vm
+from agent.guests.backup import executor
 from agent.guests.backup import files as backup_files
-from agent.guests.backup import local_guests, operations, virtnbd
+from agent.guests.backup import local_guests, virtnbd
 from agent.guests.definitions.model import OwnershipClaim, definition_copy_path
 from agent.node import config, hypervisor
 from tests.unit.agent.guests.backup.test_machines import IMAGES, LOADER, SETTINGS, images
@@ -64,7 +65,7 @@ def define_windows():
 
 
 def back_up(name, place):
-    assert operations.run_backups([name], place, 1, show=False) == ()
+    assert executor.back_up_guests([name], place, 1) == ()
     (made,) = place.glob(f"vm/{name}/*")
     return made
 
@@ -79,10 +80,12 @@ def test_a_vm_keeps_its_firmware_state_password_and_autostart(tmp_path, capsys):
     define_windows()
     run(["virsh", "autostart", "win"])
     uuid, made = read_vm("win").uuid, back_up("win", tmp_path)
-    assert operations.run_backups(["win"], tmp_path, 1, show=True) == ()
+    planned, failed = executor.plan_backups(["win"], tmp_path, 1)
+    assert failed == ()
+    print(*planned.commands, sep="\n")
     lose_node()
-    operations.restore_guest("win", tmp_path, None, "win", show=True)
-    operations.restore_guest("win", tmp_path, None, "win", show=False)
+    print(*executor.restore_guest("win", tmp_path, None, "win", dry_run=True).commands, sep="\n")
+    executor.restore_guest("win", tmp_path, None, "win")
     vm = read_vm("win")
     assert firmware.read_state(vm) == STATE and vm.uuid == uuid
     assert "passwd='hunter22'" in vm.xml and "listen='0.0.0.0'" in vm.xml
@@ -100,7 +103,7 @@ def test_a_copy_gets_the_saved_state_and_the_original_keeps_its_own(tmp_path):
     back_up("win", tmp_path)
     newer = dict.fromkeys(STATE, b"newer")
     firmware.write_state(read_vm("win"), newer)
-    operations.restore_guest("win", tmp_path, None, "copy", show=False)
+    executor.restore_guest("win", tmp_path, None, "copy")
     assert firmware.read_state(read_vm("copy")) == STATE
     assert firmware.read_state(read_vm("win")) == newer
     assert [each.name for each in hypervisor.list_domain_definitions() if each.autostart] == ["win"]
@@ -115,10 +118,10 @@ def test_state_that_a_removed_vm_left_is_replaced_unless_the_restore_fails(tmp_p
     stored = made / backup_files.STORED_DEFINITION
     stored.write_text(vm.xml.replace("tpm-crb", "no-such-model"))
     with pytest.raises(SlipwayError, match="virsh"):
-        operations.restore_guest("win", tmp_path, None, "win", show=False)
+        executor.restore_guest("win", tmp_path, None, "win")
     assert firmware.read_state(vm) == newer
     stored.write_text(vm.xml)
-    operations.restore_guest("win", tmp_path, None, "win", show=False)
+    executor.restore_guest("win", tmp_path, None, "win")
     assert firmware.read_state(vm) == STATE
 
 
@@ -127,7 +130,7 @@ def test_the_state_of_a_renamed_vm_is_not_overwritten(tmp_path):
     back_up("win", tmp_path)
     run(["virsh", "domrename", "win", "renamed"])
     with pytest.raises(SlipwayError, match="the VM renamed has the same UUID"):
-        operations.restore_guest("win", tmp_path, None, "win", show=False)
+        executor.restore_guest("win", tmp_path, None, "win")
 
 
 @pytest.mark.parametrize("name", ["win", "copy"])
@@ -135,7 +138,7 @@ def test_a_backup_of_an_earlier_release_restores_what_it_has(tmp_path, capsys, n
     define_windows()
     make_legacy(back_up("win", tmp_path))
     lose_node()
-    operations.restore_guest("win", tmp_path, None, name, show=False)
+    executor.restore_guest("win", tmp_path, None, name)
     assert firmware.read_state(read_vm(name)) == {firmware.VARIABLES: b"boot entries"}
     assert "0.0.0.0" not in read_vm(name).xml
     warnings = capsys.readouterr().err
@@ -147,13 +150,15 @@ def test_a_uefi_vm_that_never_started_is_restored_and_the_tools_warning_shown(tm
     back_up("new", tmp_path)
     assert capsys.readouterr().err.startswith("warning: new: Failed to copy [/var/lib/libvirt/")
     lose_node()
-    operations.restore_guest("new", tmp_path, None, "new", show=False)
+    executor.restore_guest("new", tmp_path, None, "new")
     assert "has no UEFI variables" in capsys.readouterr().err and read_vm("new").name == "new"
 
 
 def test_a_failed_freeze_is_explained(capsys):
     line = "[2026-03-01 02:00:00] WARNING fs fs - freeze [main]: Guest agent is not responding\n"
-    virtnbd.run_and_print_warnings("web", lambda: SimpleNamespace(stderr=line))
+    virtnbd.run_backup_tool(
+        "web", IMAGES / "web.socket", lambda: SimpleNamespace(stderr=line)
+    )
     assert "web: its file systems were not frozen" in capsys.readouterr().err
 
 
@@ -161,7 +166,7 @@ def test_a_backup_without_one_of_its_disks_has_failed(tmp_path):
     define("web", DISK)
     stand_in("virtnbdbackup", "exit 0")
     try:
-        (problem,) = operations.run_backups(["web"], tmp_path, 1, show=False)
+        (problem,) = executor.back_up_guests(["web"], tmp_path, 1)
     finally:
         (PROGRAMS / "virtnbdbackup").unlink()
     assert "vda was not saved" in problem and list(tmp_path.glob("vm/web/*")) == []
@@ -176,7 +181,7 @@ def test_small_media_and_boot_files_are_restored_and_large_media_ejected(tmp_pat
     define("cloud", DISK + drives, f"<kernel>{kernel}</kernel>")
     back_up("cloud", tmp_path)
     lose_node()
-    operations.restore_guest("cloud", tmp_path, None, "cloud", show=False)
+    executor.restore_guest("cloud", tmp_path, None, "cloud")
     vm = read_vm("cloud")
     files = {
         part.name: part.source.path for part in vm.parts_of(DeviceKind.MEDIA, DeviceKind.HOST_FILE)
@@ -201,7 +206,7 @@ def test_a_lun_is_restored_as_a_disk_of_its_own(tmp_path):
     finally:
         run(["losetup", "--detach", device])
     run(["cmp", made / "sda.copy.data", data])
-    operations.restore_guest("db", tmp_path, None, "copy", show=False)
+    executor.restore_guest("db", tmp_path, None, "copy")
     assert device not in read_vm("copy").xml
     run(["qemu-img", "compare", "-f", "qcow2", "-F", "raw", IMAGES / "copy-sda.qcow2", data])
 
@@ -232,7 +237,7 @@ def stopped_under_ha(monkeypatch, tmp_path):
 def test_a_stopped_ha_vm_keeps_its_firmware_state(stopped_under_ha, tmp_path):
     back_up("win", tmp_path)
     corosync_conf.PATH.unlink()
-    operations.restore_guest("win", tmp_path, None, "copy", show=False)
+    executor.restore_guest("win", tmp_path, None, "copy")
     assert firmware.read_state(read_vm("copy")) == STATE
 
 
@@ -249,5 +254,5 @@ def test_a_stopped_ha_vm_keeps_its_firmware_state(stopped_under_ha, tmp_path):
 def test_a_stopped_ha_vm_that_starts_meanwhile_gets_no_backup(stopped_under_ha, tmp_path, event):
     older = back_up("win", tmp_path)
     stand_in("qemu-img", f'/usr/bin/qemu-img "$@" && cd {tmp_path} && {event}')
-    (problem,) = operations.run_backups(["win"], tmp_path, 1, show=False)
+    (problem,) = executor.back_up_guests(["win"], tmp_path, 1)
     assert "win has started" in problem and list(older.parent.iterdir()) == [older]

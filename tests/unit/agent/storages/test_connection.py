@@ -3,19 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import partial
 from itertools import count
 from pathlib import Path
 
 import pytest
 
 from agent.__main__ import main
-from agent.core.command_plan import run_or_print_plan
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.node import hypervisor
 from agent.node.storage import MOUNTS, Directory
-from agent.storages import operations, plan, registry, usage
+from agent.storages import connection, plan, registry, usage
 from agent.storages.model import Lvm, Nfs, ThinPool
 from agent.storages.thin import ThinUsage
 from tests.accidents.tools import Accident, slipway
@@ -35,22 +33,22 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
 def disks(node: None, tmp_path: Path) -> Iterator[Path]:
     """The folder of the storage `disks`, which is in use and has one disk."""
     registry.save("disks", Directory(path=tmp_path), "")
-    operations.connect("disks", registry.load()["disks"])
+    connection.connect_storage("disks", registry.load()["disks"])
     run(["virsh", "vol-create-as", "disks", "web", "1M"])
     yield tmp_path
     for name in run(["virsh", "list", "--all", "--name"]).stdout.split():
         run(["virsh", "undefine", name])
     if "disks" in registry.load():
-        operations.disconnect("disks", registry.load()["disks"])
+        connection.disconnect_storage("disks", registry.load()["disks"])
         registry.delete_storage_config("disks")
 
 
 def test_a_storage_in_use_is_there_after_a_start_of_the_node(disks: Path) -> None:
     assert hypervisor.list_pool_problems("disks") == ()
-    assert operations.list_inactive_storages() == () and operations.connect_all() == {}
+    assert connection.list_inactive_storages() == () and connection.connect_all() == {}
     run(["virsh", "pool-destroy", "disks"])
-    assert operations.list_inactive_storages() == ("disks",)
-    assert operations.connect_all() == {}
+    assert connection.list_inactive_storages() == ("disks",)
+    assert connection.connect_all() == {}
     assert hypervisor.list_pool_problems("disks") == ()
 
 
@@ -61,10 +59,10 @@ def test_a_storage_is_not_taken_from_under_its_only_guest(disks: Path, kind: str
     define("web", DISK.format(kind, source, "vda"))
     storage = registry.load()["disks"]
     with pytest.raises(SlipwayError, match="these guests have disks on it: web\n"):
-        operations.disconnect("disks", storage)
+        connection.disconnect_storage("disks", storage)
     assert hypervisor.list_pool_problems("disks") == ()
     run(["virsh", "undefine", "web"])
-    operations.disconnect("disks", storage)
+    connection.disconnect_storage("disks", storage)
     assert "disks" not in hypervisor.read_pool_states()
     assert (disks / "web").stat().st_size == 1 << 20
 
@@ -108,12 +106,12 @@ def test_a_storage_can_be_added_and_removed_after_power_cuts(node: None, tmp_pat
 
 def test_what_would_be_done_is_only_told(disks: Path, capsys: pytest.CaptureFixture[str]) -> None:
     storage = registry.load()["disks"]
-    operations.disconnect("disks", storage, explain=True)
+    print(*connection.disconnect_storage("disks", storage, dry_run=True).commands, sep="\n")
     assert capsys.readouterr().out.splitlines() == [
         "virsh pool-destroy disks",
         "virsh pool-undefine disks",
     ]
-    operations.connect("more", storage, explain=True)
+    print(*connection.connect_storage("more", storage, dry_run=True).commands, sep="\n")
     assert "virsh pool-start more" in capsys.readouterr().out
     assert set(hypervisor.read_pool_states()) == {"disks"}
 
@@ -124,7 +122,7 @@ def test_one_server_that_is_away_keeps_no_other_storage_out_of_use(disks: Path) 
     try:
         # This machine may have a server of NFS.
         with own_network():
-            assert operations.connect_all() == {"away": "no server of 127.0.0.1:/guests answers"}
+            assert connection.connect_all() == {"away": "no server of 127.0.0.1:/guests answers"}
         assert hypervisor.read_pool_states() == {"disks": True}
     finally:
         registry.delete_storage_config("away")
@@ -139,7 +137,10 @@ def test_guests_that_waited_for_their_storage_start(
     for name in ("web", "elsewhere"):
         run(["virsh", "autostart", name])
     run(["virsh", "pool-destroy", "disks"])
-    operations.connect("disks", registry.load()["disks"], explain=True)
+    print(
+        *connection.connect_storage("disks", registry.load()["disks"], dry_run=True).commands,
+        sep="\n",
+    )
     assert [line for line in capsys.readouterr().out.splitlines() if "virsh start" in line] == [
         "virsh start web || true"
     ]
@@ -163,21 +164,21 @@ def test_how_full_storages_are(disks: Path) -> None:
 
 
 def test_the_state_of_a_storage(disks: Path) -> None:
-    assert operations.read_pool_state("disks") == plan.PoolState(
+    assert connection.read_pool_state("disks") == plan.PoolState(
         defined=True, active=True, mounted=False
     )
-    assert operations.read_pool_state("none") == plan.PoolState()
+    assert connection.read_pool_state("none") == plan.PoolState()
 
 
 def test_what_lies_on_a_storage(disks: Path) -> None:
-    assert operations.list_backing_paths("disks", registry.load()["disks"]) == (disks,)
+    assert connection.list_backing_paths("disks", registry.load()["disks"]) == (disks,)
     # Only its folder is there, on the node's own disk.
-    assert operations.list_backing_paths("away", Nfs(server="127.0.0.1", export="/guests")) == ()
-    assert operations.list_backing_paths("none", Lvm(volume_group="none")) == ()
+    assert connection.list_backing_paths("away", Nfs(server="127.0.0.1", export="/guests")) == ()
+    assert connection.list_backing_paths("none", Lvm(volume_group="none")) == ()
     mounted = MOUNTS / "there"
     mounted.mkdir(parents=True)
     run(["mount", "--types", "tmpfs", "tmpfs", mounted])
-    assert operations.list_backing_paths("there", Nfs(server="127.0.0.1", export="/guests")) == (
+    assert connection.list_backing_paths("there", Nfs(server="127.0.0.1", export="/guests")) == (
         mounted,
     )
     run(["umount", mounted])
@@ -187,7 +188,12 @@ def test_a_thin_pool_gets_a_file_system_before_it_is_a_pool(
     node: None, capsys: pytest.CaptureFixture[str]
 ) -> None:
     install("lvs")
-    operations.connect("thin", ThinPool(volume_group="fast", thin_pool="data"), explain=True)
+    print(
+        *connection.connect_storage(
+            "thin", ThinPool(volume_group="fast", thin_pool="data"), dry_run=True
+        ).commands,
+        sep="\n",
+    )
     said = capsys.readouterr().out
     assert said.index("lvcreate") < said.index("systemctl enable") < said.index("virsh pool-define")
 
@@ -198,8 +204,8 @@ def test_every_guest_that_waited_starts(
     define("waits")
     define("off")
     run(["virsh", "autostart", "waits"])
-    monkeypatch.setattr(operations, "run_or_print_plan", partial(run_or_print_plan, explain=True))
-    operations.start_autostart_vms()
+    monkeypatch.setattr(connection, "apply_plan", lambda steps: print(*steps, sep="\n"))
+    connection.start_autostart_vms()
     assert capsys.readouterr().out == "virsh start waits || true\n"
     for name in ("waits", "off"):
         run(["virsh", "undefine", name])
@@ -213,26 +219,26 @@ def test_pacemaker_tries_its_guests_again_when_a_storage_has_come(
 
     def connect(name: str, _storage: object) -> None:
         if name in down:
-            raise operations.StorageUnreachableError("it is down")
+            raise connection.StorageUnreachableError("it is down")
 
-    monkeypatch.setattr(operations, "connect", connect)
-    monkeypatch.setattr(operations, "list_inactive_storages", lambda: ("a", "b"))
-    monkeypatch.setattr(operations, "run_or_print_plan", ran.extend)
-    monkeypatch.setattr(operations, "local_node_name", lambda: "node1")
+    monkeypatch.setattr(connection, "connect_storage", connect)
+    monkeypatch.setattr(connection, "list_inactive_storages", lambda: ("a", "b"))
+    monkeypatch.setattr(connection, "apply_plan", ran.extend)
+    monkeypatch.setattr(connection, "local_node_name", lambda: "node1")
     monkeypatch.setattr(registry, "load", lambda: {"a": None, "b": None})
-    monkeypatch.setattr(operations.local_daemons, "is_cluster_configured", lambda: True)
+    monkeypatch.setattr(connection.local_daemons, "is_cluster_configured", lambda: True)
     monkeypatch.setattr(
-        operations.Systemd, "is_active", lambda _, x: runs and x == "pacemaker.service"
+        connection.Systemd, "is_active", lambda _, x: runs and x == "pacemaker.service"
     )
-    assert operations.connect_all().keys() == {"a", "b"} and not ran
+    assert connection.connect_all().keys() == {"a", "b"} and not ran
     down.remove("a")
-    assert operations.connect_all().keys() == {"b"}
+    assert connection.connect_all().keys() == {"b"}
     assert list(map(str, ran)) == ["crm_resource --cleanup --node node1 || true"] * runs
 
 
 def test_a_storage_is_taken_back_from_under_who_waits_for_it(disks: Path) -> None:
     define("web", DISK.format("file", f"file='{disks}/web'", "vda"))
-    operations.force_disconnect("disks", registry.load()["disks"])
+    connection.force_disconnect("disks", registry.load()["disks"])
     assert "disks" not in hypervisor.read_pool_states()
 
 

@@ -14,7 +14,7 @@ from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.errors import SlipwayError
 from agent.core.process import run
-from agent.guests import disaster_recovery
+from agent.guests.backup import disaster_recovery
 from agent.node import template_logins
 from agent.node.storage import MOUNTS
 from agent.storages import registry

@@ -22,10 +22,10 @@ from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib, extract_records
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import BACKUP_CERTIFICATE
-from agent.core.errors import SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.files import temporary_path, write_atomically
 from agent.core.process import run
-from agent.guests.backup import operations as backup_operations
+from agent.guests.backup import executor
 from agent.guests.backup.files import check_inside_target
 from agent.guests.backup.model import is_backup_name, make_backup_name
 from agent.guests.backup.schedule import parse_schedules
@@ -70,6 +70,7 @@ def back_up_configuration(place: Path, keep: int) -> Path:
         raise SlipwayError(
             "no backup encryption certificate is configured",
             hint="create a key pair (see docs/backup.md), then run: slipway backup key CERTIFICATE",
+            code=ErrorCode.CONFLICT,
         )
     folder = place / "cluster" / local_node_name()
     check_inside_target(folder, place)
@@ -154,8 +155,8 @@ def _storage(key: str, folder: Path) -> Sequence[str]:
     HA needs disks that other members can reach, and replication needs ZFS volumes.
     """
     definition, pools = definition_copy_path(key, folder / DEFINITIONS_DIR.name), (
-        *backup_operations.FILE_POOL_TYPES,
-        *backup_operations.BLOCK_POOL_TYPES,
+        *executor.FILE_POOL_TYPES,
+        *executor.BLOCK_POOL_TYPES,
     )
     if parse_guest_key(key)[0] != "vm" or not definition.exists():
         return ()

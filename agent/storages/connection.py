@@ -6,8 +6,9 @@ from pathlib import Path
 
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
-from agent.core.command_plan import Command, run_or_print_plan
-from agent.core.errors import SlipwayError
+from agent.core.command_plan import Command
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.operation import Plan, apply_plan
 from agent.node import hypervisor
 from agent.node.storage import MOUNTS, LvmThin
 from agent.node.systemd import Systemd
@@ -21,24 +22,30 @@ from agent.storages.mounts import is_mounted, is_unmounted_share
 class StorageUnreachableError(SlipwayError):
     """No server of the storage is reachable."""
 
+    code = ErrorCode.UNAVAILABLE
 
-def connect(name: str, storage: Storage, *, explain: bool = False) -> None:
+
+def connect_storage(name: str, storage: Storage, *, dry_run: bool = False) -> Plan:
     """Activate the storage, and start the autostart VMs that have disks on it.
 
-    Raises NotThere, SlipwayError.
+    Raises SlipwayError.
     """
     server = reachability.find_reachable_server(storage)
     if server is None:
         raise StorageUnreachableError(
             f"no server of {format_location(storage)} answers", where=f"storage {name}"
         )
+    done = Plan()
     if isinstance(storage, LvmThin):
-        run_or_print_plan(VmImageDirectoryMount(MOUNTS / name, storage).commands(), explain=explain)
+        done += apply_plan(
+            VmImageDirectoryMount(MOUNTS / name, storage).commands(), dry_run=dry_run
+        )
     state = read_pool_state(name)
     was_used = state.active and not is_unmounted_share(name, storage)
-    run_or_print_plan(plan.plan_connect(name, storage, state, server), explain=explain)
+    done += apply_plan(plan.plan_connect(name, storage, state, server), dry_run=dry_run)
     if not was_used:
-        run_or_print_plan(_starts(name, storage), explain=explain)
+        done += apply_plan(_starts(name, storage), dry_run=dry_run)
+    return done
 
 
 def _starts(name: str, storage: Storage) -> list[Command]:
@@ -64,7 +71,7 @@ def start_autostart_vms() -> None:
         for guest in hypervisor.list_domain_definitions()
         if guest.autostart and not guest.active
     ]
-    run_or_print_plan(Command(("virsh", "start", guest.name), may_fail=True) for guest in waiting)
+    apply_plan(Command(("virsh", "start", guest.name), may_fail=True) for guest in waiting)
 
 
 def list_backing_paths(name: str, storage: Storage) -> tuple[Path, ...]:
@@ -75,7 +82,7 @@ def list_backing_paths(name: str, storage: Storage) -> tuple[Path, ...]:
     return () if storage.MOUNTED and not is_mounted(name) else (folder,)
 
 
-def disconnect(name: str, storage: Storage, *, explain: bool = False) -> None:
+def disconnect_storage(name: str, storage: Storage, *, dry_run: bool = False) -> Plan:
     """Deactivate the storage. Raises SlipwayError if a guest has a disk on it."""
     users = [
         guest.name
@@ -87,13 +94,14 @@ def disconnect(name: str, storage: Storage, *, explain: bool = False) -> None:
             f"these guests have disks on it: {', '.join(users)}",
             where=f"storage {name}",
             hint="move their disks, or remove the guests, first",
+            code=ErrorCode.CONFLICT,
         )
-    force_disconnect(name, storage, explain=explain)
+    return force_disconnect(name, storage, dry_run=dry_run)
 
 
-def force_disconnect(name: str, storage: Storage, *, explain: bool = False) -> None:
-    """Undo `connect`, even if guests have disks on the storage."""
-    run_or_print_plan(plan.plan_disconnect(name, storage, read_pool_state(name)), explain=explain)
+def force_disconnect(name: str, storage: Storage, *, dry_run: bool = False) -> Plan:
+    """Undo `connect_storage`, even if guests have disks on the storage."""
+    return apply_plan(plan.plan_disconnect(name, storage, read_pool_state(name)), dry_run=dry_run)
 
 
 def connect_all() -> dict[str, str]:
@@ -101,13 +109,13 @@ def connect_all() -> dict[str, str]:
     waiting, failed = list_inactive_storages(), {}
     for name in waiting:
         try:
-            connect(name, registry.load()[name])
+            connect_storage(name, registry.load()[name])
         except SlipwayError as error:
             failed[name] = (
                 error.message if isinstance(error, StorageUnreachableError) else str(error)
             )
     if len(failed) < len(waiting):
-        run_or_print_plan(_retries())
+        apply_plan(_retries())
     return failed
 
 

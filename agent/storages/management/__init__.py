@@ -1,0 +1,1 @@
+"""Adding, listing and removing storages, which must know the guests that use them."""
