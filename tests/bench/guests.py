@@ -3,6 +3,9 @@
 A change is visible on a member once that member's CIB has it: from then on, the member lists the
 guest, and starts it only from the new definition. The benchmark watches each member's cib.xml,
 which Pacemaker writes after it has applied a change. Each figure is a median.
+
+A store write is timed from the moment at which Slipway begins to write a definition. The figures
+for `virsh define` also include the start of slipway-guests.service, and all that it reads.
 """
 
 from __future__ import annotations
@@ -32,8 +35,23 @@ DEVICES = """<disk type='file' device='disk'><driver name='qemu' type='qcow2'/>
 <serial type='pty'/><graphics type='vnc'/><video><model type='vga'/></video>
 <rng model='virtio'><backend model='random'>/dev/urandom</backend></rng>"""
 UNITS = [f"slipway-{name}.service" for name in ("records", "guests", "guests-recheck")]
-BARE, BARE_VISIBLE = "cibadmin write: the command returns", "cibadmin write: visible everywhere"
+BARE, BARE_VISIBLE = "bare cibadmin write: returns", "bare cibadmin write: visible everywhere"
+WRITTEN = "store write: visible everywhere"
 VISIBLE = "virsh define has returned: visible everywhere"
+# Writes a claim as the service does. Prints when the write began, and the start of the record.
+WRITE = """
+import os, sys, time
+from dataclasses import replace
+sys.path.insert(0, "/usr/lib/slipway")
+from agent.guests.definitions.sync import Cib, SyncExecutor, WriteClaim, parse_claims
+seen = Cib().texts()
+claim = parse_claims(seen)["vm-vm0"]
+claim = replace(claim, generation=claim.generation + 1)
+begin = time.monotonic()
+SyncExecutor(claim.node, Cib()).run([WriteClaim("vm-vm0", claim)], seen)
+print(begin, f"{claim.node}:{claim.generation}:{claim.digests[0]}", flush=True)
+os._exit(0)
+"""
 
 
 def build_vm(number: int, mebibytes: int = 64) -> str:
@@ -110,6 +128,11 @@ def measure(members: Members, repeat: int) -> dict[str, float]:
     figures[BARE_VISIBLE] = figures[BARE] + time_call(lambda: wait_for_text(cibs, value))
 
     wait_until_idle(members)
+    begin, record = first.run(["python3", "-I", "-c", WRITE]).stdout.split()
+    wait_for_text(cibs, record)
+    figures[WRITTEN] = time.monotonic() - float(begin)
+
+    wait_until_idle(members)
     define(first, build_vm(0, mebibytes=100 + repeat))
     text = locate(first, LIBVIRT_DEFINITIONS_DIR / "vm0.xml").read_text()
     figures[VISIBLE] = time_call(lambda: wait_for_text(cibs, hash_definition(text)))
@@ -129,9 +152,9 @@ def main() -> None:
             column = {
                 f"{name}, s": statistics.median(run[name] for run in runs) for name in runs[0]
             }
-            for name in (BARE, BARE_VISIBLE):
-                ratio = column[f"{VISIBLE}, s"] / column[f"{name}, s"]
-                column[f"visible / ({name}); goal {GOAL}"] = ratio
+            for label, name in (("store write", WRITTEN), ("virsh define", VISIBLE)):
+                ratio = column[f"{name}, s"] / column[f"{BARE_VISIBLE}, s"]
+                column[f"{label} / bare write, both visible (goal {GOAL})"] = ratio
             column["share new guests, s per 100"] = shared * 100 / (size - before)
             column["CIB, MB"] = locate(members[0], CIB_FILE).stat().st_size / 1e6
             columns.append(column)
