@@ -41,6 +41,9 @@ MAX_EPOCH_STEP = 256
 JOINED_STATES = ("S_IDLE", "S_NOT_DC", "S_POLICY_ENGINE", "S_TRANSITION_ENGINE")
 JOIN_SECONDS = 60
 POLL_SECONDS = 0.5
+# The ID of a property is its name with a suffix. 0.2.0 appends "-text", which collides with the set
+# of a guest or node called NAME-text. It stays where 0.2.0 writes, as `--modify` matches by ID.
+_UNKNOWN_TO_0_2_0 = re.compile(r"slipway-(guest-(?!.*__)|reads-definitions-)")
 
 
 class NoQuorumError(TransientError):
@@ -123,7 +126,8 @@ def compute_admin_epoch_increment(ring: int, recorded_ring: int) -> int:
 def add_property(crm_config: Element, name: str, value: str) -> Element:
     """Add a property, in a set of its own, to a `crm_config` element, and return its nvpair."""
     property_set = SubElement(crm_config, "cluster_property_set", id=name)
-    return SubElement(property_set, "nvpair", id=f"{name}-text", name=name, value=value)
+    suffix = "_text" if _UNKNOWN_TO_0_2_0.match(name) else "-text"
+    return SubElement(property_set, "nvpair", id=name + suffix, name=name, value=value)
 
 
 def modify_cib(xpath: str, update: Element, *, check: bool = False) -> bool:

@@ -11,7 +11,6 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from agent.cluster.network import csync2
 from agent.cluster.store.backend import RecordStore
-from agent.cluster.store.records import Transaction
 from agent.cluster.store.registry import FIRMWARE_REQUESTS, FIRMWARE_VERSIONS
 from agent.core.errors import SlipwayError
 from agent.guests.definitions.bundles import BundleVersion, FirmwareBundle, list_bundles
@@ -88,10 +87,8 @@ def _publish(
         if new and others:
             csync2.send_files(own, [bundle.path for bundle in new.values()], others)
     finally:
-        transaction = Transaction()
         for key, bundle in new.items():
-            transaction.write(ANNOUNCED[key], bundle.version)
-        transaction.commit(shared)
+            ANNOUNCED[key].write(shared, bundle.version)
 
 
 def _request(

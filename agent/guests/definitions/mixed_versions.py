@@ -18,18 +18,22 @@ from pathlib import Path
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.records import Record
 from agent.cluster.store.registry import COPY_REQUESTS, DEFINITION_READERS, GUEST_CLAIMS
+from agent.core.files import write_atomically
 
 # Exists while the node keeps the system from before an upgrade; see agent.upgrade.rollback.
 ROLLBACK_SNAPSHOT_MARKER = Path("/var/lib/slipway/upgrade/old-system")
+# The copies that this node has sent for absent owners since it booted, as KEY:DIGEST:NODE.
+RELAYED_FILE = Path("/run/slipway/relayed-copies")
 _LEGACY_NAME = re.compile(r"(.+)__([0-9]+)")
 
 
 @dataclass(frozen=True)
 class SendCopies:
-    """Send this node's copies to others."""
+    """Send this node's copies to others. Afterwards, `receipts` are added to RELAYED_FILE."""
 
     guests: tuple[str, ...]
     nodes: tuple[str, ...]
+    receipts: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -56,6 +60,17 @@ def list_legacy_generations(texts: Mapping[str, str]) -> dict[str, list[int]]:
 def parse_copy_requests(texts: Mapping[str, str]) -> frozenset[str]:
     """Return the members that have requested copies."""
     return frozenset(COPY_REQUESTS.list_keys(texts))
+
+
+def read_receipts() -> frozenset[str]:
+    """Return the entries of RELAYED_FILE."""
+    return frozenset(RELAYED_FILE.read_text().split() if RELAYED_FILE.exists() else ())
+
+
+def add_receipts(receipts: Collection[str]) -> None:
+    """Add entries to RELAYED_FILE. Raises OSError."""
+    if receipts:
+        write_atomically(RELAYED_FILE, "\n".join(sorted(read_receipts().union(receipts))))
 
 
 def find_old_members(texts: Mapping[str, str], members: Collection[str]) -> frozenset[str]:

@@ -31,6 +31,7 @@ class DefinitionsState:
         stored: Guests whose claim holds a definition that this node can open.
         oversized: This node's guests whose definition does not fit into the store.
         old_members: Members that may run 0.2.0.
+        receipts: The copies that this node has sent to old members for absent owners.
         void: Guests that 0.2.0 has deleted, and whose record is left over.
         records: The snapshot of the store from which the claims were read.
     """
@@ -52,6 +53,7 @@ class DefinitionsState:
     stored: frozenset[str] = frozenset()
     oversized: frozenset[str] = frozenset()
     old_members: frozenset[str] = frozenset()
+    receipts: frozenset[str] = frozenset()
     void: frozenset[str] = frozenset()
     records: Mapping[str, str] = field(default_factory=dict, repr=False)
 
@@ -233,6 +235,21 @@ def _exchange_with_old_members(
         yield SendCopies(changed, old)
     if kept and (asking := tuple(node for node in state.others if node in state.wanting)):
         yield SendCopies(tuple(kept), asking)
+    yield from _relay_for_absent_owners(state)
+
+
+def _relay_for_absent_owners(state: DefinitionsState) -> Iterator[SendCopies]:
+    """An owner may fail between its write and its send, and 0.2.0 asks only an online owner."""
+    orphans = [
+        key
+        for key in sorted(state.stored)
+        if state.claims[key].node not in state.online
+        and state.copies.get(key) in state.claims[key].digests
+    ]
+    for node in sorted(state.old_members.intersection(state.others)):
+        receipts = {key: f"{key}:{state.copies[key]}:{node}" for key in orphans}
+        if due := {key: each for key, each in receipts.items() if each not in state.receipts}:
+            yield SendCopies(tuple(due), (node,), tuple(due.values()))
 
 
 def _notes(state: DefinitionsState) -> Iterator[SyncAction]:

@@ -16,7 +16,11 @@ from agent.guest_model.document import InvalidDefinitionError
 from agent.guest_model.vm import Vm
 from agent.guests.containers.model import LXC_DIR as LXC
 from agent.guests.definitions.limits import select_fitting
-from agent.guests.definitions.mixed_versions import find_old_members, parse_copy_requests
+from agent.guests.definitions.mixed_versions import (
+    find_old_members,
+    parse_copy_requests,
+    read_receipts,
+)
 from agent.guests.definitions.model import (
     CLAIMS,
     SUFFIXES,
@@ -218,6 +222,7 @@ def read_definitions_state(refused: Path, folder: Path = COPIES) -> DefinitionsS
         stored=select_stored(claimed),
         oversized=select_oversized(own, claimed),
         old_members=find_old_members(texts, members),
+        receipts=read_receipts(),
         void=frozenset(CLAIMS.read_all(texts).keys() - claimed.keys()),
         records=texts,
     )

@@ -26,7 +26,12 @@ from agent.guests.definitions.claims import ClaimConflictError, commit_claims
 from agent.guests.definitions.copies import refresh_copy, write_copy
 from agent.guests.definitions.firmware_state import FirmwareState
 from agent.guests.definitions.limits import LIMITS, select_fitting
-from agent.guests.definitions.mixed_versions import RequestCopies, SendCopies, declare_upgraded
+from agent.guests.definitions.mixed_versions import (
+    RequestCopies,
+    SendCopies,
+    add_receipts,
+    declare_upgraded,
+)
 from agent.guests.definitions.model import (
     OwnershipClaim,
     definition_copy_path,
@@ -107,10 +112,11 @@ class SyncExecutor:
                 if hash_definition(text) != planned:
                     raise DefinitionChangedError(name)
                 write_copy(definition_copy_path(name, self.folder), text, self.earlier)
-            case SendCopies(guests=names, nodes=nodes):
+            case SendCopies(guests=names, nodes=nodes, receipts=receipts):
                 csync2.send_files(
                     self.own, [definition_copy_path(name, self.folder) for name in names], nodes
                 )
+                add_receipts(receipts)
             case DeleteCopy(guest=name):
                 archive_definition(definition_copy_path(name, self.folder), self.earlier)
                 definition_copy_path(name, self.folder).unlink(missing_ok=True)

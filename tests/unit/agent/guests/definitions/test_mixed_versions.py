@@ -52,6 +52,15 @@ def test_an_old_member_gets_a_claim_and_a_copy_of_each_change(world):
     assert world.guest_records() == {"guest-vm-web", "guest-vm-web__2"}
 
 
+def test_an_old_member_gets_the_copy_that_a_failed_owner_did_not_send(world):
+    world.nodes["node1"].definitions[WEB] = TWO
+    world.run("node1", at_most=2)
+    world.nodes["node1"].online = False
+    assert world.read_as_old() == (2, f"node1:{TWO}") and world.nodes["node3"].copies == {WEB: ONE}
+    world.settle()
+    assert not world.stale()
+
+
 def test_a_request_for_copies_is_answered(world):
     world.nodes["node3"].copies.clear()
     world.cib.replace("copies-node3", "yes")

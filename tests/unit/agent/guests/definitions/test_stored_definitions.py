@@ -4,17 +4,20 @@ import base64
 import hashlib
 import random
 from dataclasses import replace
+from xml.etree.ElementTree import Element
 
 import pytest
 
 from agent.cluster.network.csync2 import SHARED_SECRET
-from agent.core.errors import SlipwayError
+from agent.cluster.pacemaker.guard import add_property
+from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.files import write_atomically
 from agent.core.process import run
 from agent.core.template import TEMPLATES
 from agent.guests.definitions import limits, query, report, start_guard, sync
 from agent.guests.definitions.copies import refresh_copy
 from agent.guests.definitions.dictionary import DICTIONARY
+from agent.guests.definitions.mixed_versions import SendCopies, read_receipts
 from agent.guests.definitions.model import (
     OwnershipClaim,
     definition_copy_path,
@@ -71,6 +74,31 @@ def test_only_the_clusters_key_opens_a_definition(shared):
     assert DefinitionCipher().open(KEY, replace(claim, digests=("1" * 64,))) is None
     write_atomically(SHARED_SECRET, b"second key")
     assert DefinitionCipher().open(KEY, claim) is None
+
+
+def test_guests_whose_names_differ_by_the_suffix_of_an_id_do_not_collide():
+    update = Element("crm_config")
+    for name in (
+        "guest-vm-ocr",
+        "guest-vm-ocr-text",
+        "reads-definitions-a",
+        "reads-definitions-a-text",
+    ):
+        add_property(update, f"slipway-{name}", "")
+    assert len({each.get("id") for each in update.iterfind(".//*")}) == 8
+    mirror = add_property(update, "slipway-guest-vm-ocr__1", "")
+    assert mirror.get("id") == "slipway-guest-vm-ocr__1-text", "as 0.2.0 writes it"
+
+
+def test_a_relayed_copy_is_recorded_only_after_it_was_sent(shared):
+    executor, action = sync.SyncExecutor("node1", shared), SendCopies((KEY,), ("node3",), ("one",))
+    stand_in("csync2", "exit 1")
+    with pytest.raises(CommandFailed):
+        executor.do(action)
+    assert not read_receipts()
+    stand_in("csync2", "exit 0")
+    executor.do(action)
+    assert read_receipts() == {"one"}
 
 
 def test_version_1_stays_readable():

@@ -50,6 +50,7 @@ class Node:
     left: set[str] = field(default_factory=set)
     noted: set[str] = field(default_factory=set)
     online: bool = True
+    receipts: set[str] = field(default_factory=set)
 
 
 @dataclass
@@ -91,6 +92,7 @@ class World:
             noted=frozenset(node.noted),
             stored=frozenset(guest for guest, claim in claims.items() if claim.sealed == self.key),
             old_members=find_old_members(texts, self.nodes),
+            receipts=frozenset(node.receipts),
             void=frozenset(CLAIMS.read_all(texts).keys() - claims.keys()),
         )
 
@@ -112,7 +114,8 @@ class World:
                 commit_claims(self.cib, self.cib.texts(), {guest: replace(claim, sealed=self.key)})
             case CopyDefinition(guest=guest):
                 node.copies[guest] = node.definitions[guest]
-            case SendCopies(guests=guests, nodes=receivers):
+            case SendCopies(guests=guests, nodes=receivers, receipts=receipts):
+                node.receipts.update(receipts)
                 for receiver in receivers:
                     assert self.nodes[receiver].online
                     self.nodes[receiver].copies |= {each: node.copies[each] for each in guests}
