@@ -12,7 +12,7 @@ from agent.cluster.store.backend import RecordStore
 from agent.cluster.trust import authority, records, token
 from agent.cluster.trust.records import TrustRecords, find_leaving_members
 from agent.cluster.trust.state_dir import ClusterStateDir
-from agent.core.errors import SlipwayError, TransientError
+from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.ports import format_endpoint
 
 
@@ -40,17 +40,24 @@ def create_token(
     if node is not None:
         check_node_name(node)
     if replace and node is None:
-        raise SlipwayError("a token that replaces a member needs its name", hint="add --node NAME")
+        raise SlipwayError(
+            "a token that replaces a member needs its name",
+            hint="add --node NAME",
+            code=ErrorCode.INVALID,
+        )
     issuer = folder.read(folder.authority)
     if issuer is None or not folder.member.exists():
         raise SlipwayError(
-            "this node is not a member of a cluster", hint="create the token on a member"
+            "this node is not a member of a cluster",
+            hint="create the token on a member",
+            code=ErrorCode.CONFLICT,
         )
     members = pcsd.members()
     if node in members and not replace:
         raise SlipwayError(
             f"{node} is a member already",
             hint="if that server was reinstalled, add --replace",
+            code=ErrorCode.CONFLICT,
         )
     if node in find_leaving_members(shared.texts()):
         raise TransientError(
@@ -90,7 +97,11 @@ def revoke_token(shared: RecordStore, token_id: str, members: Collection[str] = 
     known = TrustRecords(shared.texts())
     enrolment = known.enrolment(token_id)
     if token_id not in known.tokens() and enrolment is None:
-        raise SlipwayError(f"there is no token {token_id}", hint="see: slipway token list")
+        raise SlipwayError(
+            f"there is no token {token_id}",
+            hint="see: slipway token list",
+            code=ErrorCode.NOT_FOUND,
+        )
     if enrolment:
         records.revoke_certificates(shared, known.abandoned(enrolment, members))
     records.delete_token_records(shared, token_id)

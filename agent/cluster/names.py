@@ -8,7 +8,7 @@ import socket
 from collections.abc import Iterable
 
 from agent.cluster.trust.state_dir import ClusterStateDir
-from agent.core.errors import SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.field_types import NODE_NAME
 
 # Corosync's transport knet has links 0 to 7.
@@ -34,6 +34,7 @@ def check_node_name(name: str) -> str:
         raise SlipwayError(
             f'"{name}" is not the name of a node',
             hint="use lower-case letters, digits and hyphens, at most 63",
+            code=ErrorCode.INVALID,
         )
     return name
 
@@ -43,9 +44,12 @@ def check_addresses(addresses: Iterable[str]) -> tuple[str, ...]:
     try:
         checked = tuple(str(ipaddress.ip_address(address)) for address in addresses)
     except ValueError as error:
-        raise SlipwayError(str(error)) from error
+        raise SlipwayError(str(error), code=ErrorCode.INVALID) from error
     if not 1 <= len(checked) <= MAXIMUM_ADDRESSES:
-        raise SlipwayError(f"a node has 1 to {MAXIMUM_ADDRESSES} addresses, not {len(checked)}")
+        raise SlipwayError(
+            f"a node has 1 to {MAXIMUM_ADDRESSES} addresses, not {len(checked)}",
+            code=ErrorCode.INVALID,
+        )
     if len(set(checked)) != len(checked):
-        raise SlipwayError("an address is given twice")
+        raise SlipwayError("an address is given twice", code=ErrorCode.INVALID)
     return checked

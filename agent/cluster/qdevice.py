@@ -22,7 +22,7 @@ from agent.cluster.status import ClusterState
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import ports
 from agent.core.command_plan import Command, command, run_plan
-from agent.core.errors import SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.field_types import check_host
 from agent.core.process import run
 from agent.core.wait import wait_until
@@ -75,6 +75,7 @@ def plan_add(wanted: QuorumDeviceServer, now: QdevicePlanInputs) -> tuple[Comman
         raise SlipwayError(
             f"the cluster has a quorum device already: {now.device}",
             hint="remove it first: slipway cluster qdevice remove",
+            code=ErrorCode.CONFLICT,
         )
     changes: list[Command] = []
     if now.device is None:
@@ -95,7 +96,7 @@ def plan_remove(now: QdevicePlanInputs) -> tuple[Command, ...]:
         update = command("pcs", "quorum", "update", "auto_tie_breaker=1", "wait_for_all=1")
         changes.append(update)
     if not changes and now.running:
-        raise SlipwayError("the cluster has no quorum device")
+        raise SlipwayError("the cluster has no quorum device", code=ErrorCode.NO_QUORUM)
     return _restarted(changes, now, device=False)
 
 

@@ -18,8 +18,9 @@ from agent.cluster.pacemaker import restart
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import REQUESTED_ADDRESSES
-from agent.core.command_plan import Command, command, run_or_print_plan, run_plan
-from agent.core.errors import SlipwayError
+from agent.core.command_plan import Command, command, run_plan
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.operation import Plan, apply_plan
 from agent.core.wait import wait_until
 
 # The member checks every two minutes, and after each relevant change of the CIB.
@@ -50,20 +51,27 @@ def check_address_change(change: NodeAddressChange) -> None:
     node, after = change.node, change.after
     if node not in change.members:
         known = ", ".join(change.members)
-        raise SlipwayError(f"{node} is not a member", hint=f"the members are {known}")
+        raise SlipwayError(
+            f"{node} is not a member", hint=f"the members are {known}", code=ErrorCode.NOT_FOUND
+        )
     if len(after) != len(change.before):
         raise SlipwayError(
             f"{node} has {len(change.before)} links, and these are addresses for {len(after)}",
             hint=f"name all of them, in their order; now: {' '.join(change.before)}",
+            code=ErrorCode.INVALID,
         )
     for old, new in zip(change.before, after, strict=True):
         if ip_address(old).version != ip_address(new).version:
-            raise SlipwayError(f"{new} cannot replace {old}: a link is IPv4 or IPv6")
+            raise SlipwayError(
+                f"{new} cannot replace {old}: a link is IPv4 or IPv6", code=ErrorCode.INVALID
+            )
     for name, addresses in change.members.items():
         if name != node and (
             taken := set(map(ip_address, addresses)) & set(map(ip_address, after))
         ):
-            raise SlipwayError(f"{', '.join(map(str, taken))} belongs to {name}")
+            raise SlipwayError(
+                f"{', '.join(map(str, taken))} belongs to {name}", code=ErrorCode.CONFLICT
+            )
 
 
 def plan_address_change(change: NodeAddressChange) -> tuple[Command, ...]:
@@ -77,7 +85,7 @@ def plan_address_change(change: NodeAddressChange) -> tuple[Command, ...]:
     return (restart.STOP, *updates, restart.START) if updates else ()
 
 
-def readdress(node: str, addresses: Sequence[str], own: str, *, explain: bool) -> None:
+def change_addresses(node: str, addresses: Sequence[str], own: str, *, dry_run: bool) -> Plan:
     """Change the addresses, or resume after an interruption.
 
     own: this node's name. Raises SlipwayError; Retry and WaitForOperator as `restart.check`.
@@ -93,15 +101,15 @@ def readdress(node: str, addresses: Sequence[str], own: str, *, explain: bool) -
         restart.check_can_restart(
             quorate=state.quorum.quorate, offline=offline, resources=resources
         )
-    if explain:
-        run_or_print_plan(commands, explain=True)
-        return
+    if dry_run:
+        return apply_plan(commands, dry_run=True)
     _certify(change, change.both, shared)
     with lock_membership(shared, own):
         run_plan(commands)
         if commands:
             restart.wait_until_online()
     _certify(change, change.after, shared)
+    return Plan()
 
 
 def _certify(change: NodeAddressChange, addresses: Sequence[str], shared: RecordStore) -> None:

@@ -8,7 +8,7 @@ from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.status import ClusterState
 from agent.cluster.trust.records import TrustRecords
-from agent.core.errors import OperatorRequiredError, SlipwayError
+from agent.core.errors import ErrorCode, OperatorRequiredError, SlipwayError
 from agent.core.process import run
 
 # The timeout of one pcs command.
@@ -25,7 +25,11 @@ def check_removal(
     """
     members = {member.name: member for member in state.members}
     if node not in members and node not in {x.node for x in known.certificates()}:
-        raise SlipwayError(f"{node} is not a member", hint=f"the members are {', '.join(members)}")
+        raise SlipwayError(
+            f"{node} is not a member",
+            hint=f"the members are {', '.join(members)}",
+            code=ErrorCode.NOT_FOUND,
+        )
     if node == state.node:
         raise SlipwayError("a node cannot remove itself", hint="run the command on another member")
     if not state.quorum.quorate:

@@ -5,17 +5,13 @@ from __future__ import annotations
 import argparse
 import logging
 import sys
-from contextlib import suppress
 
-from agent.cluster.pacemaker.cib import Cib, limit_scheduler_inputs
-from agent.cluster.pacemaker.pcs import Pcsd
-from agent.cluster.reconcile import reconcile_credentials
-from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.cluster import operations
+from agent.commands.calls import call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.errors import TransientError
-from agent.node.systemd import Systemd
+from agent.core.operation import Request
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -41,8 +37,5 @@ def add_parser(commands: Subcommands) -> None:
 def refresh_certificates(_options: argparse.Namespace) -> int:
     """Renew the certificate and keys that are due."""
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
-    reconcile_credentials(ClusterStateDir(), Cib(), Pcsd(), Systemd())
-    # Every member runs this periodically, so the limits also reach upgraded clusters.
-    with suppress(TransientError):
-        limit_scheduler_inputs()
+    call_operation(_options, operations.refresh_credentials, Request())
     return 0

@@ -6,40 +6,16 @@ import argparse
 import json
 import sys
 
-from agent.cluster import (
-    floating_ip,
-    leave,
-    local_daemons,
-    peer_config,
-    qdevice,
-    readdress,
-    remove_node,
-    status,
-)
-from agent.cluster.clock import peers
-from agent.cluster.create import ClusterSpec
-from agent.cluster.create import create_cluster as create
-from agent.cluster.join import joined_node_name, read_pending_join
-from agent.cluster.membership_lock import lock_membership
-from agent.cluster.names import check_node_name, local_node_name
-from agent.cluster.network import links
-from agent.cluster.pacemaker import corosync_conf, fencing
-from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.trust import renewal
-from agent.cluster.trust.records import TrustRecords
-from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.cluster import operations
+from agent.cluster.status import format_cluster_state
+from agent.commands.calls import call_change, call_operation
 from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.command_plan import add_dry_run_option, run_or_print_plan
-from agent.core.errors import SlipwayError
-from agent.guests import leave_cluster as guests
-from agent.guests.definitions import query as definitions_query
-from agent.guests.definitions import report
-from agent.guests.definitions.model import definition_copy_path
-from agent.guests.migration import cpu_model
-from agent.node import config
-from agent.node.systemd import Systemd
+from agent.core.command_plan import add_dry_run_option
+from agent.core.operation import ChangeRequest, Request
+from agent.guests.definitions.report import format_definitions_report
+from agent.membership import operations as membership
 
 # Exit statuses of `cluster status`.
 QUORATE, NOT_QUORATE = 0, 3
@@ -272,174 +248,111 @@ def _add_qdevice(actions: Subcommands) -> None:
 
 def create_cluster(options: argparse.Namespace) -> int:
     """Create the cluster, or resume an interrupted creation."""
-    check_node_name(options.name)
-    folder = ClusterStateDir()
-    if read_pending_join() or (joined_node_name() and local_daemons.is_cluster_configured()):
-        raise SlipwayError("this node belongs to a cluster already", hint="slipway cluster status")
-    if joined_node_name():
-        # The node was removed from its previous cluster, whose certificates are useless now.
-        folder.set_aside()
-        folder.forget_earlier()
-    settings = config.load()
-    link_specs = settings.cluster.links or (settings.management_interface,)
-    own = links.resolve_link_addresses(
-        link_specs, links.read_local_addresses(), settings.cluster.ipv4_links
-    )
-    if options.ha:
-        fencing.ensure_watchdog()
-    new = ClusterSpec(options.name, settings.name, own, ha=options.ha)
-    create(new, Systemd(), say=lambda text: print(f"slipway cluster create: {text}", flush=True))
-    return _print(local_node_name())
+    request = operations.CreateClusterRequest(name=options.name, ha=options.ha)
+    call_operation(options, operations.create_cluster, request)
+    return _print(options)
 
 
 def leave_cluster(options: argparse.Namespace) -> int:
     """Leave the cluster, or resume an interrupted departure."""
-    if local_daemons.is_cluster_configured():
-        own, shared = local_node_name(), Cib()
-        leave.check_can_leave(own, status.read_cluster(own)[0], TrustRecords(shared.texts()))
-        departure = guests.read_guest_state_before_leave()
-        print(guests.format_leave_plan(departure), flush=True)
-        guests.check_guests_can_leave(departure)
-        if options.dry_run:
-            return 0
-        guests.detach_guests(departure, shared)
-        leave.request_removal(own, shared)
-    elif not joined_node_name():
-        corosync_conf.require_corosync_conf()
-    elif options.dry_run:
-        print("this node is no longer a member; its cluster configuration would be deleted")
-        return 0
-    guests.delete_cluster_guest_state()
-    leave.become_standalone()
-    print("this node is standalone now")
+    call_operation(options, membership.leave_cluster, ChangeRequest(dry_run=options.dry_run))
     return 0
 
 
 def renew_ca(_options: argparse.Namespace) -> int:
     """Replace the cluster's CA."""
-    own, shared = local_node_name(), Cib()
-    state, _ = status.read_cluster(own)
-    if not state.quorum.quorate:
-        raise SlipwayError("this node has no quorum", hint="slipway cluster status")
-    with lock_membership(shared, own):
-        renewal.replace_authority(state.name, own, ClusterStateDir(), shared)
+    call_operation(_options, operations.renew_authority, Request())
     print("the CA was replaced; the nodes get new certificates within minutes")
     return 0
 
 
 def set_link_addresses(options: argparse.Namespace) -> int:
     """Change a member's addresses, and show the cluster."""
-    own = local_node_name()
-    readdress.readdress(options.node, options.addresses, own, explain=options.explain)
-    return 0 if options.explain else _print(own)
+    request = operations.LinksRequest(
+        node=options.node, addresses=options.addresses, dry_run=options.explain
+    )
+    call_change(options, operations.set_links, request)
+    return 0 if options.explain else _print(options)
 
 
 def add_qdevice(options: argparse.Namespace) -> int:
     """Add the quorum device, and show the cluster."""
-    own = local_node_name()
-    qdevice.add_device(
-        qdevice.QuorumDeviceServer(options.host, options.algorithm), sys.stdin.read(), own
+    request = operations.QdeviceRequest(
+        host=options.host, algorithm=options.algorithm, certificates=sys.stdin.read()
     )
-    return _print(own)
+    call_operation(options, operations.add_qdevice, request)
+    return _print(options)
 
 
 def remove_qdevice(_options: argparse.Namespace) -> int:
     """Remove the quorum device, and show the cluster."""
-    own = local_node_name()
-    qdevice.remove_device(own)
-    return _print(own)
+    call_operation(_options, operations.remove_qdevice, Request())
+    return _print(_options)
 
 
 def show_virtual_ip(options: argparse.Namespace) -> int:
     """Print the virtual IP address and the node that has it."""
-    virtual_ip = floating_ip.read_virtual_ip()
-    node = floating_ip.read_holder() if virtual_ip else ""
+    found = call_operation(options, operations.read_address, Request())
     if options.json:
-        print(
-            json.dumps({"address": str(virtual_ip) if virtual_ip else None, "node": node or None})
-        )
+        print(json.dumps(found.model_dump()))
+    elif found.address:
+        print(f"{found.address}  {found.node or 'not active on any node'}")
     else:
-        print(
-            f"{virtual_ip}  {node or 'not active on any node'}"
-            if virtual_ip
-            else "no virtual IP address is set"
-        )
+        print("no virtual IP address is set")
     return 0
 
 
 def set_virtual_ip(options: argparse.Namespace) -> int:
-    """Set the virtual IP address. Raises SlipwayError if it cannot be used."""
-    wanted = floating_ip.parse_virtual_ip(options.address)
-    state, _ = status.read_cluster(local_node_name())
-    floating_ip.check_virtual_ip(wanted, state, links.read_local_addresses())
-    run_or_print_plan(
-        floating_ip.plan_set(wanted, floating_ip.read_virtual_ip()), explain=options.explain
-    )
-    return 0
+    """Set the virtual IP address."""
+    request = operations.VirtualIpRequest(address=options.address, dry_run=options.explain)
+    return call_change(options, operations.set_address, request)
 
 
 def remove_virtual_ip(options: argparse.Namespace) -> int:
-    """Remove the virtual IP address. Raises SlipwayError if there is none."""
-    run_or_print_plan(
-        floating_ip.plan_remove(floating_ip.read_virtual_ip()), explain=options.explain
-    )
-    return 0
+    """Remove the virtual IP address."""
+    return call_change(options, operations.remove_address, ChangeRequest(dry_run=options.explain))
 
 
 def show_common_cpu_model(_options: argparse.Namespace) -> int:
     """Print the common CPU model, and warn about VMs that use their host's model."""
-    state, _ = status.read_cluster(local_node_name())
-    online = [member.name for member in state.members if member.state == "online"]
-    offers = cpu_model.read_domain_capabilities(online)
-    print(f"--cpu {cpu_model.format_cpu_option(cpu_model.compute_baseline_cpu(offers))}")
-    texts = {
-        key: definition_copy_path(key).read_text() for key in definitions_query.read_copy_digests()
-    }
-    if names := cpu_model.find_host_cpu_vms(texts):
-        print(
-            f"VMs with their host's CPU model, unsafe to migrate: {', '.join(names)}",
-            file=sys.stderr,
-        )
+    found = call_operation(_options, membership.read_common_cpu, Request())
+    print(f"--cpu {found.option}")
+    if names := ", ".join(found.host_cpu_vms):
+        print(f"VMs with their host's CPU model, unsafe to migrate: {names}", file=sys.stderr)
     return 0
 
 
 def show_status(options: argparse.Namespace) -> int:
     """Print the state of the cluster. Returns the exit status."""
-    own = local_node_name()
-    state, guests = status.read_cluster(own)[0], report.read_definitions_report(own)
-    if options.json:
-        print(state.model_copy(update={"guests": guests}).model_dump_json(indent=2))
-    else:
-        print(status.format_cluster_state(state, report.format_definitions_report(guests)))
+    state = call_operation(options, membership.read_cluster_status, Request())
+    print(state.model_dump_json(indent=2) if options.json else _format_status(state))
     return QUORATE if state.quorum.quorate else NOT_QUORATE
 
 
 def remove_member(options: argparse.Namespace) -> int:
     """Remove a node, and show the cluster."""
-    own = local_node_name()
-    state, _ = status.read_cluster(own)
-    remove_node.remove_member(options.node, state, off=options.off)
-    return _print(own)
+    request = operations.RemoveMemberRequest(node=options.node, off=options.off)
+    call_operation(options, operations.remove_member, request)
+    return _print(options)
 
 
-def _print(own: str) -> int:
+def _print(options: argparse.Namespace) -> int:
     """Print the cluster's status after a change."""
-    print(
-        status.format_cluster_state(
-            status.read_cluster(own)[0],
-            report.format_definitions_report(report.read_definitions_report(own)),
-        )
-    )
+    print(_format_status(call_operation(options, membership.read_cluster_status, Request())))
     return 0
+
+
+def _format_status(state: membership.ClusterStatus) -> str:
+    return format_cluster_state(state, format_definitions_report(state.guests))
 
 
 def refresh_peer_config(_options: argparse.Namespace) -> int:
     """Apply changes of the membership to this node."""
-    peer_config.refresh_peer_config()
+    call_operation(_options, operations.refresh_members, Request())
     return 0
 
 
 def serve_ntp_to_members(_options: argparse.Namespace) -> int:
     """Make this node a time source for the other members."""
-    peers.sync_clock_and_serve_ntp()
+    call_operation(_options, operations.share_time, Request())
     return 0

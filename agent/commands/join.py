@@ -5,23 +5,13 @@ from __future__ import annotations
 import argparse
 import getpass
 import sys
-import time
-from collections.abc import Callable
 
-from agent.cluster import join, local_daemons
-from agent.cluster.network import links
-from agent.cluster.trust.token import JoinToken
+from agent.commands.calls import call_operation
 from agent.commands.parsers import Subcommands
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.errors import SlipwayError, TransientError
-from agent.core.wait import Backoff, retry_with_backoff
-from agent.guests.definitions import name_conflicts
-from agent.node import config
-from agent.node.systemd import Systemd
-
-# Backoff between attempts: 1, 2, 4 … 30 seconds, each with up to 50 % jitter either way.
-INITIAL_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS = 1.0, 30.0
+from agent.core.operation import Request
+from agent.membership import operations
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -53,57 +43,14 @@ def add_parser(commands: Subcommands) -> None:
 
 def run_join(options: argparse.Namespace) -> int:
     """Join a cluster, printing each step before it runs."""
-    if (name := join.joined_node_name()) and local_daemons.is_cluster_configured():
-        raise SlipwayError(f"this node is a member of a cluster already, as {name}")
-    request = _request(options)
-    systemd = Systemd()
-    retry_until_done(
-        lambda: join.join(
-            request, systemd, say=_print_progress, guests=name_conflicts.read_local_identities()
-        )
-    )
-    _print_progress(f"{request.node} is a member of the cluster")
+    is_resumable = call_operation(options, operations.check_join, Request())
+    token = options.token or _read_token(needed=not is_resumable)
+    request = operations.JoinClusterRequest(token=token, links=options.link or ())
+    call_operation(options, operations.join_cluster, request)
     return 0
-
-
-def retry_until_done(
-    attempt: Callable[[], None], pause: Callable[[float], None] = time.sleep
-) -> None:
-    """Repeat `attempt` with exponential backoff while it raises Retry. Other errors propagate."""
-
-    def retrying(error: TransientError, seconds: float) -> None:
-        _print_progress(f"{error.message}; retrying in {seconds:.0f} s")
-
-    retry_with_backoff(
-        attempt,
-        TransientError,
-        retrying,
-        Backoff(INITIAL_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS, sleep=pause),
-    )
-
-
-def _request(options: argparse.Namespace) -> join.JoinRequest:
-    """Return the request for the given token, or that of an interrupted join."""
-    interrupted = join.read_pending_join()
-    word = options.token or _read_token(needed=interrupted is None)
-    if interrupted and not word.strip():
-        return interrupted
-    token = JoinToken.decode(word)
-    if interrupted and interrupted.token == token:
-        return interrupted
-    settings = config.load()
-    link_specs = options.link or settings.cluster.links or (settings.management_interface,)
-    own = links.resolve_link_addresses(
-        link_specs, links.read_local_addresses(), settings.cluster.ipv4_links
-    )
-    return join.JoinRequest(token=token, node=settings.name, links=own)
 
 
 def _read_token(*, needed: bool) -> str:
     if not sys.stdin.isatty():
         return sys.stdin.readline()
     return getpass.getpass("Join token (not shown): ") if needed else ""
-
-
-def _print_progress(text: str) -> None:
-    print(f"slipway join: {text}", flush=True)

@@ -6,17 +6,16 @@ import argparse
 import datetime
 import re
 import sys
-from collections.abc import Mapping
 from pathlib import Path
 
 from agent.cluster import kit
+from agent.cluster.kit_files import write_kit
 from agent.commands.parsers import Subcommands
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.duration import parse_duration
 from agent.core.errors import SlipwayError
 from agent.core.field_types import CLUSTER_NAME
-from agent.core.files import write_atomically
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -76,7 +75,7 @@ def create_answer_cluster_sections(options: argparse.Namespace) -> int:
     )
     if options.output:
         files = {options.output / f"{node}.toml": part.table() for node, part in tables.items()}
-        _write_kit(options.output, files)
+        write_kit(options.output, files)
         print(*files, sep="\n")
     else:
         for node, part in tables.items():
@@ -88,32 +87,6 @@ def create_answer_cluster_sections(options: argparse.Namespace) -> int:
             file=sys.stderr,
         )
     return 0
-
-
-def _write_kit(folder: Path, files: Mapping[Path, str]) -> None:
-    """Write all files or none. Each name is claimed first, so that no other kit is overwritten."""
-    claimed: list[Path] = []
-    try:
-        folder.mkdir(parents=True, exist_ok=True)
-        for path in files:
-            path.touch(mode=0o600, exist_ok=False)
-            claimed.append(path)
-        for path, text in files.items():
-            write_atomically(path, text, mode=0o600)
-    except OSError as error:
-        for path in claimed:
-            path.unlink()
-        if isinstance(error, FileExistsError):
-            raise SlipwayError(
-                "this file exists and is not overwritten: a new kit has a new CA, and cannot join "
-                "nodes that were installed from the old kit",
-                where=error.filename,
-                hint="Choose another --output folder, or delete the old kit. To add a node to a "
-                "running cluster, run on a member: slipway token create",
-            ) from None
-        raise SlipwayError(
-            f"the kit cannot be written: {error.strerror}", where=str(folder)
-        ) from None
 
 
 def _pairs(nodes: tuple[str, ...], addresses: tuple[str, ...]) -> dict[str, str]:

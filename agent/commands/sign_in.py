@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import argparse
 
+from agent.commands.calls import call_operation
 from agent.commands.parsers import Subcommands, add_command_group
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.node import config, second_factor
+from agent.node import operations
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -49,8 +50,9 @@ def add_parser(commands: Subcommands) -> None:
 
 def enrol_totp(options: argparse.Namespace) -> int:
     """Create a TOTP secret, and print it with its recovery codes."""
-    secret = second_factor.enrol_user(options.user, config.load().fqdn)
-    print(second_factor.render_qr_code(secret.uri))
+    request = operations.AccountRequest(user=options.user)
+    secret = call_operation(options, operations.enrol_account, request)
+    print(secret.qr_code)
     print(secret.uri)
     print("\nRecovery codes, each valid once:", *secret.codes, sep="\n  ")
     return 0
@@ -58,5 +60,6 @@ def enrol_totp(options: argparse.Namespace) -> int:
 
 def delete_totp_secret(options: argparse.Namespace) -> int:
     """Delete an account's TOTP secret."""
-    second_factor.delete_second_factor(options.user)
+    request = operations.AccountRequest(user=options.user)
+    call_operation(options, operations.unenrol_account, request)
     return 0

@@ -6,15 +6,13 @@ import argparse
 import datetime
 import time
 
-from agent.cluster import join_tokens
-from agent.cluster.pacemaker import corosync_conf
-from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.pacemaker.pcs import Pcsd
-from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.cluster import operations
+from agent.commands.calls import call_operation
 from agent.commands.parsers import Subcommands, add_command_group
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.duration import parse_duration
+from agent.core.operation import Request
 
 DEFAULT_LIFETIME = datetime.timedelta(hours=2)
 
@@ -70,18 +68,17 @@ def add_parser(commands: Subcommands) -> None:
 
 def create_token(options: argparse.Namespace) -> int:
     """Create a join token and print it."""
-    seconds = options.ttl.total_seconds()
-    token = join_tokens.create_token(
-        ClusterStateDir(), Cib(), Pcsd(), seconds, options.node, replace=options.replace
+    request = operations.CreateTokenRequest(
+        seconds=options.ttl.total_seconds(), node=options.node, replace=options.replace
     )
-    print(token.encode())
+    print(call_operation(options, operations.create_join_token, request))
     return 0
 
 
 def show_tokens(_options: argparse.Namespace) -> int:
     """Print a table of the tokens."""
     print(f"{'ID':16}  {'NODE':20}  {'EXPIRES (UTC)':16}  STATE")
-    for row in join_tokens.list_tokens(Cib()):
+    for row in call_operation(_options, operations.list_join_tokens, Request()):
         expires = time.strftime("%Y-%m-%d %H:%M", time.gmtime(row.expires))
         state = row.state + (", replaces" if row.replace else "")
         print(f"{row.id:16}  {row.node:20}  {expires:16}  {state}")
@@ -90,8 +87,6 @@ def show_tokens(_options: argparse.Namespace) -> int:
 
 def revoke_token(options: argparse.Namespace) -> int:
     """Revoke a join token."""
-    cluster = corosync_conf.read_corosync_conf()
-    join_tokens.revoke_token(
-        Cib(), options.id, [node.name for node in cluster.nodes] if cluster else ()
-    )
+    request = operations.RevokeTokenRequest(id=options.id)
+    call_operation(options, operations.revoke_join_token, request)
     return 0

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import quote, urlencode
 
-from agent.core.errors import SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
 
 # PAM reads the secrets here, see config-templates/package/usr/share/pam-configs.
@@ -40,11 +40,13 @@ def enrol_user(user: str, node: str, folder: Path = FOLDER) -> Enrolment:
         # Active Directory ignores the case of the name; PAM uses this canonical spelling.
         user = pwd.getpwnam(user).pw_name
     except KeyError:
-        raise SlipwayError(f"the node knows no account {user}") from None
+        raise SlipwayError(f"the node knows no account {user}", code=ErrorCode.NOT_FOUND) from None
     secret = folder / user
     if secret.exists():
         raise SlipwayError(
-            f"{user} has a second factor", hint=f"remove it first: slipway sign-in remove {user}"
+            f"{user} has a second factor",
+            hint=f"remove it first: slipway sign-in remove {user}",
+            code=ErrorCode.CONFLICT,
         )
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     quiet = ["--quiet", "--force", "--no-confirm", f"--secret={secret}"]
@@ -59,7 +61,7 @@ def delete_second_factor(user: str, folder: Path = FOLDER) -> None:
     """Delete an account's second factor. Raises SlipwayError if it has none."""
     enrolled = [path for path in folder.glob("*") if path.name == user]
     if not enrolled:
-        raise SlipwayError(f"{user} has no second factor on this node")
+        raise SlipwayError(f"{user} has no second factor on this node", code=ErrorCode.NOT_FOUND)
     enrolled[0].unlink()
 
 

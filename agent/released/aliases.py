@@ -346,6 +346,7 @@ NAMES = {
         "answer": "handle_command",
     },
     "agent.cluster.enrolment.socket_rpc": {
+        "serve_one": "agent.released.cluster_commands.serve_one",
         "call": "send_request",
         "call_async": "send_request_async",
     },
@@ -581,6 +582,7 @@ NAMES = {
         "Readdressing": "NodeAddressChange",
         "check": "check_address_change",
         "plan": "plan_address_change",
+        "readdress": "agent.released.cluster_commands.readdress",
     },
     "agent.cluster.reconcile": {
         "Needed": "PendingCredentialUpdates",
@@ -701,9 +703,12 @@ NAMES = {
         "read_state": "parse_controller_and_online",
     },
     "agent.commands.agent": {
-        "LOCK": "LOCK_PATH",
-        "only_one": "agent_lock",
-        "outcome": "report_outcome",
+        "LOCK": "agent.first_boot.agent_run.LOCK_PATH",
+        "OPERATOR_NEEDED": "agent.first_boot.agent_run.OPERATOR_NEEDED",
+        "READY": "agent.first_boot.agent_run.READY",
+        "TRY_AGAIN": "agent.first_boot.agent_run.TRY_AGAIN",
+        "only_one": "agent.first_boot.agent_run.agent_lock",
+        "outcome": "agent.first_boot.agent_run.report_outcome",
         "run": "run_agent",
     },
     "agent.commands.alerts": {
@@ -726,6 +731,7 @@ NAMES = {
         "run_status": "show_backup_status",
     },
     "agent.commands.boot": {
+        "ROOT": "agent.node.boot.operations.ROOT",
         "sync_all": "sync_boot_files",
     },
     "agent.commands.certificates": {
@@ -752,7 +758,7 @@ NAMES = {
         "stop": "stop_container",
     },
     "agent.commands.disk": {
-        "make_plan": "prepare_replacement_plan",
+        "make_plan": "agent.disk_replacement.preparation.prepare_replacement_plan",
         "run_replace": "replace_disk",
     },
     "agent.commands.enrolment": {
@@ -781,9 +787,9 @@ NAMES = {
         "show": "show_ha_status",
     },
     "agent.commands.join": {
-        "FIRST_WAIT": "INITIAL_BACKOFF_SECONDS",
-        "LONGEST_WAIT": "MAX_BACKOFF_SECONDS",
-        "until_done": "retry_until_done",
+        "FIRST_WAIT": "agent.membership.joining.INITIAL_BACKOFF_SECONDS",
+        "LONGEST_WAIT": "agent.membership.joining.MAX_BACKOFF_SECONDS",
+        "until_done": "agent.released.cluster_commands.until_done",
     },
     "agent.commands.kit": {
         "run_kit": "create_answer_cluster_sections",
@@ -1833,7 +1839,7 @@ NAMES = {
     "agent.node.disk.progress": {
         "DONE": "DONE_PERCENT",
         "btrfs": "read_btrfs_progress",
-        "follow": "print_progress",
+        "follow": "agent.released.cluster_commands.follow",
         "md": "read_md_progress",
         "zfs": "read_zfs_progress",
     },

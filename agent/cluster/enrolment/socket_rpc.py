@@ -7,9 +7,9 @@ from __future__ import annotations
 
 import asyncio
 import socket
-import sys
 from collections.abc import Callable
 from pathlib import Path
+from typing import BinaryIO
 
 from agent.cluster.enrolment_protocol import MAXIMUM_BYTES, EnrolmentMessage, EnrolmentResponse
 from agent.core.errors import SlipwayError
@@ -47,11 +47,13 @@ async def send_request_async(path: Path, message: EnrolmentMessage) -> Enrolment
         raise SlipwayError(f"it does not answer: {error}", where=str(path)) from error
 
 
-def serve_one(answer: Callable[[bytes], EnrolmentResponse]) -> None:
-    """Respond to the one request on standard input."""
-    line = sys.stdin.buffer.readline(4 * MAXIMUM_BYTES)
-    sys.stdout.buffer.write(answer(line).model_dump_json(exclude_none=True).encode() + b"\n")
-    sys.stdout.buffer.flush()
+def respond_once(
+    source: BinaryIO, sink: BinaryIO, answer: Callable[[bytes], EnrolmentResponse]
+) -> None:
+    """Read one request from `source`, and write the response to `sink`."""
+    line = source.readline(4 * MAXIMUM_BYTES)
+    sink.write(answer(line).model_dump_json(exclude_none=True).encode() + b"\n")
+    sink.flush()
 
 
 def _answer(line: bytes, path: Path) -> EnrolmentResponse:

@@ -10,6 +10,7 @@ from pathlib import Path
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.process import run
+from agent.core.progress import report_output
 from agent.node import config
 from agent.node.boot.esp import add_uefi_boot_entry, find_esp, update_esp
 from agent.node.boot.kernels import list_bootable_kernels
@@ -108,7 +109,7 @@ def make_bootable(uuid: str) -> None:
     parameters = node.boot.kernel_parameters
     update_esp(esp, list_bootable_kernels(ROOT, parameters), parameters, ROOT)
     if UEFI.exists() and (warning := add_uefi_boot_entry(esp, stay_first=True)):
-        print(f"slipway disk: {warning}")
+        report_output(f"slipway disk: {warning}")
 
 
 def replace_member(group: DiskArray, member: ArrayMember, partition: str) -> None:
@@ -116,7 +117,7 @@ def replace_member(group: DiskArray, member: ArrayMember, partition: str) -> Non
     match group.kind:
         case "zfs":
             run(["zpool", "replace", group.name, member.key, find_by_id_path(partition)])
-            progress.print_progress(lambda: progress.read_zfs_progress(group.name))
+            progress.report_percentages(lambda: progress.read_zfs_progress(group.name))
             # The resilver may not have started when its progress was first read.
             run(["zpool", "wait", "-t", "replace", group.name])
         case "md":
@@ -131,7 +132,7 @@ def _replace_in_array(array: str, member: ArrayMember, partition: str) -> None:
     if member.good:
         # The old disk stays in service until the new one is in sync.
         run(["mdadm", "--manage", array, "--replace", member.path, "--with", partition])
-    progress.print_progress(lambda: progress.read_md_progress(array, partition))
+    progress.report_percentages(lambda: progress.read_md_progress(array, partition))
     if member.disk:
         # Removal fails while the recovery thread runs. Status 1 means that it has ended.
         run(["mdadm", "--wait", array], check=False)
@@ -143,7 +144,7 @@ def _replace_in_btrfs(place: str, source: str, partition: str) -> None:
     # Without -B, btrfs would report neither the start of the copy nor its failure.
     with ThreadPoolExecutor(1) as pool:
         copy = pool.submit(run, replace)
-        progress.print_progress(
+        progress.report_percentages(
             lambda: progress.DONE_PERCENT if copy.done() else progress.read_btrfs_progress(place)
         )
         copy.result()

@@ -1,4 +1,4 @@
-"""Read and print the rebuild progress of ZFS, md and btrfs."""
+"""Read and report the rebuild progress of ZFS, md and btrfs."""
 
 from __future__ import annotations
 
@@ -11,19 +11,22 @@ from typing import Any
 
 from agent.core.errors import SlipwayError
 from agent.core.process import run
+from agent.core.progress import report_output, report_progress
 
 POLL_SECONDS = 2.0
 DONE_PERCENT = 100.0
+# md counts in these sectors, whatever the disk's own sector size.
+MD_SECTOR_BYTES = 512
 
 
-def print_progress(percent: Callable[[], float]) -> None:
-    """Print the percentage each time it reaches a new whole number, until it is DONE."""
+def report_percentages(percent: Callable[[], float]) -> None:
+    """Report the percentage each time it reaches a new whole number, until it is DONE."""
     shown = -1
     while True:
         now = percent()
         if int(now) > shown:
             shown = int(now)
-            print(f"slipway disk: {shown} % of the data copied", flush=True)
+            report_output(f"slipway disk: {shown} % of the data copied")
         if now >= DONE_PERCENT:
             return
         time.sleep(POLL_SECONDS)
@@ -32,7 +35,11 @@ def print_progress(percent: Callable[[], float]) -> None:
 def read_zfs_progress(pool: str) -> float:
     """Read the progress of a pool's resilver, in percent."""
     answer = json.loads(run(["zpool", "status", "-j", "--json-int", pool]).stdout)
-    return zfs_percent(answer["pools"][pool])
+    percent = zfs_percent(answer["pools"][pool])
+    if percent < DONE_PERCENT:
+        scan = answer["pools"][pool]["scan_stats"]
+        report_progress(f"Rebuilding {pool}", scan.get("issued", 0), scan.get("to_examine", 0))
+    return percent
 
 
 def zfs_percent(pool: dict[str, Any]) -> float:
@@ -53,7 +60,11 @@ def read_md_progress(array: str, partition: str, block: Path = Path("/sys/block"
         raise SlipwayError("the new disk failed", where=partition, hint="see: dmesg")
     words = (folder / "sync_completed").read_text().split()
     # "none" or "delayed" before it begins, else "SECTORS / SECTORS".
-    return _part(int(words[0]), int(words[2])) if len(words) == 3 else 0.0
+    if len(words) != 3:
+        return 0.0
+    done, total = int(words[0]), int(words[2])
+    report_progress(f"Rebuilding {array}", done * MD_SECTOR_BYTES, total * MD_SECTOR_BYTES)
+    return _part(done, total)
 
 
 def read_btrfs_progress(place: str) -> float:

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from agent.core.errors import SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.node.boot.partition import ESP_TYPE
 from agent.node.disk.model import Disk, PartitionEntry
@@ -32,7 +32,7 @@ def read_kernel_diskseq(path: str) -> str:
 def read_disk(path: str) -> Disk:
     """Read a disk's size, partitions and users. Raises SlipwayError if it is not a whole disk."""
     if not Path(path).is_block_device():
-        raise SlipwayError("there is no such disk", where=path)
+        raise SlipwayError("there is no such disk", where=path, code=ErrorCode.NOT_FOUND)
     columns = ["--json", "--bytes", "--tree", "--paths", "--output", COLUMNS]
     node = json.loads(run(["lsblk", *columns, path]).stdout)["blockdevices"][0]
     return parse_disk(node, find_signatures([path, *(part["name"] for part in _partitions(node))]))
@@ -52,7 +52,9 @@ def _device(name: str) -> str:
 def parse_disk(node: dict[str, Any], contents: tuple[str, ...]) -> Disk:
     """Convert an lsblk record to a Disk. Raises SlipwayError if it is not a whole disk."""
     if node["type"] != "disk":
-        raise SlipwayError(f"is not a whole disk ({node['type']})", where=node["name"])
+        raise SlipwayError(
+            f"is not a whole disk ({node['type']})", where=node["name"], code=ErrorCode.INVALID
+        )
     partitions = _partitions(node)
     esp = next((part["uuid"] for part in partitions if part["parttype"] == ESP_TYPE), None)
     return Disk(

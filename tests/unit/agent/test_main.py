@@ -14,9 +14,9 @@ from pathlib import Path
 import pytest
 
 from agent.__main__ import COMMANDS, main, make_parser
-from agent.commands import agent as command
 from agent.core.errors import FatalError, OperatorRequiredError, TransientError
 from agent.core.process import ProcessResult
+from agent.first_boot import agent_run as command
 from agent.first_boot import banner, console, facts, journal, status
 from agent.first_boot.converge import StepRunner
 from agent.first_boot.step import Step

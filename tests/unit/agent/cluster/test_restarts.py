@@ -85,7 +85,7 @@ def test_two_members_that_cannot_be_fenced(cluster: Daemons, options, said: str)
     [
         lambda: ha.enable_ha("node1"),
         add_device,
-        lambda: readdress.readdress("node2", NEW, "node1", explain=False),
+        lambda: readdress.change_addresses("node2", NEW, "node1", dry_run=False),
     ],
 )
 def test_nothing_stops_while_a_guest_runs_or_a_member_is_off(cluster: Daemons, change) -> None:
@@ -167,7 +167,7 @@ def test_a_member_is_certified_for_both_addresses_while_they_change(
 
     monkeypatch.setattr(wait.time, "sleep", the_member_looks)
     cluster.on_stop = lambda: happened.extend(cluster.shared.texts())
-    readdress.readdress("node2", NEW, "node1", explain=False)
+    readdress.change_addresses("node2", NEW, "node1", dry_run=False)
     assert happened == [
         (" ".join([*NEW, "10.77.1.2"]), 0),
         membership_lock.LOCK.name,
@@ -176,13 +176,13 @@ def test_a_member_is_certified_for_both_addresses_while_they_change(
     assert seen().members[1].addresses == NEW
 
 
-def test_addresses_stay_where_they_cannot_change(cluster: Daemons, capsys) -> None:
-    readdress.readdress("node2", NEW, "node1", explain=True)
-    assert "pcs cluster link update 1 node2=10.77.1.22\n" in capsys.readouterr().out
+def test_addresses_stay_where_they_cannot_change(cluster: Daemons) -> None:
+    plan = readdress.change_addresses("node2", NEW, "node1", dry_run=True)
+    assert "pcs cluster link update 1 node2=10.77.1.22" in plan.commands
     with pytest.raises(SlipwayError, match="given twice"):
-        readdress.readdress("node2", (NEW[1], NEW[1]), "node1", explain=False)
+        readdress.change_addresses("node2", (NEW[1], NEW[1]), "node1", dry_run=False)
     with pytest.raises(SlipwayError, match="belongs to node1"):
-        readdress.readdress("node2", ("10.77.0.1", NEW[1]), "node1", explain=False)
+        readdress.change_addresses("node2", ("10.77.0.1", NEW[1]), "node1", dry_run=False)
     with pytest.raises(TransientError, match="a certificate of node2 for 10.77.0.2, 10.77.1.22, "):
-        readdress.readdress("node2", NEW, "node1", explain=False)
+        readdress.change_addresses("node2", NEW, "node1", dry_run=False)
     assert not cluster.stops

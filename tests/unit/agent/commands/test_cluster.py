@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from agent.__main__ import make_parser
+from agent.cluster import create
 from agent.cluster.create import ClusterSpec
 from agent.cluster.network import links
 from agent.cluster.pacemaker import corosync_conf
@@ -32,7 +33,7 @@ def test_a_node_that_is_alone_or_was_removed_begins_a_cluster(
 ) -> None:
     made: list[ClusterSpec] = []
     options = make_parser("cluster").parse_args(["cluster", "create", "lab"])
-    monkeypatch.setattr(cluster, "create", lambda new, *_, **__: made.append(new))
+    monkeypatch.setattr(create, "create_cluster", lambda new, *_, **__: made.append(new))
     monkeypatch.setattr(cluster, "_print", lambda _: 0)
     addresses = {"vmbr0": [ip_interface("192.0.2.1/24")]}
     monkeypatch.setattr(links, "read_local_addresses", lambda: addresses)

@@ -9,8 +9,9 @@ from pathlib import Path
 import pytest
 
 from agent.__main__ import main
-from agent.commands import disk
+from agent.core import cli_terminal
 from agent.core.process import run
+from agent.disk_replacement import operations as disk
 from agent.node import config, hypervisor
 from agent.node.hypervisor import DomainDefinition
 from tests.accidents.disks import DISK_BYTES, TABLE, mirror
@@ -79,3 +80,24 @@ def test_a_disk_that_a_machine_has_is_left_alone(disks, monkeypatch, capsys):
     assert main(("disk", "replace", old, new, "--wipe")) == 1
     assert f"{new}: it is in use by these guests: vm web" in capsys.readouterr().err
     assert content(new) == before
+
+
+def test_a_disk_that_changes_while_the_user_confirms_is_not_erased(disks, monkeypatch, capsys):
+    old, _, new = disks
+    other = Path("/var/lib/libvirt/other.img")
+    other.write_bytes(b"the only copy")
+    os.truncate(other, DISK_BYTES)
+    before, questions = content(other), []
+
+    def swap_disk(question):
+        questions.append(question)
+        run(["losetup", "--detach", new])
+        run(["losetup", new, other])
+
+    monkeypatch.setattr(cli_terminal, "is_terminal", lambda _stream: True)
+    monkeypatch.setattr(cli_terminal, "_confirm", swap_disk)
+    assert main(("disk", "replace", old, new, "--wipe")) == 1
+    assert f"  partition {new}, " in questions[0]
+    assert questions[0].endswith(f"\nErase all data on {new}?")
+    assert f"{new}: another disk has this name now" in capsys.readouterr().err
+    assert content(other) == before

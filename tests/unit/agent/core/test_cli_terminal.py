@@ -8,9 +8,9 @@ from contextlib import ExitStack, contextmanager, suppress
 import pytest
 
 from agent.__main__ import dispatch, make_parser
-from agent.commands import sign_in
 from agent.core.cli_terminal import run_handler
 from agent.core.errors import SlipwayError
+from agent.node import second_factor
 
 DELETING = [
     "cluster leave",
@@ -72,7 +72,7 @@ def test_deleting_needs_a_yes_on_a_terminal(line):
 
 @pytest.mark.parametrize("typed", [b"\n", b"\x04", b"yes please\n", b"\xff\n"])
 def test_any_other_answer_deletes_nothing(typed, monkeypatch):
-    monkeypatch.setattr(sign_in.second_factor, "delete_second_factor", pytest.fail)
+    monkeypatch.setattr(second_factor, "delete_second_factor", pytest.fail)
     with terminal(typed), pytest.raises(SlipwayError, match="nothing was changed"):
         dispatch(["sign-in", "remove", "anna"])
 

@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import io
-import sys
 from collections.abc import Callable
 from pathlib import Path
 from socketserver import StreamRequestHandler, UnixStreamServer
-from types import SimpleNamespace
 
 import pytest
 
@@ -46,11 +44,11 @@ def test_a_question_has_an_answer(
             ask(path, CreateCrlCommand(revoked=[]))
 
 
-def test_systemd_gives_the_question_and_takes_the_answer(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_systemd_gives_the_question_and_takes_the_answer() -> None:
     said = io.BytesIO()
-    monkeypatch.setattr(sys, "stdin", SimpleNamespace(buffer=io.BytesIO(b"first\nsecond\n")))
-    monkeypatch.setattr(sys, "stdout", SimpleNamespace(buffer=said))
-    socket_rpc.serve_one(lambda line: EnrolmentResponse(error=line.decode()))
+    socket_rpc.respond_once(
+        io.BytesIO(b"first\nsecond\n"), said, lambda line: EnrolmentResponse(error=line.decode())
+    )
     assert said.getvalue().endswith(b"\n")
     assert EnrolmentResponse.model_validate_json(said.getvalue()) == EnrolmentResponse(
         error="first\n"

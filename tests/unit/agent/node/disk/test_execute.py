@@ -160,6 +160,6 @@ def test_a_member_is_replaced(
         return ProcessResult(tuple(argv), 0, "", "")
 
     monkeypatch.setattr(execute, "run", run)
-    monkeypatch.setattr(progress, "print_progress", lambda percent: None)
+    monkeypatch.setattr(progress, "report_percentages", lambda percent: None)
     replace_member(group, member, "/dev/sdc3")
     assert done == commands

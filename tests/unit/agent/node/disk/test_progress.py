@@ -7,9 +7,15 @@ from pathlib import Path
 
 import pytest
 
+from agent.core.cli_progress import printing_messages
 from agent.core.errors import SlipwayError
 from agent.node.disk import progress
-from agent.node.disk.progress import btrfs_percent, print_progress, read_md_progress, zfs_percent
+from agent.node.disk.progress import (
+    btrfs_percent,
+    read_md_progress,
+    report_percentages,
+    zfs_percent,
+)
 from tests.places import DATA
 
 
@@ -77,6 +83,7 @@ def test_each_per_cent_is_told_once(
 ) -> None:
     monkeypatch.setattr(progress, "POLL_SECONDS", 0.0)
     answers = iter([0.0, 10.2, 10.9, 100.0])
-    print_progress(lambda: next(answers))
+    with printing_messages():
+        report_percentages(lambda: next(answers))
     lines = capsys.readouterr().out.splitlines()
     assert [line.split()[2] for line in lines] == ["0", "10", "100"]

@@ -1,0 +1,97 @@
+"""The cluster's status, its common CPU model, and joining and leaving it."""
+
+from __future__ import annotations
+
+from agent.cluster import leave, local_daemons, status
+from agent.cluster.join import joined_node_name, read_pending_join
+from agent.cluster.names import local_node_name
+from agent.cluster.pacemaker import corosync_conf
+from agent.cluster.pacemaker.cib import Cib
+from agent.cluster.trust.records import TrustRecords
+from agent.core.caller import Role
+from agent.core.model import LenientModel
+from agent.core.operation import ChangeRequest, Request, Secret, operation
+from agent.core.progress import report_output
+from agent.guests import leave_cluster as guests
+from agent.guests.definitions import query as definitions_query
+from agent.guests.definitions import report
+from agent.guests.definitions.model import definition_copy_path
+from agent.guests.migration import cpu_model
+from agent.membership import joining
+
+
+class ClusterStatus(status.ClusterState):
+    """The cluster's state with the report on its guests."""
+
+    guests: report.DefinitionsReport
+
+
+class CommonCpu(LenientModel):
+    """The value for virt-install's --cpu, and the VMs that use their host's model instead."""
+
+    option: str
+    host_cpu_vms: tuple[str, ...]
+
+
+class JoinClusterRequest(Request):
+    """A join token, which is empty to resume a join, and this node's Corosync links."""
+
+    token: Secret
+    links: tuple[str, ...] = ()
+
+
+@operation("cluster.status", role=Role.ANYONE, changes=False)
+def read_cluster_status(_request: Request) -> ClusterStatus:
+    """Return the state of the cluster as this node sees it."""
+    own = local_node_name()
+    state = status.read_cluster(own)[0]
+    return ClusterStatus(**dict(state, guests=report.read_definitions_report(own)))
+
+
+@operation("cluster.processor", role=Role.VIEWER, changes=False)
+def read_common_cpu(_request: Request) -> CommonCpu:
+    """Return the best CPU model that all online nodes support."""
+    state, _ = status.read_cluster(local_node_name())
+    online = [member.name for member in state.members if member.state == "online"]
+    offers = cpu_model.read_domain_capabilities(online)
+    option = cpu_model.format_cpu_option(cpu_model.compute_baseline_cpu(offers))
+    texts = {
+        key: definition_copy_path(key).read_text() for key in definitions_query.read_copy_digests()
+    }
+    return CommonCpu(option=option, host_cpu_vms=tuple(cpu_model.find_host_cpu_vms(texts)))
+
+
+@operation("join.check", role=Role.ROOT, changes=False)
+def check_join(_request: Request) -> bool:
+    """Return whether an interrupted join can be resumed. Raises SlipwayError on a member."""
+    joining.check_not_member()
+    return read_pending_join() is not None
+
+
+@operation("join", role=Role.ROOT, changes=True)
+def join_cluster(request: JoinClusterRequest) -> None:
+    """Join the cluster that issued the token, or resume an interrupted join."""
+    joining.join_with_token(request.token.get_secret_value(), request.links)
+
+
+@operation("cluster.leave", role=Role.ROOT, changes=True)
+def leave_cluster(request: ChangeRequest) -> None:
+    """Leave the cluster, or resume an interrupted departure."""
+    if local_daemons.is_cluster_configured():
+        own, shared = local_node_name(), Cib()
+        leave.check_can_leave(own, status.read_cluster(own)[0], TrustRecords(shared.texts()))
+        departure = guests.read_guest_state_before_leave()
+        report_output(guests.format_leave_plan(departure))
+        guests.check_guests_can_leave(departure)
+        if request.dry_run:
+            return
+        guests.detach_guests(departure, shared)
+        leave.request_removal(own, shared)
+    elif not joined_node_name():
+        corosync_conf.require_corosync_conf()
+    elif request.dry_run:
+        report_output("this node is no longer a member; its cluster configuration would be deleted")
+        return
+    guests.delete_cluster_guest_state()
+    leave.become_standalone()
+    report_output("this node is standalone now")
