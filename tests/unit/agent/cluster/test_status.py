@@ -18,7 +18,10 @@ from agent.cluster.pacemaker.crm_mon import PacemakerView, parse_status
 from agent.cluster.pacemaker.fencing import Watchdog
 from agent.cluster.pacemaker.sbd import SbdState
 from agent.core.errors import SlipwayError
+from agent.core.operation import Request
 from agent.core.process import ProcessResult
+from agent.guests.definitions import report
+from agent.membership.operations import read_cluster_status
 from tests.places import DATA
 
 RECORDED = DATA / "cluster"
@@ -252,3 +255,12 @@ def test_all_that_is_read_is_told(made: CorosyncConf, view: PacemakerView, monke
     assert (found.fenced, found.credentials) == (("node3",), ends)
     assert found.advice[-1] == "give it its name back"
     assert "\ncertificate: until " in status.format_cluster_state(found)
+
+
+def test_the_status_operation_keeps_the_json_across_the_service(made, view, monkeypatch):
+    found, guests = state(made, view), report.DefinitionsReport(known=2, stale=("vm web",))
+    monkeypatch.setattr(status, "read_cluster", lambda _own: (found, view))
+    monkeypatch.setattr(report, "read_definitions_report", lambda _own: guests)
+    sent = read_cluster_status.dump_result(read_cluster_status(Request()))
+    expected = found.model_copy(update={"guests": guests}).model_dump_json()
+    assert read_cluster_status.parse_result(sent).model_dump_json() == expected

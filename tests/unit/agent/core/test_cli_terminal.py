@@ -4,10 +4,12 @@ import os
 import pty
 import sys
 from contextlib import ExitStack, contextmanager, suppress
+from types import SimpleNamespace
 
 import pytest
 
 from agent.__main__ import dispatch, make_parser
+from agent.commands import disk
 from agent.core.cli_terminal import run_handler
 from agent.core.errors import SlipwayError
 from agent.node import second_factor
@@ -23,6 +25,12 @@ DELETING = [
     "storage remove nas",
     "template remove debian",
 ]
+
+
+@pytest.fixture(autouse=True)
+def disk_plan(monkeypatch):
+    """`disk replace` includes its plan in the question, and these tests have no disks."""
+    monkeypatch.setattr(disk, "_read_plan", lambda _options: SimpleNamespace(steps=()))
 
 
 @contextmanager
