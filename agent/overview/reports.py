@@ -12,8 +12,9 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from agent.overview import collector
+from agent.overview.collector import collect_in_children
 from agent.overview.model import NodeReport, ReportSection, ReportSubject
+from agent.overview.sections import SECTIONS, SHARED_PROCESS_SECTIONS
 
 CACHE_DIR = Path("/run/slipway-overview")
 CACHE_SECONDS = 3.0
@@ -26,16 +27,13 @@ def read_report(subject: ReportSubject) -> bytes:
 
     The calling process must have no threads, because the collector forks. Raises OSError.
     """
-    from agent.__main__ import dispatch
-
     CACHE_DIR.mkdir(mode=0o700, exist_ok=True)
-    together = collector.SHARED_PROCESS_SECTIONS.get(subject, ())
-    commands = collector.SECTION_COMMANDS[subject]
-    return read_cached_report(
-        subject,
-        lambda _: collector.run_report_commands(commands, dispatch, together=together),
-        CACHE_DIR,
-    )
+    return read_cached_report(subject, _collect, CACHE_DIR)
+
+
+def _collect(subject: ReportSubject) -> dict[str, ReportSection]:
+    together = SHARED_PROCESS_SECTIONS.get(subject, ())
+    return collect_in_children(SECTIONS[subject], together=together)
 
 
 def read_cached_report(

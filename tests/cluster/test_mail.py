@@ -11,7 +11,7 @@ import time
 import pytest
 
 from agent.alerts import outbox
-from agent.commands.watch import CHECK_INTERVAL_SECONDS
+from agent.alerts.watch import CHECK_INTERVAL_SECONDS
 from image.tryout.wait import wait_until
 from tests.cluster.alerts import end_certificates, mailbox_of, rounds, watch
 from tests.cluster.guests import start_libvirt

@@ -2,19 +2,17 @@
 
 from __future__ import annotations
 
-import argparse
 from functools import partial
 from types import SimpleNamespace
 
 import pytest
 
 from agent.alerts import notifier as alerts_notifier
-from agent.alerts import settings
+from agent.alerts import settings, watch
 from agent.alerts.outbox import Outbox
 from agent.alerts.settings import AlertSettings
 from agent.cluster import local_daemons
 from agent.cluster.local_store import LocalRecordStore
-from agent.commands import watch
 from agent.health import collector
 from agent.overview.model import Problem
 from tests.unit.agent.overview.world import overview
@@ -57,6 +55,6 @@ def test_alerts_are_sent_when_the_health_report_cannot_be_saved(tmp_path, monkey
 
     monkeypatch.setattr(watch, "time", SimpleNamespace(time=lambda: 1.8e9, sleep=sleep))
     with pytest.raises(RoundFinished):
-        watch.run_monitoring(argparse.Namespace())
+        watch.monitor_forever()
     assert "this node's health cannot be checked" in caplog.text
     assert [letter.title for letter in sent] == ["node1: node3 is offline"]

@@ -1,4 +1,4 @@
-"""The server on a real socket, and parts in processes of their own."""
+"""The released server on a real socket, and the released collector of command lines."""
 
 from __future__ import annotations
 
@@ -19,9 +19,8 @@ import requests
 from agent.__main__ import main
 from agent.core.errors import SlipwayError
 from agent.core.obstacle import ProblemWithRemedy
-from agent.overview import collector, reports
+from agent.overview import parts, reports, server
 from agent.overview.model import NodeReport, ReportSection, ReportSubject
-from agent.released import overview_server as server
 
 # Only a failure takes so long.
 LIMIT = 300.0
@@ -149,13 +148,13 @@ def test_a_client_that_says_nothing_holds_nobody_up(url: str) -> None:
 
 
 def test_each_part_is_what_its_command_prints() -> None:
-    found = collector.run_report_commands({"status": ("status", "--json")}, main)
+    found = parts.collect({"status": ("status", "--json")}, main)
     assert found["status"].value["schema_version"] == 1
     assert found["status"].error == ""
 
 
 def test_a_command_that_this_version_does_not_have() -> None:
-    found = collector.run_report_commands({"x": ("teleport", "--json")}, main)
+    found = parts.collect({"x": ("teleport", "--json")}, main)
     assert found["x"] == ReportSection(
         error="this version of Slipway does not support: slipway teleport --json"
     )
@@ -179,7 +178,7 @@ def test_one_that_hangs_or_dies_takes_no_other_with_it(capfd: pytest.CaptureFixt
     # The time is up when the others have been heard.
     clock = iter([0.0, 0.0, 0.0, LIMIT]).__next__
     words = {name: (name,) for name in ("fails", "works", "hangs")}
-    found = collector.run_report_commands(words, commands, LIMIT, clock)
+    found = parts.collect(words, commands, LIMIT, clock)
     assert found["hangs"].error == "slipway hangs timed out after 300 seconds"
     assert found["fails"].error.startswith("slipway fails failed")
     assert found["works"].value == {"fine": True}
@@ -192,7 +191,7 @@ def test_those_that_share_a_process_are_heard_one_after_the_other(
     words = {name: (name,) for name in ("hangs", "fails", "works")}
     clock = iter([0.0, 0.0, 0.0, LIMIT]).__next__
     together = ("fails", "works")
-    found = collector.run_report_commands(words, commands, LIMIT, clock, together)
+    found = parts.collect(words, commands, LIMIT, clock, together)
     assert list(found) == list(words)
     assert found["fails"].error.startswith("slipway fails failed")
     assert found["works"].value == {"fine": True}
@@ -201,12 +200,12 @@ def test_those_that_share_a_process_are_heard_one_after_the_other(
 
 
 def test_what_helps_against_an_error_is_told_apart() -> None:
-    found = collector.run_report_commands({"x": ("refuses",)}, commands)
+    found = parts.collect({"x": ("refuses",)}, commands)
     obstacle = ProblemWithRemedy(what="sda: no disk", todo="put one in")
     assert found["x"] == ReportSection(error="sda: no disk\n  put one in", obstacle=obstacle)
 
 
 def test_what_went_wrong_is_the_error_of_the_part() -> None:
-    found = collector.parse_section("slipway x", "", "slipway: no disk\n  put one in\n")
+    found = parts.part("slipway x", "", "slipway: no disk\n  put one in\n")
     assert found == ReportSection(error="no disk\n  put one in")
-    assert collector.parse_section("slipway x", "", "").error == "slipway x printed nothing"
+    assert parts.part("slipway x", "", "").error == "slipway x printed nothing"

@@ -1,0 +1,67 @@
+"""The sections of each report, and the operation that supplies each of them.
+
+Members with older releases and the dashboard read the sections, so their JSON must stay compatible.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from functools import cache, partial
+
+from agent.core.operation import load_operations
+from agent.overview.model import ReportSection, ReportSubject
+
+# A daemon must not look for modules again, because an upgrade may have replaced them.
+_load_registry = cache(load_operations)
+
+
+@dataclass(frozen=True)
+class Section:
+    """`read` returns a section. Errors name `command`, with which a user gets the same data."""
+
+    command: str
+    read: Callable[[], ReportSection]
+
+
+def _query(name: str, command: str) -> Section:
+    return Section(f"slipway {command}", partial(_call_operation, name))
+
+
+def _call_operation(name: str) -> ReportSection:
+    """Run an operation in this process; a report never waits for the router or another member."""
+    operation = _load_registry()[name]
+    return ReportSection(value=operation.dump_result(operation(operation.parse_request({}))))
+
+
+SECTIONS: Mapping[ReportSubject, Mapping[str, Section]] = {
+    "node": {
+        "status": _query("status", "status --json"),
+        "guests": _query("guest.list", "guest list --json"),
+        "storages": _query("storage.list", "storage list --json"),
+        "templates": _query("template.list", "template list --json"),
+        "health": _query("watch.show", "watch show"),
+    },
+    "backups": {"backups": _query("backup.status", "backup status --json")},
+    "cluster": {
+        "cluster": _query("cluster.status", "cluster status --json"),
+        "guests": _query("guest.list-cluster", "guest list --cluster --json"),
+        "ha": _query("ha.list", "ha list --json"),
+        "replicas": _query("replicate.list", "replicate list --json"),
+        "address": _query("cluster.address.show", "cluster address show --json"),
+        "maintenance": _query("maintenance.status", "maintenance status --json"),
+        "upgrade": _query("upgrade.status", "upgrade status --json"),
+        "alerts": _query("alerts.show", "alerts show --json"),
+    },
+    "maintenance": {"table": _query("maintenance.table", "maintenance table")},
+    "events": {"events": _query("events.here", "events --here --json")},
+    "upgrade": {
+        "checks": _query("upgrade.node", "upgrade node"),
+        "installation": _query("upgrade.installed", "upgrade installed"),
+    },
+}
+# These sections share a process, because they only read files or query Pacemaker.
+SHARED_PROCESS_SECTIONS: Mapping[ReportSubject, tuple[str, ...]] = {
+    "node": ("status", "templates", "health"),
+    "cluster": tuple(SECTIONS["cluster"]),
+}
