@@ -114,13 +114,19 @@ def _format_claim(claim: OwnershipClaim) -> str:
 CLAIMS = GUEST_CLAIMS.with_codec(_parse_claim, _format_claim)
 
 
+def read_claim_records(texts: Mapping[str, str]) -> dict[str, OwnershipClaim]:
+    """Return the records guest-KEY, even void ones. Legacy claims have the same prefix."""
+    claims = ((key, CLAIMS[key].read(texts)) for key in CLAIMS.list_keys(texts) if "__" not in key)
+    return {key: claim for key, claim in claims if claim}
+
+
 def parse_claims(texts: Mapping[str, str]) -> dict[str, OwnershipClaim]:
     """Return the valid claim of each guest, by key, given the cluster's records.
 
     A mirrored claim is void once a member that runs 0.2.0 has replaced or deleted its mirror.
     """
     found = _parse_legacy_claims(texts)
-    for key, claim in CLAIMS.read_all(texts).items():
+    for key, claim in read_claim_records(texts).items():
         mirror = found.get(key)
         if not claim.mirrored or (mirror == claim and mirror.generation == claim.generation):
             found[key] = claim

@@ -22,7 +22,6 @@ from agent.guests.definitions.mixed_versions import (
     read_receipts,
 )
 from agent.guests.definitions.model import (
-    CLAIMS,
     SUFFIXES,
     OwnershipClaim,
     definition_copy_path,
@@ -30,6 +29,7 @@ from agent.guests.definitions.model import (
     make_guest_key,
     parse_claims,
     parse_guest_key,
+    read_claim_records,
 )
 from agent.guests.definitions.plan import DefinitionsState
 from agent.guests.definitions.sealing import DefinitionCipher
@@ -223,7 +223,7 @@ def read_definitions_state(refused: Path, folder: Path = COPIES) -> DefinitionsS
         oversized=select_oversized(own, claimed),
         old_members=find_old_members(texts, members),
         receipts=read_receipts(),
-        void=frozenset(CLAIMS.read_all(texts).keys() - claimed.keys()),
+        void=frozenset(read_claim_records(texts).keys() - claimed.keys()),
         records=texts,
     )
 

@@ -61,6 +61,12 @@ def test_an_old_member_gets_the_copy_that_a_failed_owner_did_not_send(world):
     assert not world.stale()
 
 
+def test_a_legacy_claim_is_not_logged_as_damaged(world, caplog):
+    caplog.set_level("DEBUG")
+    assert parse_claims({"guest-vm-other__1": f"node3:{ONE}", **world.cib.texts()})
+    assert not caplog.text
+
+
 def test_a_request_for_copies_is_answered(world):
     world.nodes["node3"].copies.clear()
     world.cib.replace("copies-node3", "yes")

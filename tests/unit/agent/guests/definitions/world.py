@@ -12,7 +12,7 @@ from agent.guests.definitions.mixed_versions import (
     find_old_members,
     parse_copy_requests,
 )
-from agent.guests.definitions.model import CLAIMS, parse_claims
+from agent.guests.definitions.model import parse_claims, read_claim_records
 from agent.guests.definitions.plan import (
     CopyDefinition,
     DefineFromCopy,
@@ -93,7 +93,7 @@ class World:
             stored=frozenset(guest for guest, claim in claims.items() if claim.sealed == self.key),
             old_members=find_old_members(texts, self.nodes),
             receipts=frozenset(node.receipts),
-            void=frozenset(CLAIMS.read_all(texts).keys() - claims.keys()),
+            void=frozenset(read_claim_records(texts).keys() - claims.keys()),
         )
 
     def run(self, name: str, at_most: int = 1000) -> int:
