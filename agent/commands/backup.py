@@ -10,10 +10,14 @@ from pathlib import Path
 from pydantic import SecretStr
 
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
-from agent.commands.parsers import Subcommands, add_command_group, add_json_option
+from agent.commands.parsers import (
+    Subcommands,
+    add_command_group,
+    add_dry_run_option,
+    add_json_option,
+)
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.command_plan import add_dry_run_option
 from agent.core.operation import Request
 from agent.guests.backup import operations
 from agent.guests.backup.model import DEFAULT_RETENTION

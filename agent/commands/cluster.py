@@ -9,10 +9,15 @@ import sys
 from agent.cluster import operations
 from agent.cluster.status import format_cluster_state
 from agent.commands.calls import call_change, call_operation
-from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
+from agent.commands.parsers import (
+    INTERNAL,
+    Subcommands,
+    add_command_group,
+    add_dry_run_option,
+    add_json_option,
+)
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.command_plan import add_dry_run_option
 from agent.core.operation import ChangeRequest, Request
 from agent.guests.definitions.report import format_definitions_report
 from agent.membership import operations as membership

@@ -7,10 +7,14 @@ import json
 from typing import Any
 
 from agent.commands.calls import add_no_wait_option, add_node_option, call_change, call_operation
-from agent.commands.parsers import Subcommands, add_command_group, add_json_option
+from agent.commands.parsers import (
+    Subcommands,
+    add_command_group,
+    add_dry_run_option,
+    add_json_option,
+)
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.command_plan import add_dry_run_option
 from agent.core.operation import Request
 from agent.guests.container_lifecycle import model, operations
 

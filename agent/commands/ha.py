@@ -7,10 +7,14 @@ from collections.abc import Sequence
 
 from agent.cluster.status import format_cluster_state
 from agent.commands.calls import call_change, call_operation
-from agent.commands.parsers import Subcommands, add_command_group, add_json_option
+from agent.commands.parsers import (
+    Subcommands,
+    add_command_group,
+    add_dry_run_option,
+    add_json_option,
+)
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.command_plan import add_dry_run_option
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
 from agent.guests.ha import operations

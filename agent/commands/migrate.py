@@ -5,10 +5,9 @@ from __future__ import annotations
 import argparse
 
 from agent.commands.calls import add_no_wait_option, call_change
-from agent.commands.parsers import Subcommands
+from agent.commands.parsers import Subcommands, add_dry_run_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.command_plan import add_dry_run_option
 from agent.guests.migration.operations import MigrateRequest, migrate_vm
 
 

@@ -23,3 +23,14 @@ def add_command_group(
 def add_json_option(parser: argparse._ActionsContainer) -> None:
     """Add --json."""
     parser.add_argument("--json", action="store_true", help="print JSON")
+
+
+def add_dry_run_option(parser: argparse.ArgumentParser) -> None:
+    """Add the option for a dry run."""
+    parser.add_argument(
+        "--dry-run",
+        "--explain",
+        dest="explain",
+        action="store_true",
+        help="print the commands instead of running them",
+    )

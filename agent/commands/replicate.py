@@ -6,11 +6,16 @@ import argparse
 import datetime
 
 from agent.commands.calls import add_no_wait_option, call_change, call_operation
-from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
+from agent.commands.parsers import (
+    INTERNAL,
+    Subcommands,
+    add_command_group,
+    add_dry_run_option,
+    add_json_option,
+)
 from agent.core.caller import current_caller
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.command_plan import add_dry_run_option
 from agent.core.duration import parse_duration
 from agent.core.operation import Request
 from agent.guests.replication import operations

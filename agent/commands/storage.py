@@ -12,10 +12,15 @@ from typing import get_origin
 from pydantic import SecretStr, ValidationError
 
 from agent.commands.calls import add_node_option, call_change, call_operation
-from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
+from agent.commands.parsers import (
+    INTERNAL,
+    Subcommands,
+    add_command_group,
+    add_dry_run_option,
+    add_json_option,
+)
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.core.command_plan import add_dry_run_option
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Request
 from agent.storages.management import operations

@@ -6,7 +6,6 @@ A `destructive_command` verifies the identity of its object immediately before i
 
 from __future__ import annotations
 
-import argparse
 import re
 import secrets
 import shlex
@@ -240,25 +239,3 @@ class _StartedStep:
 def format_plan(commands: Iterable[Command]) -> str:
     """Format a plan as shell commands."""
     return "\n".join(map(str, commands))
-
-
-def add_dry_run_option(parser: argparse.ArgumentParser) -> None:
-    """Add the option for a dry run."""
-    parser.add_argument(
-        "--dry-run",
-        "--explain",
-        dest="explain",
-        action="store_true",
-        help="print the commands instead of running them",
-    )
-
-
-def run_or_print_plan(
-    commands: Iterable[Command], *, explain: bool = False, undo: bool = False
-) -> None:
-    """Run a plan, or only print it if `explain` is set. `undo` and errors are as for `run_plan`."""
-    if explain:
-        for each in commands:
-            print(each)
-    else:
-        run_plan(commands, run, undo=undo)

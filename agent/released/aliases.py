@@ -877,9 +877,9 @@ NAMES = {
         "show": "show_health",
     },
     "agent.core.command_plan": {
-        "add_explain": "add_dry_run_option",
+        "add_explain": "agent.commands.parsers.add_dry_run_option",
         "destroy": "destructive_command",
-        "execute": "run_or_print_plan",
+        "execute": "agent.released.command_plan.execute",
         "explain": "format_plan",
         "make": "plan_create_with_undo",
         "make_folder": "plan_create_directory",

@@ -23,7 +23,7 @@ from agent.tasks.model import Task
 
 DURABLE = Path("/var/lib/slipway/tasks")
 VOLATILE = Path("/run/slipway/tasks")
-# The retention is per operation, so that frequent replication does not displace the backups.
+# The retention is per operation, so that frequent backups do not displace other tasks.
 KEPT_PER_OPERATION = 100
 MAX_LOG_BYTES = 2**20
 LOG_IS_FULL = Message("warning", "the task's log is full; further messages are only in the journal")

@@ -20,6 +20,7 @@ from typing import Any, Literal
 from agent.__main__ import main
 from agent.core import process
 from agent.core.process import sh
+from agent.tasks import runner
 
 # These change nothing, so there is nothing to lose beside them.
 ASKING = re.compile(
@@ -94,6 +95,8 @@ def slipway(words: Iterable[str], accident: Accident | None = None) -> Ended:
         said.touch()
         child = os.fork()
         if child == 0:
+            # The fault is injected into this process, so a task must not get its own unit.
+            runner.SYSTEMD_MARKER = Path(folder, "no-systemd")
             if accident:
                 process.sh = Programs(accident, happened, partial(os.kill, os.getpid(), SIGKILL))
             _run(tuple(words), said)
