@@ -231,7 +231,8 @@ def set_encryption_certificate(options: argparse.Namespace) -> int:
 def print_recovery_commands(options: argparse.Namespace) -> int:
     """Print the commands for disaster recovery."""
     request = operations.RecoveryRequest(folder=options.folder.absolute(), target=options.place)
-    print("\n".join(call_operation(options, operations.list_recovery_commands, request)))
+    lines = call_operation(options, operations.list_recovery_commands, request)
+    print("\n".join(lines))
     return 0
 
 

@@ -54,8 +54,20 @@ def submit(
     operation: Operation[RequestT, ResultT], request: RequestT, node: str = ""
 ) -> ResultT | StartedTask:
     """Like `call`, but return as soon as a task has started."""
+
+    def send(connection: socket.socket, caller: Caller | None) -> ResultT | StartedTask:
+        body = Call(request=request.model_dump(mode="json"), node=node, caller=caller)
+        reply = client.send_call(connection, operation.name, body)
+        return StartedTask(reply.task) if reply.task else operation.parse_result(reply.result)
+
     if os.geteuid() != 0:
-        return _submit_unprivileged(operation, request, node)
+        try:
+            return send(client.connect_locally(), None)
+        except client.ServiceUnreachable:
+            if operation.role > Role.ANYONE or node:
+                raise
+            # The user's own privileges may be enough to read public state.
+            return operation(request)
     caller = current_caller()
     # Failures before the operation begins are recorded here, and all others where it runs.
     with audit_failure(operation, request, caller):
@@ -66,9 +78,9 @@ def submit(
         if not connection and is_task and runner.needs_own_unit(caller):
             return StartedTask(runner.start_task(operation, request, caller))
     if connection:
-        forwarded = replace(caller, role=min(caller.role, Role.ADMINISTRATOR))
-        return _send(connection, operation, request, node, forwarded)
-    return (runner.run_task_here if is_task else runner.run_audited)(operation, request, caller)
+        return send(connection, replace(caller, role=min(caller.role, Role.ADMINISTRATOR)))
+    result = (runner.run_task_here if is_task else runner.run_audited)(operation, request, caller)
+    return result
 
 
 class TaskFollower:
@@ -150,19 +162,6 @@ def authorize(operation: Operation[Any, Any], caller: Caller) -> None:
     )
 
 
-def _submit_unprivileged(
-    operation: Operation[RequestT, ResultT], request: RequestT, node: str
-) -> ResultT | StartedTask:
-    try:
-        connection = client.connect_locally()
-    except client.ServiceUnreachable:
-        # The user's own privileges may be enough to read public state.
-        if operation.role is Role.ANYONE and not node:
-            return operation(request)
-        raise
-    return _send(connection, operation, request, node, None)
-
-
 def _connect(node: str) -> socket.socket:
     conf = corosync_conf.read_corosync_conf()
     for member in conf.nodes if conf else ():
@@ -173,15 +172,3 @@ def _connect(node: str) -> socket.socket:
         hint="See: slipway cluster status",
         code=ErrorCode.NOT_FOUND,
     )
-
-
-def _send(
-    connection: socket.socket,
-    operation: Operation[RequestT, ResultT],
-    request: RequestT,
-    node: str,
-    caller: Caller | None,
-) -> ResultT | StartedTask:
-    body = Call(request=request.model_dump(mode="json"), node=node, caller=caller)
-    reply = client.send_call(connection, operation.name, body)
-    return StartedTask(reply.task) if reply.task else operation.parse_result(reply.result)

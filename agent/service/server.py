@@ -60,7 +60,9 @@ class IdentifyingProtocol(H11Protocol):
         super().connection_lost(exc)
 
     def _abort_if_idle(self) -> None:
-        if self.cycle is None:
+        # uvicorn's annotation omits that this is None until a request has arrived.
+        cycle: object = self.cycle
+        if cycle is None:
             self.transport.abort()
 
 

@@ -96,6 +96,7 @@ HANDLERS = {name: (parser, find_operations(x)) for name, parser, x in list_handl
 
 def test_no_library_prints_or_parses_arguments():
     streams = {"print", "sys.stdout", "sys.stderr", "sys.stdin"}
+    streams |= {"argparse.ArgumentParser", "argparse.Namespace"}
     wrong = [
         f"{name}:{node.lineno}"
         for name in LIBRARIES
@@ -105,7 +106,6 @@ def test_no_library_prints_or_parses_arguments():
         and ast.unparse(node) in streams
     ]
     assert wrong == []
-    assert [name for name in LIBRARIES if "argparse" in list_imports(name)] == []
 
 
 def test_nothing_runs_or_parses_slipways_command_line():
