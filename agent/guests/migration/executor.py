@@ -70,7 +70,8 @@ def _run_migration(move: MigrationPlan, what: MigratingGuest, node: str) -> None
                     _begin(move, name, node)
                 committed.enter_context(uninterruptible())
             except KeyboardInterrupt:
-                if _has_job(name) or not _is_active_on(name, node):
+                # The target also lists a VM that is still arriving, so it must have left here.
+                if name in hypervisor.list_active_vms() or not _is_active_on(name, node):
                     raise
                 report_note(f"slipway: {name} already runs on {node}; completing the migration")
         run_plan(move.finish, _report_and_run, undo=False)

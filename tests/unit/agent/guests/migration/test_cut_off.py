@@ -57,13 +57,14 @@ class Both:
         ):
             monkeypatch.setattr(executor, name, stand_in)
         monkeypatch.setattr(plan, "transfer_claim", lambda *words: self.run(["give", *words]))
-        monkeypatch.setattr(executor.hypervisor, "list_active_vms", lambda at: self.running(at))
+        monkeypatch.setattr(executor.hypervisor, "list_active_vms", self.running)
 
     def check_unneeded(self, _disk, *, but):
         if self.twin:
             raise SlipwayError("it is in use by these guests: vm twin")
 
-    def running(self, at):
+    def running(self, at=None):
+        at = at or member_uri(self.own)
         node = next(node for name, node in self.nodes.items() if member_uri(name) == at)
         return {name: True for name, runs in node.guests.items() if runs}
 
@@ -218,3 +219,18 @@ def test_a_cancelled_migration_leaves_the_vm_and_its_disk_on_one_node(monkeypatc
     assert [x for x, node in both.nodes.items() if "web" in {*node.volumes, *node.guests}] == [
         both.owner
     ]
+
+
+def test_a_vm_that_the_target_still_lists_after_an_abort_stays_on_its_node(monkeypatch):
+    both = Both(monkeypatch)
+
+    def run(argv, **options):
+        if "migrate" not in argv:
+            return both.run(argv, **options)
+        both.nodes["node2"].guests["web"] = True
+        raise Cancelled
+
+    monkeypatch.setattr(executor, "run", run)
+    with pytest.raises(Cancelled):
+        both.migrate()
+    assert both.owner == "node1" and both.nodes["node1"].volumes["web"] == "newest"
