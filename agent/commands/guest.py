@@ -297,7 +297,7 @@ def send_ha_vm_changes_to_members(options: argparse.Namespace) -> int:
 
 def send_uefi_and_tpm_state(options: argparse.Namespace) -> int:
     """Copy a stopped VM's firmware state to another member."""
-    request = operations.FirmwareRequest(name=options.name, node=options.node)
+    request = operations.SendFirmwareRequest(name=options.name, node=options.node)
     call_operation(options, operations.send_vm_firmware, request)
     return 0
 

@@ -44,16 +44,20 @@ def call(operation: Operation[RequestT, ResultT], request: RequestT, node: str =
     `node` names the member that must run it; by default, the operation chooses. Ctrl-C cancels a
     task that the call has started. Raises SlipwayError or OSError.
     """
-    outcome = submit(operation, request, node)
+    outcome = submit(operation, request, node, waiting=True)
     if not isinstance(outcome, StartedTask):
         return outcome
     return operation.parse_result(check_task_outcome(_wait_or_cancel(outcome.id)).result)
 
 
 def submit(
-    operation: Operation[RequestT, ResultT], request: RequestT, node: str = ""
+    operation: Operation[RequestT, ResultT],
+    request: RequestT,
+    node: str = "",
+    *,
+    waiting: bool = False,
 ) -> ResultT | StartedTask:
-    """Like `call`, but return as soon as a task has started."""
+    """Like `call`, but return as soon as a task has started. `waiting`: the caller will wait."""
 
     def send(connection: socket.socket, caller: Caller | None) -> ResultT | StartedTask:
         body = Call(request=request.model_dump(mode="json"), node=node, caller=caller)
@@ -69,13 +73,16 @@ def submit(
             # The user's own privileges may be enough to read public state.
             return operation(request)
     caller = current_caller()
+    if caller.role is Role.ANYONE:
+        # This refusal is not audited, because any account could fill the disk with it.
+        authorize(operation, caller)
     # Failures before the operation begins are recorded here, and all others where it runs.
     with audit_failure(operation, request, caller):
         authorize(operation, caller)
         node = node or (operation.locate(request) if operation.locate else "")
         connection = _connect(node) if node and node != local_node_name() else None
         is_task = operation.task and operation.is_change(request)
-        if not connection and is_task and runner.needs_own_unit(caller):
+        if not connection and is_task and runner.needs_own_unit(caller, waiting=waiting):
             return StartedTask(runner.start_task(operation, request, caller))
     if connection:
         return send(connection, replace(caller, role=min(caller.role, Role.ADMINISTRATOR)))

@@ -72,7 +72,7 @@ class PublishRequest(Request):
     resource: str
 
 
-class FirmwareRequest(Request):
+class SendFirmwareRequest(Request):
     """Names a stopped VM and the destination node."""
 
     name: str
@@ -150,6 +150,6 @@ def publish_vm_state(request: PublishRequest) -> None:
 
 
 @operation("guest.send-firmware", role=Role.ROOT, changes=True)
-def send_vm_firmware(request: FirmwareRequest) -> None:
+def send_vm_firmware(request: SendFirmwareRequest) -> None:
     """Copy a stopped VM's firmware state to another member."""
     send_firmware(request.name, request.node)

@@ -9,7 +9,7 @@ from typing import Any
 
 from agent.cluster.names import local_node_name
 from agent.core import audit
-from agent.core.caller import Caller, acting_as
+from agent.core.caller import Caller, Role, acting_as
 from agent.core.cancellation import cancellable, catch_cancellation
 from agent.core.errors import SlipwayError
 from agent.core.failure import Failure
@@ -32,9 +32,14 @@ class _PendingCall(Model):
     caller: Caller
 
 
-def needs_own_unit(caller: Caller) -> bool:
-    """Return False without systemd, and for Slipway's own units, which supervise their work."""
-    return SYSTEMD_MARKER.exists() and bool(caller.name or caller.origin)
+def needs_own_unit(caller: Caller, *, waiting: bool) -> bool:
+    """Return whether a task gets its own unit.
+
+    A systemd service that waits for the result runs the task itself. Its priority and its order
+    then apply, stopping it stops the task, and it also works during a shutdown.
+    """
+    is_service = caller.role is Role.ROOT and (not caller.name or caller.name.endswith(".service"))
+    return SYSTEMD_MARKER.exists() and not (waiting and is_service)
 
 
 def start_task(operation: Operation[Any, Any], request: Request, caller: Caller) -> str:

@@ -17,7 +17,7 @@ from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.trust import authority
 from agent.cluster.trust.identity import issue_own_certificate
 from agent.cluster.trust.state_dir import ClusterStateDir
-from agent.core import event_log, ports
+from agent.core import caller, event_log, ports
 from agent.core.files import write_atomically
 from agent.core.process import run
 from agent.dispatch import protocol
@@ -111,5 +111,6 @@ def service(running_service, monkeypatch):
     monkeypatch.setattr(files, "VOLATILE", Path("/run/slipway/tasks"))
     monkeypatch.setattr(event_log, "FOLDER", Path("/var/lib/slipway/history"))
     monkeypatch.setattr(runner, "SYSTEMD_MARKER", Path("/run/slipway"))
+    monkeypatch.setattr(caller, "CGROUP", Path("/dev/null"))
     run(["rm", "-rf", files.DURABLE, event_log.FOLDER, "/var/lib/work", "/var/lib/gate"])
     return running_service

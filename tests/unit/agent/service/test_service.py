@@ -108,6 +108,8 @@ def test_changes_and_refusals_are_audited_without_secrets():
         send(connect_as(NOBODY, "slipway-viewers"), "sample.login", LOGIN)
     assert send(connect_as(NOBODY, "slipway-operators"), "sample.login", LOGIN).result == 7
     send(connect_as(0), "sample.whoami")
+    with raises_code("forbidden"):
+        send(connect_as(NOBODY), "sample.login", LOGIN)
     refused, done = read_audit_log()
     assert done == ("done", "nobody", "slipway sample login name=a password='**********'")
     assert refused[:2] == ("failed", "nobody") and "needs the role operator" in refused[2]
@@ -145,7 +147,9 @@ def test_errors_keep_their_code(name, request_, code, text):
 )
 def test_a_malformed_body_is_refused(body, status):
     with connect_as(NOBODY) as connection:
-        head = f"POST /v1/operations/sample.whoami HTTP/1.1\r\nHost: x\r\nContent-Length: {len(body)}"
+        head = (
+            f"POST /v1/operations/sample.whoami HTTP/1.1\r\nHost: x\r\nContent-Length: {len(body)}"
+        )
         connection.sendall(f"{head}\r\n\r\n".encode() + body)
         assert connection.recv(100).split()[1] == status
 
@@ -302,6 +306,14 @@ def test_roots_task_needs_no_service_and_a_dry_run_is_no_task(monkeypatch, capsy
     listing = json.loads(capsys.readouterr().out)
     assert [(x["node"], x["state"]) for x in listing["tasks"]] == [("node1", "succeeded")]
     assert list(listing["errors"]) == ["node2"]
+
+
+def test_a_sites_service_runs_its_task_itself_unless_it_does_not_wait():
+    GATE.touch()
+    with acting_as(Caller("nightly.service", Role.ROOT)):
+        assert router.submit(samples.copy, Copy(), waiting=True) == Plan()
+        task_id = router.submit(samples.copy, Copy()).id
+    assert "File exists" in router.TaskFollower(task_id).wait().error.hint
 
 
 def test_a_task_runs_while_its_records_cannot_be_written_to_disk(monkeypatch, tmp_path):
