@@ -26,6 +26,8 @@ class _State:
     armed: bool = False
     # An uninterruptible block has ended, and no further step of a plan has begun.
     committed: bool = False
+    # The processes that ran before the task began, and so are not its programs.
+    earlier: frozenset[int] = frozenset()
 
 
 _state = _State()
@@ -45,6 +47,7 @@ def catch_cancellation() -> Iterator[None]:
 @contextmanager
 def cancellable() -> Iterator[None]:
     """Raise Cancelled in this block, at most once, if cancellation is or has been requested."""
+    _state.earlier = frozenset(list_descendants(os.getpid()))
     _state.armed = True
     try:
         raise_if_cancelled()
@@ -83,8 +86,8 @@ def _handle_signal(*_: object) -> None:
 
 
 def _stop_programs() -> None:
-    """Stop this process's descendants, so that none writes while its work is undone."""
-    running = list_descendants(os.getpid())
+    """Stop the task's programs, so that none writes while its work is undone."""
+    running = set(list_descendants(os.getpid())) - _state.earlier
     for number in (signal.SIGINT, signal.SIGKILL):
         for pid in filter(_is_running, running):
             with suppress(ProcessLookupError):

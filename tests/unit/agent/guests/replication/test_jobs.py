@@ -453,7 +453,7 @@ def test_times_of_a_member_whose_clock_is_ahead(cib: Memory) -> None:
 
 def test_every_target_that_fails_is_told_of_in_a_line(cib: Memory) -> None:
     """Also when the guest has been stopped. Nothing is removed that one of them may need."""
-    stand_in("syncoid", "printf '%0400d' 0 >&2; exit 2")
+    stand_in("syncoid", "printf '%0400d' 0 | tr 0 x >&2; exit 2")
     process.run(["zfs", "snapshot", "tank/web@syncoid_node9_node1_2026-01-01:00:00:00"])
     jobs.save_job("web", ["node2", "node3"], 900)
     cib.replace(select_divergence_record("vm-web", "node1").name, str(Divergence(1000, 940)))
@@ -463,7 +463,7 @@ def test_every_target_that_fails_is_told_of_in_a_line(cib: Memory) -> None:
     ):
         with pytest.raises(SlipwayError) as raised:
             run()
-        said = [f"web: not replicated to {node}: {'0' * 300}" for node in NODES[1:]]
+        said = [f"web: not replicated to {node}: {'x' * 300}" for node in NODES[1:]]
         assert str(raised.value).splitlines() == said
     assert list((HERE / "web").glob("@syncoid_node9_*"))
     assert (
