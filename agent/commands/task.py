@@ -129,13 +129,12 @@ def show_task(options: argparse.Namespace) -> int:
 
 
 def show_task_log(options: argparse.Namespace) -> int:
-    """Print a task's messages and its error."""
+    """Print a task's messages, and then its state."""
     if options.follow:
         check_task_outcome(TaskFollower(options.id).wait())
         return 0
     task = call_operation(options, operations.replay_task_log, TaskLogRequest(id=options.id))
-    if task.error:
-        print(f"error: {task.error.to_exception()}")
+    print(f"{task.state}: {task.error.to_exception()}" if task.error else task.state)
     return 0
 
 

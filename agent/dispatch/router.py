@@ -58,20 +58,9 @@ def submit(
     waiting: bool = False,
 ) -> ResultT | StartedTask:
     """Like `call`, but return as soon as a task has started. `waiting`: the caller will wait."""
-
-    def send(connection: socket.socket, caller: Caller | None) -> ResultT | StartedTask:
-        body = Call(request=request.model_dump(mode="json"), node=node, caller=caller)
-        reply = client.send_call(connection, operation.name, body)
-        return StartedTask(reply.task) if reply.task else operation.parse_result(reply.result)
-
     if os.geteuid() != 0:
-        try:
-            return send(client.connect_locally(), None)
-        except client.ServiceUnreachable:
-            if operation.role > Role.ANYONE or node:
-                raise
-            # The user's own privileges may be enough to read public state.
-            return operation(request)
+        outcome = _submit_unprivileged(operation, request, node)
+        return outcome
     caller = current_caller()
     if caller.role is Role.ANYONE:
         # This refusal is not audited, because any account could fill the disk with it.
@@ -85,7 +74,9 @@ def submit(
         if not connection and is_task and runner.needs_own_unit(caller, waiting=waiting):
             return StartedTask(runner.start_task(operation, request, caller))
     if connection:
-        return send(connection, replace(caller, role=min(caller.role, Role.ADMINISTRATOR)))
+        forwarded = replace(caller, role=min(caller.role, Role.ADMINISTRATOR))
+        outcome = _send(connection, operation, request, node, forwarded)
+        return outcome
     result = (runner.run_task_here if is_task else runner.run_audited)(operation, request, caller)
     return result
 
@@ -129,7 +120,8 @@ class TaskFollower:
 def check_task_outcome(task: Task) -> Task:
     """Return an ended task if it has succeeded, and otherwise raise its error."""
     if task.error:
-        raise task.error.to_exception()
+        remote = task.node if task.node != local_node_name() else ""
+        raise _name_node(task.error.to_exception(), remote)
     if task.state == "cancelled":
         raise SlipwayError(f"task {task.id} was cancelled")
     if task.state == "interrupted":
@@ -138,6 +130,13 @@ def check_task_outcome(task: Task) -> Task:
             hint="Check the result, and repeat the command.",
         )
     return task
+
+
+def _name_node(error: SlipwayError, node: str) -> SlipwayError:
+    """Add another member's name to its error, whose paths and hints refer to that member."""
+    if node:
+        error.where = f"on {node}: {error.where}" if error.where else f"on {node}"
+    return error
 
 
 def _wait_or_cancel(task_id: str) -> Task:
@@ -153,6 +152,7 @@ def _wait_or_cancel(task_id: str) -> Task:
                 raise
         task = follower.wait()
         if task.state == "cancelled":
+            report_note(f"slipway: task {task_id} was cancelled")
             raise
         return task
 
@@ -164,7 +164,7 @@ def authorize(operation: Operation[Any, Any], caller: Caller) -> None:
     needed = "root" if operation.role is Role.ROOT else f"the role {operation.role.name.lower()}"
     raise SlipwayError(
         f"{caller.name} may not run `{operation.name.replace('.', ' ')}`, which needs {needed}",
-        hint="Run the command with sudo, or ask an administrator.",
+        hint="Ask an administrator to run it, or to give you the role; see docs/access.md.",
         code=ErrorCode.FORBIDDEN,
     )
 
@@ -179,3 +179,35 @@ def _connect(node: str) -> socket.socket:
         hint="See: slipway cluster status",
         code=ErrorCode.NOT_FOUND,
     )
+
+
+def _submit_unprivileged(
+    operation: Operation[RequestT, ResultT], request: RequestT, node: str
+) -> ResultT | StartedTask:
+    try:
+        outcome = _send(client.connect_locally(), operation, request, node, None)
+    except client.ServiceUnreachable as unreachable:
+        if operation.role > Role.ANYONE or node:
+            raise
+        # The user's own privileges may be enough to read public state.
+        try:
+            return operation(request)
+        except (SlipwayError, OSError):
+            report_note(f"slipway: {unreachable}")
+            raise
+    return outcome
+
+
+def _send(
+    connection: socket.socket,
+    operation: Operation[RequestT, ResultT],
+    request: RequestT,
+    node: str,
+    forwarded: Caller | None,
+) -> ResultT | StartedTask:
+    body = Call(request=request.model_dump(mode="json"), node=node, caller=forwarded)
+    try:
+        reply = client.send_call(connection, operation.name, body)
+    except SlipwayError as error:
+        raise _name_node(error, node if forwarded else "") from None
+    return StartedTask(reply.task) if reply.task else operation.parse_result(reply.result)

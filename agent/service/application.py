@@ -43,7 +43,7 @@ def make_application(
         if peer is None:
             return _refuse(HTTPStatus.FORBIDDEN, "this port serves only status reports")
         if name not in operations:
-            return _refuse(HTTPStatus.NOT_FOUND, "this node's release does not have the operation")
+            return _refuse(HTTPStatus.NOT_FOUND, "this node has no such operation")
         try:
             body = await _read_body(request)
             if body is None:
@@ -52,12 +52,15 @@ def make_application(
         except (ValidationError, ClientDisconnect):
             return _refuse(HTTPStatus.BAD_REQUEST, "the request is not a valid call")
         lines = stream_from_worker(
- work, request.is_disconnected, must_finish=operations[name].changes)
+            work, request.is_disconnected, must_finish=operations[name].changes
+        )
         return StreamingResponse(lines, media_type=JSON_LINES)
 
     def report(subject: ReportSubject) -> Callable[[Request], Awaitable[Response]]:
         async def respond(request: Request) -> Response:
-            chunks = stream_from_worker(lambda send: send(read_report(subject)), request.is_disconnected, must_finish=False)
+            chunks = stream_from_worker(
+                lambda send: send(read_report(subject)), request.is_disconnected, must_finish=False
+            )
             document = b"".join([chunk async for chunk in chunks]).strip()
             status = HTTPStatus.OK if document else HTTPStatus.INTERNAL_SERVER_ERROR
             return Response(document, status, media_type="application/json")

@@ -2,17 +2,25 @@
 
 from __future__ import annotations
 
+import re
 import secrets
 from typing import Annotated, Any, Literal
 
-from pydantic import StringConstraints
+from pydantic import AfterValidator
 
 from agent.core.failure import Failure
 from agent.core.model import LenientModel
 from agent.core.progress import Message
 
+
+def _check_task_id(text: str) -> str:
+    if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9.-]{0,63}-[0-9a-f]{8}", text):
+        raise ValueError("a task's ID looks like node2-5f3a91c0; see: slipway task list")
+    return text
+
+
 # An ID begins with the name of the task's node, so that every member can find the task.
-TaskId = Annotated[str, StringConstraints(pattern=r"^[A-Za-z0-9][A-Za-z0-9.-]{0,63}-[0-9a-f]{8}$")]
+TaskId = Annotated[str, AfterValidator(_check_task_id)]
 # "interrupted": its process was killed or its node lost power, so nothing was undone.
 TaskState = Literal["running", "succeeded", "failed", "cancelled", "interrupted"]
 

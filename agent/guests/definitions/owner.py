@@ -57,7 +57,9 @@ def check_name_unused_elsewhere(name: str) -> None:
     """Raise SlipwayError if another member has a guest of this name, as far as that is known."""
     if not local_daemons.is_cluster_configured():
         return
-    keys, others = {make_guest_key(x, name) for x in SUFFIXES}, _list_members() - {local_node_name()}
+    keys, others = {make_guest_key(x, name) for x in SUFFIXES}, _list_members() - {
+        local_node_name()
+    }
     nodes: Collection[str] = ()
     with suppress(CommandFailed, CommandTimeout):
         nodes = others.intersection(_read_owners(keys, others).values())

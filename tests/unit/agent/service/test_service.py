@@ -132,7 +132,7 @@ def test_the_service_never_runs_an_internal_operation():
         ("sample.login", {**LOGIN, "password": ["hunter2"]}, "invalid", "password: "),
         ("sample.login", {**LOGIN, "dry_run": True}, "invalid", "dry_run: "),
         ("sample.login", {**LOGIN, "name": "x" * 2**20}, "invalid", "1 MiB"),
-        ("sample.absent", {}, "not-found", "does not have the operation"),
+        ("sample.absent", {}, "not-found", "no such operation"),
         ("task.show", {"id": "../../etc/passwd-00000000"}, "invalid", "id: "),
     ],
 )
@@ -180,6 +180,9 @@ def test_a_call_is_forwarded_with_the_callers_identity(monkeypatch):
         with raises_code("not-found"):
             router.call(samples.login, Login(**LOGIN), "node9")
     done, failed = read_audit_log()
+    with raises_code("not-found") as raised:
+        router.call(samples.login, Login(name="missing", password="x"), "node1")
+    assert str(raised.value).startswith("on node1: there is no such account")
     assert done[:2] == ("done", "alice") and done[2].endswith("(from node1)")
     assert "node9 is not a member" in failed[2]
 

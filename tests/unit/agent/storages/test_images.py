@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.core import command_plan
+from agent.core import operation
 from agent.core.errors import CommandFailed, OperatorRequiredError
 from agent.core.process import ProcessResult, run
 from agent.first_boot.steps.storage import LocalStorageStep
@@ -49,7 +49,7 @@ class Tools:
 def make(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., VmImageDirectoryMount]:
     def make(tools: Tools, storage: LvmThin | Zfs | Directory) -> VmImageDirectoryMount:
         monkeypatch.setattr(images, "run", tools.run)
-        monkeypatch.setattr(command_plan, "run", tools.run)
+        monkeypatch.setattr(operation, "run", tools.run)
         return VmImageDirectoryMount(tmp_path / "images", storage, units=tmp_path)
 
     return make

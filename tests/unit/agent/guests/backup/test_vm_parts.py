@@ -156,9 +156,7 @@ def test_a_uefi_vm_that_never_started_is_restored_and_the_tools_warning_shown(tm
 
 def test_a_failed_freeze_is_explained(capsys):
     line = "[2026-03-01 02:00:00] WARNING fs fs - freeze [main]: Guest agent is not responding\n"
-    virtnbd.run_backup_tool(
-        "web", IMAGES / "web.socket", lambda: SimpleNamespace(stderr=line)
-    )
+    virtnbd.run_backup_tool("web", IMAGES / "web.socket", lambda: SimpleNamespace(stderr=line))
     assert "web: its file systems were not frozen" in capsys.readouterr().err
 
 
