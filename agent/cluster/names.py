@@ -6,6 +6,7 @@ import ipaddress
 import re
 import socket
 from collections.abc import Iterable
+from contextlib import suppress
 
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.errors import ErrorCode, SlipwayError
@@ -17,7 +18,10 @@ MAXIMUM_ADDRESSES = 8
 
 def local_node_name(folder: ClusterStateDir = ClusterStateDir()) -> str:
     """Return this node's name. A member keeps its cluster name even if its host name changes."""
-    return (folder.read(folder.member) or "").strip() or socket.gethostname()
+    # Only root can read the member's name.
+    with suppress(PermissionError):
+        return (folder.read(folder.member) or "").strip() or socket.gethostname()
+    return socket.gethostname()
 
 
 def describe_hostname_mismatch() -> str:

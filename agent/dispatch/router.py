@@ -75,8 +75,8 @@ def submit(
             return StartedTask(runner.start_task(operation, request, caller))
     if connection:
         forwarded = replace(caller, role=min(caller.role, Role.ADMINISTRATOR))
-        outcome = _send(connection, operation, request, node, forwarded)
-        return outcome
+        remote = _send(connection, operation, request, node, forwarded)
+        return remote
     result = (runner.run_task_here if is_task else runner.run_audited)(operation, request, caller)
     return result
 

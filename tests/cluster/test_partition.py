@@ -69,6 +69,8 @@ def test_a_command_is_forwarded_to_another_member(members):
     event = said(second, "events", "--here")[-1]
     assert (event["kind"], event["who"]) == ("failed", "admin") and "from node1" in event["what"]
     assert said(first, "task", "list")["errors"] == {}
+    problems = first.run([*command[:5], "problems", "--json"], check=False)
+    assert isinstance(json.loads(problems.stdout), list), problems
 
 
 def test_concurrent_increments_are_not_lost(members):

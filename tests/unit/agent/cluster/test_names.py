@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import socket
 from pathlib import Path
 
@@ -26,6 +27,18 @@ def test_a_member_that_was_renamed_is_the_same(tmp_path: Path) -> None:
         socket.sethostname("web-server")
         assert local_node_name() == "node1"
         assert "hostnamectl hostname node1" in describe_hostname_mismatch()
+
+
+def test_an_unprivileged_user_on_a_member_gets_the_host_name(tmp_path: Path) -> None:
+    with own_folders(tmp_path, "node1"):
+        folder = ClusterStateDir()
+        folder.write(folder.member, "node1", secret=False)
+        folder.root.chmod(0o700)
+        os.seteuid(65534)
+        try:
+            assert local_node_name() == "node1"
+        finally:
+            os.seteuid(0)
 
 
 @pytest.mark.parametrize(
