@@ -11,19 +11,14 @@ from collections.abc import Mapping
 from typing import Any
 
 from agent.cluster.trust.state_dir import ClusterStateDir
+from agent.cluster.trust.tls import load_cluster_context
 
 
 def make_tls_context(folder: ClusterStateDir, *, server: bool) -> ssl.SSLContext:
     """Return a context that requires an unrevoked certificate of the cluster. Raises OSError."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER if server else ssl.PROTOCOL_TLS_CLIENT)
-    context.minimum_version = ssl.TLSVersion.TLSv1_3
-    context.verify_mode = ssl.CERT_REQUIRED
-    context.load_cert_chain(folder.certificate, folder.key)
-    context.load_verify_locations(folder.authority)
-    if folder.read(folder.revoked):
-        context.load_verify_locations(folder.revoked)
-        context.verify_flags |= ssl.VerifyFlags.VERIFY_CRL_CHECK_LEAF
-    return context
+    return load_cluster_context(
+        folder.certificate, folder.key, folder.authority, folder.revoked, server=server
+    )
 
 
 def parse_peer_name(certificate: Mapping[str, Any] | None) -> str:

@@ -22,6 +22,7 @@ from uvicorn.protocols.http.h11_impl import H11Protocol
 from agent.cluster.enrolment.application import PEER
 from agent.cluster.enrolment.rate_limit import rate_limit_key
 from agent.cluster.enrolment_protocol import MAXIMUM_BYTES
+from agent.cluster.trust.tls import load_cluster_context
 from agent.core import ports
 
 HANDSHAKE_SECONDS = 10.0
@@ -149,14 +150,8 @@ def tls_context(certificate: Path, key: Path, authority: Path, revoked: Path) ->
 
     A client certificate is optional, but one that is revoked or from another CA is rejected.
     """
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.minimum_version = ssl.TLSVersion.TLSv1_3
-    context.load_cert_chain(certificate, key)
-    context.load_verify_locations(authority)
+    context = load_cluster_context(certificate, key, authority, revoked, server=True)
     context.verify_mode = ssl.CERT_OPTIONAL
-    if revoked.exists() and revoked.stat().st_size:
-        context.load_verify_locations(revoked)
-        context.verify_flags |= ssl.VerifyFlags.VERIFY_CRL_CHECK_LEAF
     return context
 
 
