@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-from concurrent.futures import ThreadPoolExecutor
-from contextvars import copy_context
-
 from agent.cluster.pacemaker import corosync_conf
 from agent.core.caller import Role
 from agent.core.errors import SlipwayError
 from agent.core.model import LenientModel
 from agent.core.operation import operation
-from agent.dispatch.router import call
+from agent.dispatch.router import call_in_parallel
 from agent.tasks.model import Task
 from agent.tasks.operations import TaskListRequest, list_local_tasks, select_tasks
 
@@ -27,14 +24,9 @@ def list_tasks(request: TaskListRequest) -> TaskList:
     """List the tasks of all members, which are queried in parallel."""
     conf = corosync_conf.read_corosync_conf()
     nodes = [member.name for member in conf.nodes] if conf else [""]
-    with ThreadPoolExecutor(len(nodes)) as pool:
-        pending = {
-            node: pool.submit(copy_context().run, call, list_local_tasks, request, node)
-            for node in nodes
-        }
     tasks: list[Task] = []
     errors = {}
-    for node, answer in pending.items():
+    for node, answer in call_in_parallel(list_local_tasks, request, nodes).items():
         try:
             tasks += answer.result()
         except SlipwayError as error:

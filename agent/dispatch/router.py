@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import os
 import socket
+from collections.abc import Collection
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextvars import copy_context
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -48,6 +51,15 @@ def call(operation: Operation[RequestT, ResultT], request: RequestT, node: str =
     if not isinstance(outcome, StartedTask):
         return outcome
     return operation.parse_result(check_task_outcome(_wait_or_cancel(outcome.id)).result)
+
+
+def call_in_parallel(
+    operation: Operation[RequestT, ResultT], request: RequestT, nodes: Collection[str]
+) -> dict[str, Future[ResultT]]:
+    """Run a query on several members at once, and return each one's finished call."""
+    with ThreadPoolExecutor(len(nodes) or 1) as pool:
+        # Each thread needs the context, which holds the caller.
+        return {x: pool.submit(copy_context().run, call, operation, request, x) for x in nodes}
 
 
 def submit(

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from contextvars import copy_context
 
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
@@ -73,7 +71,11 @@ def check_name_unused_elsewhere(name: str) -> None:
 
 def is_member_responding(node: str) -> bool:
     """Return whether a member accepts operations. One that runs 0.2.0 does not."""
-    return _request_keys(node) is not None
+    try:
+        router.call(list_local_keys, Request(), node)
+    except (SlipwayError, OSError):
+        return False
+    return True
 
 
 def _list_members() -> set[str]:
@@ -104,16 +106,12 @@ def _read_active_nodes(keys: Collection[str]) -> Mapping[str, str]:
 
 def _find_holders(keys: set[str], nodes: Collection[str]) -> list[str]:
     """Ask members in parallel, and return those that define one of the guests."""
-    with ThreadPoolExecutor(len(nodes) or 1) as pool:
-        pending = {node: pool.submit(copy_context().run, _request_keys, node) for node in nodes}
-    return [node for node, answer in pending.items() if keys.intersection(answer.result() or ())]
-
-
-def _request_keys(node: str) -> tuple[str, ...] | None:
-    try:
-        return router.call(list_local_keys, Request(), node)
-    except (SlipwayError, OSError):
-        return None
+    holders = []
+    for node, answer in router.call_in_parallel(list_local_keys, Request(), nodes).items():
+        with suppress(SlipwayError, OSError):
+            if keys.intersection(answer.result()):
+                holders.append(node)
+    return holders
 
 
 def check_owned_locally(kind: GuestKind, name: str, shared: RecordStore = Cib()) -> None:
