@@ -158,7 +158,7 @@ def continue_upgrade(request: ResumeRequest) -> None:
 
 @operation("upgrade.rollback", role=Role.ADMINISTRATOR, changes=True)
 def begin_rollback(request: RollbackRequest) -> None:
-    """Request the rollback of a node, which then drains and reboots by itself."""
+    """Request the rollback of a node, which then drains and reboots automatically."""
     place = steps.open_upgrade_store()
     _check_node(request.node, _require_upgrade(place.texts()))
     steps.publish_progress(request.node, "returning", place)
