@@ -101,10 +101,15 @@ def is_name_used(name: str) -> bool:
     return folder.exists() and any(folder.iterdir())
 
 
+def list_bridges() -> list[str]:
+    """Return the names of this node's bridges."""
+    return sorted(path.parent.name for path in SYSFS_NET_DIR.glob("*/bridge"))
+
+
 def check_bridge(bridge: str) -> None:
     """Raise ContainerError unless this node has a bridge of this name."""
-    if not (SYSFS_NET_DIR / bridge / "bridge").is_dir():
-        bridges = sorted(path.parent.name for path in SYSFS_NET_DIR.glob("*/bridge"))
+    bridges = list_bridges()
+    if bridge not in bridges:
         raise ContainerError(
             f"{bridge} is not a bridge of this node",
             hint=f"available bridges: {', '.join(bridges) or 'none'}",

@@ -1,0 +1,1 @@
+"""Chooses the member for a new guest."""

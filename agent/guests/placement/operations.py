@@ -1,0 +1,44 @@
+"""The query with which a member tells how much room it has for a new guest."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+from agent.core.caller import Role
+from agent.core.model import LenientModel
+from agent.core.operation import Request, operation
+from agent.guests import query
+from agent.guests.containers.query import list_bridges
+from agent.node import hypervisor
+
+
+class GuestNeeds(Request):
+    """What a node must have for a new guest: active storages, bridges, and files."""
+
+    storages: tuple[str, ...] = ()
+    bridges: tuple[str, ...] = ()
+    files: tuple[Path, ...] = ()
+
+
+class NodeRoom(LenientModel):
+    """Whether a node meets a guest's needs, and its RAM minus that of its guests.
+
+    Stopped guests count, so that guests that are created one after another are spread out.
+    """
+
+    is_suitable: bool
+    free_memory_bytes: int
+
+
+@operation("guest.room", role=Role.ADMINISTRATOR, changes=False)
+def measure_room(request: GuestNeeds) -> NodeRoom:
+    """Return this node's room for a new guest."""
+    active = hypervisor.read_pool_states()
+    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    return NodeRoom(
+        is_suitable=all(active.get(name) for name in request.storages)
+        and set(request.bridges) <= set(list_bridges())
+        and all(path.exists() for path in request.files),
+        free_memory_bytes=memory - sum(guest.memory_bytes for guest in query.list_guests()),
+    )
