@@ -31,6 +31,7 @@ COMMANDS = {
     "maintenance": "agent.commands.maintenance",
     "upgrade": "agent.commands.upgrade",
     "replicate": "agent.commands.replicate",
+    "vm": "agent.commands.vm",
     "container": "agent.commands.container",
     "template": "agent.commands.template",
     "boot": "agent.commands.boot",

@@ -49,6 +49,7 @@ class Command:
             first group is reported even though the step succeeded.
         meter: Measures the step's progress while it runs.
         call: A function to run instead of the program; see `plan_call`.
+        undo_call: A function to run instead of `undo`. It reports its own failures.
     """
 
     argv: tuple[str, ...]
@@ -67,6 +68,7 @@ class Command:
     warnings: str = ""
     meter: Meter | None = field(default=None, compare=False)
     call: Callable[[], object] | None = field(default=None, compare=False)
+    undo_call: Callable[[], object] | None = field(default=None, compare=False)
 
     def __str__(self) -> str:
         """Format the step as a shell command."""
@@ -227,7 +229,9 @@ class _StartedStep:
         """Undo the part of the step that this run has done."""
         if self.file:
             self.file.restore()
-        if self.command.undo and self._is_mine(runner):
+        if self.command.undo_call and self._is_mine(runner):
+            self.command.undo_call()
+        elif self.command.undo and self._is_mine(runner):
             runner(self.command.undo, check=False)
 
     def _is_mine(self, runner: Callable[..., object]) -> bool:

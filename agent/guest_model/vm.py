@@ -66,6 +66,17 @@ class Vm:
         """Return the parts of these kinds."""
         return tuple(part for part in self.parts if part.kind in kinds)
 
+    def copy_root(self) -> Element:
+        """Return a copy of the <domain> element; `Vm(serialize(root))` is the changed VM."""
+        return deepcopy(self._root)
+
+    def without_secrets(self) -> Vm:
+        """Mask the passwords of the VM's displays, for output."""
+        root = self.copy_root()
+        for graphics in root.findall("devices/graphics[@passwd]"):
+            graphics.set("passwd", "***")
+        return Vm(serialize(root))
+
     def without(self, parts: Iterable[DeviceOrSetting]) -> Vm:
         """Remove parts, which must come from this definition. Media are ejected from their
         drive.

@@ -50,7 +50,7 @@ def prepare_power_plan(
 ) -> tuple[Command, ...]:
     """Find a local or HA-managed guest, and plan to start or stop it. Raises SlipwayError."""
     kind = kind or _find_kind(name, action)
-    resource = _find_resource(kind, name)
+    resource = find_resource(kind, name)
     here = () if resource else _list_local_names(kind)
     return plan_power_action(action, JSON_GUEST_KINDS[kind], name, resource, here, force=force)
 
@@ -122,7 +122,7 @@ def find_ha_resource_id(kind: JsonGuestKind, name: str) -> str:
     return found.id if found else ""
 
 
-def _find_resource(kind: GuestKind, name: str) -> str:
+def find_resource(kind: GuestKind, name: str) -> str:
     """Like `find_ha_resource_id`, but other guests can be stopped while Pacemaker is down."""
     try:
         return find_ha_resource_id(JSON_GUEST_KINDS[kind], name)
@@ -145,7 +145,7 @@ def _list_local_names(kind: GuestKind) -> Collection[str]:
 
 def _find_kind(name: str, action: str) -> GuestKind:
     """Return the kind of a local or HA-managed guest. Raises SlipwayError unless it is unique."""
-    kinds = [x for x in JSON_GUEST_KINDS if name in _list_local_names(x) or _find_resource(x, name)]
+    kinds = [x for x in JSON_GUEST_KINDS if name in _list_local_names(x) or find_resource(x, name)]
     if not kinds:
         raise SlipwayError(
             f"guest {name} is neither on this node nor HA-managed",

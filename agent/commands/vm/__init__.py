@@ -1,0 +1,18 @@
+"""`slipway vm`. Each module of this package adds some of its subcommands."""
+
+from __future__ import annotations
+
+from agent.commands.parsers import Subcommands, add_command_group
+from agent.commands.vm import power
+
+
+def add_parser(commands: Subcommands) -> None:
+    """Add `vm` to the command line."""
+    actions = add_command_group(
+        commands,
+        "vm",
+        "manage VMs",
+        "Create and manage the VMs of any node, including those made with Cockpit or virsh.",
+        "slipway vm start web",
+    )
+    power.add_parsers(actions)

@@ -1,0 +1,66 @@
+"""Requests that change the metadata of a guest of either kind, and the checks that use it."""
+
+from __future__ import annotations
+
+import re
+from typing import Annotated
+
+from pydantic import AfterValidator, Field
+
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.operation import ChangeRequest
+from agent.guest_model.container import ContainerConfig
+from agent.guest_model.metadata import Definition, read_metadata, with_metadata
+from agent.guest_model.vm import Vm
+
+MAX_TAGS = 32
+MAX_DESCRIPTION_CHARACTERS = 4096
+# XML cannot hold these characters, and a terminal would interpret some of them.
+_CONTROL = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
+
+
+def _check_tags(tags: tuple[str, ...]) -> tuple[str, ...]:
+    for tag in tags:
+        if not re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9_+.-]{0,63}", tag):
+            raise ValueError(f"invalid tag {tag[:64]!r}: use up to 64 letters, digits and _ + . -")
+    return tuple(sorted(set(tags)))
+
+
+def _check_description(text: str) -> str:
+    text = text.replace("\r\n", "\n")
+    if _CONTROL.search(text):
+        raise ValueError("a description cannot contain control characters")
+    return text
+
+
+Tags = Annotated[tuple[str, ...], Field(max_length=MAX_TAGS), AfterValidator(_check_tags)]
+Description = Annotated[
+    str, Field(max_length=MAX_DESCRIPTION_CHARACTERS), AfterValidator(_check_description)
+]
+
+
+class MetadataRequest(ChangeRequest):
+    """New values for the fields of GuestMetadata. None leaves a field unchanged."""
+
+    tags: Tags | None = None
+    description: Description | None = None
+    start_order: Annotated[int, Field(ge=0, le=9999)] | None = None
+    start_delay: Annotated[int, Field(ge=0, le=3600)] | None = None
+    protected: bool | None = None
+
+    def apply_metadata(self, definition: Definition) -> Definition:
+        """Return the definition with the requested metadata."""
+        fields = MetadataRequest.model_fields.keys() - ChangeRequest.model_fields.keys()
+        values = self.model_dump(include=fields, exclude_none=True)
+        return with_metadata(definition, read_metadata(definition).model_copy(update=values))
+
+
+def check_unprotected(name: str, definition: Vm | ContainerConfig) -> None:
+    """Raise SlipwayError if the guest and its disks are protected against deletion."""
+    if read_metadata(definition).protected:
+        kind = "vm" if isinstance(definition, Vm) else "container"
+        raise SlipwayError(
+            f"the guest {name} is protected against deletion",
+            hint=f"To remove the protection, run: slipway {kind} set {name} --no-protected",
+            code=ErrorCode.CONFLICT,
+        )
