@@ -23,6 +23,7 @@ FIRST_BOOT_UNIT = "slipway-first-boot.service"
 SECRETS = Path("/var/lib/slipway/secrets")
 JOIN_TOKEN = SECRETS / "join-token"
 CLUSTER_KIT = SECRETS / "cluster-kit.json"
+FORMING_KIT = SECRETS / "forming-kit"
 WEBHOOK = SECRETS / "webhook.json"
 # The alert recipients, see agent.alerts.settings (mode 0600).
 ALERTS = Path("/etc/slipway/alerts.json")
@@ -48,6 +49,7 @@ class ClusterConfig(Model):
     """How the node creates or joins a cluster.
 
     Attributes:
+        mode: With "form", the kit in FORMING_KIT holds all settings.
         name: The cluster's name, for "create".
         links: This node's address, a network or an interface for each Corosync link. The default is
             the management interface.
@@ -55,7 +57,7 @@ class ClusterConfig(Model):
         ipv4_links: The interfaces among the links whose IPv4 lease the node waits for.
     """
 
-    mode: Literal["none", "create", "join"] = "none"
+    mode: Literal["none", "create", "join", "form"] = "none"
     name: str = ""
     links: tuple[str, ...] = ()
     ha: bool = False

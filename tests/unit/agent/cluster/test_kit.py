@@ -126,3 +126,49 @@ def test_bad_arguments_end_with_a_reason(
 ) -> None:
     assert main(arguments) == 1
     assert "slipway: " in capsys.readouterr().err
+
+
+LINKS = {"node2": ("192.0.2.2", "2001:DB8::2"), "node1": ("192.0.2.1", "2001:db8::1")}
+
+
+def test_a_kit_keeps_its_order_through_its_text_and_hides_its_key():
+    made = kit.create_kit("rack", LINKS, NOW, ha=True)
+    word = made.encode()
+    assert kit.ClusterKit.decode(f" {word[:70]}\r\n{word[70:]}\n") == made
+    assert list(kit.ClusterKit.decode(word).nodes.items()) == [
+        ("node2", ("192.0.2.2", "2001:db8::2")),
+        ("node1", ("192.0.2.1", "2001:db8::1")),
+    ]
+    assert made.expires == (NOW + kit.LIFETIME).timestamp()
+    assert made.key not in repr(made)
+    other = kit.create_kit("rack", LINKS, NOW)
+    assert other.key != made.key and other.id != made.id
+
+
+@pytest.mark.parametrize(
+    ("name", "nodes", "message"),
+    [
+        ("rack\n}", LINKS, "not the name of a cluster"),
+        ("rack", {}, "names of its nodes"),
+        ("rack", {"Node 1": ["192.0.2.1"]}, "not the name of a node"),
+        ("rack", {"a": ["node1"]}, "does not appear to be"),
+        ("rack", {"a": ["fe80::1%eth0\n}"]}, "has a zone"),
+        ("rack", {"a": ["192.0.2.1"], "b": ["192.0.2.1"]}, "same address"),
+        ("rack", {"a": ["192.0.2.1"], "b": ["2001:db8::1"]}, "different links"),
+        ("rack", {"a": ["192.0.2.1"], "b": ["192.0.2.2", "192.0.2.3"]}, "different links"),
+        ("rack", {f"n{n}": [f"192.0.2.{n}"] for n in range(1, 35)}, "at most 33"),
+    ],
+)
+def test_an_invalid_membership_is_rejected_when_created_and_when_read(name, nodes, message):
+    with pytest.raises(SlipwayError, match=message):
+        kit.create_kit(name, nodes, NOW)
+    fields = kit.create_kit("rack", LINKS, NOW).model_dump() | {"name": name, "nodes": nodes}
+    with pytest.raises(SlipwayError, match=message):
+        kit.ClusterKit.decode(kit.ClusterKit(**fields).encode())
+
+
+@pytest.mark.parametrize("length", [0, 100, -3])
+def test_a_truncated_kit_is_rejected_without_showing_its_key(length):
+    with pytest.raises(SlipwayError, match="kit is damaged") as raised:
+        kit.ClusterKit.decode(kit.create_kit("rack", LINKS, NOW).encode()[:length])
+    assert raised.value.__suppress_context__
