@@ -34,6 +34,7 @@ COMMANDS = {
     "vm": "agent.commands.vm",
     "container": "agent.commands.container",
     "template": "agent.commands.template",
+    "image": "agent.commands.image",
     "boot": "agent.commands.boot",
     "disk": "agent.commands.disk",
     "storage": "agent.commands.storage",

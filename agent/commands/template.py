@@ -79,7 +79,9 @@ def add_parser(commands: Subcommands) -> None:
 def show_templates(options: argparse.Namespace) -> int:
     """Print the templates. Returns the exit status."""
     if options.available:
-        return _show_available(options)
+        return print_available(
+            call_operation(options, operations.list_available_templates, Request())
+        )
     result = call_operation(options, operations.list_templates, Request())
     if options.json:
         print(json.dumps(result.model_dump(mode="json"), indent=2))
@@ -111,8 +113,8 @@ def delete_template(options: argparse.Namespace) -> int:
     return 0
 
 
-def _show_available(options: argparse.Namespace) -> int:
-    result = call_operation(options, operations.list_available_templates, Request())
+def print_available(result: operations.AvailableList) -> int:
+    """Print what the sources offer, and their errors. Returns the exit status."""
     for each in result.templates:
         print(f"{each.source}  {each.version or '-'}  {' '.join(each.names)}")
     for source, error in result.errors.items():

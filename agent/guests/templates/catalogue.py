@@ -11,6 +11,7 @@ from agent.core.field_types import TEMPLATE_NAME
 
 # The archive formats that tar can extract on a node.
 ARCHIVE_SUFFIXES = (".tar.xz", ".tar.zst", ".tar.gz", ".tar")
+CLOUD_IMAGE_SUFFIXES = (".qcow2", ".img", ".raw")
 ARCHITECTURE = "amd64"
 MAX_NAME_CHARACTERS = 200
 MAX_VERSION_CHARACTERS = 100

@@ -7,7 +7,8 @@ authenticate the files.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from dataclasses import replace
 from urllib.parse import quote
 
 from pydantic import BaseModel, ConfigDict, Field, ValidationError
@@ -24,6 +25,10 @@ INDEX_PATH = "streams/v1/index.json"
 DATA_TYPE = "image-downloads"
 # A root file system as an archive; others are squashfs images, VM disks, and deltas.
 ROOTFS_FILE_TYPE = "root.tar"
+# linuxcontainers.org has a VM disk for each variant, but only this variant has cloud-init.
+CLOUD_VARIANT, VM_DISK_FILE_TYPE = "cloud", "disk-kvm.img"
+# Ubuntu's server has no variants, and its disks of this type have cloud-init.
+CLOUD_DISK_FILE_TYPE = "disk1.img"
 
 
 class StreamModel(BaseModel):
@@ -77,6 +82,9 @@ class ProductList(StreamModel):
     products: dict[str, Product]
 
 
+FileFilter = Callable[[Product, ProductFile], bool]
+
+
 def parse_product_list_paths(document: bytes, where: str) -> tuple[str, ...]:
     """Return the paths of the image lists in the index. Raises TemplateError."""
     try:
@@ -91,20 +99,45 @@ def parse_templates(document: bytes, base: str, where: str) -> tuple[Template, .
 
     `base` is the server's URL, which paths are relative to.
     """
+    return _parse_entries(document, base, where, _is_root_archive)
+
+
+def parse_cloud_images(document: bytes, base: str, where: str) -> tuple[Template, ...]:
+    """Return the newest version of each product with a cloud image. Raises TemplateError.
+
+    Their names omit the variant "cloud": debian/13/amd64.
+    """
+    return tuple(
+        replace(image, names=tuple(x.replace(f"/{CLOUD_VARIANT}/", "/") for x in image.names))
+        for image in _parse_entries(document, base, where, _is_cloud_image)
+    )
+
+
+def _is_root_archive(_product: Product, item: ProductFile) -> bool:
+    return item.ftype.startswith(ROOTFS_FILE_TYPE) and bool(find_archive_suffix(item.path))
+
+
+def _is_cloud_image(product: Product, item: ProductFile) -> bool:
+    wanted = VM_DISK_FILE_TYPE if product.variant == CLOUD_VARIANT else CLOUD_DISK_FILE_TYPE
+    return item.ftype == wanted
+
+
+def _parse_entries(
+    document: bytes, base: str, where: str, accepts: FileFilter
+) -> tuple[Template, ...]:
     try:
         products = ProductList.model_validate_json(document).products
     except ValidationError as error:
         raise _not_valid(error, where) from error
-    found = (each for product in products.values() for each in _newest(product, base.rstrip("/")))
+    found = (x for each in products.values() for x in _newest(each, base.rstrip("/"), accepts))
     return tuple(filter_valid_templates(found))
 
 
-def _newest(product: Product, base: str) -> Iterator[Template]:
+def _newest(product: Product, base: str, accepts: FileFilter) -> Iterator[Template]:
     for version in sorted(product.versions, reverse=True):
         items = product.versions[version].items.values()
         for item in sorted(items, key=lambda item: item.ftype):
-            archive = item.ftype.startswith(ROOTFS_FILE_TYPE) and find_archive_suffix(item.path)
-            if archive and is_digest("sha256", item.sha256):
+            if accepts(product, item) and is_digest("sha256", item.sha256):
                 yield Template(
                     names=_names(product),
                     location=f"{base}/{quote(item.path.lstrip('/'), safe='/:')}",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from pathlib import Path
 from urllib.parse import quote
 
@@ -20,11 +21,23 @@ def read_catalogue(source: TemplateSource, web: HttpClient) -> tuple[Template, .
     require_verifiable_source(source)
     match source.kind:
         case "simplestreams":
-            return _simplestreams(source, web)
+            return _simplestreams(source, web, simplestreams.parse_templates)
         case "aplinfo":
             return _aplinfo(source, web)
         case "directory" | "member":
-            return _directory(source, web)
+            return sha256sums.parse_templates(_read_digests(source, web), source.url)
+
+
+def read_cloud_images(source: TemplateSource, web: HttpClient) -> tuple[Template, ...]:
+    """Return the source's cloud images. Raises TemplateError if it is unreachable or unverified."""
+    require_verifiable_source(source)
+    match source.kind:
+        case "simplestreams":
+            return _simplestreams(source, web, simplestreams.parse_cloud_images)
+        case "directory":
+            return sha256sums.parse_cloud_images(_read_digests(source, web), source.url)
+        case "aplinfo" | "member":
+            return ()
 
 
 def require_verifiable_source(source: TemplateSource) -> None:
@@ -46,7 +59,11 @@ def require_verifiable_source(source: TemplateSource) -> None:
         )
 
 
-def _simplestreams(source: TemplateSource, web: HttpClient) -> tuple[Template, ...]:
+def _simplestreams(
+    source: TemplateSource,
+    web: HttpClient,
+    parse: Callable[[bytes, str, str], tuple[Template, ...]],
+) -> tuple[Template, ...]:
     base = source.url.rstrip("/")
     index = f"{base}/{simplestreams.INDEX_PATH}"
     found: list[Template] = []
@@ -58,7 +75,7 @@ def _simplestreams(source: TemplateSource, web: HttpClient) -> tuple[Template, .
     for path in paths:
         address = f"{base}/{quote(path.lstrip('/'), safe='/:')}"
         document = web.read(address, INDEX_LIMIT_BYTES)
-        found += simplestreams.parse_templates(document, base, address)
+        found += parse(document, base, address)
     return tuple(found)
 
 
@@ -70,13 +87,13 @@ def _aplinfo(source: TemplateSource, web: HttpClient) -> tuple[Template, ...]:
     return aplinfo.parse_templates(text, source.url)
 
 
-def _directory(source: TemplateSource, web: HttpClient) -> tuple[Template, ...]:
+def _read_digests(source: TemplateSource, web: HttpClient) -> str:
     file = f"{source.url.rstrip('/')}/{sha256sums.FILE_NAME}"
     data = _read(file, web, INDEX_LIMIT_BYTES)
     if source.keyring:
         signature = _read(f"{file}.asc", web, SIGNATURE_LIMIT_BYTES)
         openpgp.verify_signature(data, signature, source.keyring, file)
-    return sha256sums.parse_templates(data.decode(errors="relocation"), source.url)
+    return data.decode(errors="replace")
 
 
 def _read(location: str, web: HttpClient, limit_bytes: int) -> bytes:

@@ -1,0 +1,1 @@
+"""ISOs and cloud images in storages, and the inspection of disk images from other systems."""

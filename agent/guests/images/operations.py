@@ -1,0 +1,131 @@
+"""The operations on the ISOs and cloud images in a node's storages."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Annotated
+
+from pydantic import AfterValidator, Field
+
+from agent.core.caller import Role
+from agent.core.command_plan import Command, destructive_command, plan_call
+from agent.core.errors import SlipwayError
+from agent.core.field_types import check_absolute
+from agent.core.model import LenientModel
+from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
+from agent.core.preconditions import require_output
+from agent.core.progress import report_output
+from agent.core.urls import mask_credentials
+from agent.guests.definitions.disk_dependencies import check_unused_by_guests
+from agent.guests.images import store, transfer
+from agent.guests.images.formats import require_regular_file
+from agent.guests.templates.operations import AvailableList, AvailableTemplate
+
+
+class ImageList(LenientModel):
+    """The images in a node's storages, sorted by storage."""
+
+    images: tuple[store.StoredImage, ...]
+
+
+class ListRequest(Request):
+    """Names the only storage to list; by default, all are listed."""
+
+    storage: str = ""
+
+
+class AddRequest(ChangeRequest):
+    """Where a new image is stored. By default, its name is that of its source."""
+
+    storage: str = Field(store.DEFAULT_STORAGE, min_length=1)
+    name: str = ""
+    checksum: str = ""
+
+
+class DownloadRequest(AddRequest):
+    """`source` is a name in the template sources, or a URL, which may contain a password."""
+
+    source: Secret
+
+
+class UploadRequest(AddRequest):
+    """`file` is on the node that runs the operation."""
+
+    file: Annotated[Path, AfterValidator(check_absolute)]
+
+
+class DeleteRequest(ChangeRequest):
+    """Names an image as NAME or STORAGE:NAME."""
+
+    image: str
+
+
+@operation("image.list", role=Role.VIEWER, changes=False)
+def list_images(request: ListRequest) -> ImageList:
+    """List the ISOs and cloud images in this node's storages."""
+    return ImageList(images=store.list_images(request.storage))
+
+
+@operation("image.list-available", role=Role.VIEWER, changes=False)
+def list_available_images(_request: Request) -> AvailableList:
+    """List the cloud images that this node's template sources offer."""
+    offers = {source.name: offer for source, offer in transfer.read_offers().items()}
+    return AvailableList(
+        templates=tuple(
+            AvailableTemplate(source=source, version=image.version, names=image.names)
+            for source, offer in offers.items()
+            if not isinstance(offer, SlipwayError)
+            for image in sorted(offer, key=lambda image: image.names[0])
+        ),
+        errors={name: str(x) for name, x in offers.items() if isinstance(x, SlipwayError)},
+    )
+
+
+@operation("image.download", role=Role.ADMINISTRATOR, changes=True, task=True)
+def download_image(request: DownloadRequest) -> Plan:
+    """Download an ISO or cloud image into a storage."""
+    source = request.source.get_secret_value()
+    if "://" in source:
+        name, origin = transfer.describe_url(source, request.checksum)
+    else:
+        name, origin = transfer.name_source_image(source), transfer.search_sources(source)
+        digests = (*origin.digests, *transfer.parse_checksum(request.checksum))
+        origin = replace(origin, digests=digests)
+    return _add_image(request, name, origin, "download", mask_credentials(source))
+
+
+@operation("image.upload", role=Role.ADMINISTRATOR, changes=True, task=True)
+def upload_image(request: UploadRequest) -> Plan:
+    """Copy an ISO or cloud image from a file into a storage."""
+    require_regular_file(request.file)
+    origin = transfer.Origin(str(request.file), transfer.parse_checksum(request.checksum))
+    name = store.make_file_name(request.file.name)
+    return _add_image(request, name, origin, "upload", origin.location)
+
+
+@operation("image.delete", role=Role.ADMINISTRATOR, changes=True)
+def delete_image(request: DeleteRequest) -> Plan:
+    """Delete an ISO or cloud image that no guest uses."""
+    image = store.find_image(request.image)
+    check_unused_by_guests(image.path)
+    inode = f"inode {image.path.stat().st_ino}."
+    same = require_output("stat", "--format=inode %i.", image.path, says=inode)
+    commands = (destructive_command("rm", image.path, proofs=[same]), _plan_refresh(image.storage))
+    return apply_plan(commands, dry_run=request.dry_run)
+
+
+def _add_image(request: AddRequest, name: str, origin: transfer.Origin, *words: str) -> Plan:
+    path = store.locate_image(request.storage, request.name or name)
+    store.require_unused_name(path)
+    options = ("--storage", request.storage, "--name", path.name)
+    add = plan_call(lambda: transfer.transfer_image(origin, path), "image", *words, *options)
+    plan = apply_plan((add, _plan_refresh(request.storage)), dry_run=request.dry_run)
+    if not request.dry_run:
+        report_output(f"Stored {request.storage}:{path.name}.")
+    return plan
+
+
+def _plan_refresh(storage: str) -> Command:
+    """Update libvirt's list of volumes. libvirt refuses while it creates one in the same pool."""
+    return Command(("virsh", "pool-refresh", "--pool", storage), may_fail=True)

@@ -1,0 +1,171 @@
+"""The ISOs and cloud images in this node's storages.
+
+ISOs are in a storage's own directory, where Cockpit and virsh see them as volumes. Cloud images are
+in a subdirectory, so that they are not mistaken for VM disks. A file gets its name only after it
+has been verified.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Literal
+
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.files import temporary_path
+from agent.core.process import run
+from agent.guests.images.formats import ImageError, inspect_image, is_iso
+from agent.node import hypervisor
+from agent.storages import registry
+from agent.storages.mounts import is_unmounted_share
+
+DEFAULT_STORAGE = "local"
+CLOUD_FOLDER = "cloud-images"
+FILE_NAME = r"[A-Za-z0-9][A-Za-z0-9._+~-]{0,199}"
+# A partial file that has not grown for this long was left by a power loss.
+ABANDONED_SECONDS = 24 * 3600
+
+ImageKind = Literal["iso", "cloud"]
+
+
+@dataclass(frozen=True)
+class StoredImage:
+    """An ISO or cloud image in a storage. `size_bytes` is the size of the file."""
+
+    storage: str
+    name: str
+    kind: ImageKind
+    path: Path
+    size_bytes: int
+
+    def __str__(self) -> str:
+        return f"{self.storage}:{self.name}"
+
+
+def classify_name(name: str) -> ImageKind:
+    """Return the kind of image that a file of this name is."""
+    return "iso" if name.lower().endswith(".iso") else "cloud"
+
+
+def make_file_name(text: str) -> str:
+    """Turn the name of a source into a valid name for a stored image."""
+    return re.sub(r"[^A-Za-z0-9._+~-]+", "-", text)[-150:].lstrip("._+~-") or "image"
+
+
+def read_storage_folders() -> dict[str, Path]:
+    """Return the directory of each active storage that holds files. Raises TransientError."""
+    configured = registry.load()
+    return {
+        pool.name: Path(pool.path)
+        for pool in hypervisor.list_pools()
+        if pool.active
+        and pool.path
+        and not is_unmounted_share(pool.name, configured.get(pool.name))
+    }
+
+
+def list_images(storage: str = "") -> tuple[StoredImage, ...]:
+    """Return the images in one storage, or in all. Raises SlipwayError."""
+    return tuple(
+        StoredImage(name, path.name, classify_name(path.name), path, path.stat().st_size)
+        for name, folder in _select_folders(storage).items()
+        for path in sorted((*folder.glob("*"), *folder.glob(f"{CLOUD_FOLDER}/*")))
+        if path == _place(folder, path.name) and not path.name.startswith(".") and path.is_file()
+    )
+
+
+def search_image(reference: str) -> StoredImage | None:
+    """Return the image NAME or STORAGE:NAME, or None. Raises SlipwayError if it is ambiguous."""
+    storage, _, name = reference.rpartition(":")
+    found = [image for image in list_images(storage) if image.name == name]
+    if len(found) > 1:
+        raise SlipwayError(
+            f"several storages have an image {name}",
+            hint=f"name one of them: {', '.join(map(str, found))}",
+            code=ErrorCode.CONFLICT,
+        )
+    return found[0] if found else None
+
+
+def find_image(reference: str) -> StoredImage:
+    """Return the image NAME or STORAGE:NAME. Raises SlipwayError."""
+    if image := search_image(reference):
+        return image
+    raise SlipwayError(
+        f"this node has no image {reference}",
+        hint="list the images with: slipway image list",
+        code=ErrorCode.NOT_FOUND,
+    )
+
+
+def locate_image(storage: str, name: str) -> Path:
+    """Return the path that an image of this name has in a storage. Raises SlipwayError."""
+    if not re.fullmatch(FILE_NAME, name):
+        raise ImageError(
+            f"invalid image name: {name!r}", hint="use letters, digits and the characters ._+~-"
+        )
+    return _place(_select_folders(storage)[storage], name)
+
+
+def add_image(path: Path, write: Callable[[Path], None], origin: str) -> None:
+    """Have `write` create a file, verify it, and give it a path from `locate_image`.
+
+    `origin` names the source in errors. Raises SlipwayError or OSError, and then leaves nothing.
+    """
+    require_unused_name(path)
+    path.parent.mkdir(mode=0o755, exist_ok=True)
+    _delete_abandoned_files(path.parent)
+    partial = temporary_path(path.with_name("image"))
+    try:
+        write(partial)
+        if classify_name(path.name) == "cloud":
+            if is_iso(partial):
+                raise ImageError("the file is an ISO, so its name must end in .iso", where=origin)
+            inspect_image(partial, name=origin)
+        elif not is_iso(partial):
+            raise ImageError("the file is not an ISO", where=origin)
+        with partial.open("rb") as file:
+            os.fchmod(file.fileno(), 0o644)
+            os.fsync(file.fileno())
+        require_unused_name(path)
+        run(["mv", "--update=none-fail", "--no-target-directory", partial, path])
+    finally:
+        partial.unlink(missing_ok=True)
+
+
+def require_unused_name(path: Path) -> None:
+    """Raise SlipwayError if the storage has a file with this path."""
+    if path.exists():
+        raise SlipwayError(
+            f"the storage already has an image {path.name}",
+            hint=f"choose another name with --name, or run: slipway image delete {path.name}",
+            code=ErrorCode.CONFLICT,
+        )
+
+
+def _select_folders(storage: str) -> dict[str, Path]:
+    folders = read_storage_folders()
+    if storage and storage not in folders:
+        raise SlipwayError(
+            f"this node has no active storage {storage} that holds files",
+            hint=f"these storages hold files: {', '.join(folders) or 'none'}",
+            code=ErrorCode.NOT_FOUND,
+        )
+    return {storage: folders[storage]} if storage else folders
+
+
+def _place(folder: Path, name: str) -> Path:
+    return folder / name if classify_name(name) == "iso" else folder / CLOUD_FOLDER / name
+
+
+def _delete_abandoned_files(folder: Path) -> None:
+    for path in folder.glob(".image.*.new"):
+        # Another caller may delete or rename it first.
+        with suppress(FileNotFoundError):
+            if time.time() - path.stat().st_mtime > ABANDONED_SECONDS:
+                path.unlink()

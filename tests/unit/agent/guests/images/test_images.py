@@ -1,0 +1,118 @@
+"""Downloading, uploading, finding and deleting images, with a real server and qemu-img."""
+
+import hashlib
+import json
+from types import SimpleNamespace
+
+import pytest
+
+from agent.core.errors import SlipwayError
+from agent.guests.images import lookup, operations, store
+from agent.guests.templates import simplestreams
+from agent.node import config
+from tests.unit.agent.guests.images.test_formats import make_image
+from tests.unit.agent.guests.templates.server import serving
+
+ISO = bytes(0x8001) + b"CD001".ljust(2047, b"\0")
+
+
+def digest(data):
+    return hashlib.sha256(data).hexdigest()
+
+
+@pytest.fixture
+def node(tmp_path, monkeypatch):
+    folders = {name: tmp_path / name for name in ("local", "nas", "source")}
+    for folder in folders.values():
+        folder.mkdir()
+    source = folders.pop("source")
+    (source / "debian/13").mkdir(parents=True)
+    image = make_image(source / "debian/13/amd64.qcow2").read_bytes()
+    # A name in another encoding must not break the catalogue.
+    sums = f"{digest(image)}  debian/13/amd64.qcow2\n{digest(b'')}  ".encode() + b"\xff.img\n"
+    (source / "SHA256SUMS").write_bytes(sums)
+    sources = (config.TemplateSource(name="own", kind="directory", url=str(source)),)
+    settings = SimpleNamespace(templates=config.TemplateConfig(sources=sources))
+    monkeypatch.setattr(config, "load", lambda: settings)
+    monkeypatch.setattr(store, "read_storage_folders", lambda: folders)
+    monkeypatch.setattr(lookup, "LOCKS", tmp_path / "locks")
+    with serving() as server:
+        server.content.update({"a.qcow2": image, "my%20cd.iso": ISO})
+        yield SimpleNamespace(server=server, image=image, source=source, **folders)
+
+
+def list_files(node):
+    return [path.name for path in node.local.rglob("*") if path.is_file()]
+
+
+def test_image_by_name_is_downloaded_once(node):
+    assert lookup.obtain_cloud_image("debian/13", dry_run=True).size_bytes == 0
+    assert list_files(node) == []
+    image = lookup.obtain_cloud_image("debian/13")
+    assert (image.format, image.path.read_bytes()) == ("qcow2", node.image)
+    (node.source / "SHA256SUMS").unlink()
+    for reference in ("debian/13/amd64", "debian-13.img", "local:debian-13.img", str(image.path)):
+        assert lookup.obtain_cloud_image(reference) == image
+
+
+def test_url_needs_the_right_checksum(node):
+    url = f"{node.server.address}/a.qcow2"
+    for checksum, reason in (("", "needs a"), ("md5:1", "invalid"), ("0" * 64, "sha256 is")):
+        with pytest.raises(SlipwayError, match=reason):
+            lookup.obtain_cloud_image(url, checksum)
+    assert list_files(node) == []
+    for _ in range(2):
+        assert lookup.obtain_cloud_image(url, f"SHA256:{digest(node.image)}").size_bytes == 1 << 20
+    assert len(node.server.asked) == 2
+
+
+def test_iso_is_downloaded_found_and_deleted(node, monkeypatch):
+    url = f"{node.server.address}/my%20cd.iso".replace("//", "//me:secret@")
+    values = {"source": url, "checksum": digest(ISO), "storage": "nas"}
+    request = operations.DownloadRequest(**values, dry_run=True)
+    plan = operations.download_image(request)
+    assert "secret" not in f"{plan} {operations.download_image.describe(request)}"
+    operations.download_image(operations.DownloadRequest(**values))
+    assert lookup.find_iso("my-cd.iso") == node.nas / "my-cd.iso"
+    with pytest.raises(SlipwayError, match="already has"):
+        operations.download_image(operations.DownloadRequest(**values))
+    operations.upload_image(operations.UploadRequest(file=node.nas / "my-cd.iso"))
+    with pytest.raises(SlipwayError, match="several storages"):
+        lookup.find_iso("my-cd.iso")
+    checked = []
+    monkeypatch.setattr(operations, "check_unused_by_guests", checked.append)
+    operations.delete_image(operations.DeleteRequest(image="nas:my-cd.iso"))
+    assert checked == [node.nas / "my-cd.iso"]
+    assert list(map(str, store.list_images())) == ["local:my-cd.iso"]
+
+
+@pytest.mark.parametrize(
+    "name, reason", [("a.iso", "not an ISO"), ("a.img", "truncated"), ("../a", "invalid image")]
+)
+def test_rejected_upload_leaves_nothing(node, tmp_path, name, reason):
+    (tmp_path / "file").write_bytes(node.image[:400_000])
+    with pytest.raises(SlipwayError, match=reason):
+        operations.upload_image(operations.UploadRequest(file=tmp_path / "file", name=name))
+    assert list_files(node) == []
+
+
+def test_vm_disks_are_not_images(node):
+    make_image(node.local / "web.qcow2")
+    with pytest.raises(SlipwayError, match="no image"):
+        operations.delete_image(operations.DeleteRequest(image="web.qcow2"))
+
+
+def test_simplestreams_offers_only_disks_with_cloud_init():
+    def product(variant, ftype, aliases):
+        items = {"disk": {"ftype": ftype, "path": f"{variant}/{ftype}", "sha256": "a" * 64}}
+        names = {"os": "Debian", "release": "trixie", "arch": "amd64", "aliases": aliases}
+        return {**names, "variant": variant, "versions": {"1": {"items": items}}}
+
+    products = {
+        "plain": product("default", "disk-kvm.img", "debian/13"),
+        "cloud": product("cloud", "disk-kvm.img", "debian/13/cloud"),
+    }
+    document = json.dumps({"products": products}).encode()
+    (image,) = simplestreams.parse_cloud_images(document, "https://example.org", "list")
+    assert image.names == ("debian/13/amd64", "debian/trixie/amd64")
+    assert image.location == "https://example.org/cloud/disk-kvm.img"
