@@ -75,7 +75,8 @@ def parse_source(element: Element) -> DeviceSource | None:
     if not value:
         return None
     if kind == "network":
-        return DeviceSource(protocol=value, name=known.get("name", ""), format=form)
+        hosts = tuple(host.get("name", "") for host in found.findall("host"))
+        return DeviceSource(protocol=value, name=known.get("name", ""), format=form, hosts=hosts)
     if kind == "volume":
         return DeviceSource(pool=value, name=known.get("volume", ""), format=form)
     return DeviceSource(path=value, format=form)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum
 
 
@@ -38,6 +38,8 @@ class DeviceSource:
     Attributes:
         name: The name of the volume in the pool, or of the image on the server.
         format: The image format, such as "qcow2"; empty if the definition names none.
+        hosts: The servers of a network disk.
+        username, secret: The account on the server, and the UUID of its secret in libvirt.
     """
 
     path: str = ""
@@ -45,6 +47,9 @@ class DeviceSource:
     protocol: str = ""
     name: str = ""
     format: str = ""
+    hosts: tuple[str, ...] = field(default=(), compare=False)
+    username: str = field(default="", compare=False)
+    secret: str = field(default="", compare=False)
 
     def __str__(self) -> str:
         return f"{self.pool}/{self.name}" if self.pool else self.path or self.name

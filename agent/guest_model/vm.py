@@ -162,12 +162,20 @@ def _set_source(disk: Element, source: DeviceSource | None) -> None:
         return
     if source.pool:
         kind, attributes = "volume", {"pool": source.pool, "volume": source.name}
+    elif source.protocol:
+        kind, attributes = "network", {"protocol": source.protocol, "name": source.name}
     elif source.path.startswith("/dev/"):
         kind, attributes = "block", {"dev": source.path}
     else:
         kind, attributes = "file", {"file": source.path}
     disk.set("type", kind)
-    SubElement(disk, "source", attributes)
+    element = SubElement(disk, "source", attributes)
+    for host in source.hosts:
+        SubElement(element, "host", name=host)
+    if source.secret:
+        usage = "ceph" if source.protocol == "rbd" else source.protocol
+        auth = SubElement(element, "auth", username=source.username)
+        SubElement(auth, "secret", type=usage, uuid=source.secret)
     if source.format:
         for driver in disk.findall("driver") or [SubElement(disk, "driver", name="qemu")]:
             driver.set("type", source.format)

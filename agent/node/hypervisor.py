@@ -203,7 +203,10 @@ def _machine(domain: Any) -> VmStatus:
 
 @dataclass(frozen=True)
 class Pool:
-    """A libvirt storage pool. `path` is empty unless it holds files. The sizes are cached."""
+    """A libvirt storage pool. `path` is empty unless it holds files. The sizes are cached.
+
+    `source` is the name of its volume group, dataset or pool on a server, if it has one.
+    """
 
     name: str
     kind: str
@@ -211,6 +214,7 @@ class Pool:
     path: str
     capacity_bytes: int
     available_bytes: int
+    source: str = ""
 
 
 def list_pools(uri: str = SYSTEM_URI) -> tuple[Pool, ...]:
@@ -232,6 +236,7 @@ def describe_pool(pool: Any) -> Pool:
         path=root.findtext("target/path", "") if kind in ("dir", "fs", "netfs") else "",
         capacity_bytes=capacity,
         available_bytes=available,
+        source=root.findtext("source/name", ""),
     )
 
 

@@ -10,23 +10,10 @@ from dataclasses import replace
 from functools import cache
 from pathlib import Path
 
-from agent.core.cancellation import list_descendants
 from agent.core.command_plan import Command
 from agent.core.process import run
 from agent.core.progress import Meter, metering
-
-# The unit of st_blocks.
-BLOCK_BYTES = 512
-
-
-def meter_reading(step: Command, text: str, source: Path, program: str = "") -> Command:
-    """Report how much of a file or device the step's program, or the given one, has read."""
-
-    def read() -> tuple[int, int]:
-        total = _measure_file(source)
-        return min(_count_read_bytes(program or step.argv[0]), total), total
-
-    return replace(step, meter=Meter(text, read))
+from agent.storages.volumes.meters import count_data_bytes, count_read_bytes
 
 
 def meter_archiving(step: Command, text: str, root: Path) -> Command:
@@ -35,7 +22,7 @@ def meter_archiving(step: Command, text: str, root: Path) -> Command:
     def guard(call: Callable[[], object]) -> object:
         # This cannot run in the meter's thread, which might keep the file system from unmounting.
         total = _measure_tree(root)
-        with metering(Meter(text, lambda: (min(_count_read_bytes("tar"), total), total))):
+        with metering(Meter(text, lambda: (min(count_read_bytes("tar"), total), total))):
             return call()
 
     return replace(step, guard=guard)
@@ -59,31 +46,10 @@ def meter_vm_backup(step: Command, guest: str, disks: Iterable[str], folder: Pat
     return replace(step, meter=Meter(f"backing up {guest}", read))
 
 
-def _count_read_bytes(program: str) -> int:
-    """Return the bytes that a running descendant of this name has read. Raises OSError."""
-    for pid in list_descendants(os.getpid()):
-        if Path(f"/proc/{pid}/comm").read_text().strip() == program:
-            # The first line is "rchar: BYTES".
-            return int(Path(f"/proc/{pid}/io").read_text().split()[1])
-    raise ProcessLookupError(program)
-
-
-def _measure_file(path: Path) -> int:
-    if not path.is_block_device():
-        return _count_data_bytes(path.stat())
-    with path.open("rb") as device:
-        return device.seek(0, os.SEEK_END)
-
-
 def _measure_tree(root: Path) -> int:
     total = 0
     for folder, _, names in os.walk(root):
         for name in names:
             with suppress(OSError):
-                total += _count_data_bytes(os.lstat(os.path.join(folder, name)))
+                total += count_data_bytes(os.lstat(os.path.join(folder, name)))
     return total
-
-
-def _count_data_bytes(found: os.stat_result) -> int:
-    """Return a file's size without its holes, which are not copied."""
-    return min(found.st_size, found.st_blocks * BLOCK_BYTES)

@@ -30,7 +30,7 @@ from agent.guests.backup.extras import (
     plan_write_secret,
 )
 from agent.guests.backup.files import read_firmware_state
-from agent.guests.backup.meters import meter_archiving, meter_reading, meter_vm_backup
+from agent.guests.backup.meters import meter_archiving, meter_vm_backup
 from agent.guests.backup.model import (
     DEFINITION_FILES,
     PARTIAL_SUFFIX,
@@ -50,6 +50,7 @@ from agent.guests.containers.plan import (
 )
 from agent.guests.containers.rootfs import plan_extract_backup as unpack
 from agent.guests.containers.volumes import VolumeBackend
+from agent.storages.volumes.meters import meter_reading
 
 # Holds the blocks that a VM overwrites during its backup, on the file system of the disks. AppArmor
 # lets QEMU use it (config-templates/package/etc/apparmor.d/local/abstractions/libvirt-qemu).

@@ -15,8 +15,9 @@ from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.operation import Plan
 from agent.core.process import run
 from agent.core.wait import poll_until
-from agent.guests.backup import executor, meters, operations, virtnbd
+from agent.guests.backup import executor, operations, virtnbd
 from agent.guests.backup.operations import BackupRequest, create_backups
+from agent.storages.volumes.meters import meter_reading
 
 OWNERS = {"web": "node1", "db": "node2", "mail": "node3"}
 
@@ -89,7 +90,7 @@ def test_a_program_reports_what_it_has_read(tmp_path, monkeypatch):
     monkeypatch.setattr(progress, "METER_SECONDS", 0.01)
     copy = command("dd", f"if={source}", f"of={fifo}", "bs=64K", "count=8")
     with progress.listening(listen):
-        run_plan([meters.meter_reading(copy, "copying", source)])
+        run_plan([meter_reading(copy, "copying", source)])
     assert {each.total for each in seen} == {size}
     assert 0 < seen[0].done < seen[-1].done < size
 

@@ -1,0 +1,193 @@
+"""The interface of a volume, and what the types of volume have in common."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import ClassVar, NoReturn
+
+from agent.core.cancellation import uninterruptible
+from agent.core.command_plan import Command, command
+from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
+from agent.core.process import Argument, run
+from agent.guest_model.parts import DeviceSource
+from agent.storages.volumes.meters import meter_reading
+
+RAW, QCOW2 = "raw", "qcow2"
+MIB = 1 << 20
+QUERY_SECONDS = 60
+Commands = tuple[Command, ...]
+
+
+class UnsupportedError(SlipwayError):
+    """The storage or the format of a volume cannot do what was requested."""
+
+    code = ErrorCode.INVALID
+
+
+@dataclass(frozen=True)
+class Image:
+    """What qemu-img and qemu-nbd need to open a disk. The format is never guessed.
+
+    Attributes:
+        location: An absolute path, or QEMU's name for a disk on a server.
+        format: Empty only if the location is a `json:` name, which includes the format.
+        continued: Further locations, whose data follows when the image is copied.
+        objects: The values of the `--object` options that the location refers to.
+    """
+
+    location: str
+    format: str
+    objects: tuple[str, ...] = ()
+    continued: tuple[str, ...] = ()
+
+    @property
+    def options(self) -> tuple[str, ...]:
+        """The options that precede the location in a command line."""
+        return tuple(word for each in self.objects for word in ("--object", each))
+
+
+@dataclass(frozen=True)
+class VolumeInfo:
+    """The state of an existing volume.
+
+    Attributes:
+        size: The bytes that a guest sees.
+        identity: Distinguishes the volume from a later one with the same name.
+        snapshots: The names of its snapshots, oldest first.
+        clones: The linked clones that the storage itself knows.
+    """
+
+    size: int
+    identity: str
+    snapshots: tuple[str, ...] = ()
+    clones: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, kw_only=True)
+class Volume(ABC):
+    """A guest's disk on a storage. It need not exist yet.
+
+    Only `inspect` reads the storage. The other methods are pure, and raise UnsupportedError if the
+    volume cannot do it. A plan that creates the volume fails if it exists, and its undo deletes
+    only what it has created. Unless a method says otherwise, no guest may have the volume open.
+
+    Attributes:
+        storage: The name of the storage; empty if the volume is in none.
+        shared: Whether every node reaches the volume.
+    """
+
+    # The storage allocates multiples of this many bytes.
+    GRANULARITY: ClassVar[int] = 512
+
+    storage: str
+    name: str
+    format: str = RAW
+    shared: bool = False
+
+    def __str__(self) -> str:
+        return f"{self.storage}/{self.name}" if self.storage else str(self.source)
+
+    @property
+    @abstractmethod
+    def source(self) -> DeviceSource:
+        """The volume's source in a VM's definition. Its path is empty for a disk on a server."""
+
+    @property
+    def image(self) -> Image:
+        """The volume for qemu-img."""
+        return Image(self.source.path, self.format)
+
+    @abstractmethod
+    def inspect(self) -> VolumeInfo | None:
+        """Read the volume's state; None if it does not exist. Raises SlipwayError."""
+
+    def round_size(self, size: int) -> int:
+        """Return the size that the volume gets if `size` bytes are requested."""
+        return -(-size // self.GRANULARITY) * self.GRANULARITY
+
+    @abstractmethod
+    def plan_allocate(self, size: int) -> Commands:
+        """Create the volume with at least `size` bytes, which read as zeros."""
+
+    def plan_fill(self, image: Image, size: int, text: str = "") -> Commands:
+        """Create the volume as a copy of an image. `size` is at least the image's virtual size.
+
+        qemu-img follows backing files, so the caller must check an image that it does not trust.
+        `text` describes the copy in progress reports.
+        """
+        return (*self.plan_allocate(size), plan_copy(image, self.image, text or f"Writing {self}"))
+
+    def plan_link(self, base: Volume, size: int) -> Commands:
+        """Create the volume as a linked clone of another on its storage, which must not change."""
+        self._refuse("cannot be a linked clone")
+
+    @abstractmethod
+    def plan_delete(self, seen: VolumeInfo) -> Commands:
+        """Delete the volume and its snapshots, if it is still the one that was inspected."""
+
+    @abstractmethod
+    def plan_grow(self, seen: VolumeInfo, size: int) -> Commands:
+        """Enlarge the volume to at least `size` bytes. A block device may be in use."""
+
+    def plan_snapshot(self, label: str) -> Commands:
+        """Take a snapshot. A paused guest may have a raw volume open."""
+        self._refuse("cannot have snapshots")
+
+    def plan_delete_snapshot(self, seen: VolumeInfo, label: str) -> Commands:
+        """Delete a snapshot. A running guest may have a raw volume open."""
+        self._refuse("cannot have snapshots")
+
+    def plan_rollback(self, seen: VolumeInfo, label: str) -> Commands:
+        """Replace the volume's contents and size with those of a snapshot."""
+        self._refuse("cannot have snapshots")
+
+    @property
+    @abstractmethod
+    def description(self) -> str:
+        """What the volume is, as the reason for what it cannot do, such as "a raw file"."""
+
+    def _refuse(self, what: str) -> NoReturn:
+        raise UnsupportedError(
+            f"{self} {what}, because it is {self.description}",
+            hint="use a storage with qcow2 files, ZFS volumes or RBD images: slipway storage list",
+        )
+
+    def _plan_refresh(self) -> Iterator[Command]:
+        """libvirt caches the volumes of a pool, and Cockpit shows that cache."""
+        if self.storage:
+            yield Command(("virsh", "pool-refresh", "--pool", self.storage), may_fail=True)
+
+
+def plan_copy(source: Image, target: Image, text: str) -> Command:
+    """Plan to copy an image into a new one that reads as zeros, and to flush it."""
+    both = replace(source, objects=tuple(dict.fromkeys((*source.objects, *target.objects))))
+    # qemu-img's default cache mode never flushes.
+    options = ("-n", "--target-is-zero", "-t", "writeback", *both.options)
+    formats = (*(("-f", source.format) if source.format else ()), "-O", target.format)
+    locations = (source.location, *source.continued, target.location)
+    copy = command("qemu-img", "convert", *options, *formats, *locations)
+    is_path = source.location.startswith("/")
+    return meter_reading(copy, text, Path(source.location)) if is_path else copy
+
+
+def run_to_completion(step: Command) -> Command:
+    """Defer cancellation during a creation, which is undone only if it is known to have worked."""
+
+    def guard(call: Callable[[], object]) -> object:
+        with uninterruptible():
+            return call()
+
+    return replace(step, guard=guard)
+
+
+def query_if_exists(*argv: Argument, missing: str) -> str | None:
+    """Return a query's output, or None if its error contains `missing`. Raises SlipwayError."""
+    try:
+        return run(argv, timeout=QUERY_SECONDS).stdout
+    except CommandFailed as error:
+        if missing in error.output:
+            return None
+        raise

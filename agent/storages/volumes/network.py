@@ -1,0 +1,146 @@
+"""Volumes on servers that QEMU connects to itself: Ceph RBD and GlusterFS."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass, replace
+from urllib.parse import quote
+
+from agent.core.command_plan import Command, command, destructive_command, plan_create_with_undo
+from agent.core.preconditions import require_absent
+from agent.guest_model.parts import DeviceSource
+from agent.storages.model import Gluster, Rbd, secret_id
+from agent.storages.registry import secret_path
+from agent.storages.volumes.images import ImageVolume
+from agent.storages.volumes.model import (
+    MIB,
+    QCOW2,
+    RAW,
+    Commands,
+    Image,
+    Volume,
+    VolumeInfo,
+    run_to_completion,
+)
+
+
+@dataclass(frozen=True, kw_only=True)
+class NetworkVolume(ImageVolume):
+    """A volume without a path on the node. libvirt deletes it."""
+
+    def plan_delete(self, seen: VolumeInfo) -> Commands:
+        delete = destructive_command(*self._delete_argv(), proofs=[self._prove(seen)])
+        return *self._plan_refresh(), delete
+
+    def _delete_argv(self) -> tuple[str, ...]:
+        return "virsh", "vol-delete", "--pool", self.storage, "--vol", self.name
+
+    def _read_identity(self, size: int) -> str:
+        # Neither libvirt nor qemu-img reports an identifier of such a volume.
+        return f'"virtual-size": {size},'
+
+
+@dataclass(frozen=True, kw_only=True)
+class RbdVolume(NetworkVolume):
+    """An image in a Ceph pool. Its snapshots and linked clones are Ceph's own."""
+
+    GRANULARITY = MIB
+
+    server: Rbd
+
+    @property
+    def source(self) -> DeviceSource:
+        return DeviceSource(
+            protocol="rbd",
+            name=f"{self.server.pool}/{self.name}",
+            format=self.format,
+            hosts=self.server.monitors,
+            username=self.server.username,
+            secret=secret_id(self.storage),
+        )
+
+    @property
+    def image(self) -> Image:
+        key = f"key-{secret_id(self.storage)}"
+        # With port 0, Ceph tries its default ports.
+        monitors = [{"host": host, "port": "0"} for host in self.server.monitors]
+        place = {"pool": self.server.pool, "image": self.name, "server": monitors}
+        file = {"driver": "rbd", **place, "user": self.server.username, "key-secret": key}
+        return Image(
+            "json:" + json.dumps({"driver": self.format, "file": file}, separators=(",", ":")),
+            self.format,
+            (f"secret,id={key},format=base64,file={secret_path(self.storage)}",),
+        )
+
+    @property
+    def description(self) -> str:
+        return f"an RBD image in the format {self.format}"
+
+    @property
+    def has_snapshots(self) -> bool:
+        return self.format == RAW
+
+    def plan_allocate(self, size: int) -> Commands:
+        capacity = ("--capacity", f"{self.round_size(size)}B", "--format", RAW)
+        return self._plan_create("vol-create-as", "--name", self.name, *capacity)
+
+    def plan_link(self, base: Volume, size: int) -> Commands:
+        # libvirt protects a snapshot of the base that has its current contents, and clones that.
+        return self._plan_create("vol-clone", "--vol", base.name, "--newname", self.name)
+
+    def _plan_create(self, verb: str, *options: str) -> Commands:
+        create = plan_create_with_undo(
+            "virsh", verb, "--pool", self.storage, *options, undo=self._delete_argv()
+        )
+        return *self._plan_refresh(), run_to_completion(create)
+
+    def _delete_argv(self) -> tuple[str, ...]:
+        return *super()._delete_argv(), "--delete-snapshots"
+
+
+@dataclass(frozen=True, kw_only=True)
+class GlusterVolume(NetworkVolume):
+    """A file in a GlusterFS volume. `host` is a server that is reachable."""
+
+    server: Gluster
+    host: str
+
+    @property
+    def source(self) -> DeviceSource:
+        name = f"{self.server.volume}/{self.name}"
+        return DeviceSource(
+            protocol="gluster", name=name, format=self.format, hosts=self.server.servers
+        )
+
+    @property
+    def image(self) -> Image:
+        host = f"[{self.host}]" if ":" in self.host else self.host
+        return Image(f"gluster://{host}/{quote(self.source.name)}", self.format)
+
+    @property
+    def description(self) -> str:
+        return f"a {self.format} file on GlusterFS"
+
+    def plan_allocate(self, size: int) -> Commands:
+        return self._plan_create(size)
+
+    def plan_link(self, base: Volume, size: int) -> Commands:
+        if self.format != QCOW2:
+            self._refuse("cannot be a linked clone")
+        return self._plan_create(size, "-b", base.image.location, "-F", base.format)
+
+    def _plan_create(self, size: int, *options: str) -> Commands:
+        """libvirt cannot create such a file, and qemu-img would overwrite an existing one."""
+        refresh = ("virsh", "pool-refresh", "--pool", self.storage)
+        free = require_absent(
+            *("virsh", "vol-key", "--pool", self.storage, "--vol", self.name),
+            otherwise=f"{self} already exists",
+        )
+        create = plan_create_with_undo(
+            *("qemu-img", "create", "-q", "-f", self.format, *options),
+            *(self.image.location, str(self.round_size(size))),
+            undo=self._delete_argv(),
+        )
+        # libvirt deletes only a volume that it has listed.
+        listed = Command(refresh, undo=refresh)
+        return command(*refresh), run_to_completion(replace(create, proofs=(free,))), listed

@@ -1,0 +1,145 @@
+"""Volumes as sparse ZFS volumes."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+
+from agent.core.command_plan import (
+    THIS_RUN,
+    Command,
+    command,
+    destructive_command,
+    plan_create_with_undo,
+)
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.preconditions import Precondition, require_output
+from agent.guest_model.parts import DeviceSource
+from agent.storages.disks import ZVOLS
+from agent.storages.volumes.model import MIB, Commands, Volume, VolumeInfo, query_if_exists
+
+RUN_ID_PROPERTY = "slipway:run"
+# The snapshots of replication. A rollback deletes them, and it continues from an older snapshot.
+REPLICATION_PREFIX = "syncoid_"
+# udev opens a device after each change, and ZFS does not destroy a volume that is open.
+SETTLE = ("udevadm", "settle", "--timeout=30")
+
+
+@dataclass(frozen=True, kw_only=True)
+class ZfsVolume(Volume):
+    """A zvol below the dataset `parent`."""
+
+    GRANULARITY = MIB
+
+    parent: str
+
+    @property
+    def dataset(self) -> str:
+        """The volume's full name in ZFS."""
+        return f"{self.parent}/{self.name}"
+
+    @property
+    def source(self) -> DeviceSource:
+        return DeviceSource(str(ZVOLS / self.dataset), format=self.format)
+
+    @property
+    def description(self) -> str:
+        return "a ZFS volume"
+
+    def inspect(self) -> VolumeInfo | None:
+        options = ("-H", "-p", "-d", "1", "-t", "all", "-s", "createtxg")
+        fields = ("-o", "name,guid,volsize,clones")
+        said = query_if_exists(
+            "zfs", "list", *options, *fields, self.dataset, missing="dataset does not exist"
+        )
+        if said is None:
+            return None
+        rows = {name: rest for name, *rest in (line.split("\t") for line in said.splitlines())}
+        guid, size, _ = rows.pop(self.dataset)
+        snapshots = {name.partition("@")[2]: row[2] for name, row in rows.items() if "@" in name}
+        clones = (x for each in snapshots.values() for x in each.split(",") if x not in ("", "-"))
+        # A file system has no volsize.
+        return VolumeInfo(int(size) if size.isdigit() else 0, guid, (*snapshots,), (*clones,))
+
+    def plan_allocate(self, size: int) -> Commands:
+        create = plan_create_dataset("create", self.dataset, "-s", "-V", str(self.round_size(size)))
+        return create, *self._plan_appear()
+
+    def plan_link(self, base: Volume, size: int) -> Commands:
+        origin = f"{self.parent}/{base.name}@clone-{THIS_RUN}"
+        return (
+            plan_create_dataset("snapshot", origin),
+            plan_create_dataset("clone", self.dataset, origin=origin),
+            # ZFS defers this until the clone is deleted.
+            destructive_command("zfs", "destroy", "-d", origin, proofs=[created_this_run(origin)]),
+            *self._plan_appear(),
+        )
+
+    def plan_delete(self, seen: VolumeInfo) -> Commands:
+        self._check_no_clones(seen)
+        delete = destructive_command(
+            "zfs", "destroy", "-r", self.dataset, proofs=[self._prove(seen)]
+        )
+        return Command(SETTLE, may_fail=True), delete, *self._plan_refresh()
+
+    def plan_grow(self, seen: VolumeInfo, size: int) -> Commands:
+        # ZFS would also shrink the volume.
+        same = require_output(*_get_argv("volsize", self.dataset), says=str(seen.size))
+        grow = command(
+            "zfs", "set", f"volsize={self.round_size(max(size, seen.size))}", self.dataset
+        )
+        return (replace(grow, proofs=(same,)),)
+
+    def plan_snapshot(self, label: str) -> Commands:
+        return (plan_create_dataset("snapshot", f"{self.dataset}@{label}"),)
+
+    def plan_delete_snapshot(self, seen: VolumeInfo, label: str) -> Commands:
+        snapshot = f"{self.dataset}@{label}"
+        return (destructive_command("zfs", "destroy", snapshot, proofs=[self._prove(seen)]),)
+
+    def plan_rollback(self, seen: VolumeInfo, label: str) -> Commands:
+        newer = seen.snapshots[seen.snapshots.index(label) + 1 :]
+        if kept := [each for each in newer if not each.startswith(REPLICATION_PREFIX)]:
+            raise SlipwayError(
+                f"ZFS can roll back only to the newest snapshot; newer are: {', '.join(kept)}",
+                where=self.dataset,
+                hint="delete the newer snapshots first",
+                code=ErrorCode.CONFLICT,
+            )
+        rollback = destructive_command(
+            "zfs", "rollback", "-r", f"{self.dataset}@{label}", proofs=[self._prove(seen)]
+        )
+        return Command(SETTLE, may_fail=True), rollback
+
+    def _plan_appear(self) -> Commands:
+        wait = command("udevadm", "wait", "--timeout=60", self.source.path, undo=SETTLE)
+        return wait, *self._plan_refresh()
+
+    def _check_no_clones(self, seen: VolumeInfo) -> None:
+        if seen.clones:
+            raise SlipwayError(
+                f"{self} has linked clones: {', '.join(seen.clones)}",
+                hint="delete them, or move them to another storage, first",
+                code=ErrorCode.CONFLICT,
+            )
+
+    def _prove(self, seen: VolumeInfo) -> Precondition:
+        return require_output(*_get_argv("guid", self.dataset), says=seen.identity)
+
+
+def plan_create_dataset(verb: str, made: str, *options: str, origin: str = "") -> Command:
+    """Plan `zfs create`, `snapshot` or `clone`. A property marks the result as this run's."""
+    mark, origins = ("-o", f"{RUN_ID_PROPERTY}={THIS_RUN}"), [origin] if origin else []
+    return plan_create_with_undo(
+        *("zfs", verb, *mark, *options, *origins, made),
+        undo=("zfs", "destroy", "-r", made),
+        mine=created_this_run(made),
+    )
+
+
+def created_this_run(made: str) -> Precondition:
+    """Require that this run has created a dataset or snapshot."""
+    return require_output("zfs", "get", "-H", "-o", "value", RUN_ID_PROPERTY, made, says=THIS_RUN)
+
+
+def _get_argv(name: str, dataset: str) -> tuple[str, ...]:
+    return "zfs", "get", "-H", "-p", "-o", "value", name, dataset
