@@ -15,7 +15,7 @@ usage() {
     cat <<USAGE
 usage: ./build.sh [COMMAND] [OPTIONS]
 
-  build [--verbose] [--refresh]
+  build [--verbose] [--refresh] [--stack FILE]
                           build the ISO image into out/ (the default command)
   test [--quick] [-- PYTEST ARGS]
                           run the linters, the unit tests and the integration tests
@@ -41,13 +41,16 @@ command_help() {
     case $1 in
     build)
         cat <<HELP
-usage: ./build.sh build [--verbose] [--refresh] [--mirror URL] [--out FOLDER]
+usage: ./build.sh build [--verbose] [--refresh] [--stack FILE] [--mirror URL]
+                        [--out FOLDER]
 
 Build the ISO image, the netboot files and the package repository for upgrades.
 Unchanged steps come from the cache.
 
   --verbose       show the output of the build tools
   --refresh       use Debian's newest packages, for a new release
+  --stack FILE    build the stack of this file, or the stack 'storage', into
+                  out/stack-NAME
 
 example:
   ./build.sh build --refresh
@@ -245,20 +248,20 @@ git_folder() {
     printf '%s' "${folder%/worktrees/*}"
 }
 
-# Runs a command in the tools tree, with the checkout, its history, the cache and the site file's
-# directory mounted at their usual paths. The mounts are in a private namespace and end with it.
+# Runs a command in the tools tree, with the checkout, its history, the cache and the directory
+# of the site or stack file mounted at their usual paths. The mounts end with their namespace.
 enter() {
     # shellcheck disable=SC2016
     unshare --mount --propagation private bash -euc '
-        tools=$1 top=$2 git=$3 cache=$4 keys=$5 out=$6 site=$7
-        shift 7
+        tools=$1 top=$2 git=$3 cache=$4 keys=$5 out=$6 site=$7 stack=$8
+        shift 8
         mount --bind "$tools" "$tools"
         mount --rbind /dev "$tools/dev"
         mount --rbind /sys "$tools/sys"
         mount -t proc proc "$tools/proc"
         mount -t tmpfs tmpfs "$tools/run"
         mount -t tmpfs tmpfs "$tools/tmp"
-        for folder in "$top" "$git" "$cache" "$keys" "$out" "${site%/*}"; do
+        for folder in "$top" "$git" "$cache" "$keys" "$out" "${site%/*}" "${stack%/*}"; do
             [[ $folder ]] || continue
             mkdir -p "$tools$folder"
             mount --rbind "$folder" "$tools$folder"
@@ -277,7 +280,7 @@ enter() {
             HOME=/root LANG=C.UTF-8 TERM="${TERM:-dumb}" CI="${CI:-}" \
             PYTHONPYCACHEPREFIX="$cache/python" BLACK_CACHE_DIR="$cache/black" \
             SLIPWAY_CACHE="$cache" SLIPWAY_KEYS="$keys" SLIPWAY_OUT="$out" "$@"
-    ' _ "$tools" "$top" "$(git_folder)" "$cache" "$keys" "$out" "$site" "$@"
+    ' _ "$tools" "$top" "$(git_folder)" "$cache" "$keys" "$out" "$site" "$stack" "$@"
 }
 
 # Deletes by name, because out/ also holds prepared images and SLIPWAY_CACHE may hold other files.
@@ -300,7 +303,7 @@ delete_output() {
 
 delete_cache() {
     [[ -d $cache ]] || return 0
-    rm -rf "$cache"/{apt,black,libvirt,lint,lock,mypy,packages.bin,python,steps,tools}
+    rm -rf "$cache"/{apt,black,libvirt,lint,lock,mypy,packages.bin,python,stacks,steps,tools}
     rmdir --ignore-fail-on-non-empty "$cache"
 }
 
@@ -320,12 +323,12 @@ restore_owner() {
     [[ -z ${SUDO_UID:-} || ! -d $out ]] || chown -R "$SUDO_UID:${SUDO_GID:-0}" "$out"
 }
 
-# Sets command, arguments, mirror, site and out. Exits after help, the version or a usage error.
+# Sets command, arguments, mirror, site, stack and out. Exits after help, the version or a usage error.
 parse_arguments() {
     if [[ ${1-} == help ]]; then
         set -- "${@:2}" --help
     fi
-    command=build mirror="" site="" arguments=()
+    command=build mirror="" site="" stack="" arguments=()
     case ${1-} in
     -h | --help) usage && exit 0 ;;
     "" | --*) ;;
@@ -353,6 +356,12 @@ parse_arguments() {
             arguments+=(--site "$site") && shift 2
             ;;
         --site=*) set -- --site "${1#*=}" "${@:2}" ;;
+        --stack)
+            # Anything but a file is passed on as the name of one of Slipway's own stacks.
+            [[ ! -f ${2:?--stack needs a file} ]] || stack=$(realpath -- "$2")
+            arguments+=(--stack "${stack:-$2}") && shift 2
+            ;;
+        --stack=*) set -- --stack "${1#*=}" "${@:2}" ;;
         --) arguments+=("${@:2}") && break ;;
         *) arguments+=("$1") && shift ;;
         esac

@@ -28,23 +28,25 @@ NEW_KEY = """Created a new site key, {path}. Back up its directory.
 
 def build(options: argparse.Namespace) -> int:
     """Build the ISO image, the netboot files and the packages into the output directory."""
-    from agent.node import stack
     from image.core.cache import StepCache
     from image.core.progress import BuildProgress
     from image.core.site_keys import SiteKeys
+    from image.core.stack_source import DEFAULT_STACK, find_stack_file, read_stack_source
     from image.pipeline import refresh
     from image.pipeline.build import Build, read_release_epoch
     from image.pipeline.steps import BuildSteps
     from image.serve.paths import OUT
 
     cache = Path(os.environ["SLIPWAY_CACHE"])
-    stack_file = TOP / "image/stacks/kvm-ha.toml"
+    source = read_stack_source(find_stack_file(getattr(options, "stack", "") or DEFAULT_STACK))
+    name = source.stack.name
+    out = OUT if source.is_default else OUT / f"stack-{name}"
     epoch = read_release_epoch(TOP / "CHANGELOG.md")
     keys = SiteKeys(Path(os.environ["SLIPWAY_KEYS"]))
     for path in keys.make():
         print(NEW_KEY.format(path=path))
-    steps = BuildSteps(TOP, cache / "apt", keys, stack_file, stack.load(stack_file), epoch)
-    results = StepCache(cache / "steps")
+    steps = BuildSteps(TOP, cache / "apt", keys, source.path, source.stack, epoch)
+    results = StepCache(cache / "steps", None if source.is_default else cache / "stacks" / name)
     built = results.find(
         replace(steps, refreshed=refresh.read_package_change_digest(results)).packages()
     )
@@ -54,8 +56,8 @@ def build(options: argparse.Namespace) -> int:
         changed = refresh.record_changed_packages(results, built / "root", steps.apt, names)
         print(f"Packages that Debian has updated: {', '.join(changed) or 'none'}")
     steps = replace(steps, refreshed=refresh.read_package_change_digest(results))
-    progress = BuildProgress(OUT / "logs", options.verbose)
-    Build(steps, results, progress, OUT).run()
+    progress = BuildProgress(out / "logs", options.verbose)
+    Build(steps, results, progress, out).run()
     return 0
 
 

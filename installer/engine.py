@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from agent.core.errors import SlipwayError
+from agent.node import stack
 from installer.answers.schema import Answer
 from installer.answers.search import (
     CARRIER_TIMEOUT_SECONDS,
@@ -29,6 +30,7 @@ from installer.inventory.probe import read_inventory
 from installer.plan.formatting import format_installation_plan
 from installer.plan.model import AddUser, InstallationPlan, UnpackImage
 from installer.plan.planner import collect_secrets, make_plan
+from installer.plan.stack import check_answer_fits_stack
 from installer.report.events import (
     FIRST_BOOT_STEP,
     INSTALLATION_STEP,
@@ -176,6 +178,8 @@ class Engine:
         elif needs_link_states(answer):
             wait_for_network(CARRIER_TIMEOUT_SECONDS)
         with self.report.step(PLANNING_STEP):
+            if on_medium := stack.load_installed():
+                check_answer_fits_stack(answer, on_medium)
             inventory = read_inventory()
             plan = make_plan(answer, inventory)
         self._report_plan(plan)

@@ -17,7 +17,7 @@ from agent.overview import reports
 from agent.overview.client import OverviewPoller
 from agent.overview.collector import collect_in_process
 from agent.overview.model import NodeReport, Overview
-from agent.overview.sections import SECTIONS
+from agent.overview.sections import select_sections
 
 # The check interval. A notification is sent within a minute, even with a confirming second check
 # and a timeout for an offline node in both.
@@ -35,7 +35,7 @@ def monitor_forever() -> NoReturn:
 
     def overview() -> Overview:
         # Most of these Pacemaker queries are already cached in this round.
-        return nodes.nodes_of(NodeReport(parts=collect_in_process(SECTIONS["cluster"])))
+        return nodes.nodes_of(NodeReport(parts=collect_in_process(select_sections("cluster"))))
 
     notifier = Notifier(nodes.own, overview)
     while True:

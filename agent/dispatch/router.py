@@ -20,6 +20,7 @@ from agent.core.progress import Message, current_listener, listening, report_not
 from agent.core.wait import Backoff, retry_with_backoff
 from agent.dispatch import client
 from agent.dispatch.protocol import Call
+from agent.node.stack import require_role
 from agent.tasks import runner
 from agent.tasks.model import Task
 from agent.tasks.operations import (
@@ -80,6 +81,7 @@ def submit(
     # Failures before the operation begins are recorded here, and all others where it runs.
     with audit_failure(operation, request, caller):
         authorize(operation, caller)
+        require_role(operation.name)
         node = node or (operation.locate(request) if operation.locate else "")
         connection = _connect(node) if node and node != local_node_name() else None
         is_task = operation.task and operation.is_change(request)

@@ -6,16 +6,18 @@ import socket
 from typing import assert_never
 
 from agent.core.errors import SlipwayError, TransientError
+from agent.core.process import run
 from agent.node import hypervisor
-from agent.node.stack import HttpsProbe, LibvirtProbe, PoolProbe, Probe, TcpProbe
+from agent.node.stack import CommandProbe, HttpsProbe, LibvirtProbe, PoolProbe, Probe, TcpProbe
 
 CONNECT_SECONDS = 10.0
 # Cockpit generates its certificate on the first request.
 HTTPS_SECONDS = 60.0
+COMMAND_SECONDS = 120.0
 
 
 def run_probe(probe: Probe) -> None:
-    """Run a probe. Raises Retry if the service does not respond."""
+    """Run a probe. Raises SlipwayError if the service does not respond."""
     match probe:
         case TcpProbe():
             _tcp(probe)
@@ -27,6 +29,8 @@ def run_probe(probe: Probe) -> None:
             missing = hypervisor.list_pool_problems(probe.name)
             if missing:
                 raise TransientError(", ".join(missing))
+        case CommandProbe():
+            run(probe.argv, timeout=COMMAND_SECONDS)
         case _:
             assert_never(probe)
 

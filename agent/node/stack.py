@@ -1,20 +1,51 @@
-"""A node's software stack: image/stacks/*.toml in the checkout, and stack.toml on the node.
+"""A node's software stack: its roles, with their packages, units and probes.
 
-The builder reads the packages, firmware and kernel from it. The agent reads the units and probes.
+The builder resolves a stack file (image.core.stack_source), and installs the result as stack.toml.
 """
 
 from __future__ import annotations
 
 import tomllib
+from functools import cache
 from pathlib import Path
 from typing import Annotated, Literal
 
-from pydantic import Field, ValidationError
+from pydantic import AfterValidator, Field, ValidationError
 
-from agent.core.errors import SlipwayError
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import Model
 
 PATH = Path("/usr/lib/slipway/stack.toml")
+# The roles that Slipway's own code asks for. A stack may have any others.
+BASE, HYPERVISOR, CLUSTER, SIGN_IN = "base", "hypervisor", "cluster", "sign-in"
+# The commands that work only with a role. `cluster status` tells that the node is standalone.
+ROLE_COMMANDS = {
+    HYPERVISOR: ("backup", "container", "guest", "image", "storage", "template", "vm"),
+    CLUSTER: (
+        "certificates",
+        "cluster",
+        "ha",
+        "join",
+        "maintenance",
+        "migrate",
+        "replicate",
+        "token",
+    ),
+    SIGN_IN: ("sign-in",),
+}
+ROLELESS_OPERATIONS = ("cluster.status",)
+
+
+def _check_inside_root(pattern: str) -> str:
+    parts = Path(pattern).parts
+    if not parts or parts[0] == "/" or ".." in parts:
+        raise ValueError("the path must be relative to the node's root, and must not contain ..")
+    return pattern
+
+
+PackageName = Annotated[str, Field(pattern=r"^[a-z0-9][a-z0-9+.-]+$")]
+UnitName = Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9:_.@\\-]*\.[a-z]+$")]
+PathPattern = Annotated[str, AfterValidator(_check_inside_root)]
 
 
 class TcpProbe(Model):
@@ -46,7 +77,16 @@ class PoolProbe(Model):
     name: str
 
 
-Probe = Annotated[TcpProbe | HttpsProbe | LibvirtProbe | PoolProbe, Field(discriminator="kind")]
+class CommandProbe(Model):
+    """A check that a program exits with status 0."""
+
+    kind: Literal["command"]
+    argv: tuple[str, ...] = Field(min_length=1)
+
+
+Probe = Annotated[
+    TcpProbe | HttpsProbe | LibvirtProbe | PoolProbe | CommandProbe, Field(discriminator="kind")
+]
 
 
 class Role(Model):
@@ -54,6 +94,7 @@ class Role(Model):
 
     Attributes:
         packages, firmware: Debian package names.
+        zfs_packages: The packages that only a node with a ZFS pool gets.
         units: The systemd units that the agent enables and starts.
         probes: The checks that must pass before the role counts as working.
         disabled, disabled_pam: The units and pam-auth-update profiles that the builder disables.
@@ -62,13 +103,14 @@ class Role(Model):
 
     name: str
     summary: str
-    packages: tuple[str, ...]
-    firmware: tuple[str, ...] = ()
-    units: tuple[str, ...]
-    probes: tuple[Probe, ...]
-    disabled: tuple[str, ...] = ()
+    packages: tuple[PackageName, ...] = ()
+    firmware: tuple[PackageName, ...] = ()
+    zfs_packages: tuple[PackageName, ...] = ()
+    units: tuple[UnitName, ...] = ()
+    probes: tuple[Probe, ...] = ()
+    disabled: tuple[UnitName, ...] = ()
     disabled_pam: tuple[str, ...] = ()
-    removed: tuple[str, ...] = ()
+    removed: tuple[PathPattern, ...] = ()
 
 
 class SoftwareStack(Model):
@@ -81,6 +123,10 @@ class SoftwareStack(Model):
     kernel: str
     roles: tuple[Role, ...]
 
+    def has_role(self, name: str) -> bool:
+        """Return whether the stack has a role of this name."""
+        return any(role.name == name for role in self.roles)
+
 
 def load(path: Path = PATH) -> SoftwareStack:
     """Read a stack. Raises SlipwayError when it is missing or invalid."""
@@ -92,3 +138,29 @@ def load(path: Path = PATH) -> SoftwareStack:
         ) from error
     except (tomllib.TOMLDecodeError, ValidationError) as error:
         raise SlipwayError(f"the stack is not valid: {error}", where=str(path)) from error
+
+
+def load_installed() -> SoftwareStack | None:
+    """Read this system's stack; None on a workstation. Raises SlipwayError if it is invalid."""
+    return _load_once(PATH) if PATH.exists() else None
+
+
+_load_once = cache(load)
+
+
+def find_missing_role(operation: str) -> str:
+    """Return the role that an operation needs and this node lacks, or an empty string."""
+    command = "" if operation in ROLELESS_OPERATIONS else operation.partition(".")[0]
+    role = next((role for role, commands in ROLE_COMMANDS.items() if command in commands), "")
+    installed = load_installed() if role else None
+    return role if installed and not installed.has_role(role) else ""
+
+
+def require_role(operation: str) -> None:
+    """Raise SlipwayError if this node's stack lacks the role that an operation needs."""
+    if role := find_missing_role(operation):
+        raise SlipwayError(
+            f"`{operation.replace('.', ' ')}` needs the role {role}, which this node's stack lacks",
+            hint=f"{PATH} lists the node's roles; see docs/stacks.md.",
+            code=ErrorCode.UNAVAILABLE,
+        )

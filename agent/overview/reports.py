@@ -14,7 +14,7 @@ from pathlib import Path
 
 from agent.overview.collector import collect_in_children
 from agent.overview.model import NodeReport, ReportSection, ReportSubject
-from agent.overview.sections import SECTIONS, SHARED_PROCESS_SECTIONS
+from agent.overview.sections import SHARED_PROCESS_SECTIONS, select_sections
 
 CACHE_DIR = Path("/run/slipway-overview")
 CACHE_SECONDS = 3.0
@@ -32,8 +32,9 @@ def read_report(subject: ReportSubject) -> bytes:
 
 
 def _collect(subject: ReportSubject) -> dict[str, ReportSection]:
-    together = SHARED_PROCESS_SECTIONS.get(subject, ())
-    return collect_in_children(SECTIONS[subject], together=together)
+    sections = select_sections(subject)
+    together = [name for name in SHARED_PROCESS_SECTIONS.get(subject, ()) if name in sections]
+    return collect_in_children(sections, together=together)
 
 
 def read_cached_report(

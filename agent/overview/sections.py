@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from functools import cache, partial
 
 from agent.core.operation import load_operations
+from agent.node.stack import find_missing_role
 from agent.overview.model import ReportSection, ReportSubject
 
 # A daemon must not look for modules again, because an upgrade may have replaced them.
@@ -22,10 +23,11 @@ class Section:
 
     command: str
     read: Callable[[], ReportSection]
+    operation: str = ""
 
 
 def _query(name: str, command: str) -> Section:
-    return Section(f"slipway {command}", partial(_call_operation, name))
+    return Section(f"slipway {command}", partial(_call_operation, name), name)
 
 
 def _call_operation(name: str) -> ReportSection:
@@ -65,3 +67,9 @@ SHARED_PROCESS_SECTIONS: Mapping[ReportSubject, tuple[str, ...]] = {
     "node": ("status", "templates", "health"),
     "cluster": tuple(SECTIONS["cluster"]),
 }
+
+
+def select_sections(subject: ReportSubject) -> dict[str, Section]:
+    """Return the sections of a report, without those of roles that this node's stack lacks."""
+    sections = SECTIONS[subject].items()
+    return {name: each for name, each in sections if not find_missing_role(each.operation)}

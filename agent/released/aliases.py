@@ -1021,6 +1021,8 @@ NAMES = {
         "POOL": "LOCAL_POOL",
         "Storage": "LocalStorageStep",
         "StorageStep": "LocalStorageStep",
+        "ZFS_TIMERS": "agent.first_boot.steps.pools.ZFS_TIMERS",
+        "backing_store_exists": "agent.first_boot.steps.pools.backing_store_exists",
     },
     "agent.first_boot.steps.storages": {
         "Storages": "NetworkStorageStep",

@@ -61,6 +61,11 @@ def add_build_parser(
     parser.add_argument(
         "--refresh", action="store_true", help="use Debian's newest packages, for a new release"
     )
+    parser.add_argument(
+        "--stack",
+        metavar="FILE",
+        help="build the stack of this file, or the stack `storage`, into out/stack-NAME",
+    )
     return parser
 
 

@@ -19,6 +19,8 @@ from image.core.progress import OutputListener
 # Results kept per step. The previous one makes switching between two versions fast.
 RESULTS_KEPT = 2
 DURATION_FILE = "seconds"
+# The steps whose results serve every stack.
+SHARED_STEPS = ("zfs-modules", "wheel", "administrator")
 
 
 @dataclass(frozen=True)
@@ -42,18 +44,28 @@ class BuildStep:
 
 @dataclass(frozen=True)
 class StepCache:
-    """The directory of cached results, laid out as ROOT/STEP/ID/."""
+    """The directory of cached results, laid out as ROOT/STEP/ID/.
+
+    Attributes:
+        stack_root: Replaces `root` for the results of a stack other than the default, so that one
+            stack never displaces another's.
+    """
 
     root: Path
+    stack_root: Path | None = None
+
+    def folder(self, name: str) -> Path:
+        """Return the directory with the results of the named step."""
+        return (self.root if name in SHARED_STEPS else self.stack_root or self.root) / name
 
     def find(self, step: BuildStep) -> Path | None:
         """Return the directory of the step's finished result, or None."""
-        folder = self.root / step.name / step.id
+        folder = self.folder(step.name) / step.id
         return folder if folder.is_dir() else None
 
     def make(self, step: BuildStep, hear: OutputListener) -> Path:
         """Run the step and return its directory. An interrupted run never counts as finished."""
-        folder = self.root / step.name / step.id
+        folder = self.folder(step.name) / step.id
         partial = folder.with_suffix(".partial")
         shutil.rmtree(partial, ignore_errors=True)
         partial.mkdir(parents=True)
@@ -76,7 +88,7 @@ class StepCache:
         return f"changed: {', '.join(changed)}"
 
     def _newest_first(self, name: str) -> list[Path]:
-        results = [p.parent for p in (self.root / name).glob("*/inputs.json")]
+        results = [p.parent for p in self.folder(name).glob("*/inputs.json")]
         finished = [p for p in results if p.suffix != ".partial"]
         return sorted(finished, key=lambda p: p.stat().st_mtime, reverse=True)
 

@@ -2,12 +2,13 @@
 
 apt installs a package only if its version is higher than the installed one. So the version is
 Slipway's own plus a build number, the sum of three dates in seconds: of the source, of Debian's
-package lists and of the site's keys. If any of them is newer, the sum is higher.
+package lists and of the site's keys. If any of them is newer, the sum is higher. The date of a
+site's own stack is added to that of the source.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from agent import __version__
@@ -22,18 +23,18 @@ def compose_version(source_date: int, archive_date: int, keys_date: int) -> str:
     return f"{__version__}+{source_date + archive_date + keys_date}"
 
 
-def read_source_date(top: Path) -> int:
+def read_source_date(top: Path, sources: Sequence[str] = SOURCES) -> int:
     """Return the date of the last commit to the source, or of a newer uncommitted change.
 
     Without git's history the files' own dates count; `git archive` sets them to the commit's.
     """
     git = ["git", "--no-optional-locks", "-c", "safe.directory=*"]
-    log = [*git, "log", "--max-count=1", "--format=%ct", "--", *SOURCES]
+    log = [*git, "log", "--max-count=1", "--format=%ct", "--", *sources]
     committed = run(log, cwd=top, check=False).stdout if (top / ".git").exists() else ""
     if not committed:
-        files = (path for name in SOURCES for path in (top / name, *(top / name).rglob("*")))
+        files = (path for name in sources for path in (top / name, *(top / name).rglob("*")))
         return _find_newest(x for x in files if x.is_file() and "__pycache__" not in x.parts)
-    status = [*git, "status", "--porcelain", "-z", "--no-renames", "--untracked-files", *SOURCES]
+    status = [*git, "status", "--porcelain", "-z", "--no-renames", "--untracked-files", *sources]
     changed = (top / line[3:] for line in run(status, cwd=top).stdout.split("\0") if line)
     # A deleted file has left its date on the nearest directory that remains.
     present = (next(x for x in (path, *path.parents) if x.exists()) for path in changed)

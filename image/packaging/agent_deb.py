@@ -10,14 +10,15 @@ from agent.core import ports
 from agent.core.process import run
 from agent.core.template import TEMPLATES, render_tree
 from agent.node.secure_boot import CERTIFICATE
-from agent.node.stack import load
 from agent.upgrade.releases import ADDRESS, SITE_KEY
 from image.core.chroot import PUBLIC_SOURCES_FILE
 from image.core.debian_archive import list_stack_packages
 from image.core.site_keys import SiteKeys
+from image.core.stack_source import read_stack_source
 from image.packaging.deb import MAINTAINER, MANUAL_FILES, build_deb
 from image.packaging.manpages import write_man_pages
 from image.packaging.metapackage import Metapackage, build_metapackage
+from image.packaging.site_additions import copy_site_debs, copy_site_files
 
 LIBRARY_DIR = Path("usr/lib/slipway")
 DOC_DIR = Path("usr/share/doc/slipway")
@@ -67,13 +68,15 @@ def build_node_debs(
     """Build `slipway` and the metapackage `slipway-node`, which depends on all node packages.
 
     Args:
-        stack: The stack file that the agent reads.
+        stack: The stack file. The site's own packages that it lists are copied into `folder`.
         version: The version of both packages; see image.core.version.
         debian: A Debian tree, from which the URLs of the public archive are read.
     """
     build_agent_deb(top, stack, folder, keys, version, debian)
     about = Metapackage("slipway-node", version, "all packages of a Slipway node")
-    needed = (f"slipway (= {version})", *list_stack_packages(load(stack)))
+    source = read_stack_source(stack)
+    own = copy_site_debs(source.debs, folder)
+    needed = (f"slipway (= {version})", *list_stack_packages(source.stack), *own)
     build_metapackage(about, needed, top, folder)
 
 
@@ -88,7 +91,8 @@ def build_agent_deb(
     """Build `folder`/slipway_VERSION_all.deb. Nodes will trust releases signed with `keys`."""
     tree = folder / "tree"
     copy_agent(top, tree)
-    shutil.copy(stack, tree / LIBRARY_DIR / "stack.toml")
+    source = read_stack_source(stack)
+    (tree / LIBRARY_DIR / "stack.toml").write_text(source.format_toml())
     if keys:
         _add_keys(keys, tree)
     for name in NODE_TEMPLATES:
@@ -96,7 +100,9 @@ def build_agent_deb(
     render_package_files(tree, version)
     if debian:
         archive, security = ADDRESS.findall((debian / PUBLIC_SOURCES_FILE).read_text())
-        render_tree("sources", tree, suite=load(stack).suite, archive=archive, security=security)
+        render_tree("sources", tree, suite=source.stack.suite, archive=archive, security=security)
+    if source.files:
+        copy_site_files(source.files, tree, debian)
     _list_conffiles(tree)
     write_man_pages(tree, __version__)
     _copy_manual(top, tree / DOC_DIR)

@@ -15,12 +15,12 @@ from image.core.cache import StepCache, hash_inputs
 from image.core.debian_archive import list_stack_packages
 from image.rootfs import debian_template, live, zfs
 
-DIGEST_FILE = "packages/refreshed"
+DIGEST_FILE = "refreshed"
 
 
 def read_package_change_digest(cache: StepCache) -> str:
     """Return the digest that the last refresh stored; it is empty before the first one."""
-    path = cache.root / DIGEST_FILE
+    path = cache.folder("packages") / DIGEST_FILE
     return path.read_text() if path.exists() else ""
 
 
@@ -28,7 +28,7 @@ def list_packages(stack: SoftwareStack) -> list[str]:
     """Return the packages that the build installs by name in any of its trees."""
     return [
         *list_stack_packages(stack),
-        *zfs.TOOL_PACKAGES,
+        *zfs.list_zfs_packages(stack),
         *live.PACKAGES,
         *debian_template.PACKAGES,
     ]
@@ -43,5 +43,5 @@ def record_changed_packages(cache: StepCache, root: Path, apt: Path, names: list
     newest = debian_archive.fetch_newest_versions(apt, names)
     changed = sorted({name for name, _ in built.items() ^ newest.items()})
     if changed:
-        write_atomically(cache.root / DIGEST_FILE, hash_inputs(newest))
+        write_atomically(cache.folder("packages") / DIGEST_FILE, hash_inputs(newest))
     return changed

@@ -17,13 +17,14 @@ from agent.core.template import TEMPLATES
 from agent.node.stack import SoftwareStack
 from agent.upgrade.releases import REPOSITORY
 from image.admin import admin_deb, wheel
-from image.core.cache import DURATION_FILE, BuildStep, hash_file, hash_inputs, hash_paths
+from image.core.cache import DURATION_FILE, BuildStep, hash_inputs, hash_paths
 from image.core.changelog import read_newest_release
 from image.core.chroot import APT_CACHE_DIR, read_kernel_version
 from image.core.code_digest import hash_reachable_code
 from image.core.debian_archive import list_stack_packages, read_archive_date
 from image.core.progress import OutputListener
 from image.core.site_keys import SiteKeys
+from image.core.stack_source import read_stack_source
 from image.core.version import compose_version, read_source_date
 from image.media import iso, netboot
 from image.packaging import agent_deb, repository
@@ -106,6 +107,7 @@ class BuildSteps:
             "zfs-modules": modules.id,
             "certificate": self.keys.certificate.read_text(),
             "templates": _hash_templates("deb", "metapackage", "zfs", "zfs-modules"),
+            "tools": " ".join(zfs.list_zfs_packages(self.stack)),
             "code": self._hash_code(zfs.build_zfs_debs),
         }
         version = (tree.folder / base.ZFS_VERSION_FILE).read_text()
@@ -118,6 +120,7 @@ class BuildSteps:
                 self.apt,
                 self.top,
                 folder,
+                zfs.list_zfs_packages(self.stack),
             ),
         )
 
@@ -146,12 +149,14 @@ class BuildSteps:
         """
         debian = tree.folder / "root" if tree else None
         archive_date = read_archive_date(debian) if debian else 0
-        version = compose_version(read_source_date(self.top), archive_date, self.keys.read_date())
+        source = read_stack_source(self.stack_file)
+        source_date = read_source_date(self.top) + source.read_date()
+        version = compose_version(source_date, archive_date, self.keys.read_date())
         inputs = {
             "version": version,
             "agent": hash_paths([self.top / "agent"], self.top),
             "manual": hash_paths([self.top / name for name in MANUAL_FILES], self.top),
-            "stack": hash_file(self.stack_file),
+            "stack": source.compute_digest(),
             "keys": self.keys.packages.read_text() + self.keys.certificate.read_text(),
             "templates": _hash_templates(
                 "deb",
@@ -192,7 +197,6 @@ class BuildSteps:
         inputs = {
             "packages": tree.id,
             "package": deb.id,
-            "stack": hash_file(self.stack_file),
             "templates": _hash_templates("image"),
             "code": self._hash_code(node.build_node_image),
         }

@@ -48,16 +48,14 @@ EXCLUDED_PATHS = ("boot/vmlinuz*", "boot/initrd*", "proc/*", "sys/*", "dev/*", "
 def build_node_image(
     stack: SoftwareStack, packages: Path, deb: Path, folder: Path, hear: OutputListener
 ) -> None:
-    """Write `folder`/node.squashfs from the base tree and the `slipway` package.
+    """Write `folder`/node.squashfs from the base tree, `deb` and the packages beside it.
 
     `folder`/layer keeps the differences from the base tree, for layers that build on the node.
     """
     with mount_overlay([packages], folder / "overlay") as (root, upper):
         render_tree("image", root, version=__version__)
         delete_matching_paths(root, REPLACED_PATHS)
-        install_deb(deb, root, hear)
-        for metapackage in sorted(deb.parent.glob("slipway-node_*.deb")):
-            install_deb(metapackage, root, hear)
+        install_deb(deb, root, hear, *sorted(set(deb.parent.glob("*.deb")) - {deb}))
         # mdadm's package lists the arrays of the build host.
         run(["sed", "--in-place", "/^ARRAY/d", root / "etc/mdadm/mdadm.conf"])
         disable_unwanted_services(stack, root, hear)
@@ -92,13 +90,15 @@ def mark_update_done(root: Path) -> None:
     run(["touch", "--reference", root / "usr", *markers])
 
 
-def install_deb(deb: Path, root: Path, hear: OutputListener) -> None:
-    """Install a .deb file in the tree, including Slipway's man pages and manual."""
-    shutil.copy(deb, root / "tmp" / deb.name)
+def install_deb(deb: Path, root: Path, hear: OutputListener, *others: Path) -> None:
+    """Install .deb files together in the tree, including Slipway's man pages and manual."""
+    files = [f"/tmp/{each.name}" for each in (deb, *others)]
+    for each in (deb, *others):
+        shutil.copy(each, root / "tmp")
     with mount_system_filesystems(root):
         run_in_chroot(
             root,
-            ["dpkg", INCLUDE_MAN_PAGES, INCLUDE_MANUAL, "--install", f"/tmp/{deb.name}"],
+            ["dpkg", INCLUDE_MAN_PAGES, INCLUDE_MANUAL, "--install", *files],
             on_line=hear,
         )
 
@@ -111,7 +111,7 @@ def set_public_debian_mirror(root: Path) -> None:
 
 def disable_unwanted_services(stack: SoftwareStack, root: Path, hear: OutputListener) -> None:
     """Disable the units and PAM profiles that packages enabled but the stack does not want."""
-    units = [unit for role in stack.roles for unit in role.disabled]
-    run(["systemctl", f"--root={root}", "disable", *units], on_line=hear)
-    profiles = [profile for role in stack.roles for profile in role.disabled_pam]
-    run_in_chroot(root, ["pam-auth-update", "--disable", *profiles], on_line=hear)
+    if units := [unit for role in stack.roles for unit in role.disabled]:
+        run(["systemctl", f"--root={root}", "disable", *units], on_line=hear)
+    if profiles := [profile for role in stack.roles for profile in role.disabled_pam]:
+        run_in_chroot(root, ["pam-auth-update", "--disable", *profiles], on_line=hear)

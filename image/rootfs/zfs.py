@@ -12,6 +12,7 @@ from pathlib import Path
 
 from agent.core.process import run
 from agent.core.template import render_tree
+from agent.node.stack import SoftwareStack
 from image.core.chroot import (
     APT_CACHE_DIR,
     PACKAGING_LEFTOVERS,
@@ -30,18 +31,17 @@ from image.packaging.deb import MAINTAINER, build_deb
 from image.packaging.metapackage import Metapackage, build_metapackage
 from installer.core.medium import ZFS_IMAGE
 
-TOOL_PACKAGES = (
-    "zfsutils-linux",
-    "zfs-zed",
-    "zfs-initramfs",
-    "libvirt-daemon-driver-storage-zfs",
-    "sanoid",
-)
+TOOL_PACKAGES = ("zfsutils-linux", "zfs-zed", "zfs-initramfs", "sanoid")
 DKMS_PACKAGE = "zfs-dkms"
 # Deleted from the layer. The host ID must not be the same on every node.
 DELETED_PATHS = (*PACKAGING_LEFTOVERS, "etc/hostid")
 # The directory next to the layer that holds its .deb files, for upgrades.
 DEBS_DIR = "archives"
+
+
+def list_zfs_packages(stack: SoftwareStack) -> list[str]:
+    """Return the packages, other than the modules, that a node with a ZFS pool gets."""
+    return [*TOOL_PACKAGES, *(name for role in stack.roles for name in role.zfs_packages)]
 
 
 def compile_zfs_modules(packages: Path, apt: Path, folder: Path, hear: OutputListener) -> None:
@@ -81,7 +81,12 @@ class CompiledModules:
 
 
 def build_zfs_debs(
-    compiled: CompiledModules, keys: SiteKeys, apt: Path, top: Path, folder: Path
+    compiled: CompiledModules,
+    keys: SiteKeys,
+    apt: Path,
+    top: Path,
+    folder: Path,
+    tools: Sequence[str] = TOOL_PACKAGES,
 ) -> None:
     """Build the package of signed modules, and a metapackage for it and the ZFS tools."""
     # Modules that are signed with a newer certificate replace those of the same OpenZFS.
@@ -103,7 +108,7 @@ def build_zfs_debs(
     newest = Metapackage(
         "slipway-zfs", f"{kernel}+{version}".replace("-", "+"), "OpenZFS of a Slipway node"
     )
-    build_metapackage(newest, (f"{name} (= {version})", *TOOL_PACKAGES), top, folder, "zfs")
+    build_metapackage(newest, (f"{name} (= {version})", *tools), top, folder, "zfs")
 
 
 def format_modules_package_name(kernel: str) -> str:

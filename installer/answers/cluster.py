@@ -14,7 +14,7 @@ from installer.answers.addresses import (
     check_interface_name,
     parse_subnet,
 )
-from installer.answers.table import AnswerTable, HttpUrl, SingleLine, conflict_error
+from installer.answers.table import RETIRED, AnswerTable, HttpUrl, SingleLine, conflict_error
 
 # Corosync's transport knet has links 0 to 7.
 MAXIMUM_LINKS = 8
@@ -79,6 +79,7 @@ class Cluster(AnswerTable):
         None,
         description="**Always rejected.** Add a quorum device with `slipway cluster qdevice add` "
         "once the cluster has two members",
+        json_schema_extra=RETIRED,
     )
     authority: SecretStr | None = Field(
         None,
@@ -143,18 +144,18 @@ class AptSource(AnswerTable):
 
 
 class Stack(AnswerTable):
-    """The node's software stack. Any value other than the default is rejected."""
+    """The software stack that the answer file was written for."""
 
     profile: Name = Field(
         "kvm-ha",
-        description="Any value other than the default is rejected: the ISO image contains only "
-        "this stack",
+        description="Name of the [stack](stacks.md). If the key is present, a medium with another "
+        "stack refuses the installation",
     )
     packages: tuple[Annotated[str, Field(pattern=r"^[a-z0-9][a-z0-9+.-]+$")], ...] = Field(
-        (), description="**Always rejected.** Install additional packages on the node with apt"
+        (), description="Always rejected. List packages in a stack file", json_schema_extra=RETIRED
     )
     apt_sources: tuple[AptSource, ...] = Field(
         (),
-        description="**Always rejected.** Add APT sources on the node. For a Debian mirror, set "
-        "`system.debian-mirror`",
+        description="Always rejected. Add APT sources to the files of a stack",
+        json_schema_extra=RETIRED,
     )

@@ -26,7 +26,7 @@ from installer.answers.addresses import (
     RouteDestination,
     VlanId,
 )
-from installer.answers.table import AnswerTable, conflict_error
+from installer.answers.table import RETIRED, AnswerTable, conflict_error
 
 # More interfaces or routes than this are a mistake, or an attempt to overload the planner.
 MAX_LINKS_OR_ROUTES = 256
@@ -236,6 +236,7 @@ class Bridge(LinkTable):
         "linux",
         description="Bridge type. `openvswitch` is always rejected: create such a bridge on the "
         "installed node",
+        json_schema_extra=RETIRED,
     )
     ports: tuple[InterfaceSelector, ...] = Field(
         (),

@@ -28,7 +28,8 @@ def _sections(allowed: SchemaIndex, path: KeyPath, done: set[str]) -> Iterator[s
     if titles <= done:
         return
     done |= titles
-    keys = list(dict.fromkeys(key for table in tables for key in table["properties"]))
+    properties = (each for table in tables for each in table["properties"].items())
+    keys = list(dict.fromkeys(key for key, node in properties if not node.get("deprecated")))
     rows = [_row(allowed, path, key, tables) for key in keys]
     yield "\n".join([f"### {_heading(path)}", "", TABLE_HEADER, *rows])
     for key in keys:

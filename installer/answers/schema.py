@@ -58,11 +58,7 @@ class Answer(AnswerTable):
         description="Login through LDAP or Active Directory, and two-factor authentication",
     )
     cluster: Cluster = Field(Cluster(), description="Cluster membership")
-    stack: Stack = Field(
-        Stack(),
-        description="**Not supported:** any value other than the default is rejected. Omit this "
-        "table",
-    )
+    stack: Stack = Field(Stack(), description="The stack that the installation medium must have")
     templates: Templates = Field(
         Templates(), description="Container templates to download at the first boot"
     )

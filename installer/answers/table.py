@@ -24,6 +24,8 @@ from pydantic_core import CoreSchema, PydanticCustomError, core_schema
 from agent.core.field_types import invalid_value_error
 from agent.core.urls import mask_credentials
 
+# Marks a key that is parsed only to tell the user what replaces it. The reference omits such keys.
+RETIRED: dict[str, Any] = {"deprecated": True}
 # Linux addresses block devices with 63 bits of bytes: 2^63 bytes are 2^33 GiB.
 MAX_GIB = 2.0**33
 

@@ -9,7 +9,6 @@ from pydantic import SecretStr
 
 from agent.core.errors import SlipwayError
 from agent.node.config import FIRST_BOOT, ZFS_POOL
-from installer.answers.cluster import Stack
 from installer.answers.schema import Answer
 from installer.core.medium import NODE_IMAGE, TEMPLATE_IMAGE, ZFS_IMAGE
 from installer.inventory.model import Inventory
@@ -226,12 +225,10 @@ def _check_supported(answer: Answer) -> None:
             where="answer file, cluster.qdevice",
             hint=f"remove the table, nothing was changed; later, on a member: {command}",
         )
-    asked = {"stack": answer.stack != Stack()}
-    refused = [name for name, present in asked.items() if present]
-    if refused:
+    if answer.stack.packages or answer.stack.apt_sources:
         raise SlipwayError(
-            f"this version does not support these tables: {', '.join(refused)}",
-            where="answer file",
-            hint="remove the tables; nothing was changed. For a mirror of Debian, set "
-            "system.debian-mirror",
+            "an answer file cannot add packages or APT sources, because an installation is offline",
+            where="answer file, stack",
+            hint="nothing was changed. Build them into the ISO image with a stack file; see "
+            "docs/stacks.md. For a mirror of Debian, set system.debian-mirror",
         )

@@ -6,6 +6,7 @@ from agent.first_boot.step import Step
 from agent.first_boot.steps.cluster import ClusterStep
 from agent.first_boot.steps.first_boot import FirstBootScriptStep
 from agent.first_boot.steps.network import NetworkStep
+from agent.first_boot.steps.pools import LocalPoolsStep
 from agent.first_boot.steps.secrets import DeleteInstallSecretsStep
 from agent.first_boot.steps.services import ServicesStep
 from agent.first_boot.steps.storage import LocalStorageStep
@@ -15,7 +16,7 @@ from agent.first_boot.steps.time import TimeStep
 from agent.guests.templates.store import TemplateStore
 from agent.node import clock
 from agent.node.config import NodeConfig
-from agent.node.stack import SoftwareStack
+from agent.node.stack import CLUSTER, HYPERVISOR, SoftwareStack
 from agent.node.systemd import Systemd
 
 # A standalone node works with a wrong clock, so it waits only briefly for synchronization. Members
@@ -25,21 +26,23 @@ CLUSTER_CLOCK_SECONDS = 30.0
 
 
 def build_steps(config: NodeConfig, stack: SoftwareStack) -> tuple[Step, ...]:
-    """Return all steps in order.
+    """Return the steps that the stack's roles need, in order.
 
     A step waits only for its own dependencies, so services start even while another step is
     blocked.
     """
     systemd = Systemd()
     clock_seconds = CLOCK_SECONDS if config.cluster.mode == "none" else CLUSTER_CLOCK_SECONDS
+    guests = stack.has_role(HYPERVISOR)
+    storage_step = LocalStorageStep if guests else LocalPoolsStep
     work = (
         NetworkStep(config.management_interface),
         TimeStep(systemd, clock.is_synchronized, required=False, wait_seconds=clock_seconds),
-        LocalStorageStep(config.storage, config.data_pools, systemd),
-        NetworkStorageStep(systemd),
-        ClusterStep(config, systemd),
+        storage_step(config.storage, config.data_pools, systemd),
+        *([NetworkStorageStep(systemd)] if guests else []),
+        *([ClusterStep(config, systemd)] if stack.has_role(CLUSTER) else []),
         ServicesStep(stack, systemd),
-        TemplatesStep(config.templates, systemd, TemplateStore()),
+        *([TemplatesStep(config.templates, systemd, TemplateStore())] if guests else []),
     )
     names = tuple(step.name for step in work)
     last = (FirstBootScriptStep(config.first_boot, systemd, names),) if config.first_boot else ()

@@ -116,7 +116,7 @@ def test_a_cpu_without_virtualization_is_told() -> None:
 @pytest.mark.parametrize(
     ("table", "words"),
     [
-        ({"stack": {"packages": ["nginx"]}}, "support these tables: stack"),
+        ({"stack": {"packages": ["nginx"]}}, "cannot add packages"),
         (
             {"cluster": {"mode": "create", "name": "lab", "qdevice": {"host": "192.0.2.5"}}},
             "quorum device",

@@ -68,7 +68,7 @@ REJECTED = {
     "is not a valid name for a cluster member": data_of(
         "Node1", cluster={"mode": "create", "name": "lab"}
     ),
-    "does not support these tables": data_of(stack={"packages": ["vim"]}),
+    "cannot add packages": data_of(stack={"packages": ["vim"]}),
     "root's mail alias": data_of() | {"global": MINIMAL["global"] | {"mailto": "|a@example.com"}},
     "pool with this name": data_of(storage=[{"type": "directory", "name": "local", "path": "/a"}]),
     "not valid Base64": data_of(storage=[RBD | {"key": "AQBcut-off"}]),

@@ -11,11 +11,13 @@ import pytest
 from agent.core import wait
 from agent.core.errors import CommandFailed, OperatorRequiredError, TransientError
 from agent.core.process import ProcessResult
-from agent.first_boot.steps import build_steps, network, storage
+from agent.first_boot.steps import build_steps, network
+from agent.first_boot.steps import pools as local_pools
 from agent.first_boot.steps.network import NetworkStep
+from agent.first_boot.steps.pools import backing_store_exists
 from agent.first_boot.steps.secrets import DeleteInstallSecretsStep
 from agent.first_boot.steps.services import ServicesStep
-from agent.first_boot.steps.storage import LocalStorageStep, backing_store_exists
+from agent.first_boot.steps.storage import LocalStorageStep
 from agent.first_boot.steps.time import TimeStep
 from agent.node import hypervisor, nics, stack
 from agent.node.config import BootConfig, NodeConfig
@@ -171,7 +173,7 @@ class FakePools:
 def test_a_failed_redundancy_check_does_not_keep_the_node_from_being_ready(
     manager: Systemd, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(storage, "list_arrays", lambda: [][0])
+    monkeypatch.setattr(local_pools, "list_arrays", lambda: [][0])
     assert "cannot be checked" in LocalStorageStep(Directory(path=tmp_path), {}, manager).prove()
 
 
@@ -179,7 +181,7 @@ def test_storage_registers_with_libvirt_and_lxc(
     machine: Machine, manager: Systemd, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     pools = FakePools(monkeypatch)
-    monkeypatch.setattr(storage, "list_arrays", lambda: ())
+    monkeypatch.setattr(local_pools, "list_arrays", lambda: ())
     machine.systemd.fakes["libvirtd.socket"] = FakeUnit(enabled="disabled")
     configuration = tmp_path / "lxc.conf"
     step = LocalStorageStep(Directory(path=tmp_path), {}, manager, lxc_configuration=configuration)
@@ -211,8 +213,8 @@ def test_an_extra_pool_is_attached_and_registered(
 
     thin: list[str] = []
     monkeypatch.setattr(data_pools, "run", run)
-    monkeypatch.setattr(storage, "run", run)
-    monkeypatch.setattr(storage, "list_arrays", lambda: (mirror_without_a_disk(),))
+    monkeypatch.setattr(local_pools, "run", run)
+    monkeypatch.setattr(local_pools, "list_arrays", lambda: (mirror_without_a_disk(),))
     monkeypatch.setattr(zvols, "is_thin_for_new_zvols", thin.__contains__)
     monkeypatch.setattr(zvols, "enable_thin_for_new_zvols", thin.append)
     machine.systemd.fakes["libvirtd.socket"] = FakeUnit("active")
@@ -311,7 +313,7 @@ def test_the_backing_store_is_looked_for(
         asked.append(words)
         return ProcessResult(tuple(words), answer[0], answer[1], "")
 
-    monkeypatch.setattr(storage, "run", run)
+    monkeypatch.setattr(local_pools, "run", run)
     assert backing_store_exists(kind) is exists
     assert asked == [argv]
 
