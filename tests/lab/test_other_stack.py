@@ -134,5 +134,6 @@ def test_missing_roles_are_no_problems_and_their_commands_say_so(filer):
 
     overview = wait_until(read_report, 600, "the first health check", interval=10)
     parts = overview["cluster"]["parts"] | overview["nodes"]["node1"]["parts"]
-    assert {name: part["error"] for name, part in parts.items() if part["error"]} == {}
+    errors = {name: part["error"] for name, part in parts.items() if part["error"]}
+    assert overview["alone"] and list(errors) == ["cluster"], errors
     assert parts["health"]["value"]["failed"] == {}

@@ -97,3 +97,7 @@ def test_the_examples_of_the_page_are_valid() -> None:
     assert blocks
     for block in blocks:
         load_answer(block.split("```")[0].encode(), "docs/answer-file.md")
+
+
+def test_no_documented_key_is_always_refused() -> None:
+    assert "always rejected" not in render_reference_tables().lower()
