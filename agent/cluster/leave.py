@@ -129,7 +129,7 @@ def become_standalone(folder: ClusterStateDir = ClusterStateDir()) -> None:
         raise SlipwayError("this node is a member of a cluster", hint="slipway cluster leave")
     # Written first, or the agent would create or join the cluster in node.toml again.
     folder.write(folder.left, "", secret=False)
-    for unit in (*reversed(units.SERVICES), *reversed(units.TRANSPORT)):
+    for unit in (*reversed(units.SERVICES), *reversed(units.TRANSPORT), units.PCSD):
         run(["systemctl", "disable", "--now", unit], timeout=STOP_SECONDS)
     run(["nft", "destroy", "table", "inet", "slipway_tunnel"])
     libvirt.stop_listening(Systemd())

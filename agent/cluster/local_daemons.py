@@ -5,7 +5,6 @@ from __future__ import annotations
 from pathlib import Path
 
 from agent.cluster.pacemaker import corosync_conf
-from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.view import read_members
 from agent.core.errors import SlipwayError
 from agent.core.process import run
@@ -38,7 +37,7 @@ def is_known_to_members(systemd: Systemd, path: Path = corosync_conf.PATH) -> bo
 def is_online(name: str) -> bool:
     """Return whether this node is online in a quorate cluster that has a controller."""
     try:
-        view = read_members(name, Pcsd())
+        view = read_members(name)
     except SlipwayError:
         return False
     return view.quorate and view.leader is not None and name in view.online

@@ -24,9 +24,12 @@ from agent.cluster.trust.records import TrustRecords
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.errors import TransientError
 
-# The time of the last check. A reboot clears it, because tokens may have changed in the meantime.
+# The time of the last check, and the members that rejected this one. A reboot clears it, because
+# tokens may have changed in the meantime.
 TRIED = Path("/run/slipway/pcsd-tried")
 TRIED_SECONDS = 3600
+# A check starts pcsd on every member, so it is rare while all of them accept this one.
+ACCEPTED_SECONDS = 24 * 3600
 log = logging.getLogger(__name__)
 
 
@@ -74,13 +77,19 @@ def resend_token_if_requested(
 def request_missing_tokens(
     shared: RecordStore, path: Path = TRIED, now: float | None = None
 ) -> None:
-    """At most once an hour, request the tokens of the members whose pcsd rejects this one."""
+    """Request the tokens of the members whose pcsd rejects this one.
+
+    The check runs daily, and hourly while a member rejects this one.
+    """
     now = time.time() if now is None else now
-    if path.exists() and 0 <= now - path.stat().st_mtime < TRIED_SECONDS:
-        return
-    _request_tokens(pcs.list_members_rejecting_token(), shared)
+    if path.exists():
+        pause = TRIED_SECONDS if path.read_text() else ACCEPTED_SECONDS
+        if 0 <= now - path.stat().st_mtime < pause:
+            return
+    rejecting = pcs.list_members_rejecting_token()
+    _request_tokens(rejecting, shared)
     path.parent.mkdir(parents=True, exist_ok=True)
-    path.touch()
+    path.write_text(" ".join(rejecting))
 
 
 def _request_tokens(members: Collection[str], shared: RecordStore) -> None:

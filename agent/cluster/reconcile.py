@@ -123,7 +123,8 @@ def reconcile_credentials(
             renewal.answer_renewal_requests(folder, shared)
             server_certificate.answer_certificate_requests(folder, shared, known.texts)
         _catch_up(shared, own)
-        pcsd_token_rotation.request_missing_tokens(shared)
+        if known.rotation():
+            pcsd_token_rotation.request_missing_tokens(shared)
         _fetch_ca_key(folder, shared, pcsd, certificate, systemd)
         if not leave.remove_leaving_members(own, shared):
             return

@@ -30,7 +30,7 @@ def start_tunnel_and_pcsd(
         folder.write(folder.revoked, "", secret=False)
     if tunnel.configure(addresses, folder):
         systemd.restart(tunnel.UNIT)
-    units.start_units(systemd, units.TRANSPORT)
+    units.start_transport(systemd)
     libvirt.link_certificates(folder)
     libvirt.reload_certificates(systemd)
     if token is None:

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from agent.cluster import peer_config
 from agent.cluster.network import firewall, tunnel
+from agent.core.process import run
 from agent.node.systemd import Systemd
 
 PCSD = "pcsd.service"
+PCSD_SOCKETS = ("slipway-pcsd.socket", "slipway-pcsd-local.socket")
 ENDPOINT = "slipway-enrolment.service"
 # pcs needs these on a node before it can add the node.
-TRANSPORT = (tunnel.UNIT, PCSD)
+TRANSPORT = (tunnel.UNIT, *PCSD_SOCKETS)
+STOP_SECONDS = 120
 # These run only on members.
 SERVICES = (
     firewall.UNIT,
@@ -32,3 +35,11 @@ def start_units(systemd: Systemd, names: tuple[str, ...]) -> None:
     """Enable and start units, and wait for them. Raises Retry."""
     systemd.bring_up(names)
     systemd.prove(names)
+
+
+def start_transport(systemd: Systemd) -> None:
+    """Start the tunnel and the sockets that start pcsd on demand. Raises SlipwayError."""
+    if systemd.enabled(PCSD) and systemd.missing(PCSD_SOCKETS):
+        # Up to 0.2.0, pcsd started at boot and listened on the socket's port itself.
+        run(["systemctl", "disable", "--now", PCSD], timeout=STOP_SECONDS)
+    start_units(systemd, TRANSPORT)

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from agent.cluster.pacemaker import crm_mon
-from agent.cluster.pacemaker.pcs import Pcsd
+from agent.cluster.pacemaker import corosync_conf, crm_mon
+from agent.cluster.pacemaker.pcs import ConfiguredMembers, Pcsd
 from agent.core.ports import format_endpoint
 from agent.core.process import run
 
@@ -67,11 +67,17 @@ def is_device_voting(seconds: int = SECONDS) -> bool:
     return parse_device_vote(output)
 
 
-def read_members(own: str, pcsd: Pcsd) -> MembershipSnapshot:
-    """Read the membership. Raises SlipwayError if Pacemaker or pcsd does not respond."""
+def read_members(own: str, pcsd: Pcsd | None = None) -> MembershipSnapshot:
+    """Read the membership. Raises SlipwayError if Pacemaker or pcsd does not respond.
+
+    `pcsd` reads corosync.conf for a caller that needs pcsd anyway. Other callers do not start it.
+    """
     quorate = has_quorum()
     state = crm_mon.read_status_xml()
-    conf = pcsd.configured()
+    if pcsd is None:
+        conf = ConfiguredMembers.from_corosync_conf(corosync_conf.require_corosync_conf())
+    else:
+        conf = pcsd.configured()
     votes = bool(conf.device) and is_device_voting()
     return MembershipSnapshot(
         own, quorate, *parse_controller_and_online(state), conf.members, conf.device, votes

@@ -5,6 +5,8 @@ from __future__ import annotations
 NTP = 123
 WEB = 9090
 PCSD = 2224
+# pcsd itself listens here on loopback, behind a proxy. Only root can bind this port.
+PCSD_BACKEND = 224
 ENROLMENT = 2226
 # Each member serves its container templates and its status to the other members.
 TEMPLATES = 2227

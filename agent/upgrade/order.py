@@ -8,7 +8,6 @@ from datetime import date
 
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.view import read_members
 from agent.guests.definitions.model import parse_claims
 
@@ -17,7 +16,7 @@ def read_upgrade_order(own: str) -> tuple[str, ...]:
     """Return the online members in upgrade order, or this standalone node. Raises SlipwayError."""
     if not local_daemons.is_cluster_configured():
         return (own,)
-    view = read_members(own, Pcsd())
+    view = read_members(own)
     guests = Counter(claim.node for claim in parse_claims(Cib().texts()).values())
     return sort_for_upgrade(view.online, view.leader, guests)
 

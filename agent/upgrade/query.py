@@ -11,7 +11,6 @@ from pathlib import Path
 from agent.cluster import local_daemons
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
-from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.view import read_members
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
@@ -44,7 +43,7 @@ def run_cluster_checks(own: str) -> Iterator[FailedCheck]:
     yield from checks.check_pool_and_replica_health(found)
     if not local_daemons.is_cluster_configured():
         return
-    view = read_members(own, Pcsd())
+    view = read_members(own)
     if not view.quorate:
         raise SlipwayError(
             "the cluster has no quorum",

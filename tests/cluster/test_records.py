@@ -90,6 +90,19 @@ def test_a_transaction_reaches_the_other_member(lab, first):
     assert "slipway-probe-b" not in first.run(["cibadmin", "--query"]).stdout
 
 
+def test_pcsd_stops_with_its_proxies_and_starts_for_another_member(lab, first):
+    second = lab.nodes[2]
+
+    def has_stopped():
+        # The proxies would exit by themselves after three idle minutes.
+        second.run(["systemctl", "stop", "slipway-pcsd.service", "slipway-pcsd-local.service"])
+        states = second.run(["systemctl", "is-active", "pcsd", "pcsd-ruby"], check=False)
+        return states.stdout.split() == ["inactive", "inactive"] or None
+
+    wait_until(has_stopped, 60, "pcsd to stop", where=second.name)
+    assert "node2: Online" in first.run(["pcs", "pcsd", "status", "node2"]).stdout
+
+
 def test_scheduler_inputs_are_limited(first):
     argv = ["crm_attribute", "--query", "--quiet", "--name", "pe-input-series-max"]
     wait_until(

@@ -71,7 +71,7 @@ UNITS = "usr/lib/systemd/system"
 # Lines of settings that a cluster depends on, by file.
 SETTINGS = {
     f"{UNITS}/pacemaker.service.d/slipway.conf": "Environment=PCMK_ipc_buffer=4194304",
-    f"{UNITS}/pcsd.service.d/slipway.conf": "Environment=PCSD_BIND_ADDR=127.0.0.1",
+    f"{UNITS}/pcsd.service.d/slipway.conf": "Environment=PCSD_BIND_ADDR=127.0.0.1 PCSD_PORT=224",
 }
 
 # Drivers of network and storage, and files that they ask for and no package of Debian has.

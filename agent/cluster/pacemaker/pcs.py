@@ -20,13 +20,14 @@ from pathlib import Path
 from typing import Any
 
 from agent.cluster.pacemaker import cib
-from agent.cluster.pacemaker.corosync_conf import READER
+from agent.cluster.pacemaker.corosync_conf import READER, CorosyncConf
 from agent.cluster.pacemaker.guard import write_cib_with_quorum_check
 from agent.core import ports
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 
-SOCKET = Path("/run/pcsd.socket")
+# A connection to this socket starts pcsd, and is forwarded to its own socket.
+SOCKET = Path("/run/slipway/pcsd.socket")
 TASK_SECONDS = 300
 # The timeout of a query. slipway-pcsd-workers.service resumes stopped workers after half a minute.
 QUESTION_SECONDS = 120
@@ -65,6 +66,11 @@ class ConfiguredMembers:
     members: dict[str, tuple[str, ...]]
     device: str
 
+    @classmethod
+    def from_corosync_conf(cls, conf: CorosyncConf) -> ConfiguredMembers:
+        """Extract the members and the quorum device from a parsed corosync.conf."""
+        return cls({node.name: node.addresses for node in conf.nodes}, conf.server)
+
 
 @dataclass(frozen=True)
 class Pcsd:
@@ -80,7 +86,7 @@ class Pcsd:
         """Return the members and the quorum device in corosync.conf. Raises PcsFailed."""
         command = "cluster.get_corosync_conf_struct"
         made = READER.validate_python(self._task(command, seconds=QUESTION_SECONDS))
-        return ConfiguredMembers({node.name: node.addresses for node in made.nodes}, made.server)
+        return ConfiguredMembers.from_corosync_conf(made)
 
     def set_up(self, cluster: str, name: str, addresses: Sequence[str]) -> None:
         """Create a one-node cluster that starts at boot. Raises PcsFailed.

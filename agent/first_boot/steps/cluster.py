@@ -64,7 +64,7 @@ class ClusterStep(Step):
         if joined_node_name(self.folder) is None:
             return ("the node is not a member of a cluster yet",)
         self._check_not_removed()
-        return self.systemd.missing((*local_daemons.UNITS, *units.SERVICES))
+        return self.systemd.missing((*local_daemons.UNITS, *units.TRANSPORT, *units.SERVICES))
 
     def act(self) -> None:
         if self.alone:
@@ -76,6 +76,7 @@ class ClusterStep(Step):
         else:
             # A node that was upgraded from an older version lacks this certificate.
             server_certificate.fall_back_to_node_certificate(self.folder)
+            units.start_transport(self.systemd)
         peer_config.refresh_peer_config(self.systemd)
         self.systemd.bring_up((*local_daemons.UNITS, *units.SERVICES))
 

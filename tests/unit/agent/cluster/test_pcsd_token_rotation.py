@@ -96,6 +96,10 @@ def test_the_others_are_tried_after_a_start_and_each_hour(member: Member, tmp_pa
         return "tokens-node2" in member.shared.texts()
 
     assert [asks(0), asks(0), asks(3599), asks(3600), asks(-1)] == [True, False, False, True, True]
+    REFUSING.write_text("  node2: Online\n")
+    assert not asks(3600)
+    REFUSING.write_text("  node2: Unable to authenticate\n")
+    assert [asks(3600), asks(24 * 3600)] == [False, True]
 
 
 def test_the_others_are_tried_at_once_after_a_rotation(member: Member) -> None:

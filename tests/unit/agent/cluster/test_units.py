@@ -38,6 +38,12 @@ class Systemd:
     def is_active(self, name: str) -> bool:
         return name in self.active
 
+    def enabled(self, name: str) -> bool:
+        return name in self.active
+
+    def missing(self, names: Sequence[str]) -> tuple[str, ...]:
+        return tuple(name for name in names if name not in self.active)
+
     def restart(self, name: str) -> None:
         self.asked.append(f"restart {name}")
 
@@ -58,7 +64,7 @@ def node(tmp_path: Path) -> Iterator[None]:
 
 
 def test_the_units_of_a_member_are_in_the_package() -> None:
-    own = [name for name in units.SERVICES if name != "csync2.socket"]
+    own = [name for name in (*units.SERVICES, *units.PCSD_SOCKETS) if name != "csync2.socket"]
     assert all(name and list(UNITS.glob(f"{name}*")) for name in own)
 
 
@@ -140,13 +146,28 @@ def test_the_tunnel_starts_anew_with_other_addresses_and_pcsds_token_stays() -> 
         systemd = Systemd()
         tokens.add(transport.start_tunnel_and_pcsd(ClusterStateDir(), [address], systemd))
         asked.append(systemd.asked)
-    start = [f"{verb} {tunnel.UNIT} pcsd.service" for verb in ("start", "prove")]
+    start = [f"{verb} {' '.join(units.TRANSPORT)}" for verb in ("start", "prove")]
     anew = [f"restart {tunnel.UNIT}", *start]
     assert asked == [anew, start, anew]
     assert len(tokens) == 1 and tokens == set(
         Path("/etc/slipway/accepted-tokens").read_text().split()
     )
     assert (libvirt.PLACE / "CA/cacert.pem").is_symlink()
+
+
+@pytest.mark.parametrize(
+    ("enabled", "ran"),
+    [
+        ((units.PCSD,), "systemctl disable --now pcsd.service\n"),
+        ((units.PCSD, *units.PCSD_SOCKETS), ""),
+        ((), ""),
+    ],
+)
+def test_pcsd_is_disabled_only_when_the_sockets_replace_it(enabled, ran) -> None:
+    systemd = Systemd(*enabled)
+    units.start_transport(systemd)
+    assert RAN.read_text() == ran
+    assert systemd.asked[0] == f"start {' '.join(units.TRANSPORT)}"
 
 
 def test_a_node_that_is_started_is_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -46,14 +46,16 @@ def test_who_takes_part(node: pcsd.Pcsd, tmp_path: Path) -> None:
 
 
 def test_a_node_takes_part_once_it_is_online_with_quorum(
-    node: pcsd.Pcsd, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    node: pcsd.Pcsd, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(local_daemons, "Pcsd", lambda: Pcsd(tmp_path / "pcsd"))
+    configured = corosync_conf.READER.validate_json((DATA / "cluster/config.json").read_text())
+    monkeypatch.setattr(corosync_conf, "read_corosync_conf", lambda: configured)
     assert local_daemons.is_online("node1") and not local_daemons.is_online("node3")
     assert local_daemons.read_cluster_name() == "lab"
     Path("/etc/corosync/minority").touch()
     assert not local_daemons.is_online("node1")
-    monkeypatch.setattr(local_daemons, "Pcsd", lambda: Pcsd(tmp_path / "nobody"))
+    Path("/etc/corosync/minority").unlink()
+    monkeypatch.setattr(corosync_conf, "read_corosync_conf", lambda: None)
     assert not local_daemons.is_online("node1")
 
 

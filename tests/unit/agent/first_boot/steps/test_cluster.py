@@ -37,6 +37,9 @@ class Systemd:
     def missing(self, names: tuple[str, ...]) -> tuple[str, ...]:
         return tuple(f"{name} is inactive" for name in names if name not in self.up)
 
+    def enabled(self, name: str) -> bool:
+        return name in self.up
+
     def prove(self, names: tuple[str, ...]) -> None:
         assert set(names) <= self.up
 
