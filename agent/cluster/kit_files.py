@@ -24,7 +24,7 @@ def write_kit(folder: Path, files: Mapping[Path, str]) -> None:
             path.unlink()
         if isinstance(error, FileExistsError):
             raise SlipwayError(
-                "this file exists and is not overwritten: a new kit has a new CA, and cannot join "
+                "this file exists and is not overwritten: a new kit has new keys, and cannot join "
                 "nodes that were installed from the old kit",
                 where=error.filename,
                 hint="Choose another --output folder, or delete the old kit. To add a node to a "

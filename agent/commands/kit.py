@@ -1,4 +1,4 @@
-"""`slipway kit`: create the CA and join tokens of a new cluster, offline."""
+"""`slipway kit`: create the [cluster] tables of a new cluster's nodes, offline."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import re
 import sys
 from pathlib import Path
 
-from agent.cluster import kit
+from agent.cluster import kit, kit_tables
 from agent.cluster.kit_files import write_kit
 from agent.commands.parsers import Subcommands
 from agent.core.cli_help import add_command
@@ -23,10 +23,11 @@ def add_parser(commands: Subcommands) -> None:
     parser = add_command(
         commands,
         "kit",
-        "create the CA and join tokens of a new cluster",
-        "Create a cluster's certificate authority (CA) and one join token per node, and print the "
-        "[cluster] table for each node's answer file. The tables are secret. This works on any "
-        "host, without root or a network.",
+        "create the kit from which new nodes form a cluster",
+        "Create a cluster's kit, and print the [cluster] table for each node's answer file. With "
+        "--addresses, the kit lists all members, and the cluster forms once a majority have "
+        "booted. Otherwise the first node creates the cluster, and the others join with tokens. "
+        "The tables are secret. This works on any host, without root or a network.",
         "slipway kit lab --nodes node1,node2,node3 --addresses 192.0.2.11,192.0.2.12,192.0.2.13 "
         "--ha --output kit",
     )
@@ -35,13 +36,20 @@ def add_parser(commands: Subcommands) -> None:
         "--nodes",
         required=True,
         type=_words,
-        help="comma-separated node names; the first node creates the cluster",
+        help="comma-separated node names",
     )
     parser.add_argument(
         "--addresses",
         type=_words,
-        default=(),
-        help="their IP addresses, in the same order; without them, DNS must resolve the names",
+        action="append",
+        default=[],
+        help="their IP addresses, in the same order; repeat the option for each further cluster "
+        "link; without it, DNS must resolve the names",
+    )
+    parser.add_argument(
+        "--join-tokens",
+        action="store_true",
+        help="let the first node create the cluster and the others join, even with --addresses",
     )
     parser.add_argument(
         "--ha", action="store_true", help="enable fencing from the start, which failover needs"
@@ -50,7 +58,7 @@ def add_parser(commands: Subcommands) -> None:
         "--ttl",
         type=parse_duration,
         default=kit.LIFETIME,
-        help="lifetime of the tokens; default: 7d",
+        help="lifetime of the kit; default: 7d",
     )
     parser.add_argument(
         "--output",
@@ -69,18 +77,22 @@ def create_answer_cluster_sections(options: argparse.Namespace) -> int:
             hint="use letters, digits and hyphens, at most 15",
         )
     now = datetime.datetime.now(datetime.UTC)
-    addresses = _pairs(options.nodes, options.addresses)
-    tables = kit.create_answer_cluster_sections(
-        options.name, options.nodes, addresses, now, options.ttl, ha=options.ha
+    nodes = _assign_addresses(options.nodes, options.addresses)
+    reason = kit_tables.find_reason_for_join_tokens(nodes)
+    if options.join_tokens:
+        reason = "--join-tokens is given"
+    tables = kit_tables.create_kit_tables(
+        options.name, nodes, now, options.ttl, ha=options.ha, join_tokens=bool(reason)
     )
     if options.output:
-        files = {options.output / f"{node}.toml": part.table() for node, part in tables.items()}
+        files = {options.output / f"{node}.toml": table for node, table in tables.items()}
         write_kit(options.output, files)
         print(*files, sep="\n")
     else:
-        for node, part in tables.items():
-            print(f"# {node}\n{part.table()}")
-    if len(tables) > 1 and not addresses:
+        for node, table in tables.items():
+            print(f"# {node}\n{table}")
+    print(f"note: {kit_tables.describe_kit(options.name, nodes, reason)}", file=sys.stderr)
+    if len(tables) > 1 and not options.addresses:
         print(
             f"warning: the other nodes join only if their DNS resolves {options.nodes[0]}; a kit "
             "created with --addresses needs no DNS",
@@ -89,13 +101,18 @@ def create_answer_cluster_sections(options: argparse.Namespace) -> int:
     return 0
 
 
-def _pairs(nodes: tuple[str, ...], addresses: tuple[str, ...]) -> dict[str, str]:
-    if addresses and len(addresses) != len(nodes):
-        raise SlipwayError(
-            f"{len(nodes)} nodes and {len(addresses)} addresses do not match",
-            hint="give one address for each node, in the same order",
-        )
-    return dict(zip(nodes, addresses, strict=False))
+def _assign_addresses(
+    nodes: tuple[str, ...], links: list[tuple[str, ...]]
+) -> kit_tables.NodeAddresses:
+    if len(set(nodes)) != len(nodes):
+        raise SlipwayError("a kit needs the names of its nodes, each once")
+    for addresses in links:
+        if len(addresses) != len(nodes):
+            raise SlipwayError(
+                f"{len(nodes)} nodes and {len(addresses)} addresses do not match",
+                hint="give one address for each node, in the same order",
+            )
+    return {node: [link[index] for link in links] for index, node in enumerate(nodes)}
 
 
 def _words(text: str) -> tuple[str, ...]:

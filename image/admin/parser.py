@@ -30,7 +30,7 @@ Write and check configuration:
   match KIND KEY=GLOB     list the disks or NICs that a filter matches
   inventory               print this host's hardware as JSON
   schema                  print the JSON Schema of the answer file
-  kit NAME --nodes ...    create the CA and join tokens of a new cluster
+  kit NAME --nodes ...    create the kit from which new nodes form a cluster
 
 Build and install:
   build [--out FOLDER]    build the ISO image and the netboot files into out/

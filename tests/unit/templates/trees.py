@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from agent import __version__
-from agent.cluster import kit
+from agent.cluster import kit, kit_tables
 from agent.cluster.clock import peers
 from agent.cluster.network import csync2, firewall, tunnel
 from agent.cluster.trust import authority, identity
@@ -179,7 +179,9 @@ def kits(folder: Path) -> Iterator[Path]:
         "lab", ["node1", "node2"], {"node1": "2001:db8::1"}, NOW
     )
     tables = {"agent/kit/create.toml": made["node1"], "agent/kit/join.toml": made["node2"]}
-    yield put(folder, {name: table.table() for name, table in tables.items()})
+    form = kit_tables.create_kit_tables("lab", {"node1": ["2001:db8::1", "192.0.2.1"]}, NOW)
+    texts = {name: table.table() for name, table in tables.items()}
+    yield put(folder, texts | {"agent/kit/form.toml": form["node1"]})
 
 
 def containers(folder: Path) -> Iterator[Path]:

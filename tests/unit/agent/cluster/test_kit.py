@@ -96,7 +96,45 @@ def test_a_kit_without_addresses_warns_that_it_needs_dns(capsys):
     assert main(["kit", "lab", "--nodes", "a,b"]) == 0
     assert "only if their DNS resolves a" in capsys.readouterr().err
     assert main(["kit", "lab", "--nodes", "a,b", "--addresses", "192.0.2.1,192.0.2.2"]) == 0
-    assert capsys.readouterr().err == ""
+    assert "warning" not in capsys.readouterr().err
+
+
+def test_with_addresses_every_node_gets_one_kit_that_lists_all_members(tmp_path, capsys):
+    links = ["--addresses", "192.0.2.1,192.0.2.2", "--addresses", "2001:DB8::1,2001:db8::2"]
+    assert main(["kit", "lab", "--nodes", "b,a", *links, "--ha", "--output", str(tmp_path)]) == 0
+    (text,) = {(tmp_path / f"{node}.toml").read_text() for node in "ab"}
+    table = tomllib.loads(text)["cluster"]
+    assert set(table) == {"mode", "kit"} and table["mode"] == "form"
+    made = kit.ClusterKit.decode(table["kit"])
+    assert (made.name, made.ha) == ("lab", True)
+    assert list(made.nodes.items()) == [
+        ("b", ("192.0.2.1", "2001:db8::1")),
+        ("a", ("192.0.2.2", "2001:db8::2")),
+    ]
+    printed = "".join(capsys.readouterr())
+    assert "forms once 2 of 2 have booted" in printed and table["kit"] not in printed
+
+
+@pytest.mark.parametrize(
+    ("options", "reason"),
+    [
+        ([], "the IP address of a is unknown"),
+        (["--addresses", "192.0.2.1,192.0.2.2", "--join-tokens"], "--join-tokens is given"),
+        (["--addresses", "192.0.2.1,2001:db8::2"], "some nodes have an IPv4 address"),
+    ],
+)
+def test_a_kit_with_join_tokens_says_why(options, reason, capsys):
+    assert main(["kit", "lab", "--nodes", "a,b", *options]) == 0
+    output, note = capsys.readouterr()
+    assert 'mode = "create"' in output and 'mode = "join"' in output
+    assert f"uses join tokens, because {reason}" in note
+
+
+def test_a_kit_with_join_tokens_keeps_the_further_links(tmp_path):
+    options = ["--join-tokens", "--addresses=::1,::2", "--addresses=::3,::4"]
+    assert main(["kit", "lab", "--nodes", "a,b", *options, "--output", str(tmp_path)]) == 0
+    tables = [tomllib.loads((tmp_path / f"{x}.toml").read_text())["cluster"] for x in "ab"]
+    assert [table["links"] for table in tables] == [["::1", "::3"], ["::2", "::4"]]
 
 
 def test_it_needs_no_root() -> None:
@@ -119,6 +157,10 @@ def test_it_needs_no_root() -> None:
         ["kit", "lab", "--nodes", "a", "--output", "/dev/null/kit"],
         ["kit", "lab", "--nodes", ",".join(f"n{number}" for number in range(40))],
         ["kit", "lab", "--nodes", "a,b", "--addresses", "192.0.2.1"],
+        ["kit", "lab", "--nodes", "a,a"],
+        ["kit", "lab", "--nodes", "a,b", "--addresses", "192.0.2.1,"],
+        ["kit", "lab", "--nodes", "a", "--addresses", "192.0.2.1", "--addresses", "192.0.2.1"],
+        ["kit", "lab", "--nodes", "a", "--join-tokens", "--addresses=::1", "--addresses=x"],
     ],
 )
 def test_bad_arguments_end_with_a_reason(
