@@ -21,7 +21,7 @@ SecretUrl = Annotated[SecretStr, _secret(validators.check_url)]
 
 
 class Alerts(AnswerTable):
-    """Notification settings. A cluster uses the settings of its first node."""
+    """Notification settings. A cluster uses those of one node, so give all its nodes the same."""
 
     mail: tuple[MailRecipient, ...] | None = Field(
         None,

@@ -56,10 +56,15 @@ class QuorumDevice(AnswerTable):
 class Cluster(AnswerTable):
     """The node's cluster membership."""
 
-    mode: Literal["none", "create", "join"] = Field(
+    mode: Literal["none", "create", "join", "form"] = Field(
         "none",
-        description="`none` installs a standalone node, `create` creates a cluster, and `join` "
-        "joins one",
+        description="`none` installs a standalone node, `create` creates a cluster, `join` "
+        "joins one, and `form` forms one together with the other nodes of a kit",
+    )
+    kit: SecretStr | None = Field(
+        None,
+        description="The cluster's name, members, addresses and first key, written by `slipway "
+        "kit`; required with `form`",
     )
     name: ClusterName | None = Field(
         None, description="Name of the new cluster, up to 15 characters; required with `create`"
@@ -73,7 +78,8 @@ class Cluster(AnswerTable):
         (),
         max_length=MAXIMUM_LINKS,
         description="Corosync links. Each entry is this node's IP address, a network, or an "
-        "interface name; default: the management interface",
+        "interface name; default: the management interface. With `form`, the kit defines the "
+        "links, and this key must agree with it",
     )
     qdevice: QuorumDevice | None = Field(
         None,
@@ -94,21 +100,22 @@ class Cluster(AnswerTable):
     )
     ha: bool = Field(
         False,
-        description="Enable fencing, so that HA-managed guests can fail over; only with `create`. "
-        "To enable it later, run `slipway ha enable`",
+        description="Enable fencing, so that HA-managed guests can fail over; only with `create`, "
+        "or with a `kit` that enables it. To enable it later, run `slipway ha enable`",
     )
 
     @model_validator(mode="after")
     def _check_mode(self) -> Cluster:
-        wanted = {"create": ("name",), "join": ("token",), "none": ()}[self.mode]
+        wanted = {"create": ("name",), "join": ("token",), "form": ("kit",), "none": ()}
         fitting = {
             "create": ("name", "qdevice", "links", "authority", "tokens", "ha"),
             "join": ("token", "links"),
+            "form": ("kit", "links", "ha"),
         }
-        for key in wanted:
+        for key in wanted[self.mode]:
             if getattr(self, key) is None:
                 raise conflict_error(f'mode "{self.mode}" needs {key}')
-        for key in ("name", "token", "links", "qdevice", "authority", "tokens", "ha"):
+        for key in ("name", "kit", "token", "links", "qdevice", "authority", "tokens", "ha"):
             if getattr(self, key) and key not in fitting.get(self.mode, ()):
                 raise conflict_error(f'{key} has no meaning with mode "{self.mode}"')
         if len(set(self.links)) != len(self.links):

@@ -122,6 +122,12 @@ class NetworkTable(AnswerTable):
         """All bonds, VLANs and bridges that the answer file defines."""
         return (*self.bonds, *self.vlans, *self.bridges)
 
+    @property
+    def static_addresses(self) -> tuple[str, ...]:
+        """The static IP addresses of all interfaces, without prefix lengths."""
+        tables = (self, *self.links)
+        return tuple(str(x.ip) for table in tables for x in getattr(table, "cidr", ()))
+
     @model_validator(mode="after")
     def _links_fit_together(self) -> Self:
         for name, count in Counter(link.name for link in self.links).items():

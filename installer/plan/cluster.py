@@ -22,10 +22,16 @@ from installer.plan.join import (
     parse_token_records,
     require_dns_if_join_needs_it,
 )
+from installer.plan.kit import (
+    check_links_match_kit,
+    check_table_matches_kit,
+    list_kit_addresses,
+    require_kit_addresses,
+)
 from installer.plan.model import WriteSecret
 from installer.plan.network.model import NetworkPlan
 
-TOKEN, KIT = "cluster token", "cluster kit"
+TOKEN, KIT, FORMING_KIT = "cluster token", "cluster kit", "forming kit"
 
 
 class ClusterPlanError(SlipwayError):
@@ -47,6 +53,11 @@ def plan_cluster(cluster: Cluster, network: NetworkPlan) -> config.ClusterConfig
     _check_member(cluster, network.fqdn)
     require_dns_if_join_needs_it(cluster, has_name_server=_has_name_server(network))
     _check_links(cluster.links, network)
+    if cluster.mode == "form":
+        name = network.fqdn.partition(".")[0]
+        _check_links(list_kit_addresses(cluster, name), network)
+        check_links_match_kit(cluster, name, _static_addresses(network))
+        return config.ClusterConfig(mode="form")
     places = cluster.links or (network.management_interface,)
     return config.ClusterConfig(
         mode=cluster.mode,
@@ -62,10 +73,14 @@ def check_cluster(answer: Answer) -> None:
     cluster, network = answer.cluster, answer.network
     decode_join_token(cluster)
     parse_token_records(cluster)
+    check_table_matches_kit(cluster)
     if cluster.mode != "none" and isinstance(answer.global_.fqdn, str):
         _check_member(cluster, answer.global_.fqdn)
     if network.source == "from-answer" and not any(link.dhcp for link in network.links):
         require_dns_if_join_needs_it(cluster, has_name_server=bool(network.dns))
+        if isinstance(answer.global_.fqdn, str):
+            name = answer.global_.fqdn.partition(".")[0]
+            require_kit_addresses(cluster, name, network.static_addresses)
 
 
 def _check_member(cluster: Cluster, fqdn: str) -> None:
@@ -76,6 +91,7 @@ def _check_member(cluster: Cluster, fqdn: str) -> None:
             hint="use lower-case letters, digits and hyphens in global.fqdn",
         )
     check_join_token_matches_node(cluster, name)
+    list_kit_addresses(cluster, name)
 
 
 def _has_name_server(network: NetworkPlan) -> bool:
@@ -88,13 +104,20 @@ def collect_cluster_warnings(cluster: Cluster, network: NetworkPlan) -> Iterator
     """Yield warnings about the node's cluster links."""
     if cluster.mode == "none":
         return
-    used = {network.management_interface} if not cluster.links else set(cluster.links)
+    static = _static_addresses(network)
+    listed = list_kit_addresses(cluster, network.fqdn.partition(".")[0])
+    used = set(listed or cluster.links or (network.management_interface,))
+    for address in listed:
+        if not find_matching_local_addresses(address, static):
+            yield (
+                f"the kit lists {address}, which is not a static address of this node: reserve it "
+                "in the DHCP server, or the node cannot become a member"
+            )
     for name in sorted(used & _dynamic_interfaces(network)):
         yield (
             f"{name} has its address from DHCP, and a member's address must not change: "
             "reserve it in the DHCP server"
         )
-    static = _static_addresses(network)
     own = {
         address for place in used for address in find_matching_local_addresses(place, static)[:1]
     }
@@ -105,7 +128,7 @@ def collect_cluster_warnings(cluster: Cluster, network: NetworkPlan) -> Iterator
                 f"that address, any host can reach the enrolment port {ports.ENROLMENT} while a "
                 "join token is valid"
             )
-    if len(cluster.links) < 2:
+    if len(used) < 2:
         yield (
             "the cluster has one link: add a second one, so that a link failure does not "
             "split the cluster"
@@ -117,6 +140,8 @@ def build_cluster_secrets(cluster: Cluster) -> Mapping[str, SecretStr]:
     secrets = {}
     if cluster.token:
         secrets[TOKEN] = cluster.token
+    if cluster.kit:
+        secrets[FORMING_KIT] = cluster.kit
     if cluster.authority:
         kit = {"authority": cluster.authority.get_secret_value(), "tokens": cluster.tokens}
         secrets[KIT] = SecretStr(json.dumps(kit))
@@ -125,7 +150,7 @@ def build_cluster_secrets(cluster: Cluster) -> Mapping[str, SecretStr]:
 
 def plan_cluster_secret_files(cluster: Cluster) -> Iterator[WriteSecret]:
     """Yield the actions that write the join token and the kit for the agent."""
-    paths = {TOKEN: config.JOIN_TOKEN, KIT: config.CLUSTER_KIT}
+    paths = {TOKEN: config.JOIN_TOKEN, KIT: config.CLUSTER_KIT, FORMING_KIT: config.FORMING_KIT}
     for name in build_cluster_secrets(cluster):
         yield WriteSecret(path=str(paths[name]), secret=name)
 

@@ -9,6 +9,7 @@ from ipaddress import ip_address
 from agent.cluster.trust.token import JoinToken, TokenRecord
 from agent.core.errors import SlipwayError
 from installer.answers.cluster import Cluster
+from installer.plan.kit import decode_kit
 
 TOKEN_KEY, TOKENS_KEY = "answer file, cluster.token", "answer file, cluster.tokens"
 
@@ -71,7 +72,9 @@ def require_dns_if_join_needs_it(cluster: Cluster, *, has_name_server: bool) -> 
 
 
 def list_token_expiries(cluster: Cluster) -> Iterator[tuple[str, datetime]]:
-    """Yield a description and the expiry time of each join token in the table."""
+    """Yield a description and the expiry time of the table's kit, or of each of its join tokens."""
+    if kit := decode_kit(cluster):
+        yield "the kit", _to_time(kit.expires)
     if token := decode_join_token(cluster):
         yield "the join token", _to_time(token.expires)
     for record in parse_token_records(cluster):

@@ -24,6 +24,7 @@ PARSERS_BY_PATH: Mapping[str, tuple[str, Callable[[str], object]]] = {
     str(config.PATH): ("node settings", config.parse),
     str(config.JOIN_TOKEN): ("cluster.token", JoinToken.decode),
     str(config.CLUSTER_KIT): ("cluster", kit.parse_ca_and_token_records),
+    str(config.FORMING_KIT): ("cluster.kit", kit.ClusterKit.decode),
     str(config.WEBHOOK): ("webhook", WebhookTarget.model_validate_json),
     str(config.ALERTS): ("alerts", settings.parse),
     str(registry.config_path("*")): ("storage", registry.parse_file),

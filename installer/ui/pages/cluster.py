@@ -44,6 +44,8 @@ def _fields(view: PageContext, mode: str) -> Iterator[Field]:
             Option("none", _("none (standalone node)")),
             Option("create", _("create a new cluster")),
             Option("join", _("join a cluster with a token")),
+            # A kit cannot be typed in: it comes from the answer file that the session began with.
+            *([Option("form", _("form a cluster from the kit"))] if mode == "form" else []),
         ),
         lambda value: _choose(view, value),
     )
@@ -73,6 +75,8 @@ def _fields(view: PageContext, mode: str) -> Iterator[Field]:
 
 
 def _choose(view: PageContext, mode: str) -> Effects:
+    if mode == "form":
+        return ()
     table = None if mode == "none" else {"mode": mode}
     return (SetFrontEndOnlyValue("token", ""), view.set(("cluster",), table))
 

@@ -233,6 +233,17 @@ def test_a_cluster_that_cannot_be_planned_is_refused_in_the_planners_words(hall:
     assert "is not a valid name for a cluster member" in person.page().warning
 
 
+def test_a_kit_from_an_answer_file_is_shown_as_a_choice_and_stays_secret(hall: Hall) -> None:
+    table = {"mode": "form", "kit": "the-kits-word"}
+    hall.ask(SetDraftValue(path=("cluster",), value=table))
+    person = hall.enter("tty1")
+    person.apply((GoToPage("cluster"),))
+    choice = field(person.page(), SingleChoice, "mode")
+    assert "form" in [option.value for option in choice.options]
+    person.apply(choice.change("form"))
+    assert hall.session.draft["cluster"] == table and table["kit"] not in hall.told["state"]
+
+
 def ready(hall: Hall) -> None:
     person = hall.enter("root")
     person.apply((GoToPage("root"),))
