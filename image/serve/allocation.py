@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Container
-from ipaddress import IPv4Network, ip_network
+from collections.abc import Collection, Container, Iterable
+from ipaddress import IPv4Network, ip_address, ip_network
 from itertools import chain
 
 from agent.core.errors import SlipwayError
@@ -40,15 +40,21 @@ def allocate_address(
     machine: int,
     first: int = 1,
     reserved: Container[str] = frozenset(),
+    preferred: Iterable[str] = (),
 ) -> str:
     """The machine's address in this network, without prefix length.
 
-    first: number of the lowest host; reserved: addresses that are never given.
+    first: number of the lowest host; reserved: addresses that are never given; preferred:
+    addresses that are given first, if they are in the network and free.
     """
     pool = ip_network(network)
     name = f"address {pool}"
     if given := _given(db, name, machine):
         return given
+    for wanted in preferred:
+        if ip_address(wanted) in pool and wanted not in reserved and not _taken(db, name, wanted):
+            _give(db, name, machine, wanted)
+            return wanted
     last = pool.num_addresses - (2 if isinstance(pool, IPv4Network) and pool.prefixlen < 31 else 1)
     lowest = max(first, 0)
     likely = _next_number(db, name, lowest)

@@ -95,20 +95,25 @@ def _require_numbers(machine: Machine, facts: MachineFacts) -> None:
 def _check_repetition(
     db: sqlite3.Connection, machine: Machine, rendered: RenderedAnswer, client: str
 ) -> None:
-    """Record that an answer is repeated to another address. Raises Denied if only the address
-    identifies the machine, or if the answer has the private key of a cluster's CA.
+    """Record that an answer is repeated to another address.
+
+    Raises RequestDeniedError if only the address identifies the machine, and for every repetition
+    of an answer that has the private key of a cluster's CA.
     """
     row = db.execute(
         "SELECT client FROM served WHERE machine = ? AND attempt = ? ORDER BY id DESC LIMIT 1",
         (machine.id, machine.attempt),
     ).fetchone()
-    if row is None or row["client"] == client:
+    if row is None:
         return
     text = f"the answer was served to {row['client']} and is now requested from {client}"
-    if rendered.answer.cluster.authority or not (machine.serial or machine.uuid):
-        raise RequestDeniedError(
-            text, hint="If that is the same server, press Retry on the page and reboot it."
-        )
+    hint = "If that is the same server, press Retry on the page and reboot it."
+    if rendered.answer.cluster.authority:
+        raise RequestDeniedError(f"{text}, but it holds the key of the cluster's CA", hint=hint)
+    if row["client"] == client:
+        return
+    if not (machine.serial or machine.uuid):
+        raise RequestDeniedError(text, hint=hint)
     machines.add_event(db, machine, "news", text)
 
 

@@ -6,14 +6,13 @@ import hashlib
 import json
 import sqlite3
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from ipaddress import ip_interface
 from typing import Any
 
 from agent.core.errors import SlipwayError
-from image.serve import allocation, kits, machines, templates
+from image.serve import allocation, kit_choice, kits, machines, templates
 from image.serve.facts import MachineFacts
 from image.serve.load_site import LoadedSite
 from image.serve.machines import Machine
@@ -68,7 +67,7 @@ def render_answer(
         content = render_unvalidated_answer(db, loaded, matched, machine, facts)
     except TemplateProblem as error:
         raise AnswerRenderError(loaded.document.lines([error.problem])[0]) from None
-    except kits.NotAClusterNodeError as error:
+    except SlipwayError as error:
         raise AnswerRenderError(error.message, where=error.where, hint=error.hint) from None
     if machines.count_installation_restarts(db, machine):
         # If the interrupted installation did finish, its node is not erased, and boots.
@@ -121,21 +120,34 @@ def render_unvalidated_answer(
     """
     tree = templates.merge_layers(list_applicable_answer_tables(loaded, matched))
     values = _values(db, loaded, matched, machine, facts)
+    group = matched.group
+    if not (group and group.cluster):
+        return templates.render_tree(tree, values, answer_schema_index())
+    fqdn = _render_fqdn(tree, values)
+    listed = group.addresses.get(fqdn.partition(".")[0], ())
+    values = _values(db, loaded, matched, machine, facts, listed)
     content = templates.render_tree(tree, values, answer_schema_index())
-    settings, own = content.get("global"), content.get("cluster", {})
-    if matched.group and matched.group.cluster and isinstance(own, dict):
-        name = settings.get("fqdn") if isinstance(settings, dict) else None
+    own = content.get("cluster", {})
+    if isinstance(own, dict):
         # A token in the site file replaces the node's part of the kit.
-        made = (
-            {"mode": "join"}
-            if "token" in own
-            else kits.build_answer_cluster_table(db, matched.group, name)
-        )
+        made: dict[str, Any] = {"mode": "join"}
+        if "token" not in own:
+            choice = kit_choice.choose_kit(loaded, group, own, facts.installer_version)
+            made = kits.build_answer_cluster_table(db, group, fqdn, choice)
         content["cluster"] = made | own
-        if made["mode"] == "join":
-            # The group's answer has it for the node that creates the cluster.
+        if made["mode"] == "join" or (made["mode"] == "form" and kit_choice.asks_for_ha(own)):
+            # The kit decides, or the node that creates the cluster.
             content["cluster"].pop("ha", None)
     return content
+
+
+def _render_fqdn(tree: templates.Tree, values: Mapping[str, object]) -> str:
+    """Render only `global.fqdn`. Return "" if it is missing or is not a string."""
+    settings = tree.get("global")
+    fqdn = settings.get("fqdn") if isinstance(settings, dict) else None
+    if isinstance(fqdn, templates.SiteFileValue) and isinstance(fqdn.value, str):
+        return templates.render_text(fqdn.value, fqdn.path, values)
+    return ""
 
 
 def list_applicable_answer_tables(
@@ -194,14 +206,15 @@ def record_served_answer(
     )
 
 
+def withdraw_unsent_answer(db: sqlite3.Connection, machine: int) -> None:
+    """Delete the record of the machine's newest answer, which did not leave the server."""
+    newest = "SELECT max(id) FROM served WHERE machine = ?"
+    db.execute(f"DELETE FROM served WHERE id = ({newest})", (machine,))
+
+
 def list_static_addresses(answer: Answer) -> list[str]:
     """The static addresses of the node, without prefix lengths."""
-    links = [answer.network, *answer.network.bonds, *answer.network.vlans, *answer.network.bridges]
-    return [_plain(text) for link in links for text in getattr(link, "cidr", None) or ()]
-
-
-def _plain(cidr: object) -> str:
-    return str(ip_interface(str(cidr)).ip)
+    return list(answer.network.static_addresses)
 
 
 def _claim_addresses(db: sqlite3.Connection, machine: Machine, given: Iterable[str]) -> None:
@@ -220,14 +233,18 @@ def _values(
     matched: MatchedSiteEntries,
     machine: Machine,
     facts: MachineFacts,
+    listed: Sequence[str] = (),
 ) -> dict[str, object]:
-    """Return the variables and functions that templates can use."""
+    """Return the variables and functions that templates can use.
+
+    `listed` has the machine's addresses in its group's `nodes`, which pools give to it first.
+    """
 
     def counter(name: str, first: int = 1) -> int:
         return allocation.allocate_number(db, name, machine.id, first)
 
     def address(network: str, first: int = 1) -> str:
-        return allocation.allocate_address(db, network, machine.id, first, loaded.reserved)
+        return allocation.allocate_address(db, network, machine.id, first, loaded.reserved, listed)
 
     scopes = [scope for scope in (matched.group, matched.machine) if scope]
     variables = {**loaded.site.variables}

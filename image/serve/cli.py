@@ -87,6 +87,7 @@ def _become_root() -> None:
 
 
 def _validate(options: argparse.Namespace) -> int:
+    from image.serve.kit_choice import describe_kits
     from image.serve.load_site import convert_to_site_error, load_site
     from image.serve.site_check import find_site_problems
 
@@ -94,6 +95,8 @@ def _validate(options: argparse.Namespace) -> int:
     loaded = load_site(options.site)
     if found := find_site_problems(loaded):
         raise convert_to_site_error(loaded.document.error(found), options.site)
+    for sentence in describe_kits(loaded):
+        print(f"note: {sentence}", file=sys.stderr)
     print(f"{options.site}: the site file is valid")
     return 0
 

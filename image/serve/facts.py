@@ -55,6 +55,12 @@ class MachineFacts:
         return tuple(mac for mac in self.macs if mac not in usb) or self.macs
 
     @property
+    def installer_version(self) -> str:
+        """The version of Slipway that the installer reported; empty if it is unknown."""
+        medium = (self.identity or {}).get("iso")
+        return str(medium.get("release", "")) if isinstance(medium, dict) else ""
+
+    @property
     def nodes(self) -> dict[str, str]:
         """The IDs of the completely installed nodes on its disks, by disk name."""
         disks = _disks_with_nodes(self.identity)

@@ -9,9 +9,11 @@ import tomllib
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from agent.cluster import kit
+from agent.cluster import kit_tables
+from agent.cluster.kit import ClusterKit
 from agent.cluster.trust.token import JoinToken, TokenRecord
 from agent.core.errors import SlipwayError
+from image.serve.kit_choice import JOIN_TOKENS, KitChoice
 from image.serve.machines import Machine
 from image.serve.site import Group
 from installer.plan.validation import EXPIRY_WARNING_PERIOD
@@ -28,11 +30,12 @@ class ClusterKitExpiredError(NotAClusterNodeError):
 
 
 def build_answer_cluster_table(
-    db: sqlite3.Connection, group: Group, fqdn: object
+    db: sqlite3.Connection, group: Group, fqdn: object, choice: KitChoice = JOIN_TOKENS
 ) -> dict[str, Any]:
     """The answer's table [cluster] for the node with this name; nothing without a cluster.
 
-    An expired kit is replaced unless its cluster may exist already. Raises NotANode.
+    `choice` applies if a kit is created. An expired or outdated kit is replaced unless its cluster
+    may exist already. Raises NotAClusterNodeError.
     """
     if group.cluster is None:
         return {}
@@ -44,18 +47,13 @@ def build_answer_cluster_table(
             where=f"group {group.name}",
             hint=f"They are {', '.join(group.nodes)}.",
         )
-    row = _kept(db, group.cluster, node)
-    if (
-        row
-        and _expires_within(row["answer"], EXPIRY_WARNING_PERIOD)
-        and _is_renewable(db, group, node)
-    ):
-        log.warning("the kit of the cluster %s has expired and is replaced", group.cluster)
+    if _must_replace(db, group, node, choice):
+        log.warning("the kit of the cluster %s is out of date and is replaced", group.cluster)
         db.execute("DELETE FROM kits WHERE cluster = ?", (group.cluster,))
-        row = None
-    if row is None:
-        _make(db, group.cluster, group.nodes)
-        row = _kept(db, group.cluster, node)
+    _create_once(db, group.cluster, group.addresses, choice)
+    row = db.execute(
+        "SELECT answer FROM kits WHERE cluster = ? AND node = ?", (group.cluster, node)
+    ).fetchone()
     if row is None:
         raise NotAClusterNodeError(
             f"{node} was added to the cluster {group.cluster} after its kit was made",
@@ -68,16 +66,29 @@ def build_answer_cluster_table(
             where=f"group {group.name}",
             hint="Give its answer a token of a member: slipway token create --node NAME --replace.",
         )
-    if _expires_within(row["answer"], datetime.timedelta()):
-        raise ClusterKitExpiredError(
-            f"the join tokens of the cluster {group.cluster} have expired, and its first node is "
-            "already installed",
-            where=f"group {group.name}",
-            hint=f"On a member, run: slipway token create --node {node}. Put the token into "
-            "answer.cluster.token of this machine's table, and restart the netboot server.",
-        )
     table: dict[str, Any] = tomllib.loads(row["answer"])["cluster"]
+    if _expires_within(row["answer"], datetime.timedelta()):
+        raise _expired_error(group, node, table["mode"])
     return table
+
+
+def _expired_error(group: Group, node: str, mode: str) -> ClusterKitExpiredError:
+    if mode == "form":
+        return ClusterKitExpiredError(
+            f"the kit of the cluster {group.cluster} has expired, and other nodes are already "
+            "installed with it",
+            where=f"group {group.name}",
+            hint=f"If the cluster has formed, run on a member: slipway token create --node {node} "
+            "--replace. Put the token into answer.cluster.token of this machine's table, and "
+            "restart the netboot server. Otherwise press Install again for those nodes.",
+        )
+    return ClusterKitExpiredError(
+        f"the join tokens of the cluster {group.cluster} have expired, and its first node is "
+        "already installed",
+        where=f"group {group.name}",
+        hint=f"On a member, run: slipway token create --node {node}. Put the token into "
+        "answer.cluster.token of this machine's table, and restart the netboot server.",
+    )
 
 
 def map_groups_to_clusters(groups: Iterable[Group]) -> dict[str, str]:
@@ -88,7 +99,7 @@ def map_groups_to_clusters(groups: Iterable[Group]) -> dict[str, str]:
 def erase_node_cluster_secrets(
     db: sqlite3.Connection, machine: Machine, clusters: Mapping[str, str]
 ) -> None:
-    """Erase a ready node's part of the kit, which may hold the CA's private key. `clusters` maps
+    """Erase a ready node's part of the kit, which holds a key of the cluster. `clusters` maps
     group names to cluster names.
     """
     row = db.execute(
@@ -100,46 +111,51 @@ def erase_node_cluster_secrets(
 
 
 def _expires_within(part: str, margin: datetime.timedelta) -> bool:
-    """Whether a join token in a node's part of a kit expires within this time from now."""
+    """Whether a node's part of a kit, or a join token in it, expires within this time from now."""
     table = tomllib.loads(part).get("cluster", {})
     ends = [TokenRecord.parse(text).expires for text in table.get("tokens", ())]
     ends += [JoinToken.decode(table["token"]).expires] if "token" in table else []
+    ends += [ClusterKit.decode(table["kit"]).expires] if "kit" in table else []
     return any(end <= (datetime.datetime.now(datetime.UTC) + margin).timestamp() for end in ends)
 
 
-def _is_renewable(db: sqlite3.Connection, group: Group, node: str) -> bool:
-    """Whether no cluster can have been created with the kit.
+def _must_replace(db: sqlite3.Connection, group: Group, node: str, choice: KitChoice) -> bool:
+    """Whether the stored kit has expired or is outdated, and no cluster can exist from it.
 
-    That is so while no node is ready and the first node has no installation with the old CA, unless
-    that node itself asks to be installed.
+    No cluster exists while no node is ready, and no node that could start one has an installation
+    with the kit. The node that asks does not count, because its installation is being replaced.
     """
-    ready = db.execute("SELECT 1 FROM kits WHERE cluster = ? AND answer = ''", (group.cluster,))
-    if ready.fetchone():
+    rows = db.execute("SELECT node, answer FROM kits WHERE cluster = ?", (group.cluster,))
+    parts = {row["node"]: row["answer"] for row in rows}
+    if not parts or not all(parts.values()):
         return False
-    parts = db.execute("SELECT node, answer FROM kits WHERE cluster = ?", (group.cluster,))
-    first = next(x["node"] for x in parts if "authority" in tomllib.loads(x["answer"])["cluster"])
-    installed = db.execute(
+    part = parts.get(node) or next(iter(parts.values()))
+    expired = _expires_within(part, EXPIRY_WARNING_PERIOD)
+    if word := tomllib.loads(part)["cluster"].get("kit"):
+        kit = ClusterKit.decode(word)
+        outdated = kit.nodes != group.addresses or choice != KitChoice("", kit.ha)
+        return (expired or outdated) and not _is_any_installed(db, group, parts.keys() - {node})
+    first = {x for x, text in parts.items() if "authority" in tomllib.loads(text)["cluster"]}
+    return expired and not _is_any_installed(db, group, first - {node})
+
+
+def _is_any_installed(db: sqlite3.Connection, group: Group, nodes: Iterable[str]) -> bool:
+    query = (
         "SELECT 1 FROM machines JOIN served ON served.machine = machines.id "
-        "WHERE fqdn GLOB ? AND boot = 'disk' AND site_group = ?",
-        (f"{first}.*", group.name),
+        "WHERE fqdn GLOB ? AND boot = 'disk' AND site_group = ?"
     )
-    return node == first or installed.fetchone() is None
+    return any(db.execute(query, (f"{node}.*", group.name)).fetchone() for node in nodes)
 
 
-def _kept(db: sqlite3.Connection, cluster: str, node: str) -> sqlite3.Row | None:
-    found: sqlite3.Row | None = db.execute(
-        "SELECT answer FROM kits WHERE cluster = ? AND node = ?", (cluster, node)
-    ).fetchone()
-    return found
-
-
-def _make(db: sqlite3.Connection, cluster: str, nodes: dict[str, str]) -> None:
-    """Create the kit unless it exists, because a second CA would create a second cluster."""
+def _create_once(
+    db: sqlite3.Connection, cluster: str, nodes: kit_tables.NodeAddresses, choice: KitChoice
+) -> None:
+    """Create the kit unless it exists, because a second kit would create a second cluster."""
     if db.execute("SELECT 1 FROM kits WHERE cluster = ?", (cluster,)).fetchone():
         return
-    addresses = {node: address for node, address in nodes.items() if address}
-    now = datetime.datetime.now(datetime.UTC)
-    for node, part in kit.create_answer_cluster_sections(
-        cluster, list(nodes), addresses, now
-    ).items():
-        db.execute("INSERT INTO kits VALUES (?, ?, ?)", (cluster, node, part.table()))
+    now, reason = datetime.datetime.now(datetime.UTC), choice.reason_for_tokens
+    tables = kit_tables.create_kit_tables(
+        cluster, nodes, now, ha=choice.ha, join_tokens=bool(reason)
+    )
+    db.executemany("INSERT INTO kits VALUES (?, ?, ?)", ((cluster, *x) for x in tables.items()))
+    log.info("%s", kit_tables.describe_kit(cluster, nodes, reason))

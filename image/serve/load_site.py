@@ -47,6 +47,15 @@ class LoadedSite:
         """Addresses that no machine gets from a pool."""
         return collect_reserved_addresses(self.site)
 
+    @cached_property
+    def machine_with_cluster_settings(self) -> str:
+        """The first `[[machines]]` table that has its own [cluster] keys, but no join token."""
+        tables = ((machine.name, machine.answer.get("cluster")) for machine in self.site.machines)
+        own = (
+            name for name, keys in tables if isinstance(keys, dict) and keys and "token" not in keys
+        )
+        return next(own, "")
+
     def error(self, problem: KeyValidationProblem) -> SiteError:
         """Create the error for a problem that appears only when a machine requests its answer."""
         return SiteError(self.document.lines([problem])[0], hint="Correct it, and restart.")

@@ -31,7 +31,7 @@ from image.serve import (
     tokens,
 )
 from image.serve.answer_access import ApprovalPendingError, RequestDeniedError
-from image.serve.answers import AnswerRenderError
+from image.serve.answers import AnswerRenderError, withdraw_unsent_answer
 from image.serve.boot import BootDecision
 from image.serve.documents import parse_json
 from image.serve.facts import MachineFacts
@@ -149,15 +149,18 @@ class MachineApi:
         """Render an answer whose IP addresses are unused; None if the machine keeps its node."""
 
         def give(db: Connection, others: Collection[str]) -> tuple[bytes | None, frozenset[str]]:
-            allocation.exclude_conflicting_addresses(db, others)
+            machine = tokens.check_token(db, token, "answer").machine
+            if others:
+                allocation.exclude_conflicting_addresses(db, others)
+                withdraw_unsent_answer(db, machine)
             content = answer_access.serve_answer(db, self._loaded, known, token, address, hook)
-            return content, allocation.list_allocated_addresses(
-                db, tokens.check_token(db, token, "answer").machine
-            )
+            return content, allocation.list_allocated_addresses(db, machine)
 
         others: frozenset[str] = frozenset()
         while True:
             content, given = await self._change(partial(give, others=others))
+            if content is None:
+                return None
             others = await address_probe.addresses_in_use(given, known.macs)
             if not others:
                 return content

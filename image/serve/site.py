@@ -27,13 +27,16 @@ def _pointer(value: str) -> str:
     return value
 
 
-def _address_or_nothing(value: str) -> str:
+def _node_addresses(value: str | tuple[str, ...]) -> str | tuple[str, ...]:
     try:
-        return str(ip_address(value)) if value else ""
+        if isinstance(value, str):
+            return str(ip_address(value)) if value else ""
+        return tuple(str(ip_address(address)) for address in value)
     except ValueError:
-        raise invalid_value_error("an address, or an empty string") from None
+        raise invalid_value_error("a list of addresses, an address, or an empty string") from None
 
 
+NodeAddresses = Annotated[str | tuple[str, ...], AfterValidator(_node_addresses)]
 Pointer = Annotated[str, AfterValidator(_pointer)]
 Seconds = Annotated[int, AfterValidator(_seconds)]
 
@@ -151,11 +154,25 @@ class Group(Scope):
     cluster: ClusterName | None = Field(
         None, description="Name of the cluster that the group's machines form"
     )
-    nodes: dict[NodeName, Annotated[str, AfterValidator(_address_or_nothing)]] = Field(
+    nodes: dict[NodeName, NodeAddresses] = Field(
         {},
-        description="The cluster's nodes: hostname to IP address, which may be empty if the name "
-        "resolves; the first one creates the cluster",
+        description="The cluster's nodes: hostname to IP address, or to a list with an address "
+        "for each cluster link. An address may be empty if the name resolves; the kit then uses "
+        "join tokens",
     )
+    join_tokens: bool = Field(
+        False,
+        description="Let the first node create the cluster and the others join with tokens, even "
+        "if all addresses are known",
+    )
+
+    @property
+    def addresses(self) -> dict[str, tuple[str, ...]]:
+        """Each node's address on each cluster link; none for a node that is found through DNS."""
+        return {
+            node: tuple(filter(None, [given])) if isinstance(given, str) else given
+            for node, given in self.nodes.items()
+        }
 
     @model_validator(mode="after")
     def _check_cluster(self) -> Group:

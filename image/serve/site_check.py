@@ -26,6 +26,7 @@ from installer.answers.host_identity import DMI_FILES, build_answer_request_body
 from installer.answers.positions import KeyPath
 from installer.answers.problems import AnswerError, KeyValidationProblem
 from installer.inventory.model import Disk, FirmwareInfo, Inventory, NetworkInterface
+from installer.plan.kit import KitAddressError
 
 WILDCARD = re.compile(r"\[!?(.)[^]]*\]|[*?]")
 
@@ -92,8 +93,8 @@ def _try(
             error.problems, tree, trial.path if trial.whole else None
         )
     except SlipwayError as error:
-        # Only the names of real nodes have to be those of their cluster.
-        if trial.whole or not isinstance(error, NotAClusterNodeError):
+        # Only the names and addresses of real nodes have to be those of their cluster.
+        if trial.whole or not isinstance(error, NotAClusterNodeError | KitAddressError):
             yield KeyValidationProblem(trial.path, error.message)
 
 

@@ -17,7 +17,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
 
-from agent.cluster import kit
+from agent.cluster.kit_tables import create_kit_tables
 from agent.core.errors import CommandTimeout
 from image.tryout.accelerator import create_slowed_vm_clock
 from image.tryout.answers import AnswerTables, make_answer
@@ -112,12 +112,14 @@ def make_fleet_answers(
     count: int, public_key: str, layout: DiskLayout = LAYOUT
 ) -> tuple[AnswerTables, ...]:
     """Return an answer for each server, from a new kit with HA enabled."""
-    names = [node_name(number) for number in range(1, count + 1)]
-    addresses = {node_name(number): link_address(number) for number in range(1, count + 1)}
-    tables = kit.create_answer_cluster_sections(CLUSTER, names, addresses, datetime.now(UTC))
+    nodes = {
+        node_name(number): [link_address(number, link) for link in range(len(BRIDGES))]
+        for number in range(1, count + 1)
+    }
+    tables = create_kit_tables(CLUSTER, nodes, datetime.now(UTC), ha=True)
     return tuple(
-        _answer(number, tomllib.loads(tables[name].table())["cluster"], public_key, layout)
-        for number, name in enumerate(names, start=1)
+        _answer(number, tomllib.loads(table)["cluster"], public_key, layout)
+        for number, table in enumerate(tables.values(), start=1)
     )
 
 
@@ -137,9 +139,7 @@ def _answer(
             for link, (bridge, card) in enumerate(zip(BRIDGES, NIC_NAMES[1:], strict=True))
         ],
     }
-    content["cluster"] = table | {"links": list(BRIDGES)}
-    if table["mode"] == "create":
-        content["cluster"]["ha"] = True
+    content["cluster"] = table
     return content
 
 

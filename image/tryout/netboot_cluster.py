@@ -49,7 +49,7 @@ answer.cluster.ha = true
 groups = [{ name = "rack", match.mac = "52:54:00:*", cluster = "lab", nodes = { $nodes } }]
 """
 )
-# The host number of the first node, which creates the cluster. The others follow in order.
+# The host number of the first node. The others follow in order.
 FIRST_HOST_NUMBER = 11
 
 
@@ -89,7 +89,7 @@ def make_netboot_specs(count: int, firmware: FirmwareName) -> tuple[VmSpec, ...]
 
 
 def wait_until_ready(machine: QemuVm) -> dict[str, float]:
-    """Wait until a server is installed and has joined. Returns the seconds by milestone."""
+    """Wait until a server is installed and is a member. Returns the seconds by milestone."""
     patience = TIMEOUT_FACTOR * machine.spec.slowness
     installed = wait_for_milestones(machine.serial, INSTALLER_MILESTONES, FAILURE_PATTERN, patience)
     return installed | wait_for_milestones(

@@ -10,6 +10,8 @@ from typing import Any
 
 import httpx
 
+from agent import __version__
+
 PARAMETER = re.compile(r"(slipway\.[a-z0-9-]+)=(\S+)")
 STEPS = 10
 AGENT_STEPS = ("network", "time", "storage", "services")
@@ -33,7 +35,7 @@ def identity(number: int, *nodes: str) -> dict[str, Any]:
     return {
         "$schema": {"version": "1.0"},
         "product": {"fullname": "Slipway", "product": "slipway", "enable_btrfs": True},
-        "iso": {"release": "0.1.0", "isorelease": "1"},
+        "iso": {"release": __version__, "isorelease": "1"},
         "dmi": {
             "system": {
                 "serial": f"SIM{number:05d}",

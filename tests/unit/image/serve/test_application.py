@@ -7,8 +7,10 @@ import html
 import json
 import re
 import shutil
+import sqlite3
 import time
 from collections.abc import Collection, Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -72,7 +74,7 @@ def shown(client: TestClient, number: int = 0) -> dict[str, Any]:
 
 
 def test_an_address_at_which_somebody_answers_is_not_given(
-    client: TestClient, token: str, monkeypatch: pytest.MonkeyPatch
+    client: TestClient, token: str, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     async def at_others(addresses: Collection[str], macs: Collection[str]) -> frozenset[str]:
         return frozenset(addresses) & {"10.0.0.10", "10.0.0.11"}
@@ -84,6 +86,9 @@ def test_an_address_at_which_somebody_answers_is_not_given(
     boots(machine, client)
     answer = client.send(machine.answer_request()).json()
     assert answer["network"]["cidr"] == "10.0.0.12/16"
+    # The two answers that were not sent do not count as served.
+    with closing(sqlite3.connect(tmp_path / "state.sqlite")) as db:
+        assert db.execute("SELECT count(*) FROM served").fetchone() == (1,)
 
 
 def test_the_way_of_a_machine(client: TestClient, token: str) -> None:

@@ -32,13 +32,13 @@ def history(server):
 
 
 def test_a_mac_address_alone_gets_no_tokens_and_disturbs_no_installation(make):
-    server = make(CLUSTER)
+    server = make(CLUSTER.replace('node2 = ""', 'node2 = "10.0.0.11"'))
     server.install(1)
     for _ in range(boot.MAXIMUM_RESTARTS + 1):
         decision = server.boot(1, serial="", uuid="")
         assert (decision.boot, decision.answer_token.get_secret_value()) == ("disk", "")
     assert (server.machine(1).state, server.machine(1).reason) == ("installing", boot.MAC_ALONE)
-    assert server.answer(1, server.boot(1, serial=""))["cluster"]["mode"] == "create"
+    assert server.answer(1, server.boot(1, serial=""))["cluster"]["mode"] == "form"
 
 
 @pytest.mark.parametrize("missing", [("serial",), ("uuid",), ("serial", "uuid")])
@@ -61,13 +61,14 @@ def test_an_invented_machine_cannot_take_over_an_approved_one(make):
         server.answer(2, server.boot(2, serial="", uuid=""), said=said)
 
 
-def test_the_ca_key_is_not_repeated_to_another_address(make):
+@pytest.mark.parametrize("client", ["192.0.2.9", ELSEWHERE])
+def test_the_ca_key_is_not_repeated(make, client):
     server = make(CLUSTER)
     server.install(1)
-    with pytest.raises(RequestDeniedError, match=f"now requested from {ELSEWHERE}"):
-        server.answer(1, server.boot(1), client=ELSEWHERE)
+    with pytest.raises(RequestDeniedError, match=f"now requested from {client}"):
+        server.answer(1, server.boot(1), client=client)
     server.press(server.machine(1), "retry")
-    assert server.answer(1, server.boot(1), client=ELSEWHERE)["cluster"]["authority"]
+    assert server.answer(1, server.boot(1), client=client)["cluster"]["authority"]
 
 
 def test_another_address_needs_numbers_and_is_recorded(make):
