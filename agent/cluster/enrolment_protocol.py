@@ -6,13 +6,15 @@ from typing import Annotated, Literal
 
 from pydantic import BaseModel, ConfigDict, Field, field_validator
 
+from agent.cluster.kit import KIT_ID
 from agent.cluster.names import MAXIMUM_ADDRESSES, check_addresses
-from agent.cluster.trust.token import ID
+from agent.cluster.trust.token import ID, SHA256
 from agent.core.errors import SlipwayError
 from agent.core.field_types import NodeName
 
 # A request is below 2 KiB; an answer with a sealed key below 16 KiB.
 MAXIMUM_BYTES = 16384
+KIT_PATH = "/v1/kit"
 
 TokenId = Annotated[str, Field(pattern=f"^{ID}$")]
 Secret = Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]{43}$", repr=False)]
@@ -73,6 +75,20 @@ class ReadyToJoinRequest(EnrolmentMessage):
 
 class RenewRequest(EnrolmentMessage):
     """POST /v1/renew, with the node's certificate: renew it for the same key and names."""
+
+
+class KitInquiry(EnrolmentMessage):
+    """POST /v1/kit: ask whether the kit `id` admits a node. `key` is its public key's digest."""
+
+    id: str = Field(pattern=f"^{KIT_ID}$")
+    node: NodeName
+    key: str = Field(pattern=f"^{SHA256}$")
+
+
+class KitInquiryCommand(KitInquiry):
+    """The kit inquiry for the privileged helper."""
+
+    command: Literal["kit"] = "kit"
 
 
 class EnrolCommand(MessageWithNodeAddresses):

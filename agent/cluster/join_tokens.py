@@ -6,6 +6,9 @@ import time
 from collections.abc import Collection
 from dataclasses import dataclass
 
+from agent.cluster.kit_closing import close_kit
+from agent.cluster.kit_state import list_absent_nodes
+from agent.cluster.membership_lock import lock_membership
 from agent.cluster.names import check_node_name
 from agent.cluster.pacemaker.pcs import Pcsd
 from agent.cluster.store.backend import RecordStore
@@ -36,7 +39,10 @@ def create_token(
     *,
     replace: bool,
 ) -> token.JoinToken:
-    """Create a token, and record its hash in the CIB. Raises SlipwayError."""
+    """Create a token, and record its hash in the CIB. Raises SlipwayError.
+
+    A join needs all members, so this closes a kit that still has absent nodes.
+    """
     if node is not None:
         check_node_name(node)
     if replace and node is None:
@@ -52,7 +58,8 @@ def create_token(
             hint="create the token on a member",
             code=ErrorCode.CONFLICT,
         )
-    members = pcsd.members()
+    absent = list_absent_nodes(shared.texts())
+    members = {name: links for name, links in pcsd.members().items() if name not in absent}
     if node in members and not replace:
         raise SlipwayError(
             f"{node} is a member already",
@@ -64,6 +71,9 @@ def create_token(
             f"{node} is still leaving the cluster, which withdraws its tokens",
             hint="try again in a minute",
         )
+    if absent:
+        with lock_membership(shared, folder.member.read_text()):
+            close_kit(shared, pcsd)
     addresses = [format_endpoint(links[0]) for name, links in members.items() if name != node]
     fingerprint = authority.fingerprint(authority.load_certificate(issuer))
     made = token.issue_token(addresses[:8], fingerprint, int(time.time() + seconds), node)

@@ -129,6 +129,12 @@ def become_standalone(folder: ClusterStateDir = ClusterStateDir()) -> None:
         raise SlipwayError("this node is a member of a cluster", hint="slipway cluster leave")
     # Written first, or the agent would create or join the cluster in node.toml again.
     folder.write(folder.left, "", secret=False)
+    folder.request.unlink(missing_ok=True)
+    remove_member_services(folder)
+
+
+def remove_member_services(folder: ClusterStateDir) -> None:
+    """Stop a member's services, and delete its credentials. Raises SlipwayError, OSError."""
     for unit in (*reversed(units.SERVICES), *reversed(units.TRANSPORT), units.PCSD):
         run(["systemctl", "disable", "--now", unit], timeout=STOP_SECONDS)
     run(["nft", "destroy", "table", "inet", "slipway_tunnel"])

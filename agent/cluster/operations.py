@@ -20,6 +20,7 @@ from agent.cluster import (
 )
 from agent.cluster.clock import peers
 from agent.cluster.join import joined_node_name, read_pending_join
+from agent.cluster.kit_state import check_not_forming
 from agent.cluster.membership_lock import lock_membership
 from agent.cluster.names import check_node_name, local_node_name
 from agent.cluster.network import links
@@ -100,11 +101,12 @@ class RevokeTokenRequest(Request):
 def create_cluster(request: CreateClusterRequest) -> None:
     """Create the cluster, or resume an interrupted creation."""
     check_node_name(request.name)
+    check_not_forming()
     folder = ClusterStateDir()
     if read_pending_join() or (joined_node_name() and local_daemons.is_cluster_configured()):
         raise SlipwayError(
             "this node belongs to a cluster already",
-            hint="slipway cluster status",
+            hint="slipway cluster status; to abandon an unfinished join: slipway cluster leave",
             code=ErrorCode.CONFLICT,
         )
     if joined_node_name():

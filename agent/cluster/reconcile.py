@@ -14,10 +14,11 @@ from dataclasses import dataclass
 
 from cryptography import x509
 
-from agent.cluster import leave, pcsd_token_rotation, removal_cleanup, units
+from agent.cluster import kit_closing, leave, pcsd_token_rotation, removal_cleanup, units
 from agent.cluster.enrolment_client import EnrolmentClient
 from agent.cluster.enrolment_protocol import RenewRequest
 from agent.cluster.join import store_ca_key
+from agent.cluster.kit_quorum import stop_waiting_for_absent_nodes
 from agent.cluster.membership_lock import lock_membership
 from agent.cluster.network import libvirt, links, tunnel
 from agent.cluster.pacemaker import corosync_conf, crm_mon
@@ -98,6 +99,7 @@ def reconcile_credentials(
 
     This loops because systemd does not restart the service for changes made while it runs.
     """
+    stop_waiting_for_absent_nodes(shared)
     if libvirt.link_certificates(folder):
         libvirt.reload_certificates(systemd)
     for _ in range(LOOKS):
@@ -122,7 +124,9 @@ def reconcile_credentials(
         if renewal.has_current_ca_key(folder, known):
             renewal.answer_renewal_requests(folder, shared)
             server_certificate.answer_certificate_requests(folder, shared, known.texts)
+        kit_closing.close_kit_when_due(own, shared, pcsd)
         _catch_up(shared, own)
+        kit_closing.delete_kit_records(own, shared)
         if known.rotation():
             pcsd_token_rotation.request_missing_tokens(shared)
         _fetch_ca_key(folder, shared, pcsd, certificate, systemd)

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from agent.cluster import removal_cleanup
+from agent.cluster.kit_closing import close_kit
+from agent.cluster.kit_state import list_absent_nodes
 from agent.cluster.membership_lock import lock_membership
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.pcs import Pcsd
@@ -37,6 +39,8 @@ def check_removal(
             "the cluster has no quorum here, so no member can be removed",
             hint="see: slipway cluster status",
         )
+    # A node that has never been a member has no guests to protect.
+    off = off or node in list_absent_nodes(known.texts)
     if node in members and members[node].state == "to be fenced" and not off:
         raise OperatorRequiredError(
             f"{node} is being fenced",
@@ -59,8 +63,10 @@ def remove_member(node: str, state: ClusterState, *, off: bool = False) -> None:
     if off:
         run(["pcs", "stonith", "confirm", node, "--force"], check=False, timeout=SECONDS)
     with lock_membership(shared, state.node):
+        # The kit's key is about to be replaced, so its absent nodes can no longer arrive.
+        absent = close_kit(shared, pcsd)
         try:
-            if node in {member.name for member in state.members}:
+            if node in {member.name for member in state.members}.difference(absent):
                 pcsd.remove_node(node)
             removal_cleanup.rotate_shared_keys(shared)
             pcsd.forget_host(node)

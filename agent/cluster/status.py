@@ -15,8 +15,9 @@ from pydantic import BaseModel, SerializeAsAny
 
 from agent.cluster import expiry
 from agent.cluster.expiry import ExpiryDates
+from agent.cluster.kit_state import describe_absent_nodes
 from agent.cluster.names import describe_hostname_mismatch
-from agent.cluster.pacemaker import corosync_conf, crm_mon, fencing, knet, quorum, sbd
+from agent.cluster.pacemaker import cib, corosync_conf, crm_mon, fencing, knet, quorum, sbd
 from agent.cluster.pacemaker.corosync_conf import CorosyncConf
 from agent.cluster.pacemaker.crm_mon import PacemakerView
 from agent.cluster.pacemaker.fencing import Watchdog
@@ -308,7 +309,8 @@ def read_cluster(own: str) -> tuple[ClusterState, PacemakerView | None]:
     state = build_cluster_state(
         made, view, sbd.read_sbd_state(), fencing.find_watchdog(), own, lost, device_votes=voting
     )
-    advice = (*state.advice, *filter(None, [describe_hostname_mismatch()]))
+    absent = describe_absent_nodes(cib.read_saved_records()) if list_offline_members(state) else ""
+    advice = (*state.advice, *filter(None, [absent, describe_hostname_mismatch()]))
     fenced = crm_mon.find_recently_fenced(view, datetime.now(UTC)) if view else ()
     extra = {"credentials": expiry.read_expiry_dates(), "advice": advice, "fenced": fenced}
     return state.model_copy(update=extra), view

@@ -26,6 +26,16 @@ def start_tunnel_and_pcsd(
         # On a former member, these units may still be running with the old certificates.
         for unit in (tunnel.UNIT, units.ENDPOINT):
             run(["systemctl", "stop", unit], timeout=SECONDS)
+    start_transport(folder, addresses, systemd)
+    if token is None:
+        token = pcs.new_token()
+        folder.write(folder.pcsd_token, token)
+    pcs.add_pcsd_token(token)
+    return token
+
+
+def start_transport(folder: ClusterStateDir, addresses: Sequence[str], systemd: Systemd) -> None:
+    """Start the services with the node's current certificate. Raises SlipwayError."""
     if not folder.revoked.exists():
         folder.write(folder.revoked, "", secret=False)
     if tunnel.configure(addresses, folder):
@@ -33,8 +43,3 @@ def start_tunnel_and_pcsd(
     units.start_transport(systemd)
     libvirt.link_certificates(folder)
     libvirt.reload_certificates(systemd)
-    if token is None:
-        token = pcs.new_token()
-        folder.write(folder.pcsd_token, token)
-    pcs.add_pcsd_token(token)
-    return token

@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable, Sequence
 
 from agent.cluster import join, local_daemons
+from agent.cluster.kit_state import check_not_forming
 from agent.cluster.network import links
 from agent.cluster.trust.token import JoinToken
 from agent.core.errors import ErrorCode, SlipwayError, TransientError
@@ -20,7 +21,8 @@ INITIAL_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS = 1.0, 30.0
 
 
 def check_not_member() -> None:
-    """Raise SlipwayError if this node is a member of a cluster."""
+    """Raise SlipwayError if this node is a member of a cluster, or is forming one."""
+    check_not_forming()
     if (name := join.joined_node_name()) and local_daemons.is_cluster_configured():
         raise SlipwayError(
             f"this node is a member of a cluster already, as {name}", code=ErrorCode.CONFLICT

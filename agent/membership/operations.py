@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from agent.cluster import leave, local_daemons, status
+from agent.cluster.forming.form import abandon_forming
 from agent.cluster.join import joined_node_name, read_pending_join
+from agent.cluster.kit_state import is_forming
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.trust.records import TrustRecords
+from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core.caller import Role
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Request, Secret, operation
@@ -18,6 +21,7 @@ from agent.guests.definitions import report
 from agent.guests.definitions.model import definition_copy_path
 from agent.guests.migration import cpu_model
 from agent.membership import joining
+from agent.node.config import FORMING_KIT
 
 
 class ClusterStatus(status.ClusterState):
@@ -77,7 +81,13 @@ def join_cluster(request: JoinClusterRequest) -> None:
 @operation("cluster.leave", role=Role.ROOT, changes=True)
 def leave_cluster(request: ChangeRequest) -> None:
     """Leave the cluster, or resume an interrupted departure."""
-    if local_daemons.is_cluster_configured():
+    if _is_waiting_for_membership():
+        if request.dry_run:
+            report_output("this node is not a member yet; it would stop trying to become one")
+            return
+        folder = ClusterStateDir()
+        joining.retry_until_done(lambda: _stop_waiting_for_membership(folder))
+    elif local_daemons.is_cluster_configured():
         own, shared = local_node_name(), Cib()
         leave.check_can_leave(own, status.read_cluster(own)[0], TrustRecords(shared.texts()))
         departure = guests.read_guest_state_before_leave()
@@ -95,3 +105,19 @@ def leave_cluster(request: ChangeRequest) -> None:
     guests.delete_cluster_guest_state()
     leave.become_standalone()
     report_output("this node is standalone now")
+
+
+def _is_waiting_for_membership() -> bool:
+    """Return whether the node has a kit or a join token that has not made it a member yet."""
+    if joined_node_name():
+        return False
+    if local_daemons.is_cluster_configured():
+        return is_forming()
+    return FORMING_KIT.exists() or read_pending_join() is not None
+
+
+def _stop_waiting_for_membership(folder: ClusterStateDir) -> None:
+    with folder.alone():
+        if _is_waiting_for_membership():
+            folder.write(folder.left, "", secret=False)
+            abandon_forming(folder)

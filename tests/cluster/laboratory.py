@@ -6,19 +6,23 @@ import json
 import shutil
 import subprocess
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from pathlib import Path
 from xml.etree import ElementTree
 
+from agent.cluster.kit import create_kit
 from agent.core.process import ProcessResult, run
+from agent.node.config import FORMING_KIT
 from image.tryout.wait import wait_until
 from tests.cluster.network import Switch, switch
 from tests.cluster.node import Node
 from tests.cluster.tree import CACHE, TOP, shared_tree
 
 DRIVER = Path(__file__).with_name("drive.py")
+CLUSTER_STEP = Path(__file__).with_name("cluster_step.py")
 CREATE_SECONDS = 300.0
 JOIN_SECONDS = 600.0
 
@@ -55,6 +59,33 @@ class Laboratory:
         argv = ["python3", "-I", "/root/drive.py", "lab", node.name, *node.addresses]
         node.run(argv, input=kit, timeout=CREATE_SECONDS)
         return node
+
+    def kit(self, numbers: Iterable[int], *, ha: bool = False) -> str:
+        """Return a kit for these nodes, which need not exist."""
+        nodes = {f"node{number}": self.switch.addresses(number) for number in numbers}
+        return create_kit("lab", nodes, datetime.now(UTC), ha=ha).encode()
+
+    def start_agent(
+        self, node: Node, kit: str = "", *, pause_at: str = ""
+    ) -> subprocess.Popen[bytes]:
+        """Start the agent's cluster step. A kit is stored first, as the installer does it.
+
+        pause_at: see cluster_step.py.
+        """
+        if kit:
+            path = node.root / FORMING_KIT.relative_to("/")
+            path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+            path.write_text(kit)
+            with (node.root / "etc/slipway/node.toml").open("a") as settings:
+                settings.write('[cluster]\nmode = "form"\n')
+        shutil.copy(CLUSTER_STEP, node.root / "root")
+        argv = ["python3", "-I", f"/root/{CLUSTER_STEP.name}", pause_at]
+        return node.start(argv, node.folder / "join.log")
+
+    def form(self, nodes: Sequence[Node], kit: str = "") -> None:
+        """Run the cluster step on these nodes at once, and wait until all are members."""
+        for process, node in [(self.start_agent(node, kit), node) for node in nodes]:
+            finish(process, node)
 
     def token(self, member: Node, *arguments: str) -> str:
         """A token, made on a member."""

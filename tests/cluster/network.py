@@ -53,6 +53,23 @@ class Switch:
             run(["ip", "-n", self.name, "link", "set", f"p{number}-{link}", state])
 
     @contextmanager
+    def split(self, numbers: Iterable[int]) -> Iterator[None]:
+        """Move these nodes to switches of their own, where they see only each other."""
+        ports = [(f"p{number}-{link}", link) for number in numbers for link in range(LINKS)]
+        ip = ["ip", "-n", self.name, "link"]
+        for link in range(LINKS):
+            run([*ip, "add", f"apart{link}", "up", "type", "bridge"])
+        for port, link in ports:
+            run([*ip, "set", port, "master", f"apart{link}"])
+        try:
+            yield
+        finally:
+            for port, link in ports:
+                run([*ip, "set", port, "master", f"br{link}"])
+            for link in range(LINKS):
+                run([*ip, "delete", f"apart{link}"])
+
+    @contextmanager
     def bad_cables(self, number: int, least: float, most: float, lost: float) -> Iterator[None]:
         """A node's cables pass frames after `least` to `most` milliseconds, and lose a part.
 

@@ -10,16 +10,14 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterator
 from dataclasses import dataclass
-from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
 
-from agent.cluster import kit
 from agent.core.process import run
 from image.tryout.wait import wait_until
 from tests.cluster.guests import Shell
-from tests.cluster.laboratory import Laboratory, finish, wait_online
+from tests.cluster.laboratory import Laboratory, wait_online
 from tests.cluster.members import (
     MOVED_SECONDS,
     Members,
@@ -143,15 +141,7 @@ def guest(lab: Laboratory, tmp_path_factory: pytest.TempPathFactory) -> Iterator
     nas = lab.folder / "nas"
     nas.mkdir()
     members = first, second, third = host(lab, 1, nas), host(lab, 2, nas), host(lab, 3, nas)
-    addresses = {node.name: node.addresses[0] for node in members}
-    tickets = kit.create_answer_cluster_sections(
-        "lab", list(addresses), addresses, datetime.now(UTC)
-    )
-    lab.create(1, f"{tickets[first.name].table()}ha = true\n")
-    joining = [(lab.start_join(n, tickets[n.name].token.encode()), n) for n in (second, third)]
-    for process, node in joining:
-        finish(process, node)
-    wait_online(first, set(addresses), MOVED_SECONDS)
+    lab.form(members, lab.kit([1, 2, 3], ha=True))
     start_hosts(members)
     initrd = pack_initrd(first.root, tmp_path_factory.mktemp("guest"), "efivarfs")
     for node in members:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from agent.cluster.enrolment_protocol import EnrolCommand, EnrolmentResponse
+from agent.cluster.enrolment_protocol import EnrolCommand, EnrolmentResponse, KitInquiry
+from agent.cluster.kit_state import KIT
 from agent.cluster.trust.authority import hash_public_key_pem
 from agent.cluster.trust.records import OPEN_SECONDS, PendingEnrolment, TrustRecords
 from agent.cluster.trust.token import is_secret_accepted
@@ -70,6 +71,13 @@ def decide_enrolment(
         )
     digest = hash_public_key_pem(request.key)
     return PendingEnrolment(request.node, digest, int(now) + OPEN_SECONDS, record.replace)
+
+
+def is_admitted_by_kit(records: TrustRecords, inquiry: KitInquiry, now: float) -> bool:
+    """Return whether the kit still expects this node, or this very server has its certificate."""
+    state = KIT.read(records.texts)
+    issued = {(each.node, each.key) for each in records.certificates()}
+    return (inquiry.node, inquiry.key) in issued or bool(state and state.admits(inquiry.node, now))
 
 
 def decide_add_node_request(

@@ -3,6 +3,7 @@
 * GET /v1/ca returns the CA certificate to any client, which compares it with its token.
 * POST /v1/enrol exchanges a token's secret for a certificate.
 * POST /v1/guests checks for guest names that the cluster already uses.
+* POST /v1/kit tells a node whether its kit still admits it; see agent.cluster.forming.inquiry.
 * POST /v1/ready, with the node's certificate, requests that the node be added.
 * POST /v1/renew, with the node's certificate, renews it.
 * PCS_ASKS are the local pcs's requests for the quorum device; see
@@ -25,6 +26,7 @@ from starlette.routing import Route
 
 from agent.cluster.enrolment.rate_limit import REFUSED_COST, RateLimit
 from agent.cluster.enrolment_protocol import (
+    KIT_PATH,
     MAXIMUM_BYTES,
     AddNodeCommand,
     CheckGuestNamesCommand,
@@ -33,6 +35,8 @@ from agent.cluster.enrolment_protocol import (
     EnrolmentResponse,
     EnrolRequest,
     GuestNameCheckRequest,
+    KitInquiry,
+    KitInquiryCommand,
     QdeviceCertificateCommand,
     ReadyToJoinRequest,
     RenewCommand,
@@ -101,6 +105,7 @@ class EnrolmentEndpoint:
             Route("/v1/ca", self._limited(self._authority), methods=["GET"]),
             Route("/v1/enrol", self._limited(self._enrol), methods=["POST"]),
             Route("/v1/guests", self._limited(self._guests), methods=["POST"]),
+            Route(KIT_PATH, self._limited(self._kit), methods=["POST"]),
             Route("/v1/ready", self._limited(self._ready), methods=["POST"]),
             Route("/v1/renew", self._limited(self._renew), methods=["POST"]),
             *(Route(path, self._limited(self._device), methods=[how]) for how, path in PCS_ASKS),
@@ -145,6 +150,10 @@ class EnrolmentEndpoint:
         return await self._ask_unauthenticated(
             CheckGuestNamesCommand(**asked.model_dump()), request
         )
+
+    async def _kit(self, request: Request) -> Response:
+        asked = await _read(request, KitInquiry)
+        return await self._ask_unauthenticated(KitInquiryCommand(**asked.model_dump()), request)
 
     async def _ask_unauthenticated(self, command: EnrolmentMessage, request: Request) -> Response:
         answer = await self._unauthenticated.run(self._ask(command))

@@ -9,6 +9,7 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated
@@ -25,11 +26,14 @@ from agent.cluster.enrolment_protocol import (
     EncryptCaKeyCommand,
     EnrolCommand,
     EnrolmentResponse,
+    KitInquiryCommand,
     QdeviceCertificateCommand,
     RenewCommand,
     SignCommand,
 )
+from agent.cluster.forming import grants
 from agent.cluster.membership_lock import FILE, lock_membership
+from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.pcs import Pcsd, PcsError
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.trust import authority, records, renewal
@@ -43,6 +47,7 @@ from agent.core.wait import poll_until
 Command = (
     EnrolCommand
     | CheckGuestNamesCommand
+    | KitInquiryCommand
     | AddNodeCommand
     | RenewCommand
     | QdeviceCertificateCommand
@@ -82,6 +87,8 @@ class PrivilegedHelper:
                 return self._enrol(command)
             case CheckGuestNamesCommand():
                 return self._guests(command)
+            case KitInquiryCommand():
+                return self._kit(command)
             case AddNodeCommand():
                 return self._ready(command)
             case RenewCommand():
@@ -114,6 +121,20 @@ class PrivilegedHelper:
         return (
             EnrolmentResponse(status=409, error="; ".join(found)) if found else EnrolmentResponse()
         )
+
+    def _kit(self, inquiry: KitInquiryCommand) -> EnrolmentResponse:
+        conf = corosync_conf.read_corosync_conf()
+        if conf is None or conf.cluster_uuid != inquiry.id:
+            return EnrolmentResponse(status=404, error="the kit belongs to another cluster")
+        known = TrustRecords(self.shared.texts())
+        if not admission.is_admitted_by_kit(known, inquiry, time.time()):
+            return EnrolmentResponse(status=409, error=f"{inquiry.node} needs a join token")
+        if not renewal.has_current_ca_key(self.folder, known):
+            return EnrolmentResponse(status=421, error="another member signs")
+        # Only requests that came through Corosync are granted, so the inquiry needs no trust.
+        with suppress(TransientError):
+            grants.grant_waiting_nodes(self.folder, self.shared)
+        return EnrolmentResponse()
 
     def _ready(self, request: AddNodeCommand) -> EnrolmentResponse:
         certificate = self._own(request.certificate)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from pathlib import Path
 from xml.etree import ElementTree
 
 from agent.cluster.pacemaker import guard
@@ -19,6 +20,7 @@ from agent.core.errors import SlipwayError
 from agent.core.process import run
 
 PREFIX = "slipway-"
+SAVED = Path("/var/lib/pacemaker/cib/cib.xml")
 CRM_CONFIG = f"{guard.QUORATE_CIB}/configuration/crm_config"
 # `cibadmin --modify` cannot remove elements. A transaction therefore deletes a record by giving its
 # property this name, which no release reads. The property is purged afterwards.
@@ -62,16 +64,35 @@ def read_properties() -> dict[str, str]:
     return parse_nvpairs(read_section("crm_config"), "cluster_property_set")
 
 
+def read_saved_properties(path: Path = SAVED) -> dict[str, str]:
+    """Read the cluster properties that Pacemaker has saved on this node's disk, if any."""
+    try:
+        found = ElementTree.parse(path).find("configuration/crm_config")
+    except (FileNotFoundError, PermissionError, ElementTree.ParseError):
+        return {}
+    return {} if found is None else parse_nvpairs(found, "cluster_property_set")
+
+
+def read_saved_records() -> dict[str, str]:
+    """Read the records that Pacemaker has saved on this node's disk. Raises SlipwayError."""
+    return extract_records(read_saved_properties())
+
+
 def limit_scheduler_inputs() -> None:
     """Set the limits that the administrator has not set. Raises SlipwayError."""
-    missing = sorted(SCHEDULER_INPUT_LIMITS.keys() - read_properties().keys())
+    set_missing_properties(SCHEDULER_INPUT_LIMITS)
+
+
+def set_missing_properties(values: Mapping[str, str]) -> None:
+    """Set those of these cluster properties that are not set. Raises SlipwayError."""
+    missing = sorted(values.keys() - read_properties().keys())
     if not missing:
         return
     update = ElementTree.Element("crm_config")
     options = ElementTree.SubElement(update, "cluster_property_set", id="cib-bootstrap-options")
     for name in missing:
         pair = {"id": f"cib-bootstrap-options-{name}", "name": name}
-        ElementTree.SubElement(options, "nvpair", pair, value=SCHEDULER_INPUT_LIMITS[name])
+        ElementTree.SubElement(options, "nvpair", pair, value=values[name])
     guard.write_cib_with_quorum_check(lambda: guard.modify_cib(CRM_CONFIG, update))
 
 

@@ -55,6 +55,7 @@ class CorosyncConf(PcsModel):
     """The parts of corosync.conf that Slipway uses."""
 
     cluster_name: str
+    cluster_uuid: str | None = None
     nodes: tuple[CorosyncNode, ...]
     quorum_options: dict[str, str] = {}
     quorum_device: QuorumDevice | None = None
@@ -104,7 +105,7 @@ def read_corosync_conf(path: Path = PATH, kept: Path = KEPT) -> CorosyncConf | N
         content = path.read_bytes()
     except FileNotFoundError:
         return None
-    cached = kept / f"{hashlib.sha256(content).hexdigest()}.json"
+    cached = _locate_cache(content, kept)
     with suppress(FileNotFoundError):
         return _parse(cached.read_text(), path)
     text = _ask_pcs(content)
@@ -113,6 +114,16 @@ def read_corosync_conf(path: Path = PATH, kept: Path = KEPT) -> CorosyncConf | N
     with suppress(OSError):
         _write_cache(cached, text)
     return made
+
+
+def write_corosync_conf(text: str, parsed: CorosyncConf) -> None:
+    """Write a new corosync.conf, and cache its parsed form. Raises OSError."""
+    _write_cache(_locate_cache(text.encode(), KEPT), parsed.model_dump_json())
+    write_atomically(PATH, text)
+
+
+def _locate_cache(content: bytes, kept: Path) -> Path:
+    return kept / f"{hashlib.sha256(content).hexdigest()}.json"
 
 
 def _ask_pcs(content: bytes) -> str:

@@ -42,6 +42,7 @@ TOKEN_CHARACTERS = 64
 # The token time grows by this with every node beyond two (milliseconds); corosync's default of
 # 650 makes 32 nodes wait 50 s to detect a failed node. See corosync.conf(5), token_coefficient.
 TOKEN_COEFFICIENT = 125
+QUORUM_OPTIONS = {"auto_tie_breaker": "1", "wait_for_all": "1"}
 
 
 class PcsError(SlipwayError):
@@ -101,7 +102,7 @@ class Pcsd:
             cluster_name=cluster,
             nodes=[{"name": name, "addrs": list(addresses)}],
             totem_options={"token_coefficient": str(TOKEN_COEFFICIENT)},
-            quorum_options={"auto_tie_breaker": "1", "wait_for_all": "1"},
+            quorum_options=QUORUM_OPTIONS,
             enable=True,
         )
 
@@ -139,8 +140,12 @@ class Pcsd:
 
     def remove_node(self, name: str) -> None:
         """Remove a node, even if it is unreachable. Raises PcsFailed."""
+        self.remove_nodes([name])
+
+    def remove_nodes(self, names: Sequence[str]) -> None:
+        """Remove several nodes at once, even if they are unreachable. Raises PcsFailed."""
         flags = ["SKIP_OFFLINE_NODES", "FORCE"]
-        self._task("cluster.remove_nodes", node_list=[name], force_flags=flags)
+        self._task("cluster.remove_nodes", node_list=list(names), force_flags=flags)
 
     def know_host(self, name: str, address: str, token: str, port: int = ports.PCSD) -> None:
         """Distribute the address and token of a node's pcsd to all members. Raises PcsFailed."""
@@ -149,7 +154,11 @@ class Pcsd:
 
     def forget_host(self, name: str) -> None:
         """Delete a node's address and token on all members. Raises PcsFailed."""
-        self._known_hosts({}, [name])
+        self.forget_hosts([name])
+
+    def forget_hosts(self, names: Sequence[str]) -> None:
+        """Delete several nodes' addresses and tokens on all members. Raises PcsFailed."""
+        self._known_hosts({}, names)
 
     def _known_hosts(self, add: Mapping[str, object], remove: Sequence[str]) -> None:
         change = {"known_hosts_add": add, "known_hosts_remove": remove}

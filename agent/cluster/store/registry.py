@@ -70,7 +70,7 @@ ISSUED_CERTIFICATES = _declare_family("issued-", TEXT)
 REVOKED_CERTIFICATES = _declare_family("revoked-", TEXT, Watcher.CERTIFICATES)
 # The signed revocation list, after the first removal of a member.
 REVOCATION_LIST = _declare("revocations", PEM, Watcher.CERTIFICATES)
-# The CA's certificate, after the first CA was replaced.
+# The CA's certificate, if the cluster was formed from a kit or its first CA was replaced.
 AUTHORITY = _declare("authority", PEM, Watcher.CERTIFICATES)
 # signer-NODE: the node has the CA's key.
 SIGNERS = _declare_family("signer-", FLAG, Watcher.CERTIFICATES)
@@ -84,6 +84,11 @@ SERVER_CERTIFICATE_RESPONSES = _declare_family("served-", PEM, Watcher.CERTIFICA
 REQUESTED_ADDRESSES = _declare_family("links-", WORDS, Watcher.CERTIFICATES)
 # tokens-NODE: the node must distribute its pcsd token.
 PCSD_TOKEN_REQUESTS = _declare_family("tokens-", FLAG, Watcher.CERTIFICATES)
+
+# The state of the cluster's kit, and grant-NODE: a node's certificates and encrypted secrets. Both
+# exist until the kit is closed.
+KIT = _declare("kit", TEXT)
+KIT_GRANTS = _declare_family("grant-", TEXT)
 
 # The number of key rotations. Each removal of a member causes one.
 KEY_ROTATION = _declare("rotation", NUMBER, Watcher.CERTIFICATES, Watcher.GUESTS)

@@ -200,10 +200,19 @@ def record_issued(
 
     For a server-only certificate, `node` is the node certificate with which it is revoked.
     """
+    change = Transaction()
+    add_issued(change, certificate, node)
+    change.commit(shared)
+
+
+def add_issued(
+    change: Transaction, certificate: x509.Certificate, node: x509.Certificate | None = None
+) -> None:
+    """Add a certificate's record to a transaction; see `record_issued`."""
     own = node or certificate
     ends, key = int(certificate.not_valid_after_utc.timestamp()), own.public_key()
     digest = key_digest(key) if isinstance(key, ec.EllipticCurvePublicKey) else ""
-    _ISSUED[f"{certificate.serial_number:x}"].write(shared, (node_name(own), ends, digest))
+    change.write(_ISSUED[f"{certificate.serial_number:x}"], (node_name(own), ends, digest))
 
 
 def revoke_certificates(shared: RecordStore, certificates: Iterable[IssuedCertificate]) -> None:

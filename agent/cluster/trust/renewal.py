@@ -124,5 +124,5 @@ def replace_authority(cluster: str, own: str, folder: ClusterStateDir, shared: R
 
 
 def _is_current_ca(issuer: x509.Certificate, known: TrustRecords) -> bool:
-    """Return whether this is the current CA. The cluster's first CA has no record."""
+    """Return whether this is the current CA. A created cluster's first CA has no record."""
     return registry.AUTHORITY.read(known.texts) in (None, authority.to_pem(issuer))

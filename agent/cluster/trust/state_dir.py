@@ -66,6 +66,11 @@ class ClusterStateDir:
         return self.root / "join.json"
 
     @property
+    def forming(self) -> Path:
+        """The kit's ID, from the first start of Corosync until the node is a member."""
+        return self.root / "forming"
+
+    @property
     def pcsd_token(self) -> Path:
         """The token with which other members authenticate to this node's pcsd."""
         return self.root / "pcsd-token"

@@ -7,10 +7,13 @@ from pathlib import Path
 
 from agent.cluster import local_daemons, peer_config, status, units
 from agent.cluster.create import ClusterSpec, create_cluster
+from agent.cluster.forming.form import form_cluster
 from agent.cluster.join import JoinRequest, join, joined_node_name, read_pending_join
-from agent.cluster.kit import parse_ca_and_token_records
+from agent.cluster.kit import ClusterKit, parse_ca_and_token_records
+from agent.cluster.kit_quorum import stop_waiting_for_absent_nodes
 from agent.cluster.network.links import read_local_addresses, resolve_link_addresses
 from agent.cluster.pacemaker import fencing, sbd
+from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.trust import server_certificate
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.cluster.trust.token import JoinToken, TokenRecord
@@ -18,7 +21,7 @@ from agent.core.errors import OperatorRequiredError, TransientError
 from agent.core.wait import wait_until
 from agent.first_boot.step import Step
 from agent.guests.definitions import name_conflicts
-from agent.node.config import CLUSTER_KIT, JOIN_TOKEN, NodeConfig
+from agent.node.config import CLUSTER_KIT, FORMING_KIT, JOIN_TOKEN, NodeConfig
 from agent.node.systemd import Systemd
 
 log = logging.getLogger(__name__)
@@ -38,13 +41,15 @@ class ClusterStep(Step):
         folder: ClusterStateDir = ClusterStateDir(),
         kit: Path = CLUSTER_KIT,
         token: Path = JOIN_TOKEN,
+        forming_kit: Path = FORMING_KIT,
     ) -> None:
-        """`folder` holds the membership state. The installer wrote `kit` and `token`."""
+        """`folder` holds the membership state. The installer wrote the other files."""
         self.config = config
         self.systemd = systemd
         self.folder = folder
         self.kit = kit
         self.token = token
+        self.forming_kit = forming_kit
 
     def desired(self) -> object:
         return self.config.cluster.model_dump(mode="json") | {"node": self.config.name}
@@ -86,9 +91,7 @@ class ClusterStep(Step):
         self._check_not_removed()
         name = self.config.name
         try:
-            wait_until(
-                lambda: local_daemons.is_online(name), local_daemons.ONLINE_SECONDS, "the cluster"
-            )
+            wait_until(self._come_online, local_daemons.ONLINE_SECONDS, "the cluster", pause=1)
         except TransientError:
             state, _ = status.read_cluster(name)
             raise status.ha_not_ready_error(
@@ -101,6 +104,10 @@ class ClusterStep(Step):
             raise status.ha_not_ready_error("HA is disabled", state)
         return "; ".join(state.advice)
 
+    def _come_online(self) -> bool:
+        stop_waiting_for_absent_nodes(Cib())
+        return local_daemons.is_online(self.config.name)
+
     def _become_member(self) -> None:
         cluster = self.config.cluster
         waiting = read_pending_join(self.folder)
@@ -112,6 +119,10 @@ class ClusterStep(Step):
                 log_progress,
                 name_conflicts.read_local_identities(),
             )
+            return
+        if cluster.mode == "form":
+            kit = self._read_forming_kit()
+            form_cluster(kit, self.config.name, self.systemd, self.folder, log_progress)
             return
         interfaces = cluster.links or (self.config.management_interface,)
         links = resolve_link_addresses(interfaces, read_local_addresses(), cluster.ipv4_links)
@@ -130,6 +141,15 @@ class ClusterStep(Step):
             raise OperatorRequiredError(
                 "the join token is missing",
                 hint="create one on a member, then run: slipway join TOKEN",
+            ) from error
+
+    def _read_forming_kit(self) -> ClusterKit:
+        try:
+            return ClusterKit.decode(self.forming_kit.read_text())
+        except FileNotFoundError as error:
+            raise OperatorRequiredError(
+                "the cluster kit is missing",
+                hint="create a token on a member, then run: slipway join TOKEN",
             ) from error
 
     def _kit(self) -> tuple[str | None, tuple[TokenRecord, ...]]:

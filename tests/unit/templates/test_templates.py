@@ -110,6 +110,7 @@ READ = {
         trees.containers, NETWORKD, "etc/systemd/network/*"
     ),
     "agent/etc/chrony/sources.d/*": Read(trees.time_sources, CHRONY_SOURCES),
+    "agent/etc/default/sbd": Read(trees.kit_members, SETTINGS),
     "agent/etc/lxc/lxc.conf": Read(trees.storages, LXC_DEFAULTS),
     "agent/etc/slipway/*.nft": Read(trees.members, NFT),
     "agent/etc/slipway/csync2.cfg": Read(trees.members, CSYNC2, "etc/slipway/csync2/*/*"),
@@ -184,6 +185,7 @@ READ = {
 UNREAD = {
     "administrator/DEBIAN/con*": "dpkg-deb makes the package of it in another test",
     "agent/container/etc/[hmr]*": "names and addresses: what is none is skipped in silence",
+    "agent/etc/corosync/*": "tests/cluster/test_forming.py compares it with what pcs writes",
     "agent/etc/dma/*": "dma reads them in another test",
     "agent/etc/modules-load.d/*": "one name",
     "agent/run/slipway/banner": "people read it",

@@ -15,6 +15,7 @@ from typing import Any
 from agent import __version__
 from agent.cluster import kit, kit_tables
 from agent.cluster.clock import peers
+from agent.cluster.forming import member_files
 from agent.cluster.network import csync2, firewall, tunnel
 from agent.cluster.trust import authority, identity
 from agent.cluster.trust.authority import CertificateAuthority, RevokedCertificate
@@ -182,6 +183,12 @@ def kits(folder: Path) -> Iterator[Path]:
     form = kit_tables.create_kit_tables("lab", {"node1": ["2001:db8::1", "192.0.2.1"]}, NOW)
     texts = {name: table.table() for name, table in tables.items()}
     yield put(folder, texts | {"agent/kit/form.toml": form["node1"]})
+
+
+def kit_members(folder: Path) -> Iterator[Path]:
+    """The fencing settings of a kit's node."""
+    made = kit.create_kit("lab", {"node1": ["192.0.2.1"]}, NOW, ha=True)
+    yield put(folder, {"etc/default/sbd": member_files.render_sbd_settings(made, "node1")})
 
 
 def containers(folder: Path) -> Iterator[Path]:

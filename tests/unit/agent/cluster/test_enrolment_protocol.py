@@ -69,4 +69,4 @@ def test_each_command_has_a_word_of_its_own() -> None:
         x for x in vars(enrolment_protocol).values() if "command" in getattr(x, "model_fields", ())
     ]
     words = {kind.model_fields["command"].default for kind in kinds}
-    assert words == {"enrol", "guests", "ready", "renew", "device", "sign", "revoke", "seal"}
+    assert words == {"enrol", "guests", "kit", "ready", "renew", "device", "sign", "revoke", "seal"}
