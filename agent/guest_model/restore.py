@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from xml.etree.ElementTree import Element
 
+from agent.guest_model.disks import with_moved_disk
 from agent.guest_model.document import get_attribute, parse, remove_children, serialize
 from agent.guest_model.domain import CHARACTER_DEVICES, parse_source
 from agent.guest_model.parts import DeviceKind, DeviceSource
@@ -38,17 +39,11 @@ def with_running_drives(stored: Vm, running: Vm) -> Vm:
 def replace_drive_sources(vm: Vm, sources: Mapping[str, DeviceSource]) -> Vm:
     """Give drives new sources, by their targets. LUNs and shared disks become ordinary disks."""
     for target, source in sources.items():
-        vm = vm.with_source(target, source)
+        vm = with_moved_disk(vm, target, source)
     root = parse(vm.xml, "domain")
     for disk in root.findall("devices/disk"):
         if _target(disk) in sources:
             remove_children(disk, ".", "shareable")
-            if sources[_target(disk)].format == "raw":
-                remove_children(disk, "driver", "metadata_cache")
-            if disk.get("device") == "lun":
-                disk.set("device", "disk")
-                disk.attrib.pop("sgio", None)
-                disk.attrib.pop("rawio", None)
     return Vm(serialize(root))
 
 

@@ -11,6 +11,7 @@ from agent.guest_model import firmware, restore
 from agent.guest_model.parts import DeviceKind, DeviceOrSetting, DeviceSource
 from agent.guest_model.policy import GuestOperation, group_devices_by_action
 from agent.guest_model.vm import DRIVES, Vm
+from agent.guest_model.volume_record import without_volume_record
 
 RAW = "raw"
 # The types of <disk> that virtnbdbackup can read.
@@ -77,7 +78,8 @@ def make_restored_definition(
     new = restore.with_boot_files(
         restore.replace_drive_sources(vm.without(omitted), sources), boot_files
     )
-    new = restore.restrict_host_access(new).with_new_generation_id()
+    # A backup has neither snapshots nor detached disks.
+    new = without_volume_record(restore.restrict_host_access(new)).with_new_generation_id()
     if vm.name != name:
         new = new.as_clone(name, uuid)
     return new.with_variables_at(_choose_variables(new)), tuple(dict.fromkeys(omitted))

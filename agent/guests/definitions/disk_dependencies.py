@@ -6,11 +6,17 @@ system and volume that store them, and on every underlying disk.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator
+from contextlib import suppress
+from functools import cached_property
 from pathlib import Path
 
 from agent.core.errors import SlipwayError
 from agent.guest_model.images import read_backing_chain
+from agent.guest_model.parts import DeviceSource
+from agent.guest_model.vm import DRIVES, Vm
+from agent.guest_model.volume_record import list_recorded_sources, read_volume_record
 from agent.guests.containers import query as containers_query
 from agent.guests.containers.model import container_dir
 from agent.guests.containers.volumes import make_volume_backend
@@ -18,8 +24,6 @@ from agent.guests.definitions import query as definitions
 from agent.guests.definitions.model import definition_copy_path, format_guest_key, parse_guest_key
 from agent.node import hypervisor
 from agent.node.disk.block_stack import BlockStack, canonical_name
-from agent.storages import registry
-from agent.storages.disks import list_vm_disks
 
 
 def check_unused_by_guests(place: str | Path, *, but: str = "") -> None:
@@ -38,29 +42,67 @@ def check_unused_by_guests(place: str | Path, *, but: str = "") -> None:
 
 def list_dependent_guests(place: str | Path, *, but: str = "") -> tuple[str, ...]:
     """Return the display names of all guests, running or not, with a disk stored on the path."""
-    stack, wanted = BlockStack(), canonical_name(place)
-    found = {
-        format_guest_key(key)
-        for key, disk in _disks()
-        if key != but and any(wanted in stack.below(each) for each in _with_bases(disk))
-    }
-    return tuple(sorted(found))
+    return DiskUsers().list_users(DeviceSource(str(place)), but=but)
+
+
+class DiskUsers:
+    """What each guest depends on. It is read once, so one instance is a snapshot in time."""
+
+    def list_users(self, source: DeviceSource, *, but: str = "") -> tuple[str, ...]:
+        """Return the display names of the guests that depend on a path or a disk on a server."""
+        if source.protocol:
+            users = self._on_servers.get((source.protocol, source.name), set())
+        else:
+            users = self._on_node.get(canonical_name(source.path), set())
+        return tuple(sorted(map(format_guest_key, users - {but})))
+
+    @cached_property
+    def _on_node(self) -> dict[str, set[str]]:
+        stack, users = BlockStack(), defaultdict(set)
+        for key, disk in _disks():
+            for place in (below for each in _with_bases(disk) for below in stack.below(each)):
+                users[place].add(key)
+        return users
+
+    @cached_property
+    def _on_servers(self) -> dict[tuple[str, str], set[str]]:
+        users = defaultdict(set)
+        for key, vm in _read_vms():
+            for source in _list_sources(vm):
+                users[source.protocol, source.name].add(key)
+        return users
+
+
+def _list_sources(vm: Vm) -> list[DeviceSource]:
+    sources = [part.source for part in vm.parts_of(*DRIVES) if part.source]
+    # One VM's damaged record must not block the changes of all others.
+    with suppress(SlipwayError):
+        sources += list_recorded_sources(vm)
+        sources += [link.base for link in read_volume_record(vm).links if link.disk in sources]
+    return sources
+
+
+def _read_vms() -> Iterator[tuple[str, Vm]]:
+    """Yield the key and the definitions of every VM known to this node."""
+    known = hypervisor.list_domain_definitions()
+    for one in known:
+        yield f"vm-{one.name}", Vm(one.xml)
+        # A running VM may get other disks at its next start.
+        if one.active and (stored := hypervisor.read_definition(one.name, stored=True)):
+            yield f"vm-{one.name}", Vm(stored)
+    # Pacemaker starts VMs from copies, so libvirt knows them only while they run.
+    stopped = {f"vm-{one.name}" for one in known if not one.active}
+    for key in definitions.read_copy_digests():
+        if parse_guest_key(key)[0] == "vm" and key not in stopped:
+            yield key, Vm(definition_copy_path(key).read_text())
 
 
 def _disks() -> Iterator[tuple[str, str]]:
     """Yield the guest key and path of every guest disk known to this node."""
-    storages = registry.load()
-    machines = {f"vm-{one.name}": one.xml for one in hypervisor.list_domain_definitions()}
-    # Pacemaker starts VMs from copies, so libvirt knows them only while they run.
-    copies = {
-        key: definition_copy_path(key).read_text()
-        for key in definitions.read_copy_digests()
-        if parse_guest_key(key)[0] == "vm"
-    }
-    for key, xml in (copies | machines).items():
-        for disk in list_vm_disks(xml, storages):
-            if path := resolve_disk_path(disk.place):
-                yield key, path
+    places = {(key, str(source)) for key, vm in _read_vms() for source in _list_sources(vm)}
+    for key, place in places:
+        if path := resolve_disk_path(place):
+            yield key, path
     for name in containers_query.list_containers():
         record = containers_query.read_metadata(container_dir(name))
         yield f"container-{name}", make_volume_backend(record.storage).disk(name)

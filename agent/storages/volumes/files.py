@@ -58,6 +58,11 @@ class FileVolume(ImageVolume):
         delete = destructive_command("rm", self.path, proofs=[self._prove(seen)])
         return delete, *self._plan_refresh()
 
+    def plan_delete_if_exists(self) -> Commands:
+        # No guest uses a file with this name.
+        left = destructive_command("rm", "--force", self._partial, proofs=())
+        return (*((left,) if self._partial.exists() else ()), *super().plan_delete_if_exists())
+
     def _plan_create(self, size: int, *options: str, fill: Commands = ()) -> Commands:
         partial, taken = self._partial, f"{self.path} already exists"
         # This replaces what a power failure has left. qemu-img keeps the mode of an existing file.

@@ -70,9 +70,9 @@ class VolumeInfo:
 class Volume(ABC):
     """A guest's disk on a storage. It need not exist yet.
 
-    Only `inspect` reads the storage. The other methods are pure, and raise UnsupportedError if the
-    volume cannot do it. A plan that creates the volume fails if it exists, and its undo deletes
-    only what it has created. Unless a method says otherwise, no guest may have the volume open.
+    Methods are pure unless they inspect the volume, and raise UnsupportedError if the volume
+    cannot do it. A plan that creates the volume fails if it exists, and its undo deletes only what
+    it has created. Unless a method says otherwise, no guest may have the volume open.
 
     Attributes:
         storage: The name of the storage; empty if the volume is in none.
@@ -127,6 +127,11 @@ class Volume(ABC):
     @abstractmethod
     def plan_delete(self, seen: VolumeInfo) -> Commands:
         """Delete the volume and its snapshots, if it is still the one that was inspected."""
+
+    def plan_delete_if_exists(self) -> Commands:
+        """Inspect the volume, and plan to delete it or what an interrupted creation has left."""
+        seen = self.inspect()
+        return self.plan_delete(seen) if seen else ()
 
     @abstractmethod
     def plan_grow(self, seen: VolumeInfo, size: int) -> Commands:

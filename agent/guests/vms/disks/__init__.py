@@ -1,0 +1,1 @@
+"""A VM's disks: adding, resizing, moving, detaching and deleting them."""

@@ -1,0 +1,73 @@
+"""Decides which volumes belong to a VM, and which other guests depend on them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from agent.core.command_plan import Command
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.progress import warn
+from agent.guest_model.disks import Disk, list_disks
+from agent.guest_model.metadata import read_metadata
+from agent.guest_model.parts import DeviceSource
+from agent.guest_model.volume_record import list_recorded_sources
+from agent.guests.definitions.disk_dependencies import DiskUsers
+from agent.guests.vms.definition import VmState
+from agent.storages.volumes.devices import ExternalVolume
+from agent.storages.volumes.model import Volume
+from agent.storages.volumes.query import read_storages
+from agent.storages.volumes.zfs import ZfsVolume
+
+
+def list_attached_disks(vm: VmState) -> tuple[Disk, ...]:
+    """Return the disks of the running VM, and those that it gets only at its next start."""
+    now = list_disks(vm.running) if vm.running else ()
+    targets = {(disk.target, disk.source) for disk in now}
+    return (*now, *(x for x in list_disks(vm.stored) if (x.target, x.source) not in targets))
+
+
+def list_owned_sources(vm: VmState) -> tuple[DeviceSource, ...]:
+    """Return the VM's disks, attached or not, and its snapshots' files.
+
+    A read-only or shareable disk is only used by the VM.
+    """
+    disks = (x.source for x in list_attached_disks(vm) if not x.read_only and not x.shareable)
+    return (*disks, *list_recorded_sources(vm.stored))
+
+
+def check_exclusive(vm: VmState, volumes: Iterable[Volume], users: DiskUsers | None = None) -> None:
+    """Raise SlipwayError if another guest has one of the volumes as a disk, or as a disk's base."""
+    users = users or DiskUsers()
+    for volume in volumes:
+        seen = volume.inspect() if isinstance(volume, ZfsVolume) else None
+        if others := users.list_users(volume.source, but=vm.key) or (seen.clones if seen else ()):
+            raise SlipwayError(
+                f"other guests depend on {volume}: {', '.join(others)}",
+                hint="Delete linked clones first, or copy their disks with: slipway vm disk move",
+                code=ErrorCode.CONFLICT,
+            )
+
+
+def plan_delete_volumes(vm: VmState) -> tuple[Command, ...]:
+    """Plan to delete the volumes of a VM that is being deleted, and warn about those that stay.
+
+    Run the commands when the definition is gone. Raises SlipwayError if the VM has linked clones,
+    or if one of its storages is not available.
+    """
+    users, commands = DiskUsers(), list[Command]()
+    volumes = dict.fromkeys(map(read_storages().find_volume, list_owned_sources(vm)))
+    if read_metadata(vm.stored).template:
+        check_exclusive(vm, volumes, users)
+    for volume in volumes:
+        if not is_managed(volume):
+            warn(f"{volume} is kept, because it is not a volume that Slipway can create")
+        elif others := users.list_users(volume.source, but=vm.key):
+            warn(f"{volume} is kept, because other guests depend on it: {', '.join(others)}")
+        else:
+            commands += volume.plan_delete_if_exists()
+    return tuple(commands)
+
+
+def is_managed(volume: Volume) -> bool:
+    """Return whether Slipway deletes the volume with its VM. It keeps LUNs and stray files."""
+    return bool(volume.storage) and not isinstance(volume, ExternalVolume)
