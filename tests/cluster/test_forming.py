@@ -9,6 +9,7 @@ import pytest
 
 from agent.cluster.kit import ClusterKit
 from agent.cluster.pacemaker.fencing import choose_timeouts
+from agent.cluster.trust.token import issue_token
 from image.tryout.wait import wait_until
 from tests.cluster import kits
 from tests.cluster.laboratory import configuration, node_ids, record, wait_online
@@ -115,3 +116,16 @@ def test_a_removed_node_that_is_reinstalled_needs_a_token(lab, pair, kit):
     node.run(["slipway", "cluster", "leave"])
     lab.form([node])
     assert not (node.root / "etc/corosync/corosync.conf").exists()
+
+
+def test_a_node_can_abandon_a_join_whose_first_node_is_dead(lab):
+    node = lab.machine(5)
+    token = issue_token([f"{lab.switch.address(9, 0)}:2226"], "a" * 64, int(time.time()) + 3600)
+    request = node.root / kits.STATE / "join.json"
+    process = lab.start_join(node, token.encode())
+    wait_until(lambda: request.exists() or None, 120, "the join to begin", where=node.name)
+    lab.stop_join(node, process)
+    node.run(["slipway", "cluster", "leave"])
+    assert not request.exists()
+    node.run(["slipway", "cluster", "create", "other"], timeout=600)
+    assert node_ids(node) == [1]
