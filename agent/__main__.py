@@ -40,6 +40,7 @@ COMMANDS = {
     "storage": "agent.commands.storage",
     "backup": "agent.commands.backup",
     "sign-in": "agent.commands.sign_in",
+    "adopt": "agent.commands.adopt",
     "kit": "agent.commands.kit",
     "token": "agent.commands.token",
     "join": "agent.commands.join",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import secrets
 from dataclasses import replace
 
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.guests.definitions.disk_dependencies import check_unused_by_guests
 from agent.node import config
 from agent.node.boot.esp import find_esp
@@ -23,6 +24,12 @@ def prepare_replacement_plan(
     old: str, new: str, *, wipe: bool, esp_uuid: str = ""
 ) -> tuple[Action, ...]:
     """Read the node's disks and plan the replacement. Raises SlipwayError; changes nothing."""
+    if config.is_adopted():
+        raise SlipwayError(
+            "this node was adopted, so Slipway knows neither its partitions nor its boot loader",
+            hint="Use mdadm, zpool or btrfs, then: dpkg-reconfigure grub-pc (or grub-efi-amd64)",
+            code=ErrorCode.CONFLICT,
+        )
     sets = list_arrays()
     new_disk = _with_users(disk_query.read_disk(disk_query.disk_path(new)), sets)
     place = find_member(disk_query.disk_path(old), new_disk.path, sets)

@@ -99,6 +99,8 @@ class NodeConfig(Model):
     """The configuration of this node.
 
     Attributes:
+        adopted: The node is a Debian that `slipway adopt` has prepared. Slipway manages neither its
+            uplink nor its boot loader.
         data_pools: Additional guest storage pools by name.
         first_boot: When the first-boot script runs; None if there is no script.
         shutdown_seconds: How long guests may take to shut down with the node. systemd forces the
@@ -106,6 +108,7 @@ class NodeConfig(Model):
     """
 
     fqdn: str
+    adopted: bool = False
     management_interface: str = "vmbr0"
     storage: GuestStorage
     data_pools: dict[str, GuestStorage] = {}
@@ -129,6 +132,11 @@ def load(path: Path = PATH) -> NodeConfig:
         raise SlipwayError(
             "the node's configuration cannot be read", where=str(path), hint=error.strerror
         ) from error
+
+
+def is_adopted() -> bool:
+    """Return whether this host is an adopted node. Raises SlipwayError if node.toml is invalid."""
+    return PATH.exists() and load(PATH).adopted
 
 
 def parse(text: str, path: Path = PATH) -> NodeConfig:

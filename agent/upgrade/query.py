@@ -115,11 +115,12 @@ def run_node_checks(own: str) -> Iterator[FailedCheck]:
 def _check_snapshot(own: str) -> Iterator[FailedCheck]:
     """Check that the root can be snapshotted, because a rollback needs the snapshot."""
     root = detect_root_volume()
-    what = (
-        explain_no_snapshot_space(root)
-        if root
-        else "its root file system does not support snapshots"
-    )
+    if root:
+        what = explain_no_snapshot_space(root)
+    elif config.is_adopted():
+        what = "it was adopted, and its boot loader is Debian's"
+    else:
+        what = "its root file system does not support snapshots"
     if what:
         todo = "a failed upgrade needs manual repair; use --accept space only with console access"
         yield FailedCheck(

@@ -26,6 +26,7 @@ from agent.core.model import LenientModel
 from agent.core.process import run
 from agent.core.progress import Meter, metering
 from agent.core.template import render
+from agent.node import config
 from agent.upgrade.installed import is_older, read_versions, run_after_dpkg_lock_wait
 
 INDEX, REPOSITORY = "releases.json", "repository"
@@ -224,16 +225,23 @@ def simulate(name: str, source: str, *, zfs: bool) -> UpgradeDryRunResult:
         offered = _read_offered(options)
         said = run([*APT, *options, *DIST_UPGRADE_ARGUMENTS, "--simulate", *_wanted(zfs)]).stdout
         debian = [x for path in lists.glob("*InRelease") for x in SUITE.findall(path.read_text())]
-    # Automatically installed packages are not listed: any package that needs them is removed too.
-    gone = parse_removed_packages(said)
-    automatic = run(["apt-mark", "showauto", *gone]).stdout.split() if gone else []
     return UpgradeDryRunResult(
         offered=offered,
         present=read_node_version_and_key().version,
         debian="".join(debian),
         changed=INSTALLED.findall(said),
-        removed=[name for name in gone if name not in automatic],
+        removed=_list_lost_packages(said),
     )
+
+
+def _list_lost_packages(simulated: str) -> list[str]:
+    if config.is_adopted():
+        # The host may need any of its packages to boot, or for its uplink.
+        return REMOVED.findall(simulated)
+    # Automatically installed packages are not listed: any package that needs them is removed too.
+    gone = parse_removed_packages(simulated)
+    automatic = run(["apt-mark", "showauto", *gone]).stdout.split() if gone else []
+    return [name for name in gone if name not in automatic]
 
 
 def would_remove(name: str, source: str, *, zfs: bool) -> list[str]:
@@ -334,8 +342,8 @@ def parse_removed_packages(simulated: str) -> list[str]:
 
 
 def has_zfs() -> bool:
-    """Whether the node has OpenZFS."""
-    return bool(read_versions("zfsutils-linux"))
+    """Whether the node takes OpenZFS from releases. An adopted node keeps Debian's."""
+    return bool(read_versions(ZFS if config.is_adopted() else "zfsutils-linux"))
 
 
 def _wanted(zfs: bool) -> tuple[str, ...]:

@@ -43,7 +43,9 @@ GUEST_UNITS = ("libvirtd.service", "lxc.service", "slipway-resume.service")
 
 
 def detect_root_volume() -> RootVolume | None:
-    """Return the root volume; None if it does not support snapshots. Raises SlipwayError."""
+    """Return the root volume; None if a snapshot cannot be taken or booted. Raises SlipwayError."""
+    if config.is_adopted():
+        return None
     asked = run(["findmnt", "--json", "--output", "SOURCE,FSTYPE,FSROOT,UUID", "/"]).stdout
     (found,) = json.loads(asked)["filesystems"]
     source, kind = found["source"], found["fstype"]
@@ -94,6 +96,8 @@ def verify_and_prepare_snapshot() -> None:
 
     Raises SlipwayError without such a copy: LVM invalidates a snapshot that is full.
     """
+    if config.is_adopted():
+        raise SlipwayError("an adopted node keeps no old system")
     root = detect_root_volume()
     if root is None or not read_snapshot_time():
         raise SlipwayError("its old system is not there any more")

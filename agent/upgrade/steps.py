@@ -23,6 +23,7 @@ from agent.core.wait import poll_until
 from agent.first_boot import status
 from agent.guests.maintenance import drain as maintenance
 from agent.guests.maintenance.model import MaintenanceRecord, parse_maintenance_records
+from agent.node import config
 from agent.upgrade import checks, installed, query, releases, rollback
 from agent.upgrade.model import (
     FOLDER,
@@ -267,6 +268,7 @@ def delete_expired_rollback() -> None:
     root = rollback.detect_root_volume()
     if rollback.is_snapshot_expired() and root:
         rollback.delete_root_snapshot(root)
-    installed.remove_old_kernels()
+    if not config.is_adopted():
+        installed.remove_old_kernels()
     if not rollback.prune_files_replaced_by_rollback() and not rollback.read_snapshot_time():
         run(["systemctl", "disable", CLEANUP_TIMER])

@@ -18,6 +18,7 @@ from image.core.stack_source import read_stack_source
 from image.packaging.deb import MAINTAINER, MANUAL_FILES, build_deb
 from image.packaging.manpages import write_man_pages
 from image.packaging.metapackage import Metapackage, build_metapackage
+from image.packaging.plain_debian import format_dependency, write_presets
 from image.packaging.site_additions import copy_site_debs, copy_site_files
 
 LIBRARY_DIR = Path("usr/lib/slipway")
@@ -47,7 +48,14 @@ def copy_agent(top: Path, tree: Path) -> None:
 def render_package_files(tree: Path, version: str = __version__) -> None:
     """Render the package's configuration files, units and scripts into a tree."""
     for name in PACKAGE_TEMPLATES:
-        render_tree(name, tree, version=version, ports=ports, maintainer=MAINTAINER)
+        render_tree(
+            name,
+            tree,
+            version=version,
+            ports=ports,
+            maintainer=MAINTAINER,
+            dependency=format_dependency,
+        )
     # sudo expects this mode, which git does not store.
     (tree / "etc/sudoers.d/slipway-roles").chmod(0o440)
 
@@ -76,7 +84,11 @@ def build_node_debs(
     about = Metapackage("slipway-node", version, "all packages of a Slipway node")
     source = read_stack_source(stack)
     own = copy_site_debs(source.debs, folder)
-    needed = (f"slipway (= {version})", *list_stack_packages(source.stack), *own)
+    needed = (
+        f"slipway (= {version})",
+        *map(format_dependency, list_stack_packages(source.stack)),
+        *own,
+    )
     build_metapackage(about, needed, top, folder)
 
 
@@ -98,6 +110,7 @@ def build_agent_deb(
     for name in NODE_TEMPLATES:
         shutil.copytree(TEMPLATES / name, tree / LIBRARY_DIR / "config-templates" / name)
     render_package_files(tree, version)
+    write_presets(source.stack, tree)
     if debian:
         archive, security = ADDRESS.findall((debian / PUBLIC_SOURCES_FILE).read_text())
         render_tree("sources", tree, suite=source.stack.suite, archive=archive, security=security)

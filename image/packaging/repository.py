@@ -3,6 +3,8 @@
 REPOSITORY/releases.json lists the releases. Each has its own directory, which never changes:
 
 NAME/pool/*.deb, NAME/dists/NAME/{InRelease,main/binary-amd64/Packages{,.xz}}
+
+REPOSITORY/slipway.sources is a copy of the newest NAME/slipway.sources, for `slipway adopt`.
 """
 
 from __future__ import annotations
@@ -20,7 +22,8 @@ from agent import __version__
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.process import run
-from agent.upgrade.releases import DEBIAN_SUITE, INDEX, NODE, REPOSITORY
+from agent.core.template import render_tree
+from agent.upgrade.releases import DEBIAN_SUITE, INDEX, NODE, REPOSITORY, SOURCES
 from image.core.cache import hash_file, hash_inputs
 from image.core.hard_links import link_or_copy
 from image.core.site_keys import SiteKeys
@@ -70,6 +73,7 @@ def build_release(
     build = int(match[1]) if (match := BUILD_NUMBER_PATTERN.search(index.read_text())) else 0
     about = {"name": name, "version": __version__, "build": build, "date": date.isoformat()}
     (release / RELEASE_METADATA_FILE).write_text(json.dumps(about) + "\n")
+    render_tree("repository", release, release=name, key=keys.packages.read_text())
     write_release_index(repository)
 
 
@@ -80,6 +84,9 @@ def write_release_index(repository: Path) -> None:
     ]
     releases.sort(key=_rank_release)
     write_atomically(repository / INDEX, json.dumps({"releases": releases}, indent=2) + "\n")
+    # Releases of 0.2.0 have no such file.
+    if releases and (newest := repository / releases[-1]["name"] / SOURCES.name).exists():
+        write_atomically(repository / SOURCES.name, newest.read_text())
 
 
 def _rank_release(about: dict[str, Any]) -> tuple[object, ...]:

@@ -162,6 +162,7 @@ class BuildSteps:
                 "deb",
                 "manual",
                 "metapackage",
+                "presets",
                 "sources",
                 *agent_deb.PACKAGE_TEMPLATES,
                 *agent_deb.NODE_TEMPLATES,
@@ -240,6 +241,7 @@ class BuildSteps:
             "zfs": zfs_layer.id,
             "package": deb.id,
             "key": self.keys.packages.read_text(),
+            "templates": _hash_templates("repository"),
             "code": self._hash_code(repository.build_release),
         }
         directories = (

@@ -38,6 +38,8 @@ DELETED_PATHS = (
     "etc/init.d/*",
     "etc/rc?.d/*",
 )
+# Tells the package's preinst that the tree is no Debian of a user's.
+FOR_IMAGE = "SLIPWAY_IMAGE=1"
 # The tree's dpkg configuration excludes documentation. These options let Slipway's own through.
 INCLUDE_MAN_PAGES = "--path-include=/usr/share/man*"
 INCLUDE_MANUAL = "--path-include=/usr/share/doc/slipway/*"
@@ -98,7 +100,7 @@ def install_deb(deb: Path, root: Path, hear: OutputListener, *others: Path) -> N
     with mount_system_filesystems(root):
         run_in_chroot(
             root,
-            ["dpkg", INCLUDE_MAN_PAGES, INCLUDE_MANUAL, "--install", *files],
+            ["env", FOR_IMAGE, "dpkg", INCLUDE_MAN_PAGES, INCLUDE_MANUAL, "--install", *files],
             on_line=hear,
         )
 

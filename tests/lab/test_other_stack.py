@@ -5,12 +5,12 @@ from __future__ import annotations
 import json
 import shlex
 import shutil
+import subprocess
 import sys
 from dataclasses import replace
 
 import pytest
 
-from agent.core.process import run
 from image.core.cache import hash_file
 from image.serve.netboot_scripts import tree_digest
 from image.serve.paths import OUT
@@ -49,7 +49,7 @@ RESCUE_SECONDS = 1800
 def netboot():
     """The netboot files of the site's stack."""
     file = site_stack.write_site_stack(empty_folder("site-stack"))
-    run([sys.executable, "-m", "image", "build", "--stack", file], cwd=TOP, timeout=7200)
+    subprocess.run([sys.executable, "-m", "image", "build", "--stack", file], cwd=TOP, check=True)
     return BUILT / "netboot"
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from agent.first_boot.step import Step
 from agent.first_boot.steps.cluster import ClusterStep
 from agent.first_boot.steps.first_boot import FirstBootScriptStep
-from agent.first_boot.steps.network import NetworkStep
+from agent.first_boot.steps.network import HostNetworkStep, NetworkStep
 from agent.first_boot.steps.pools import LocalPoolsStep
 from agent.first_boot.steps.secrets import DeleteInstallSecretsStep
 from agent.first_boot.steps.services import ServicesStep
@@ -36,7 +36,7 @@ def build_steps(config: NodeConfig, stack: SoftwareStack) -> tuple[Step, ...]:
     guests = stack.has_role(HYPERVISOR)
     storage_step = LocalStorageStep if guests else LocalPoolsStep
     work = (
-        NetworkStep(config.management_interface),
+        (HostNetworkStep if config.adopted else NetworkStep)(config.management_interface),
         TimeStep(systemd, clock.is_synchronized, required=False, wait_seconds=clock_seconds),
         storage_step(config.storage, config.data_pools, systemd),
         *([NetworkStorageStep(systemd)] if guests else []),

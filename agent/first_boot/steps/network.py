@@ -15,8 +15,8 @@ WAIT_SECONDS = 60.0
 log = logging.getLogger(__name__)
 
 
-class NetworkStep(Step):
-    """Waits for an address and a link, and assigns a replaced NIC's profile to its successor."""
+class HostNetworkStep(Step):
+    """Waits for an address. On an adopted node, the host's own tools configure the interface."""
 
     name = "network"
 
@@ -25,6 +25,24 @@ class NetworkStep(Step):
 
     def desired(self) -> object:
         return {"interface": self.interface}
+
+    def observe(self) -> tuple[str, ...]:
+        return ()
+
+    def act(self) -> None:
+        """Change nothing."""
+
+    def prove(self) -> str:
+        if not poll_until(bool, lambda: read_interface_address(self.interface), WAIT_SECONDS):
+            raise TransientError(
+                f"{self.interface} has no IP address",
+                hint="check the cable and the settings in Cockpit, nmtui or nmcli",
+            )
+        return ""
+
+
+class NetworkStep(HostNetworkStep):
+    """Waits for an address and a link, and assigns a replaced NIC's profile to its successor."""
 
     def observe(self) -> tuple[str, ...]:
         return tuple(map(str, nics.read_pending_reassignments()))
@@ -36,11 +54,7 @@ class NetworkStep(Step):
             run_plan(each.commands, undo=False)
 
     def prove(self) -> str:
-        if not poll_until(bool, lambda: read_interface_address(self.interface), WAIT_SECONDS):
-            raise TransientError(
-                f"{self.interface} has no IP address",
-                hint="check the cable and the settings in Cockpit, nmtui or nmcli",
-            )
+        super().prove()
         if not poll_until(bool, lambda: nics.has_connected_nic(self.interface), WAIT_SECONDS):
             raise TransientError(_format_no_link(self.interface), hint=_format_hint(self.interface))
         nics.record_slots()

@@ -23,6 +23,7 @@ from agent.node.boot.layout import esp_files
 
 ROOT = Path("/")
 UP_TO_DATE = "up to date"
+ADOPTED = "slipway boot: this node was adopted, so Debian maintains its boot loader"
 
 
 class EspStatus(LenientModel):
@@ -44,7 +45,10 @@ class BootStatus(LenientModel):
 @operation("boot.status", role=Role.ADMINISTRATOR, changes=False)
 def read_boot_status(_request: Request) -> BootStatus:
     """Return whether the boot files on each system disk are current."""
-    node = config.load()
+    node = config.load(config.PATH)
+    if node.adopted:
+        report_output(ADOPTED)
+        return BootStatus(esps=(), kernels=tuple(installed_kernels(ROOT)))
     kernels = _kernels(node)
     esps = []
     for uuid in node.boot.esps:
@@ -77,7 +81,10 @@ def sync_esps(_request: Request) -> None:
 
     Raises SlipwayError if all of them are missing.
     """
-    node = config.load()
+    node = config.load(config.PATH)
+    if node.adopted:
+        report_output(ADOPTED)
+        return
     kernels = _kernels(node)
     found = 0
     for uuid in node.boot.esps:

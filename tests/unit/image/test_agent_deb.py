@@ -30,6 +30,8 @@ def test_contents_and_control(tmp_path: Path, quick_packages: None) -> None:
     for path in ("agent/__main__.py", "stack.toml", "config-templates/boot/grub.cfg.j2"):
         assert f"/usr/lib/slipway/{path}" in modes
     assert "/usr/lib/systemd/system/slipway-agent.service" in modes
+    assert "/usr/lib/systemd/system-preset/85-slipway-stack.preset" in modes
+    assert "shim-signed | grub-pc |" in run(["dpkg-deb", "--field", deb, "Depends"]).stdout
     for path in ("doc/slipway/copyright", "man/man8/slipway.8.gz", "man/man8/slipway-ha.8.gz"):
         assert f"/usr/share/{path}" in modes
     for name in ("manifest.json", "index.html", "index.js"):

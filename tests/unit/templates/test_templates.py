@@ -104,6 +104,11 @@ PROFILES = "etc/NetworkManager/system-connections"
 STORAGES = "etc/slipway/storages"
 READ = {
     "administrator/DEBIAN/p*": Read(trees.administrator, SHELL),
+    "agent/adoption/NetworkManager.conf": Read(trees.adopted, NETWORK_MANAGER, "etc/*/conf.d/*"),
+    "agent/adoption/apt-pins": Read(trees.adopted, "apt-cache policy", "etc/apt/preferences.d/*"),
+    "agent/adoption/bridge.*": Read(trees.adopted, PROFILE, f"{PROFILES}/*"),
+    "agent/adoption/node.toml": Read(trees.adopted, TOML, "etc/slipway/*"),
+    "agent/adoption/sshd.conf": Read(trees.adopted, SSHD, "etc/ssh/sshd_config.d/*"),
     "agent/container/config": Read(trees.containers, LXC),
     "agent/container/etc/network/*": Read(trees.containers, IFUPDOWN, "etc/network/*"),
     "agent/container/etc/systemd/network/*": Read(
@@ -176,6 +181,7 @@ READ = {
     "package/usr/share/bash-completion/completions/*": Read(trees.package, COMPLETION),
     "package/usr/share/lxc/config/common.conf.d/*": Read(trees.package, LXC),
     "package/usr/share/pam-configs/*": Read(trees.package, PAM),
+    "presets/*": Read(trees.adopted, PRESET, "usr/lib/systemd/system-preset/*"),
     "sources/etc/apt/sources.list.d/*": Read(trees.packages, DEBIAN_SOURCES),
     "zfs-modules/DEBIAN/p*": Read(trees.packages, SHELL),
     "serve/dnsmasq.conf": Read(trees.servers, DNSMASQ),
@@ -214,6 +220,7 @@ UNREAD = {
     "package/etc/issue.d/*": "a link",
     "package/etc/lvm/profile/*": "LVM is on nodes",
     "package/etc/motd.d/*": "a link",
+    "repository/*": "apt reads it in another test",
     "prepared/*": "the installer reads it in another test",
     "zfs-modules/DEBIAN/con*": "dpkg-deb makes the package of it",
     "sources/etc/apt/mirrors/*": "one address",

@@ -40,12 +40,14 @@ from agent.upgrade.root_snapshots import BtrfsRoot, LvmRoot, ZfsRoot
 from image.packaging.agent_deb import render_package_files
 from image.packaging.deb import MAINTAINER
 from image.packaging.manpages import write_man_pages
+from image.packaging.plain_debian import write_presets
 from image.serve import certificate, daemons
 from image.serve import netboot_scripts as scripts
 from image.serve.site import Dhcp, Server
 from installer.execute.files import write_files, write_root_only_executable, write_secret
 from installer.plan.model import WriteSecret
 from installer.plan.planner import collect_secrets, make_plan
+from tests.unit.agent.adoption import test_plan as adoption
 from tests.unit.installer.answers.files import MINIMAL, load
 from tests.unit.installer.plan.network.machines import STATIC, lease, nic
 from tests.unit.installer.plan.storage.machines import disk, machine
@@ -336,6 +338,14 @@ def old_systems(folder: Path) -> Iterator[Path]:
     for root in roots:
         tree = put(folder / type(root).__name__, rollback.render_rollback_files(root))
         yield put(tree, {"etc/apt/sources.list.d/slipway.sources": sources})
+
+
+def adopted(folder: Path) -> Iterator[Path]:
+    """What the package and `slipway adopt` write on a plain Debian."""
+    write_presets(adoption.STACK, folder)
+    unit = "[Service]\nExecStart=/usr/bin/true\n[Install]\nWantedBy=multi-user.target\n"
+    put(folder, {"usr/lib/systemd/system/slipway-agent.service": unit})
+    yield put(folder, adoption.list_files(adoption.make_plan(nat=adoption.NAT)))
 
 
 def packages(folder: Path) -> Iterator[Path]:
