@@ -143,16 +143,18 @@ def measure_idle(lab: Laboratory, word: str, available_mib: float) -> None:
     )
 
 
-def measure_forming(size: int, limit: float, *, idle: bool) -> Cost:
+@contextmanager
+def measure_forming(size: int, limit: float, *, idle: bool = False) -> Iterator[Cost]:
+    """Form a new cluster, and yield its cost. An idle member is measured after that."""
     with laboratory(f"form{size}") as lab:
         numbers = range(1, size + 1)
         nodes, word = [lab.blank(number) for number in numbers], lab.kit(numbers, ha=True)
         available = read_available_mib()
         cost = start_nodes(lab, nodes, limit, word)
         print_cost("kit", size, cost)
+        yield cost
         if idle:
             measure_idle(lab, word, available)
-        return cost
 
 
 def install_with_tokens(
@@ -219,10 +221,12 @@ def main() -> None:
     print(f"{'way':8}{'nodes':>6}{'time, s':>9}{'CPU, s':>9}{'CPU per node, s':>16}", flush=True)
     with allow_inotify_instances(INOTIFY_PER_NODE * sizes[-1] + 128):
         ((_, created),) = measure_joining([1], limit)
-        formed = {1: measure_forming(1, limit, idle=False)}
+        with measure_forming(1, limit) as cost:
+            formed = {1: cost}
         for size in sizes:
-            with report_timeout(f"a kit for {size}"):
-                cost = formed[size] = measure_forming(size, limit, idle=size == sizes[0])
+            forming = measure_forming(size, limit, idle=size == sizes[0])
+            with report_timeout(f"a kit for {size}"), forming as cost:
+                formed[size] = cost
                 if size == 3:
                     text = "time, 3 nodes / 1 node"
                     print_ratio(f"{text} from a kit (goal: 1.3)", cost.seconds / formed[1].seconds)

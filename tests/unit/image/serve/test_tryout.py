@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from contextlib import closing
 
+from agent.cluster.forming.member_files import render_corosync_conf
 from agent.cluster.kit import ClusterKit
 from agent.node import config
 from image.serve.load_site import load_site
@@ -38,7 +39,10 @@ def install(content, spec):
 def check_one_cluster(nodes, links):
     kit = nodes[0][2]
     assert kit.ha and sorted(name for name, _, _ in nodes) == list(kit.nodes)
+    (corosync,) = {render_corosync_conf(own)[0] for _, _, own in nodes}
     for name, profiles, own in nodes:
+        assert f"name: {name}\n" in corosync
+        assert all(f"_addr: {address}\n" in corosync for address in kit.nodes[name])
         assert own == kit and len(kit.nodes[name]) == links
         assert all(f"={address}/24" in profiles for address in kit.nodes[name])
 
