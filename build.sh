@@ -23,6 +23,8 @@ usage: ./build.sh [COMMAND] [OPTIONS]
                           install the ISO image on emulated servers
   serve --site FILE       install servers over the network (PXE)
   bench serve|guests      measure the netboot server, or a cluster with 1,000 guests
+  bench cluster [SIZE ...]
+                          measure how fast a cluster forms, from a kit and by joining
   run -- COMMAND ...      run a command in the tools tree
   clean [--all]           delete the build's output, or its cache too
 
@@ -112,6 +114,10 @@ usage: ./build.sh bench serve|guests
 
 serve measures the netboot server with simulated servers. guests measures three nodes in
 namespaces with 100 and 1,000 guests, after a build. Both need a checkout.
+
+'bench cluster [SIZE ...] [--minutes N]' forms clusters in namespaces, from a kit
+and by joining. The default sizes are 3, 8, 16, and the most that fit into RAM.
+Each figure has a timeout of N minutes; default: 30.
 
 example:
   ./build.sh bench serve
@@ -368,8 +374,8 @@ parse_arguments() {
     done
     case $command in
     bench)
-        [[ ${arguments[*]-} =~ ^(serve|guests)$ ]] ||
-            fail "the benchmarks are: ./build.sh bench serve, and ./build.sh bench guests"
+        [[ ${arguments[0]-} == cluster || ${arguments[*]-} =~ ^(serve|guests)$ ]] ||
+            fail "the benchmarks are: ./build.sh bench cluster, ./build.sh bench serve, and ./build.sh bench guests"
         ;;
     clean)
         [[ " ${arguments[*]-}" =~ ^(\ (--all|--yes)?)+$ ]] ||
@@ -403,7 +409,7 @@ main() {
         ;;
     try) enter python3 -m image try "${arguments[@]}" ;;
     serve) enter python3 -m image serve "${arguments[@]}" ;;
-    bench) enter python3 -m "tests.bench.${arguments[0]}" ;;
+    bench) enter python3 -m "tests.bench.${arguments[0]}" "${arguments[@]:1}" ;;
     run) enter "${arguments[@]:?run needs a command}" ;;
     esac
 }
