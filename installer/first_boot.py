@@ -6,13 +6,13 @@ from collections.abc import Callable
 from pathlib import Path
 
 from agent.core.errors import SlipwayError
+from agent.core.text_encoding import normalize_script
 from installer.answers.hooks import FirstBoot
 from installer.answers.prepared_iso import (
     FIRST_BOOT_PATH,
     MAXIMUM_PROGRAM_BYTES,
     check_first_boot_program,
 )
-from installer.answers.text_encoding import normalize_script
 from installer.core.http_client import (
     HttpError,
     HttpResponse,

@@ -78,6 +78,24 @@ def add_parser(commands: Subcommands) -> None:
         "slipway guest resume",
     )
     set_handler(parser, start_previously_running_guests)
+    parser = add_command(
+        actions,
+        "defer-autostart",
+        INTERNAL,
+        "If a guest has a start order, leave the guests that start at boot to `slipway guest "
+        "resume`. This runs before libvirt and LXC start.",
+        "slipway guest defer-autostart",
+    )
+    set_handler(parser, defer_autostart)
+    parser = add_command(
+        actions,
+        "write-seed",
+        INTERNAL,
+        "Write the cloud-init seed of a VM. libvirt's hook runs this before each start, with the "
+        "VM's XML on standard input.",
+        "slipway guest write-seed",
+    )
+    set_handler(parser, write_seed)
     _add_ownership(actions)
     _add_handover(actions)
 
@@ -271,6 +289,18 @@ def start_previously_running_guests(_options: argparse.Namespace) -> int:
     return 0
 
 
+def defer_autostart(options: argparse.Namespace) -> int:
+    """Take over the start of guests at this boot, if they have a start order."""
+    call_operation(options, operations.defer_guest_autostart, Request())
+    return 0
+
+
+def write_seed(options: argparse.Namespace) -> int:
+    """Write the seed of the VM whose XML is on standard input."""
+    call_operation(options, operations.write_vm_seed, operations.VmXmlRequest(xml=sys.stdin.read()))
+    return 0
+
+
 def check_start_allowed(options: argparse.Namespace) -> int:
     """Raise SlipwayError with the reason if the guest may not start on this node."""
     source = options.source and options.source.absolute()
@@ -283,7 +313,7 @@ def check_start_allowed(options: argparse.Namespace) -> int:
 
 def record_vm_stop(_options: argparse.Namespace) -> int:
     """Record the VM whose XML is on standard input."""
-    request = operations.StoppedVmRequest(xml=sys.stdin.read())
+    request = operations.VmXmlRequest(xml=sys.stdin.read())
     call_operation(_options, operations.record_stopped_vm, request)
     return 0
 

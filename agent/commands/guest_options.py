@@ -4,9 +4,17 @@ from __future__ import annotations
 
 import argparse
 import re
+from collections.abc import Iterable
+from pathlib import Path
 from typing import Any
 
+from agent.core.bounded import read_bounded
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.text_encoding import decode_text
 from agent.guest_model.metadata import GuestMetadata
+
+MAX_KEY_FILE_BYTES = 256 * 1024
+MAX_PASSWORD_FILE_BYTES = 4096
 
 
 def add_metadata_options(parser: argparse.ArgumentParser) -> None:
@@ -60,3 +68,32 @@ def describe_metadata(metadata: GuestMetadata) -> dict[str, str]:
 def split_list(text: str) -> list[str]:
     """Split an option's value at commas, semicolons and spaces."""
     return re.findall(r"[^,;\s]+", text)
+
+
+def read_text_file(name: str, limit: int) -> str:
+    """Read a text file of at most `limit` bytes, or with "-" standard input."""
+    try:
+        return decode_text(read_bounded(Path("/dev/stdin" if name == "-" else name), limit))
+    except UnicodeDecodeError:
+        raise SlipwayError("the file is not text", where=name, code=ErrorCode.INVALID) from None
+
+
+def read_password(name: str) -> str:
+    """Return the password in a file. Raises SlipwayError."""
+    if password := read_text_file(name, MAX_PASSWORD_FILE_BYTES).rstrip("\n"):
+        return password
+    raise SlipwayError("the file holds no password", where=name, code=ErrorCode.INVALID)
+
+
+def read_ssh_keys(values: Iterable[str]) -> list[str]:
+    """Return the keys of values that are each a key or the name of a file. Raises SlipwayError."""
+    keys = []
+    for value in values:
+        # A private key must not reach an error message as the name of a file.
+        is_key = "\n" in value or re.match(r"\s*(ssh|ecdsa|sk)-\S+\s", value)
+        text = value if is_key else read_text_file(value, MAX_KEY_FILE_BYTES)
+        found = re.findall(r"^[ \t]*([^#\s].*)", text, re.MULTILINE)
+        if not found:
+            raise SlipwayError("the file holds no SSH key", where=value, code=ErrorCode.INVALID)
+        keys += found
+    return list(dict.fromkeys(keys))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from xml.etree.ElementTree import Element, TreeBuilder, tostring
+from xml.etree.ElementTree import Element, SubElement, TreeBuilder, tostring
 from xml.parsers import expat
 
 from agent.core.errors import SlipwayError
@@ -82,6 +82,14 @@ def get_text(element: Element | None) -> str:
         (get_text(child) if is_element(child) else "") + (child.tail or "") for child in element
     )
     return (element.text or "") + "".join(inner)
+
+
+def ensure_child(element: Element, path: str) -> Element:
+    """Return the first element at a path of tags, after adding those that are missing."""
+    for tag in path.split("/"):
+        found = element.find(tag)
+        element = SubElement(element, tag) if found is None else found
+    return element
 
 
 def remove_children(root: Element, parent: str, child: str) -> None:

@@ -198,7 +198,7 @@ def _device(device: Element) -> Iterator[DeviceOrSetting]:
         case "interface":
             yield from _interface(device)
         case "hostdev":
-            yield DeviceOrSetting(DeviceKind.HOST_DEVICE, _host_address(device, kind))
+            yield DeviceOrSetting(DeviceKind.HOST_DEVICE, describe_host_address(device, kind))
         case "filesystem":
             folder = get_attribute(device, "source", "dir")
             target = get_attribute(device, "target", "dir")
@@ -281,7 +281,7 @@ def _disk(disk: Element) -> Iterator[DeviceOrSetting]:
 def _interface(interface: Element) -> Iterator[DeviceOrSetting]:
     kind, mac = interface.get("type", ""), get_attribute(interface, "mac", "address")
     if kind == "hostdev":
-        yield DeviceOrSetting(DeviceKind.HOST_DEVICE, _host_address(interface, "pci"))
+        yield DeviceOrSetting(DeviceKind.HOST_DEVICE, describe_host_address(interface, "pci"))
     elif kind in ("vdpa", "vhostuser", "ethernet"):
         yield DeviceOrSetting(DeviceKind.HOST_DEVICE, f"{kind} interface {mac}".strip())
     elif kind not in PLAIN_NICS:
@@ -303,7 +303,8 @@ def _interface(interface: Element) -> Iterator[DeviceOrSetting]:
                     )
 
 
-def _host_address(device: Element, kind: str) -> str:
+def describe_host_address(device: Element, kind: str) -> str:
+    """Name the node's device that a <hostdev> passes through, such as "PCI 0000:3b:00.0"."""
     found = device.find("source/address")
     address = {} if found is None else found.attrib
     if kind == "pci":

@@ -94,7 +94,7 @@ def with_record(definition: Definition, name: str, record: LenientModel | None) 
 
 def _read_values(definition: Vm | ContainerConfig, name: str) -> Mapping[str, Any]:
     if isinstance(definition, Vm):
-        text = get_text(_find_element(definition.copy_root(), name))
+        text = get_text(find_record_element(definition.copy_root(), name))
     else:
         text = match[1] if (match := _match_comment(name).search(definition.text)) else ""
     try:
@@ -118,8 +118,8 @@ def _match_comment(name: str) -> re.Pattern[str]:
     return re.compile(rf"^# slipway-{re.escape(name)}:(.*)\n?", re.MULTILINE)
 
 
-def _find_element(root: Element, name: str) -> Element | None:
-    """libvirt keeps one element per namespace, so each record has a namespace of its own."""
+def find_record_element(root: Element, name: str) -> Element | None:
+    """Return a record's element. libvirt keeps one per namespace, so each has its own."""
     found = (each for each in root.findall("metadata/*") if _uri(name) in each.attrib.values())
     return next(found, None)
 
@@ -133,7 +133,7 @@ def _with_element(vm: Vm, name: str, text: str) -> Vm:
     metadata = root.find("metadata")
     if metadata is None:
         metadata = SubElement(root, "metadata")
-    if (old := _find_element(root, name)) is not None:
+    if (old := find_record_element(root, name)) is not None:
         metadata.remove(old)
     if text:
         SubElement(metadata, f"slipway:{name}", {"xmlns:slipway": _uri(name)}).text = text

@@ -23,6 +23,13 @@ DRIVES = (
     DeviceKind.LUN,
     DeviceKind.MEDIA,
 )
+# Each node writes a VM's cloud-init seed here when it starts the VM.
+SEED_FOLDER = Path("/run/slipway/cloud-init")
+
+
+def get_seed_path(uuid: str) -> Path:
+    """Return the path of a VM's cloud-init seed."""
+    return SEED_FOLDER / f"{uuid}.iso"
 
 
 @dataclass(frozen=True)
@@ -60,7 +67,12 @@ class Vm:
     @cached_property
     def parts(self) -> tuple[DeviceOrSetting, ...]:
         """Every part that the XML names. images.all_parts adds what only disk images name."""
-        return tuple(list_devices_and_settings(self._root))
+        seed = str(get_seed_path(self.uuid))
+        return tuple(
+            part
+            for part in list_devices_and_settings(self._root)
+            if part.kind is not DeviceKind.MEDIA or str(part.source) != seed
+        )
 
     def parts_of(self, *kinds: DeviceKind) -> tuple[DeviceOrSetting, ...]:
         """Return the parts of these kinds."""
@@ -71,10 +83,13 @@ class Vm:
         return deepcopy(self._root)
 
     def without_secrets(self) -> Vm:
-        """Mask the passwords of the VM's displays, for output."""
+        """Mask the passwords of the VM's displays and its cloud-init settings, for output."""
         root = self.copy_root()
         for graphics in root.findall("devices/graphics[@passwd]"):
             graphics.set("passwd", "***")
+        for record in root.findall("metadata/*"):
+            if "urn:slipway:cloud-init" in record.attrib.values():
+                record.text = "***"
         return Vm(serialize(root))
 
     def without(self, parts: Iterable[DeviceOrSetting]) -> Vm:
@@ -93,7 +108,7 @@ class Vm:
                 del parent[position[-1]]
         return Vm(serialize(root))
 
-    def with_source(self, target: str, source: DeviceSource) -> Vm:
+    def with_source(self, target: str, source: DeviceSource | None) -> Vm:
         """Give the drive with this target, such as "vda", another source and no backing chain."""
         root = deepcopy(self._root)
         for disk in root.findall("devices/disk"):
@@ -137,6 +152,9 @@ class Vm:
         for index, (tag, text) in enumerate((("name", name), ("uuid", uuid))):
             root.insert(index, Element(tag))
             root[index].text = text
+        for source in root.findall("devices/disk/source"):
+            if source.get("file") == str(get_seed_path(self.uuid)):
+                source.set("file", str(get_seed_path(uuid)))
         for nvram in root.findall("os/nvram"):
             del nvram[:]
             nvram.attrib.pop("type", None)

@@ -9,7 +9,7 @@ from agent.core.caller import Role
 from agent.core.model import LenientModel
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, apply_plan, operation
 from agent.guest_model.vm import Vm
-from agent.guests import power, query, shutdown
+from agent.guests import power, query, seed, shutdown
 from agent.guests.definitions.model import GuestKind
 from agent.guests.definitions.running import save_stopped_vm_state
 from agent.guests.definitions.start_guard import authorize_start, transfer_claim
@@ -60,7 +60,7 @@ class TransferRequest(Request):
     node: str
 
 
-class StoppedVmRequest(Request):
+class VmXmlRequest(Request):
     """Holds a VM's XML, which may contain a console password."""
 
     xml: Secret
@@ -124,6 +124,18 @@ def resume_guests(_request: Request) -> None:
     shutdown.start_previously_running_guests()
 
 
+@operation("guest.defer-autostart", role=Role.ROOT, changes=True)
+def defer_guest_autostart(_request: Request) -> None:
+    """Keep libvirt and LXC from starting guests at this boot, if guests have a start order."""
+    shutdown.defer_autostart()
+
+
+@operation("guest.write-seed", role=Role.ROOT, changes=True)
+def write_vm_seed(request: VmXmlRequest) -> None:
+    """Write the cloud-init seed of a VM that is about to start."""
+    seed.write_seed(Vm(request.xml.get_secret_value()))
+
+
 @operation("guest.may-start", role=Role.ROOT, changes=True)
 def authorize_guest_start(request: StartCheckRequest) -> None:
     """Prepare a guest's start on this node, or raise SlipwayError if it must not start."""
@@ -138,7 +150,7 @@ def transfer_guest(request: TransferRequest) -> None:
 
 
 @operation("guest.record-stop", role=Role.ROOT, changes=True)
-def record_stopped_vm(request: StoppedVmRequest) -> None:
+def record_stopped_vm(request: VmXmlRequest) -> None:
     """Record the disks and firmware state of an HA-managed VM that has just stopped."""
     save_stopped_vm_state(Vm(request.xml.get_secret_value()), local_node_name())
 

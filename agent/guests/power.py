@@ -25,6 +25,7 @@ from agent.guests.definitions.query import list_ha_markers
 from agent.guests.definitions.start_guard import authorize_start
 from agent.guests.ha.model import parse_ha_resources
 from agent.guests.ha.query import read_cib
+from agent.guests.start_order import read_start_metadata
 from agent.node import hypervisor
 
 VIRSH = ("virsh", "--connect", "qemu:///system")
@@ -50,6 +51,12 @@ def prepare_power_plan(
 ) -> tuple[Command, ...]:
     """Find a local or HA-managed guest, and plan to start or stop it. Raises SlipwayError."""
     kind = kind or _find_kind(name, action)
+    if action == "start" and read_start_metadata(make_guest_key(kind, name)).template:
+        raise SlipwayError(
+            f"the guest {name} is a template, so it cannot start",
+            hint=f"To create a guest from it, run: slipway {kind} clone {name} NEW",
+            code=ErrorCode.CONFLICT,
+        )
     resource = find_resource(kind, name)
     here = () if resource else _list_local_names(kind)
     return plan_power_action(action, JSON_GUEST_KINDS[kind], name, resource, here, force=force)

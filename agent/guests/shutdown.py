@@ -23,10 +23,13 @@ from agent.guests.definitions.model import (
     make_guest_key,
     parse_guest_key,
 )
+from agent.guests.start_order import StartSequence, read_start_metadata
 from agent.node import config, hypervisor
 
 # Holds a marker file for each guest that was running when the node was shut down.
 RESUME_DIR = Path("/var/lib/slipway/ran")
+# libvirt starts VMs only if this file is missing, and then creates it.
+AUTOSTARTED = Path("/run/libvirt/qemu/autostarted")
 UNIT = "slipway-resume.service"
 POLL_SECONDS = 1.0
 # A VM that is still booting misses the power button event, so the request is repeated.
@@ -77,7 +80,7 @@ def shut_down_local_guests(
         write_atomically(ran / one, "")
     log.info("shutting down: %s", ", ".join(map(format_guest_key, sorted(on))) or "no guest runs")
     run_plan(map(plan_shutdown_request, sorted(on)), undo=False)
-    left = _wait(on, seconds)
+    left = wait_for_shutdown(on, seconds)
     for one in sorted(left):
         log.warning(
             "%s still runs after %g seconds: forcing it off", format_guest_key(one), seconds
@@ -90,7 +93,7 @@ def shut_down_local_guests(
                 log.error("%s still runs: %s", format_guest_key(one), error.message)
 
 
-def _wait(asked: frozenset[str], seconds: float) -> frozenset[str]:
+def wait_for_shutdown(asked: frozenset[str], seconds: float) -> frozenset[str]:
     """Wait until the guests have stopped. Return those that are still active at the timeout."""
     left = asked
     end = time.monotonic() + seconds
@@ -111,13 +114,14 @@ def _wait(asked: frozenset[str], seconds: float) -> frozenset[str]:
 
 def start_previously_running_guests(ran: Path = RESUME_DIR, tries: Backoff = START_RETRIES) -> None:
     """Start the guests that were running at the node's shutdown, and retry those that fail."""
+    sequence = StartSequence()
 
     def attempt() -> None:
         waiting = {path.name for path in ran.glob("*")}
         gone = (
             waiting & list_running_guests() | waiting - definitions.read_local_definitions().keys()
         )
-        failed = {one: why for one in sorted(waiting - gone) if (why := _start(one))}
+        failed = sequence.start(waiting - gone, _start)
         for one in waiting - failed.keys():
             (ran / one).unlink()
         if failed:
@@ -136,6 +140,19 @@ def start_previously_running_guests(ran: Path = RESUME_DIR, tries: Backoff = STA
         for path in ran.glob("*"):
             path.unlink()
         raise
+    finally:
+        hypervisor.ORDERED_START.unlink(missing_ok=True)
+
+
+def defer_autostart(ran: Path = RESUME_DIR) -> None:
+    """Take over the start of guests at this boot, if one of them has a start order.
+
+    libvirt and LXC would each start their guests at once, and by name.
+    """
+    guests = definitions.list_autostart_guests() - definitions.list_ha_markers()
+    if any(read_start_metadata(each).start_order for each in guests):
+        for path in (*(ran / each for each in guests), hypervisor.ORDERED_START, AUTOSTARTED):
+            write_atomically(path, "")
 
 
 def schedule_guest_restart(stopped: Path, ran: Path = RESUME_DIR) -> None:

@@ -13,6 +13,8 @@ from agent.core.errors import OperatorRequiredError, TransientError
 from agent.node.storage import MOUNTS, Directory, GuestStorage, pool_xml
 
 SYSTEM_URI = "qemu:///system"
+# While this file exists, slipway-resume.service starts the autostart guests, in their order.
+ORDERED_START = Path("/run/slipway/ordered-start")
 
 
 def verify_hypervisor(uri: str) -> None:

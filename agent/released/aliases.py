@@ -195,7 +195,7 @@ MODULES = {
     "installer.answers.hosts": "agent.core.values",
     "installer.answers.identity": "installer.answers.host_identity",
     "installer.answers.places": "installer.answers.locations",
-    "installer.answers.plain_text": "installer.answers.text_encoding",
+    "installer.answers.plain_text": "agent.core.text_encoding",
     "installer.answers.prepared": "installer.answers.prepared_iso",
     "installer.answers.sources": "installer.answers.search",
     "installer.answers.spelling": "installer.answers.normalize",
@@ -2744,7 +2744,7 @@ NAMES = {
     "installer.answers.templates": {
         "Kind": "TemplateSourceKind",
     },
-    "installer.answers.text_encoding": {
+    "agent.core.text_encoding": {
         "MARKS": "BYTE_ORDER_MARKS",
         "plain_script": "normalize_script",
         "plain_text": "decode_text",

@@ -52,8 +52,16 @@ def _starts(name: str, storage: Storage) -> list[Command]:
     """Start the autostart VMs that libvirt could not start at boot without this storage."""
     return [
         Command(("virsh", "start", guest.name), may_fail=True)
-        for guest in hypervisor.list_domain_definitions()
-        if guest.autostart and not guest.active and is_storage_used_by_vm(name, storage, guest.xml)
+        for guest in _list_waiting_vms()
+        if is_storage_used_by_vm(name, storage, guest.xml)
+    ]
+
+
+def _list_waiting_vms() -> list[hypervisor.DomainDefinition]:
+    if hypervisor.ORDERED_START.exists():
+        return []
+    return [
+        each for each in hypervisor.list_domain_definitions() if each.autostart and not each.active
     ]
 
 
@@ -66,11 +74,7 @@ def _retries() -> list[Command]:
 
 def start_autostart_vms() -> None:
     """Start every stopped autostart VM, because libvirt could not start it at boot."""
-    waiting = [
-        guest
-        for guest in hypervisor.list_domain_definitions()
-        if guest.autostart and not guest.active
-    ]
+    waiting = _list_waiting_vms()
     apply_plan(Command(("virsh", "start", guest.name), may_fail=True) for guest in waiting)
 
 

@@ -21,6 +21,7 @@ from agent.core.cli_help import add_command
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.process import run
 from agent.core.template import render
+from agent.core.text_encoding import normalize_script
 from agent.core.urls import split_credentials
 from image.media.iso_id_rewrite import derive_copy_id, prepare_id_arguments, write_id_to_esp
 from image.media.iso_reader import XORRISO, IsoImage, make_input_arguments, read_iso
@@ -43,7 +44,6 @@ from installer.answers.prepared_iso import (
 )
 from installer.answers.problems import format_key_path
 from installer.answers.schema import Answer
-from installer.answers.text_encoding import normalize_script
 from installer.validate import validate_at_current_time
 
 ISO_SETTINGS_DIR = f"/{PREPARED_DIR.name}"

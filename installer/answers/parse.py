@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from agent.core.text_encoding import decode_text
 from installer.answers.positions import (
     DocumentFormat,
     KeyPath,
@@ -24,7 +25,6 @@ from installer.answers.problems import (
     KeyValidationProblem,
     format_key_path,
 )
-from installer.answers.text_encoding import decode_text
 
 MAX_ANSWER_BYTES = 1 << 20
 # Real files have 6 levels.

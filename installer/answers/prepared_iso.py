@@ -53,7 +53,7 @@ def program_too_large_error(where: str) -> SlipwayError:
 def check_first_boot_program(content: bytes, where: str) -> None:
     """Raise SlipwayError if the content cannot be a first-boot program.
 
-    Scripts must already be normalized with `installer.answers.text_encoding.normalize_script`.
+    Scripts must already be normalized with `agent.core.text_encoding.normalize_script`.
     """
     if len(content) > MAXIMUM_PROGRAM_BYTES:
         raise program_too_large_error(where)

@@ -60,12 +60,55 @@ class Machines(Guests):
             run(["qemu-io", "-f", "qcow2", "-c", write, self.disk(name)])
 
     def give_up(self, name: str) -> None:
+        if name in self.guests:
+            self.disk(name).unlink()
         run(["virsh", "undefine", name], check=False)
         for folder in (self.images, *(self.folder / storage for storage in self.storages)):
             (folder / f"{name}-vda.qcow2").unlink(missing_ok=True)
 
     def steps(self) -> Sequence[Callable[[], object]]:
-        return (*super().steps(), self.add_storage, self.remove_storage)
+        storages = (self.add_storage, self.remove_storage)
+        return (*super().steps(), *storages, self.create, self.change, self.rename, self.delete)
+
+    def list_names(self) -> set[str]:
+        return {each.name for each in hypervisor.list_vms()}
+
+    def create(self) -> None:
+        """A VM of the same name stays as it is, and a VM that exists afterwards is complete."""
+        name = self.node.chance.choice([self.any()[0], self.node.name("vm")])
+        words = ("--no-kvm", "--memory", "64M", "--disk", "1M", "--bridge", "vmbr0")
+        done = self.node.slipway("vm", "create", name, *words)
+        assert not (done and name in self.guests)
+        if name not in self.guests and (done or name in self.list_names()):
+            self.guests[name] = Guest({""})
+            self.go_on(name)
+
+    def change(self) -> None:
+        memory, tag = self.node.chance.choice((64, 96, 128)), self.node.name("tag")
+        name = self.any()[0]
+        if self.node.slipway("vm", "set", name, "--memory", f"{memory}M", "--tags", tag):
+            assert f'"{tag}"' in hypervisor.read_definition(name)
+
+    def rename(self) -> None:
+        """The VM has exactly one of the two names afterwards. Restores would share its volume."""
+        old, new = self.any()[0], self.node.name("vm")
+        if old not in self.saved:
+            done = self.node.slipway("vm", "rename", old, new)
+            (name,) = self.list_names() & {old, new}
+            assert name == new or not done
+            self.guests[name] = self.guests.pop(old)
+
+    def delete(self) -> None:
+        """A protected VM stays. Any other either is gone, or still has its data."""
+        name, is_protected = self.any()[0], self.node.chance.random() < 0.3
+        if len(self.guests) > 2:
+            disk = self.disk(name)
+            self.node.surely("vm", "set", name, "--protected" if is_protected else "--no-protected")
+            done = self.node.slipway("vm", "delete", name)
+            assert not (done and (is_protected or name in self.list_names()))
+            if not is_protected and name not in self.list_names():
+                disk.unlink(missing_ok=True)
+                del self.guests[name]
 
     def add_storage(self) -> None:
         """One that is there already stays as it is."""

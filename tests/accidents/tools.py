@@ -26,7 +26,7 @@ from agent.tasks import runner
 ASKING = re.compile(
     r"(lxc-info|stat|lvs|findmnt|lsblk|systemd-escape|qemu-img info|sfdisk --json|wipefs --no-act"
     r"|btrfs (subvolume|qgroup|filesystem) show|btrfs replace status|zfs (list|get)|zpool status"
-    r"|virsh (domid|pool-dumpxml))\b"
+    r"|virsh (domid|pool-dumpxml)|virt-install .*--print-xml)\b"
 )
 How = Literal["fails", "ends badly", "cut before", "cut after"]
 

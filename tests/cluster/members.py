@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable
+from pathlib import Path
 from typing import Any
 
+from agent.core.process import run
 from image.tryout.wait import wait_until
 from tests.cluster.guests import Shell, start_libvirt
 from tests.cluster.laboratory import Laboratory, wait_online
@@ -20,6 +22,7 @@ DOMAIN = """<domain type='qemu'>
   <devices><emulator>/usr/bin/qemu-system-x86_64</emulator>{devices}</devices>
 </domain>
 """
+NAS = "/var/lib/slipway/storages/nas"
 MOVED_SECONDS = 300.0
 ENABLE_SECONDS = 600.0
 
@@ -37,6 +40,18 @@ def three_hosts(lab: Laboratory) -> Members:
     made = three_members(lab)
     start_hosts(made)
     return made
+
+
+def boot_with_share(lab: Laboratory, number: int, nas: Path) -> Node:
+    """Boot a blank node whose shared storage `nas` is a folder of this host."""
+    node = lab.blank(number)
+    (node.root / NAS.lstrip("/")).mkdir(parents=True)
+    run(["mount", "--bind", nas, node.root / NAS.lstrip("/")])
+    (node.root / "etc/slipway/storages").mkdir()
+    declared = 'kind = "nfs"\nserver = "nas.example.org"\nexport = "/guests"\n'
+    (node.root / "etc/slipway/storages/nas.toml").write_text(declared)
+    node.boot()
+    return node
 
 
 def start_hosts(members: Iterable[Node]) -> None:

@@ -10,17 +10,17 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterator
 from dataclasses import dataclass
-from pathlib import Path
 
 import pytest
 
-from agent.core.process import run
 from image.tryout.wait import wait_until
 from tests.cluster.guests import Shell
 from tests.cluster.laboratory import Laboratory, wait_online
 from tests.cluster.members import (
     MOVED_SECONDS,
+    NAS,
     Members,
+    boot_with_share,
     define,
     running,
     start_hosts,
@@ -34,7 +34,6 @@ from tests.lab.tiny_guest import COMMAND_LINE, pack_initrd
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 
-NAS = "/var/lib/slipway/storages/nas"
 COPIES = "var/lib/slipway/definitions"
 UUID = "6f1c2a34-5b6d-4e7f-8a90-0000000000aa"
 DOMAIN = f"""<domain type='qemu'>
@@ -124,23 +123,12 @@ class Guest:
         return wait_until(found, MOVED_SECONDS, "the VM to run", where="the cluster")
 
 
-def host(lab: Laboratory, number: int, nas: Path) -> Node:
-    node = lab.blank(number)
-    (node.root / NAS.lstrip("/")).mkdir(parents=True)
-    run(["mount", "--bind", nas, node.root / NAS.lstrip("/")])
-    (node.root / "etc/slipway/storages").mkdir()
-    declared = 'kind = "nfs"\nserver = "nas.example.org"\nexport = "/guests"\n'
-    (node.root / "etc/slipway/storages/nas.toml").write_text(declared)
-    node.boot()
-    return node
-
-
 @pytest.fixture(scope="module")
 def guest(lab: Laboratory, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Guest]:
     """The VM runs on the first member, outside HA, and has written its first text."""
     nas = lab.folder / "nas"
     nas.mkdir()
-    members = first, second, third = host(lab, 1, nas), host(lab, 2, nas), host(lab, 3, nas)
+    members = first, second, third = tuple(boot_with_share(lab, x, nas) for x in (1, 2, 3))
     lab.form(members, lab.kit([1, 2, 3], ha=True))
     start_hosts(members)
     initrd = pack_initrd(first.root, tmp_path_factory.mktemp("guest"), "efivarfs")

@@ -35,6 +35,8 @@ PROVEN = {
     "agent/guests/replication/align.py": "an interrupted transfer, which no guest can use",
     "agent/guests/replication/plan.py": "units with Slipway's name",
     "agent/guests/replication/snapshots.py": "a snapshot of syncoid that no target needs",
+    "agent/guests/vms/removal.py": "the firmware state of a deleted VM, which no other VM has",
+    "agent/guests/vms/renaming.py": "UEFI variables, once the VM uses their copy",
     "agent/node/boot/fallback_menu.py": "the folder of an old system on an ESP",
     "agent/node/disk/wipe.py": "its callers prove the disk",
     "agent/node/disk/execute.py": "`slipway disk` proves the disk before each action",

@@ -167,5 +167,7 @@ def test_the_commands_of_tasks_have_no_wait():
 
 def test_operators_can_only_start_stop_and_migrate():
     allowed = {x for x, each in OPERATIONS.items() if each.changes and each.role == Role.OPERATOR}
-    power = {f"{kind}.{verb}" for kind in ("guest", "container") for verb in ("start", "stop")}
+    power = {
+        f"{kind}.{verb}" for kind in ("guest", "vm", "container") for verb in ("start", "stop")
+    }
     assert allowed == {*power, "migrate", "task.cancel"}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from agent.commands.parsers import Subcommands, add_command_group
-from agent.commands.vm import power
+from agent.commands.vm import lifecycle, nics, power, show
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -13,6 +13,9 @@ def add_parser(commands: Subcommands) -> None:
         "vm",
         "manage VMs",
         "Create and manage the VMs of any node, including those made with Cockpit or virsh.",
-        "slipway vm start web",
+        "slipway vm create web --image debian/13 --ssh-key ~/.ssh/id_ed25519.pub --ip dhcp",
     )
+    lifecycle.add_parsers(actions)
+    show.add_parsers(actions)
     power.add_parsers(actions)
+    nics.add_parsers(actions)

@@ -1,31 +1,114 @@
-"""The subcommands of `slipway vm` that change whether a VM runs."""
+"""The subcommands of `slipway vm` that change whether a VM runs, and `console`."""
 
 from __future__ import annotations
 
 import argparse
+import os
 
-from agent.commands.calls import call_change
+from agent.cluster.names import local_node_name
+from agent.commands.calls import add_no_wait_option, call_change, call_operation
 from agent.commands.parsers import Subcommands
 from agent.commands.vm.common import add_vm_arguments, select_vm
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
-from agent.guests import operations as guests
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.guests.power import VIRSH
+from agent.guests.vms import model, operations
 
 
 def add_parsers(actions: Subcommands) -> None:
     """Add the subcommands."""
+    parser = _add(actions, "start", "start a VM", "Start a VM, and wait until it runs.")
+    add_no_wait_option(parser)
+    set_handler(parser, start_vm, report="Started VM {name}.")
+
+    parser = _add(
+        actions,
+        "stop",
+        "shut down a VM",
+        "Shut down a VM, and wait until it is off. Pacemaker powers off an HA-managed VM that has "
+        "not shut down after 5 minutes.",
+    )
+    parser.add_argument("--force", action="store_true", help="power it off immediately")
+    parser.add_argument(
+        "--timeout",
+        type=int,
+        default=model.STOP_SECONDS,
+        metavar="SECONDS",
+        help="fail if it still runs after this time; default: %(default)s",
+    )
+    add_no_wait_option(parser)
+    set_handler(parser, stop_vm, report="Stopped VM {name}.")
+
+    parser = _add(
+        actions,
+        "reboot",
+        "reboot a VM",
+        "Ask a VM to reboot. If changes wait for a restart, shut it down and start it instead.",
+    )
+    add_no_wait_option(parser)
+    set_handler(parser, reboot_vm, report="VM {name} is rebooting.")
+
+    parser = _add(actions, "suspend", "pause a VM", "Pause a VM. It keeps its RAM on the node.")
+    set_handler(parser, suspend_vm, report="Suspended VM {name}.")
+
+    parser = _add(actions, "resume", "continue a paused VM", "Let a suspended VM continue.")
+    set_handler(parser, resume_vm, report="Resumed VM {name}.")
+
     parser = add_command(
         actions,
-        "start",
-        "start a VM",
-        "Start a VM. Pacemaker starts an HA-managed VM.",
-        "slipway vm start web",
+        "console",
+        "connect to a VM's serial console",
+        "Connect to the serial console of a VM on any member. Press Ctrl-] to leave.",
+        "slipway vm console web",
     )
+    parser.add_argument("name", metavar="NAME", help="name of the VM")
+    parser.add_argument("--force", action="store_true", help="disconnect another session")
+    set_handler(parser, open_console)
+
+
+def _add(actions: Subcommands, verb: str, summary: str, text: str) -> argparse.ArgumentParser:
+    parser = add_command(actions, verb, summary, text, f"slipway vm {verb} web")
     add_vm_arguments(parser)
-    set_handler(parser, start_vm, report="Requested the start of VM {name}.")
+    return parser
 
 
 def start_vm(options: argparse.Namespace) -> int:
     """Start a VM."""
-    request = guests.StartRequest(**select_vm(options), kind="vm")
-    return call_change(options, guests.start_guest, request)
+    return call_change(options, operations.boot_vm, model.VmRequest(**select_vm(options)))
+
+
+def stop_vm(options: argparse.Namespace) -> int:
+    """Stop a VM."""
+    request = model.StopRequest(**select_vm(options), force=options.force, timeout=options.timeout)
+    return call_change(options, operations.shut_down_vm, request)
+
+
+def reboot_vm(options: argparse.Namespace) -> int:
+    """Reboot a VM."""
+    return call_change(options, operations.reboot_running_vm, model.VmRequest(**select_vm(options)))
+
+
+def suspend_vm(options: argparse.Namespace) -> int:
+    """Pause a VM."""
+    return call_change(options, operations.pause_vm, model.VmRequest(**select_vm(options)))
+
+
+def resume_vm(options: argparse.Namespace) -> int:
+    """Let a paused VM continue."""
+    return call_change(options, operations.continue_vm, model.VmRequest(**select_vm(options)))
+
+
+def open_console(options: argparse.Namespace) -> int:
+    """Replace this process with virsh, which needs the terminal."""
+    console = call_operation(options, operations.find_vm_console, model.VmQuery(name=options.name))
+    is_remote = console.node != local_node_name()
+    if is_remote and os.geteuid() != 0:
+        raise SlipwayError(
+            f"the VM runs on {console.node}, and only root can connect to another member's console",
+            hint=f"Run: sudo slipway vm console {options.name}",
+            code=ErrorCode.FORBIDDEN,
+        )
+    virsh = ("virsh", "--connect", console.uri) if is_remote else VIRSH
+    force = ("--force",) if options.force else ()
+    os.execvp(virsh[0], (*virsh, "console", "--domain", options.name, *force))

@@ -22,10 +22,14 @@ class HaGuestRequest(ChangeRequest):
 
 
 class AddGuestRequest(HaGuestRequest):
-    """A guest, its HA group, and whether it returns to the group's preferred node."""
+    """A guest, its HA group, and whether it returns to the group's preferred node.
+
+    With `stopped`, Pacemaker keeps it stopped instead of running.
+    """
 
     group: str | None = None
     failback: bool = False
+    stopped: bool = False
 
 
 class GroupRequest(ChangeRequest):
@@ -68,7 +72,9 @@ def add_ha_guest(request: AddGuestRequest) -> Plan:
         if not request.dry_run and not situation.why_off:
             sync_definitions()
         candidate = query.read_ha_candidate(request.guest)
-        commands = plan.plan_ha_add(candidate, request.group, situation, failback=request.failback)
+        commands = plan.plan_ha_add(
+            candidate, request.group, situation, failback=request.failback, stopped=request.stopped
+        )
         if not request.dry_run:
             handover.send_firmware_to_members(candidate.key)
         return apply_plan(commands, dry_run=request.dry_run, undo=True)

@@ -107,9 +107,14 @@ class HaCandidate:
 
 
 def plan_ha_add(
-    candidate: HaCandidate, group: str | None, situation: HaClusterState, *, failback: bool
+    candidate: HaCandidate,
+    group: str | None,
+    situation: HaClusterState,
+    *,
+    failback: bool,
+    stopped: bool = False,
 ) -> tuple[Command, ...]:
-    """Plan adding a guest to HA. A running guest keeps running, and a stopped one is started."""
+    """Plan adding a guest to HA. Pacemaker keeps it running, or with `stopped` stopped."""
     if situation.why_off:
         raise SlipwayError(
             f"HA is off: {situation.why_off}",
@@ -129,7 +134,7 @@ def plan_ha_add(
     stickiness = FAILBACK_STICKINESS if failback else DEFAULT_STICKINESS
     changes = [
         *_policy(situation.properties),
-        _create(candidate, stickiness),
+        (*_create(candidate, stickiness), *(("--disabled",) if stopped else ())),
         *_rules(candidate.key, chosen),
     ]
     kind, name = parse_guest_key(candidate.key)

@@ -10,11 +10,10 @@ from xml.etree import ElementTree
 
 from agent.cluster.network import libvirt
 from agent.core.process import run
+from agent.guest_model.hardware import HOST_CPU_MODES
 from agent.guest_model.vm import Vm
 from agent.guests.definitions.model import parse_guest_key
 
-# With these CPU modes, a VM's CPU model depends on the node where it starts.
-HOST_CPU_MODES = ("host-passthrough", "host-model", "maximum")
 TIMEOUT_SECONDS = 60
 
 

@@ -7,6 +7,8 @@ libvirt knows the VM only while it runs. The copy always follows the disks of th
 
 from __future__ import annotations
 
+import zlib
+from base64 import b64encode
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
@@ -24,7 +26,7 @@ from agent.guests.containers.query import list_containers
 from agent.guests.definitions import owner, running
 from agent.guests.definitions.archive import archive_definition
 from agent.guests.definitions.copies import write_copy
-from agent.guests.definitions.limits import check_guest_limit
+from agent.guests.definitions.limits import MAX_DEFINITION_BYTES, check_guest_limit
 from agent.guests.definitions.model import definition_copy_path, make_guest_key
 from agent.guests.definitions.query import LIBVIRT_DEFINITIONS_DIR
 from agent.guests.definitions.sync import sync_definitions
@@ -91,12 +93,16 @@ def lock_vm(name: str, operation: str, *, skip: bool = False) -> Iterator[VmStat
         vm = read_vm(name)
         if local_daemons.is_cluster_configured():
             require_quorate_cluster(local_node_name())
-            # The claim follows a VM that Pacemaker has moved only at the next synchronization.
-            if vm.resource and vm.running and not skip:
-                sync_definitions()
-                vm = read_vm(name)
-            if not (vm.resource and vm.running and skip):
+            try:
                 owner.check_owned_locally("vm", name)
+            except SlipwayError:
+                # The claim follows a VM that Pacemaker has moved only at the next synchronization.
+                if not (vm.resource and vm.running):
+                    raise
+                if not skip:
+                    sync_definitions()
+                    owner.check_owned_locally("vm", name)
+                    vm = read_vm(name)
         if not vm.resource and vm.running and name not in hypervisor.list_persistent_vms():
             raise SlipwayError(
                 f"the VM {name} is transient, so it has no definition to change",
@@ -116,6 +122,8 @@ def plan_definition_change(vm: VmState, edit: Edit) -> tuple[Command, ...]:
     new = edit(vm.stored)
     if new == vm.stored:
         return ()
+    if len(new.xml) > len(vm.stored.xml):
+        _check_size(new)
     replaced: list[Vm] = []
 
     def store() -> None:
@@ -134,6 +142,16 @@ def plan_definition_change(vm: VmState, edit: Edit) -> tuple[Command, ...]:
     argv = copy if vm.resource else (*VIRSH, "define", "/dev/stdin")
     step = Command(argv, input=new.without_secrets().xml, call=store, undo_call=restore)
     return step, plan_publish(required=bool(vm.resource))
+
+
+def _check_size(definition: Vm) -> None:
+    """Other members would get no copy of a larger definition, so the VM could not fail over."""
+    if len(b64encode(zlib.compress(definition.xml.encode()))) > MAX_DEFINITION_BYTES:
+        raise SlipwayError(
+            f"the VM's definition would exceed {MAX_DEFINITION_BYTES // 1024} KiB when compressed",
+            hint="Shorten its description or its cloud-init settings, or delete snapshots.",
+            code=ErrorCode.INVALID,
+        )
 
 
 def _store(vm: VmState, before: Vm, new: Vm) -> None:
@@ -179,6 +197,7 @@ def plan_new_definition(definition: Vm) -> tuple[Command, ...]:
 
     The definition needs a UUID: libvirt then refuses to replace another VM of the same name.
     """
+    _check_size(definition)
     step = Command(
         (*VIRSH, "define", "/dev/stdin"),
         undo=(*VIRSH, "undefine", definition.uuid, "--keep-nvram", "--keep-tpm"),

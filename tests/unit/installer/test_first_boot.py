@@ -10,11 +10,11 @@ import pytest
 
 from agent.core.errors import SlipwayError
 from agent.core.process import run
+from agent.core.text_encoding import normalize_script
 from agent.node.config import FIRST_BOOT, FIRST_BOOT_UNIT
 from image.media.prepare import read_first_boot_program
 from installer.answers.hooks import FirstBoot
 from installer.answers.prepared_iso import MAXIMUM_PROGRAM_BYTES
-from installer.answers.text_encoding import normalize_script
 from installer.execute.files import write_root_only_executable
 from installer.first_boot import fetch_first_boot_program
 from installer.plan.formatting import format_installation_plan

@@ -52,12 +52,17 @@ UNLOCKED = {
         "ha group add",
         "ha group remove",
     ),
-    "the node's shutdown and boot cannot wait": ("guest resume", "guest shut-down"),
+    "the node's shutdown and boot cannot wait": (
+        "guest defer-autostart",
+        "guest resume",
+        "guest shut-down",
+    ),
     "a hook or resource agent calls it, possibly for the holder of the lock": (
         "guest may-start",
         "replicate align",
         "guest publish",
         "guest record-stop",
+        "guest write-seed",
         "replicate finish",
     ),
     "the guest's node calls it, and holds the lock there": (

@@ -13,7 +13,7 @@ from agent.__main__ import main
 from agent.core import command_plan
 from agent.core.process import run
 from agent.guests.containers import query
-from agent.node import config
+from agent.node import config, hypervisor
 from agent.node.storage import Directory
 from tests.accidents.chance import SEED, seconds
 from tests.accidents.containers import Containers
@@ -53,6 +53,7 @@ def node(tmp_path_factory, monkeypatch):
 def test_nothing_is_lost(node, tmp_path):
     print(f"SLIPWAY_RANDOM_SEED={SEED}")
     with libvirt():
+        hypervisor.register_pool("local", Directory(path=DISKS))
         node.parts += [Containers(node, Directory(path=DISKS)), Machines(node, tmp_path, DISKS)]
         print(node.work(SECONDS))
 

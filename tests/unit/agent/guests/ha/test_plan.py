@@ -56,6 +56,11 @@ def test_a_machine_gets_a_resource_and_its_definition_is_the_copy() -> None:
     assert "constraint" not in said
 
 
+def test_a_guest_can_be_added_without_being_started() -> None:
+    assert "--disabled" in format_plan(plan_ha_add(WEB, None, HERE, failback=False, stopped=True))
+    assert "--disabled" not in format_plan(plan_ha_add(WEB, None, HERE, failback=False))
+
+
 def test_a_group_is_one_rule_and_failback_is_asked_for() -> None:
     said = format_plan(plan_ha_add(WEB, "prod", HERE, failback=True))
     rules = [line for line in said.splitlines() if "constraint location" in line]

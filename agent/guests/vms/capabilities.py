@@ -1,0 +1,95 @@
+"""Checks requested hardware against what this node and its cluster offer."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from xml.etree import ElementTree
+
+from agent.cluster import local_daemons
+from agent.cluster.names import local_node_name
+from agent.cluster.pacemaker import crm_mon
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.process import run
+from agent.core.progress import warn
+from agent.guest_model.document import serialize
+from agent.guest_model.hardware import HOST_CPU_MODES
+from agent.guest_model.hardware_change import PORTABLE_CPU, HardwareChange, make_cpu
+from agent.guests.migration import cpu_model
+from agent.guests.power import VIRSH
+
+CLUSTER_CPU = "cluster"
+PCI_DEVICES = Path("/sys/bus/pci/devices")
+NESTING = {
+    "vmx": Path("/sys/module/kvm_intel/parameters/nested"),
+    "svm": Path("/sys/module/kvm_amd/parameters/nested"),
+}
+
+
+def read_domain_capabilities(kind: str = "") -> ElementTree.Element:
+    """Return what libvirt offers to VMs of a type, "kvm" or "qemu"; by default, of the best one."""
+    argv = (*VIRSH, "domcapabilities", *(("--virttype", kind) if kind else ()))
+    return ElementTree.fromstring(run(argv, timeout=cpu_model.TIMEOUT_SECONDS).stdout)
+
+
+def check_hardware(change: HardwareChange, kind: str) -> None:
+    """Raise SlipwayError for what libvirt would accept now, and refuse when the VM starts."""
+    is_model = change.cpu not in (None, CLUSTER_CPU, PORTABLE_CPU, *HOST_CPU_MODES)
+    if is_model or change.display == "spice":
+        offers = read_domain_capabilities(kind)
+        models = {x.text: x.get("usable") for x in offers.findall("cpu/mode[@name='custom']/model")}
+        if is_model and models.get(change.cpu, "no") == "no":
+            usable = sorted(str(name) for name in models if models[name] != "no")
+            raise SlipwayError(
+                f"this node cannot provide the CPU model {change.cpu}",
+                hint=f"It has: {', '.join(name for name in usable if '-v' not in name)}",
+                code=ErrorCode.INVALID,
+            )
+        displays = [each.text for each in offers.findall("devices/graphics/enum/value")]
+        if change.display == "spice" and "spice" not in displays:
+            raise SlipwayError(
+                "SPICE is not installed on this node",
+                hint="On every node that may run the VM: apt install qemu-system-modules-spice",
+                code=ErrorCode.UNAVAILABLE,
+            )
+    for address in change.pci or ():
+        if not (PCI_DEVICES / address).exists():
+            raise SlipwayError(
+                f"this node has no PCI device {address}",
+                hint="To list its devices, run: virsh nodedev-list --cap pci",
+                code=ErrorCode.NOT_FOUND,
+            )
+        if not (PCI_DEVICES / address / "iommu_group").exists():
+            raise SlipwayError(
+                f"the PCI device {address} cannot be passed through, because the IOMMU is off",
+                hint="Enable VT-d or AMD-Vi in the firmware, and check with: virt-host-validate",
+                code=ErrorCode.UNAVAILABLE,
+            )
+
+
+def find_nesting_flag() -> str:
+    """Return the CPU feature with which this node's VMs can run VMs. Raises SlipwayError."""
+    for flag, parameter in NESTING.items():
+        if parameter.exists() and parameter.read_text().strip() in ("1", "Y"):
+            return flag
+    raise SlipwayError(
+        "this node's KVM does not offer nested virtualization",
+        hint="Load the module kvm_intel or kvm_amd with nested=1.",
+        code=ErrorCode.UNAVAILABLE,
+    )
+
+
+def compute_cluster_cpu(kind: str) -> str:
+    """Return the <cpu> element of the best model that all members have, for a type of VM."""
+    if kind != "kvm":
+        return serialize(make_cpu(PORTABLE_CPU))
+    if not local_daemons.is_cluster_configured():
+        return serialize(make_cpu("host-model"))
+    view = crm_mon.read_pacemaker()
+    online = sorted(view.online) if view else [local_node_name()]
+    try:
+        return cpu_model.compute_baseline_cpu(cpu_model.read_domain_capabilities(online))
+    except SlipwayError as error:
+        warn(
+            f"the VM gets the CPU model {PORTABLE_CPU}, as no better common one was found: {error}"
+        )
+        return serialize(make_cpu(PORTABLE_CPU))

@@ -1,0 +1,170 @@
+"""Creates a VM from a cloud image, for an installation from an ISO, or with empty disks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, cast
+from xml.etree.ElementTree import Element, SubElement
+
+from agent.cluster import local_daemons
+from agent.cluster.names import local_node_name
+from agent.core.command_plan import Command
+from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
+from agent.core.operation import Plan, apply_plan
+from agent.guest_model.disks import Bus, find_free_target, with_new_disk
+from agent.guest_model.document import ensure_child, get_attribute, remove_children, serialize
+from agent.guest_model.firmware import get_default_nvram_path
+from agent.guest_model.vm import Vm
+from agent.guests import power
+from agent.guests.ha.query import require_quorate_cluster
+from agent.guests.images import store
+from agent.guests.images.formats import DiskImage, needs_uefi
+from agent.guests.images.lookup import find_iso, obtain_cloud_image
+from agent.guests.networking import check_bridge
+from agent.guests.placement.choice import choose_node
+from agent.guests.placement.operations import GuestNeeds
+from agent.guests.vms import capabilities, osinfo
+from agent.guests.vms.definition import check_name_unused, plan_new_definition
+from agent.guests.vms.model import CreateRequest
+from agent.guests.vms.settings import DEFAULT_BRIDGE, plan_autostart, prepare_edit
+from agent.storages.volumes.model import Image, Volume
+from agent.storages.volumes.query import read_storages
+
+GIB = 1 << 30
+DEFAULT_CORES = 2
+# The RAM, and the size of the first disk.
+LINUX_SIZES, WINDOWS_SIZES = (2 * GIB, 20 * GIB), (4 * GIB, 64 * GIB)
+
+
+def choose_vm_node(request: CreateRequest) -> str:
+    """Return the member for a new VM. A request that names this node's files or devices stays."""
+    hardware = request.hardware
+    names = [*(request.isos or ()), *([request.image.get_secret_value()] if request.image else [])]
+    is_tied = hardware.pci or hardware.usb or hardware.pinning or hardware.numa_nodes
+    if is_tied or hardware.hugepages not in (None, "none") or any(x[:1] == "/" for x in names):
+        return ""
+    files: list[Path] = []
+    with suppress(SlipwayError):
+        files = [found.path for x in names if "/" not in x and (found := store.search_image(x))]
+    bridge = request.nic.bridge or DEFAULT_BRIDGE
+    return choose_node(GuestNeeds(storages=(request.storage,), bridges=(bridge,), files=files))
+
+
+def create_vm(request: CreateRequest) -> Plan:
+    """Create a VM, whose lock the caller holds. A failure leaves only a downloaded image."""
+    kind, bridge = "kvm" if request.kvm else "qemu", request.nic.bridge or DEFAULT_BRIDGE
+    _check_node(request, bridge)
+    os = request.os or (osinfo.detect_os(find_iso(request.isos[0])) if request.isos else "")
+    os = os or osinfo.DEFAULT_OS
+    base = osinfo.generate_definition(request.name, os, kind, bridge)
+    request = _with_defaults(request, os)
+    edit = prepare_edit(request, base)
+    # This reports contradictory settings before a download.
+    edit(base)
+    image = None
+    if request.image:
+        reference = request.image.get_secret_value()
+        image = obtain_cloud_image(reference, request.checksum, dry_run=request.dry_run)
+    root = base.copy_root()
+    bus = request.bus or cast(Bus, get_attribute(root, "devices/disk/target", "bus"))
+    remove_children(root, "devices", "disk")
+    if not request.hardware.nested:
+        # virt-install enables this on Intel CPUs, but QEMU needs nested virtualization for it.
+        remove_children(root, "features/hyperv", "evmcs")
+    _set_firmware(root, request, os, image)
+    # libvirt's default file is named after the VM, and a VM of the same name may have left one.
+    vm = Vm(serialize(root)).with_variables_at(get_default_nvram_path(base.uuid))
+    storages, volumes, commands = read_storages(), list[Volume](), list[Command]()
+    for size in _list_disk_sizes(request, os, image):
+        target = find_free_target(vm, bus)
+        volume = storages.name_volume(request.storage, f"{request.name}-{target}", taken=volumes)
+        if image and not volumes:
+            commands += volume.plan_fill(
+                Image(image.source, ""), size, f"Copying {image.path.name}"
+            )
+        else:
+            commands += volume.plan_allocate(size)
+        volumes.append(volume)
+        vm = with_new_disk(vm, volume.source, bus, target, shared=volume.shared)
+    commands += plan_new_definition(edit(vm))
+    commands += [plan_autostart(request.name, True)] if request.start_at_boot else []
+    return apply_plan(commands, dry_run=request.dry_run, undo=True) + _start(request)
+
+
+def _check_node(request: CreateRequest, bridge: str) -> None:
+    if local_daemons.is_cluster_configured():
+        require_quorate_cluster(local_node_name())
+    check_name_unused(request.name)
+    check_bridge(bridge, request.nic.vlan or 0)
+    read_storages().name_volume(request.storage, request.name)
+    if request.secure_boot and request.firmware == "bios":
+        raise SlipwayError("Secure Boot needs UEFI", code=ErrorCode.INVALID)
+    if request.checksum and not request.image:
+        raise SlipwayError("a checksum needs an image", code=ErrorCode.INVALID)
+    if request.kvm and capabilities.read_domain_capabilities().findtext("domain") != "kvm":
+        raise SlipwayError(
+            "KVM is not available on this node",
+            hint="Enable VT-x or AMD-V in the firmware, or emulate the CPU with --no-kvm.",
+            code=ErrorCode.UNAVAILABLE,
+        )
+
+
+def _with_defaults(request: CreateRequest, os: str) -> CreateRequest:
+    hardware: dict[str, Any] = {
+        "memory_bytes": (WINDOWS_SIZES if os.startswith("win") else LINUX_SIZES)[0],
+        "cores": min(DEFAULT_CORES, request.hardware.max_cores or DEFAULT_CORES),
+        "sockets": 1,
+        "cpu": capabilities.CLUSTER_CPU,
+        "nested": False,
+        "boot": ("disk", "cdrom", "network"),
+        **request.hardware.model_dump(exclude_none=True),
+    }
+    update: dict[str, Any] = {"hardware": request.hardware.model_copy(update=hardware)}
+    if request.image and request.cloud_init.enabled is None:
+        update["cloud_init"] = request.cloud_init.model_copy(update={"enabled": True})
+    return request.model_copy(update=update)
+
+
+def _set_firmware(root: Element, request: CreateRequest, os: str, image: DiskImage | None) -> None:
+    boot, devices = ensure_child(root, "os"), ensure_child(root, "devices")
+    is_windows = osinfo.is_modern_windows(os)
+    prefers_uefi = boot.attrib.pop("firmware", "") == "efi" or is_windows or request.secure_boot
+    prefers_uefi = prefers_uefi or bool(image and image.size_bytes and needs_uefi(image))
+    if request.firmware == "uefi" or (request.firmware is None and prefers_uefi):
+        boot.set("firmware", "efi")
+        # Not every Linux image has a signed boot loader.
+        is_secure = is_windows if request.secure_boot is None else request.secure_boot
+        features = ensure_child(boot, "firmware")
+        for name in ("secure-boot", "enrolled-keys"):
+            SubElement(features, "feature", name=name, enabled="yes" if is_secure else "no")
+    has_tpm = is_windows or devices.find("tpm") is not None if request.tpm is None else request.tpm
+    remove_children(devices, ".", "tpm")
+    if has_tpm:
+        tpm = SubElement(devices, "tpm", model="tpm-crb")
+        SubElement(tpm, "backend", type="emulator", version="2.0")
+
+
+def _list_disk_sizes(request: CreateRequest, os: str, image: DiskImage | None) -> Iterator[int]:
+    smallest = image.size_bytes if image else 0
+    default = (WINDOWS_SIZES if os.startswith("win") else LINUX_SIZES)[1]
+    sizes = (max(default, smallest),) if request.disks is None else request.disks
+    if image and (not sizes or sizes[0] < smallest):
+        raise SlipwayError(
+            f"the first disk must have at least the image's size, {-(-smallest >> 20)} MiB",
+            code=ErrorCode.INVALID,
+        )
+    yield from sizes
+
+
+def _start(request: CreateRequest) -> Plan:
+    if not (bool(request.image or request.isos) if request.start is None else request.start):
+        return Plan()
+    commands = power.plan_power_action("start", "machine", request.name, "", (request.name,))
+    try:
+        return apply_plan(commands, dry_run=request.dry_run)
+    except CommandFailed as error:
+        raise SlipwayError(
+            f"the VM {request.name} was created, but it did not start", hint=error.output
+        ) from error

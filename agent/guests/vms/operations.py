@@ -1,0 +1,152 @@
+"""The operations that create, show, change, start, stop and delete VMs."""
+
+from __future__ import annotations
+
+from agent.cluster import local_daemons
+from agent.cluster.names import local_node_name
+from agent.cluster.network.libvirt import member_uri
+from agent.core.caller import Role
+from agent.core.command_plan import command
+from agent.core.model import LenientModel
+from agent.core.operation import Plan, apply_plan, operation
+from agent.guest_model.vm import Vm
+from agent.guests.power import VIRSH, choose_power_node
+from agent.guests.vms import creation, details, model, power, removal, renaming, settings
+from agent.guests.vms.definition import lock_vm, read_vm
+from agent.guests.vms.details import VmDetails
+from agent.guests.vms.model import VmQuery, VmRequest, locate_vm
+from agent.guests.vms.registration import warn_of_backup_schedules
+from agent.node.guest_lock import lock_guest, lock_guests
+from agent.node.hypervisor import SYSTEM_URI
+
+ADMINISTRATOR = Role.ADMINISTRATOR
+
+
+class VmConsole(LenientModel):
+    """The node of a running VM, and the URI at which other members reach that node's libvirt."""
+
+    node: str
+    uri: str
+
+
+def _locate_power(request: VmRequest) -> str:
+    return choose_power_node(request.name, "vm")
+
+
+@operation("vm.create", role=ADMINISTRATOR, changes=True, task=True, locate=creation.choose_vm_node)
+def create_new_vm(request: model.CreateRequest) -> Plan:
+    """Create a VM, and start it if it has something to boot."""
+    with lock_guest(request.name, "vm create", skip=request.dry_run):
+        return creation.create_vm(request)
+
+
+@operation("vm.show", role=Role.VIEWER, changes=False, locate=locate_vm)
+def read_vm_details(request: VmQuery) -> VmDetails:
+    """Return a VM's state, its settings, and the changes that wait for a restart."""
+    return details.describe_vm(read_vm(request.name))
+
+
+@operation("vm.set", role=ADMINISTRATOR, changes=True, locate=locate_vm)
+def change_vm_settings(request: model.SetRequest) -> Plan:
+    """Change a VM's settings, also in the running VM where that is possible."""
+    with lock_vm(request.name, "vm set", skip=request.dry_run) as vm:
+        return settings.set_vm(vm, request)
+
+
+@operation("vm.nic.add", role=ADMINISTRATOR, changes=True, locate=locate_vm)
+def add_vm_nic(request: model.AddNicRequest) -> Plan:
+    """Add a NIC to a VM."""
+    with lock_vm(request.name, "vm nic add", skip=request.dry_run) as vm:
+        return settings.add_nic(vm, request.settings, dry_run=request.dry_run)
+
+
+@operation("vm.nic.set", role=ADMINISTRATOR, changes=True, locate=locate_vm)
+def change_vm_nic(request: model.SetNicRequest) -> Plan:
+    """Change a VM's NIC."""
+    with lock_vm(request.name, "vm nic set", skip=request.dry_run) as vm:
+        return settings.set_nic(vm, request.nic, request.settings, dry_run=request.dry_run)
+
+
+@operation("vm.nic.remove", role=ADMINISTRATOR, changes=True, locate=locate_vm)
+def remove_vm_nic(request: model.NicRequest) -> Plan:
+    """Remove a VM's NIC."""
+    with lock_vm(request.name, "vm nic remove", skip=request.dry_run) as vm:
+        return settings.remove_nic(vm, request.nic, dry_run=request.dry_run)
+
+
+@operation("vm.rename", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm)
+def rename_stopped_vm(request: model.RenameRequest) -> Plan:
+    """Rename a stopped VM."""
+    with (
+        lock_guests({request.name, request.new}, "vm rename", skip=request.dry_run),
+        lock_vm(request.name, "vm rename", skip=request.dry_run) as vm,
+    ):
+        plan = apply_plan(renaming.plan_rename(vm, request.new), dry_run=request.dry_run, undo=True)
+    warn_of_backup_schedules(request.name)
+    return plan
+
+
+@operation("vm.delete", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm)
+def delete_stopped_vm(request: VmRequest) -> Plan:
+    """Delete a stopped VM with its volumes, HA resource, replication job and firmware state."""
+    with lock_vm(request.name, "vm delete", skip=request.dry_run) as vm:
+        commands = removal.plan_deletion(vm, delete_vm_leftovers)
+        plan = apply_plan(commands, dry_run=request.dry_run, undo=True)
+    warn_of_backup_schedules(request.name)
+    return plan
+
+
+@operation("vm.delete-leftovers", role=ADMINISTRATOR, changes=True)
+def delete_vm_leftovers(request: model.LeftoversRequest) -> None:
+    """Delete this node's firmware state and replicas of a VM that another member has deleted."""
+    removal.delete_leftovers(Vm(request.xml.get_secret_value()), request.datasets)
+
+
+@operation("vm.start", role=Role.OPERATOR, changes=True, task=True, locate=_locate_power)
+def boot_vm(request: VmRequest) -> Plan:
+    """Start a VM, and wait until it runs."""
+    with lock_guest(request.name, "vm start", skip=request.dry_run):
+        return apply_plan(power.plan_start(request.name), dry_run=request.dry_run)
+
+
+@operation("vm.stop", role=Role.OPERATOR, changes=True, task=True, locate=_locate_power)
+def shut_down_vm(request: model.StopRequest) -> Plan:
+    """Stop a VM, and wait until it is off. Like `guest.stop`, a forced stop takes no lock."""
+    with lock_guest(request.name, "vm stop", skip=request.dry_run or request.force):
+        commands = power.plan_stop(request.name, force=request.force, timeout=request.timeout)
+        return apply_plan(commands, dry_run=request.dry_run)
+
+
+@operation("vm.reboot", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm)
+def reboot_running_vm(request: VmRequest) -> Plan:
+    """Reboot a VM, and apply the changes that wait for a restart."""
+    with lock_guest(request.name, "vm reboot", skip=request.dry_run):
+        return apply_plan(power.plan_reboot(read_vm(request.name)), dry_run=request.dry_run)
+
+
+@operation("vm.suspend", role=ADMINISTRATOR, changes=True, locate=locate_vm)
+def pause_vm(request: VmRequest) -> Plan:
+    """Pause a VM's vCPUs. It keeps its RAM."""
+    return _run_virsh("suspend", request)
+
+
+@operation("vm.resume", role=ADMINISTRATOR, changes=True, locate=locate_vm)
+def continue_vm(request: VmRequest) -> Plan:
+    """Let a suspended VM continue."""
+    return _run_virsh("resume", request)
+
+
+def _run_virsh(verb: str, request: VmRequest) -> Plan:
+    with lock_guest(request.name, f"vm {verb}", skip=request.dry_run):
+        power.require_running(read_vm(request.name))
+        step = command(*VIRSH, verb, "--domain", request.name)
+        return apply_plan([step], dry_run=request.dry_run)
+
+
+@operation("vm.console", role=ADMINISTRATOR, changes=False, locate=locate_vm)
+def find_vm_console(request: VmQuery) -> VmConsole:
+    """Return where `virsh console` reaches a running VM."""
+    power.require_running(read_vm(request.name))
+    node = local_node_name()
+    uri = member_uri(node) if local_daemons.is_cluster_configured() else SYSTEM_URI
+    return VmConsole(node=node, uri=uri)

@@ -1,0 +1,145 @@
+"""Changes the settings and NICs of an existing VM."""
+
+from __future__ import annotations
+
+import secrets
+
+from agent.core.command_plan import Command, command
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.operation import Plan, apply_plan
+from agent.core.progress import report_note
+from agent.guest_model.cd_drives import with_isos
+from agent.guest_model.hardware_change import HardwareChange, with_hardware
+from agent.guest_model.nics import choose_nic_name, find_nic, list_nics, with_nic
+from agent.guest_model.policy import GuestOperation
+from agent.guest_model.vm import Vm
+from agent.guests.containers.query import list_bridges
+from agent.guests.ha.node_dependencies import describe_node_dependencies
+from agent.guests.ha.query import read_storage_kinds
+from agent.guests.images.lookup import find_iso
+from agent.guests.networking import check_bridge
+from agent.guests.power import VIRSH
+from agent.guests.vms import capabilities, cloud_init
+from agent.guests.vms.definition import Edit, VmState, plan_definition_change, read_vm
+from agent.guests.vms.details import list_pending_changes
+from agent.guests.vms.live import plan_live_changes
+from agent.guests.vms.model import NicSettings, SetRequest
+
+DEFAULT_BRIDGE = "vmbr0"
+
+
+def prepare_edit(request: SetRequest, vm: Vm) -> Edit:
+    """Check a request against this node, and return its change of the definition."""
+    hardware, kind = request.hardware, vm.copy_root().get("type", "kvm")
+    capabilities.check_hardware(hardware, kind)
+    is_common = hardware.cpu == capabilities.CLUSTER_CPU
+    cpu = capabilities.compute_cluster_cpu(kind) if is_common else ""
+    flag = capabilities.find_nesting_flag() if hardware.nested else ""
+    isos = None if request.isos is None else [find_iso(each) for each in request.isos]
+    values = cloud_init.prepare_values(request.cloud_init)
+    if request.nic.addresses is not None and request.cloud_init.enabled is None:
+        values["enabled"] = True
+    first = next((nic.name for nic in list_nics(vm)), "net0")
+    edit_nic = prepare_nic_edit(vm, first, request.nic) if request.nic != NicSettings() else None
+
+    def edit(definition: Vm) -> Vm:
+        definition = request.apply_metadata(definition)
+        if hardware != HardwareChange():
+            definition = with_hardware(definition, hardware, cpu, flag)
+        definition = definition if isos is None else with_isos(definition, isos)
+        definition = cloud_init.with_values(definition, values)
+        return edit_nic(definition) if edit_nic else definition
+
+    return edit
+
+
+def prepare_nic_edit(vm: Vm, name: str, settings: NicSettings) -> Edit:
+    """Check new settings of an existing NIC, and return their change of the definition."""
+    before = find_nic(vm, name)
+    vlan = before.vlan if settings.vlan is None else settings.vlan
+    if settings.bridge or (settings.vlan and before.bridge in list_bridges()):
+        check_bridge(settings.bridge or before.bridge, vlan)
+    if settings.mac in (nic.mac for nic in list_nics(vm) if nic.name != name):
+        raise SlipwayError(
+            f"another NIC of the VM has the MAC address {settings.mac}", code=ErrorCode.CONFLICT
+        )
+    return lambda each: cloud_init.with_addresses(with_nic(each, name, settings), name, settings)
+
+
+def set_vm(vm: VmState, request: SetRequest) -> Plan:
+    """Change a VM's settings."""
+    if request.start_at_boot is not None and vm.resource:
+        raise SlipwayError(
+            f"the VM {vm.name} is HA-managed, so Pacemaker decides when it starts",
+            hint=f"Use `slipway vm start {vm.name}` and `slipway vm stop {vm.name}`.",
+            code=ErrorCode.CONFLICT,
+        )
+    last = (
+        () if request.start_at_boot is None else (plan_autostart(vm.name, request.start_at_boot),)
+    )
+    resize = bool(request.hardware.memory_bytes or request.hardware.balloon_bytes)
+    edit = prepare_edit(request, vm.stored)
+    return _change(vm, edit, *last, resize=resize, dry_run=request.dry_run)
+
+
+def plan_autostart(name: str, enabled: bool) -> Command:
+    """Plan to set whether a VM starts when its node boots."""
+    return command(*VIRSH, "autostart", "--domain", name, *(() if enabled else ("--disable",)))
+
+
+def add_nic(vm: VmState, settings: NicSettings, *, dry_run: bool) -> Plan:
+    """Add a NIC, of the same model as the VM's first one."""
+    name, models = choose_nic_name(vm.stored), [nic.model for nic in list_nics(vm.stored)]
+    defaults = {
+        "mac": "52:54:00:" + secrets.token_bytes(3).hex(":"),
+        "bridge": DEFAULT_BRIDGE,
+        "model": next(filter(None, models), "virtio"),
+    }
+    settings = settings.model_copy(update=defaults | settings.model_dump(exclude_none=True))
+    edit = prepare_nic_edit(with_nic(vm.stored, name, settings), name, settings)
+    return _change(vm, edit, dry_run=dry_run)
+
+
+def set_nic(vm: VmState, name: str, settings: NicSettings, *, dry_run: bool) -> Plan:
+    """Change a NIC."""
+    return _change(vm, prepare_nic_edit(vm.stored, name, settings), dry_run=dry_run)
+
+
+def remove_nic(vm: VmState, name: str, *, dry_run: bool) -> Plan:
+    """Remove a NIC."""
+    find_nic(vm.stored, name)
+
+    def edit(definition: Vm) -> Vm:
+        return cloud_init.with_addresses(with_nic(definition, name, None), name, None)
+
+    return _change(vm, edit, dry_run=dry_run)
+
+
+def _change(vm: VmState, edit: Edit, *last: Command, resize: bool = False, dry_run: bool) -> Plan:
+    """The definition changes first, so that libvirt checks it before the running VM changes."""
+    new = edit(vm.stored)
+    if vm.resource:
+        _check_failover(vm.stored, new)
+    live = plan_live_changes(vm.running, vm.stored, new, resize=resize) if vm.running else ()
+    commands = (*plan_definition_change(vm, edit), *live, *last)
+    plan = apply_plan(commands, dry_run=dry_run, undo=True)
+    if vm.running and not dry_run and (pending := list_pending_changes(read_vm(vm.name))):
+        report_note(
+            f"These changes wait for a restart: {', '.join(each.setting for each in pending)}. "
+            f"To apply them, run: slipway vm reboot {vm.name}"
+        )
+    return plan
+
+
+def _check_failover(before: Vm, after: Vm) -> None:
+    storages = read_storage_kinds()
+    old, new = (
+        describe_node_dependencies(each.parts, GuestOperation.FAILOVER, storages)
+        for each in (before, after)
+    )
+    if added := [each for each in new if each not in old]:
+        raise SlipwayError(
+            f"the HA-managed VM {before.name} could no longer fail over: {'; '.join(added)}",
+            hint=f"Put files on shared storage, or run first: slipway ha remove {before.name}",
+            code=ErrorCode.CONFLICT,
+        )
