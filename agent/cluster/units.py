@@ -19,7 +19,7 @@ SERVICES = (
     peer_config.UNIT,
     "slipway-member.socket",
     "slipway-signer.socket",
-    ENDPOINT,
+    "slipway-enrolment.socket",
     "slipway-api.service",
     "slipway-template-server.service",
     "slipway-records.path",

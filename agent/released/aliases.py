@@ -339,8 +339,11 @@ NAMES = {
         "source": "rate_limit_key",
     },
     "agent.cluster.enrolment.server": {
+        "BACKLOG": "agent.released.enrolment.BACKLOG",
+        "FREEBIND": "agent.released.enrolment.FREEBIND",
         "Protocol": "ConnectionProtocol",
         "Server": "EnrolmentServer",
+        "listen": "agent.released.enrolment.listen",
     },
     "agent.cluster.enrolment.signer": {
         "answer": "handle_command",
@@ -806,7 +809,7 @@ NAMES = {
         "status": "show_status",
     },
     "agent.commands.overview": {
-        "FIRST_SOCKET": "agent.service.server.FIRST_SYSTEMD_FD",
+        "FIRST_SOCKET": "agent.core.socket_activation.FIRST_DESCRIPTOR",
         "FOLDER": "agent.overview.reports.CACHE_DIR",
         "serve": "serve_api",
         "show": "show_overview",

@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import importlib
 import logging
-import os
 import socket
 from collections import Counter
 from typing import Any
@@ -19,15 +18,13 @@ from uvicorn.protocols.http.h11_impl import H11Protocol
 
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.core import ports
-from agent.core.errors import SlipwayError
 from agent.core.operation import load_operations
+from agent.core.socket_activation import take_sockets
 from agent.dispatch.tls import make_tls_context, parse_peer_name
 from agent.overview.reports import read_report
 from agent.service.application import PEER, make_application
 from agent.service.identity import LocalPeer, MemberPeer, read_local_peer
 
-# The first file descriptor that systemd passes; see sd_listen_fds(3).
-FIRST_SYSTEMD_FD = 3
 # Each connection may occupy a worker process. The loopback port counts as one client.
 CONNECTIONS_PER_CLIENT = 64
 HEAD_SECONDS = 10.0
@@ -140,13 +137,8 @@ class NodeServer(uvicorn.Server):
 
 def serve() -> None:
     """Serve until the process is terminated. Raises SlipwayError if systemd passed no socket."""
-    count = int(os.environ.get("LISTEN_FDS", "0"))
-    if not count:
-        raise SlipwayError(
-            "systemd passed no listening socket", hint="systemctl start slipway-api.service"
-        )
+    sockets = take_sockets("slipway-api.service")
     logging.basicConfig(level=logging.WARNING, format="%(message)s")
     # Workers inherit what is imported here.
     importlib.import_module("libvirt")
-    sockets = [socket.socket(fileno=FIRST_SYSTEMD_FD + index) for index in range(count)]
     NodeServer(make_application(load_operations(), read_report)).run(sockets)

@@ -17,6 +17,7 @@ import json
 import os
 import resource
 import time
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
@@ -24,7 +25,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
-from agent.cluster import kit
+from agent.cluster import kit, units
 from agent.node import config
 from image.tryout.errors import EmulationTimeoutError
 from image.tryout.wait import wait_until
@@ -61,15 +62,16 @@ def read_available_mib() -> float:
     return read_kib(Path("/proc/meminfo"), "MemAvailable") / 1024
 
 
-def read_pss_mib(node: Node) -> float:
-    """Return the proportional set size of all processes of a node."""
-    total = 0
+def read_pss_mib(node: Node) -> Counter[str]:
+    """Return the proportional set size of a node's processes, by unit."""
+    sizes = Counter()
     for group in (node.cgroups / node.name).rglob("cgroup.procs"):
         with suppress(OSError):
             for pid in group.read_text().split():
                 with suppress(OSError):
-                    total += read_kib(Path(f"/proc/{pid}/smaps_rollup"), "Pss")
-    return total / 1024
+                    kib = read_kib(Path(f"/proc/{pid}/smaps_rollup"), "Pss")
+                    sizes[group.parent.name] += kib / 1024
+    return sizes
 
 
 def read_nodes_cpu_seconds(lab: Laboratory) -> float:
@@ -122,25 +124,29 @@ def print_cost(way: str, size: int, cost: Cost) -> None:
 
 
 def measure_idle(lab: Laboratory, word: str, available_mib: float) -> None:
-    """Print what a member uses once the kit is closed and pcsd has stopped by itself."""
+    """Print what a member uses once the kit is closed and its on-demand services have stopped."""
     nodes = list(lab.nodes.values())
     wait_until_kit_is_closed(nodes, word)
 
     def has_stopped() -> bool | None:
-        states = (node.run(["systemctl", "is-active", "pcsd"], check=False) for node in nodes)
-        return all(state.stdout.strip() == "inactive" for state in states) or None
+        argv = ["systemctl", "is-active", units.PCSD, units.ENDPOINT]
+        states = (node.run(argv, check=False).stdout.split() for node in nodes)
+        return all(set(state) == {"inactive"} for state in states) or None
 
     wait_until(has_stopped, PCSD_STOP_SECONDS, "pcsd to stop", where=lab.name, interval=10)
     octets, used = lab.switch.octets(), read_nodes_cpu_seconds(lab)
     time.sleep(IDLE_SECONDS)
     share = IDLE_SECONDS * len(nodes)
+    sizes = sorted(map(read_pss_mib, nodes), key=Counter.total)
+    totals = ", ".join(f"{each.total():.0f}" for each in sizes)
     print(
-        f"  an idle member of {len(nodes)}: {max(map(read_pss_mib, nodes)):.0f} MiB PSS at most, "
+        f"  an idle member of {len(nodes)}: {totals} MiB PSS, "
         f"{(available_mib - read_available_mib()) / len(nodes):.0f} MiB less available on the host "
         f"(goal: 400), {(read_nodes_cpu_seconds(lab) - used) / share:.1%} of a CPU, "
         f"{(lab.switch.octets() - octets) / share / 1000:.1f} kB/s",
-        flush=True,
     )
+    largest = (f"{unit} {mib:.0f}" for unit, mib in sizes[-1].most_common(8))
+    print(f"  the largest of them, in MiB: {', '.join(largest)}", flush=True)
 
 
 @contextmanager

@@ -223,4 +223,5 @@ def _refuse(status: int, error: str, headers: dict[str, str] | None = None) -> R
 
 
 def _host(request: Request) -> str:
-    return request.client.host if request.client else ""
+    # The socket serves both IP versions, and shows IPv4 addresses in their IPv6 form.
+    return request.client.host.removeprefix("::ffff:") if request.client else ""

@@ -10,8 +10,9 @@ import asyncio
 import logging
 import socket
 import ssl
+import time
 from collections import Counter
-from collections.abc import Coroutine, Sequence
+from collections.abc import Coroutine
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -23,19 +24,16 @@ from agent.cluster.enrolment.application import PEER
 from agent.cluster.enrolment.rate_limit import rate_limit_key
 from agent.cluster.enrolment_protocol import MAXIMUM_BYTES
 from agent.cluster.trust.tls import load_cluster_context
-from agent.core import ports
 
 HANDSHAKE_SECONDS = 10.0
 HEAD_SECONDS = 10.0
 # Connection limits per source and in total, for at most 32 nodes joining at once. A handshake uses
 # up to 300 KiB. A source's excess connections are closed; others wait in the kernel's backlog.
 PER_SOURCE, CONNECTIONS = 8, 128
-BACKLOG = 128
 # The delay after accept() has failed for lack of resources.
 ACCEPT_SECONDS = 1.0
-
-# Bind to an address that the node does not have yet: ip(7), ipv6(7); Python does not name them.
-FREEBIND = {socket.AF_INET: (socket.IPPROTO_IP, 15), socket.AF_INET6: (socket.IPPROTO_IPV6, 78)}
+# The server exits after this long without a connection, and systemd starts it for the next one.
+IDLE_SECONDS = 180.0
 
 log = logging.getLogger(__name__)
 
@@ -80,6 +78,8 @@ class EnrolmentServer(uvicorn.Server):
         self._slots = asyncio.Semaphore(CONNECTIONS)
         self._sources: Counter[str] = Counter()
         self._tasks: set[asyncio.Task[None]] = set()
+        self._last_used = time.monotonic()
+        self.idle_seconds = IDLE_SECONDS
 
     async def startup(self, sockets: list[socket.socket] | None = None) -> None:
         """Listen on the sockets."""
@@ -88,6 +88,11 @@ class EnrolmentServer(uvicorn.Server):
             each.setblocking(False)
             self._start(self._listen(each))
         self.started = True
+
+    async def on_tick(self, counter: int) -> bool:
+        """Return whether the server should exit."""
+        is_idle = not self._sources and time.monotonic() - self._last_used > self.idle_seconds
+        return await super().on_tick(counter) or is_idle
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         """Stop accepting connections, and cancel pending handshakes."""
@@ -139,6 +144,7 @@ class EnrolmentServer(uvicorn.Server):
             ended()
 
     def _end(self, name: str) -> None:
+        self._last_used = time.monotonic()
         self._sources[name] -= 1
         if not self._sources[name]:
             del self._sources[name]
@@ -155,22 +161,8 @@ def tls_context(certificate: Path, key: Path, authority: Path, revoked: Path) ->
     return context
 
 
-def listen(addresses: Sequence[str], port: int = ports.ENROLMENT) -> list[socket.socket]:
-    """Listen on the node's addresses, including those that are not configured yet."""
-    sockets = []
-    for address in addresses:
-        family = socket.AF_INET6 if ":" in address else socket.AF_INET
-        made = socket.socket(family, socket.SOCK_STREAM)
-        made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        made.setsockopt(*FREEBIND[family], 1)
-        made.bind((address, port))
-        made.listen(BACKLOG)
-        sockets.append(made)
-    return sockets
-
-
 def serve(application: Any, context: ssl.SSLContext, sockets: list[socket.socket]) -> None:
-    """Serve until the process is terminated."""
+    """Serve until the process is terminated, or has been idle for IDLE_SECONDS."""
     make_server(application, context).run(sockets)
 
 

@@ -8,31 +8,30 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import BinaryIO
 
+from agent.cluster import units
 from agent.cluster.enrolment import application, privileged_helper, server, signer, socket_rpc
 from agent.cluster.enrolment.rate_limit import RateLimit
 from agent.cluster.enrolment_protocol import EnrolmentMessage, EnrolmentResponse
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.pacemaker.pcs import Pcsd
-from agent.cluster.qdevice_certificates import LOOPBACK
 from agent.cluster.trust import authority, identity
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.cluster.view import read_members
 from agent.core.errors import SlipwayError
+from agent.core.socket_activation import take_sockets
 
 
 def serve_endpoint() -> None:
-    """Serve the enrolment endpoint until the process is terminated."""
+    """Serve the enrolment endpoint until the process is terminated or idle."""
     folder = ClusterStateDir(_credentials())
     text = folder.authority.read_text()
-    certificate = authority.load_certificate(folder.serving.read_text())
 
     async def ask(message: EnrolmentMessage) -> EnrolmentResponse:
         return await socket_rpc.send_request_async(socket_rpc.MEMBER, message)
 
     endpoint = application.EnrolmentEndpoint(text, ask, RateLimit())
     context = server.tls_context(folder.serving, folder.serving, folder.authority, folder.revoked)
-    sockets = server.listen((LOOPBACK, *authority.node_addresses(certificate)))
-    server.serve(endpoint.application(), context, sockets)
+    server.serve(endpoint.application(), context, take_sockets(units.ENDPOINT))
 
 
 def handle_privileged_request(

@@ -138,7 +138,9 @@ def enrolment(folder: ClusterStateDir) -> Iterator[None]:
     context = server.tls_context(folder.serving, folder.serving, folder.authority, folder.revoked)
     endpoint = EnrolmentEndpoint(folder.authority.read_text(), no_answer, RateLimit())
     made = server.make_server(endpoint.application(), context)
-    thread = threading.Thread(target=made.run, args=(server.listen([ADDRESS]),))
+    made.idle_seconds = float("inf")
+    sockets = [socket.create_server((ADDRESS, ports.ENROLMENT))]
+    thread = threading.Thread(target=made.run, args=(sockets,))
     thread.start()
     try:
         yield

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import datetime
+import socket
 import threading
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
@@ -31,6 +32,8 @@ class Running:
     folder: ClusterStateDir
     address: str
     limit: RateLimit
+    served_by: server.EnrolmentServer
+    thread: threading.Thread
 
 
 @contextmanager
@@ -56,14 +59,17 @@ def running(
     limits = RateLimit() if limit is None else limit
     endpoint = EnrolmentEndpoint(authority.to_pem((other or own).certificate), ask, limits)
     context = server.tls_context(files.serving, files.serving, files.authority, files.revoked)
-    [listening] = server.listen([host], 0)
+    # Like systemd's socket, it serves both IP versions.
+    address = host if ":" in host else f"::ffff:{host}"
+    listening = socket.create_server((address, 0), family=socket.AF_INET6, dualstack_ipv6=True)
     made = server.make_server(endpoint.application(), context)
+    made.idle_seconds = float("inf")
     thread = threading.Thread(target=made.run, args=([listening],))
     thread.start()
     try:
         port = listening.getsockname()[1]
         place = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
-        yield Running(own, ClusterStateDir(folder / "joiner"), place, limits)
+        yield Running(own, ClusterStateDir(folder / "joiner"), place, limits, made, thread)
     finally:
         made.should_exit = True
         thread.join(LIMIT)

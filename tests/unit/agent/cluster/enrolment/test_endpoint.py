@@ -279,6 +279,18 @@ def test_connections_that_were_too_many_or_failed_leave_their_place(
         assert b" 200 " in closed_by_server(member, b"GET /v1/ca HTTP/1.0\r\n\r\n")
 
 
+def test_an_idle_endpoint_exits_but_not_with_an_open_connection(tmp_path) -> None:
+    with running(tmp_path, no_answer) as member:
+        host, _, port = member.address.rpartition(":")
+        with socket.create_connection((host, int(port))):
+            assert b" 200 " in closed_by_server(member, b"GET /v1/ca HTTP/1.0\r\n\r\n")
+            member.served_by.idle_seconds = 0
+            member.thread.join(0.5)
+            assert member.thread.is_alive()
+        member.thread.join(LIMIT)
+        assert not member.thread.is_alive()
+
+
 def test_a_full_line_is_told_to_come_again() -> None:
     async def all_at_once() -> list[EnrolmentResponse]:
         queue, places = application.ConcurrencyLimiter(), application.WORKERS + application.WAITING
