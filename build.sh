@@ -2,6 +2,8 @@
 # Builds, tests and tries Slipway. It needs Debian 12 or 13 and root (or sudo). Everything else
 # comes from the tools tree, a cached Debian 13 system that this script creates and runs commands in.
 set -euo pipefail
+# The modes of the built files must not depend on the caller.
+umask 022
 
 top=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" && pwd)
 readonly top
@@ -15,13 +17,17 @@ usage() {
     cat <<USAGE
 usage: ./build.sh [COMMAND] [OPTIONS]
 
-  build [--verbose] [--refresh] [--stack FILE]
-                          build the ISO image into out/ (the default command)
+  build [--without-zfs] [--refresh | --locked] [--stack FILE] ...
+                          build the ISO images into out/ (the default command)
+  lock                    record Debian's newest packages, for build --locked
+  outdated                list the packages with security updates since the lock
+  why-big                 list what takes the space in the ISO image
   test [--quick] [-- PYTEST ARGS]
                           run the linters, the unit tests and the integration tests
   try [--nodes N] [--keep] ...
                           install the ISO image on emulated servers
   serve --site FILE       install servers over the network (PXE)
+  bench build             measure a cold build beside the bare tools
   bench serve|guests      measure the netboot server, or a cluster with 1,000 guests
   bench cluster [SIZE ...]
                           measure how fast a cluster forms, from a kit and by joining
@@ -43,19 +49,65 @@ command_help() {
     case $1 in
     build)
         cat <<HELP
-usage: ./build.sh build [--verbose] [--refresh] [--stack FILE] [--mirror URL]
-                        [--out FOLDER]
+usage: ./build.sh build [--verbose] [--refresh | --locked [PATH]] [--stack FILE]
+                        [--without-zfs | --zfs-modules FILE] [--mirror URL] [--out FOLDER]
 
-Build the ISO image, the netboot files and the package repository for upgrades.
+Build the ISO images, the netboot files and the package repository for upgrades.
 Unchanged steps come from the cache.
 
   --verbose       show the output of the build tools
   --refresh       use Debian's newest packages, for a new release
+  --locked [PATH] use the packages of a lock file, or of a release in a kept
+                  repository; default: out/slipway.lock
+  --without-zfs   build without OpenZFS, which is much faster
+  --zfs-modules FILE
+                  take the compiled modules from another build's
+                  slipway-zfs-modules.tar
   --stack FILE    build the stack of this file, or the stack 'storage', into
                   out/stack-NAME
 
 example:
   ./build.sh build --refresh
+HELP
+        ;;
+    lock)
+        cat <<HELP
+usage: ./build.sh lock [--file FILE] [--stack FILE] [--mirror URL] [--out FOLDER]
+
+Write a lock file with the version and SHA-256 of every package that a build
+needs. './build.sh --locked' builds from it.
+
+  --file FILE     the lock file; default: out/slipway.lock
+  --stack FILE    the stack, as for build
+
+example:
+  ./build.sh lock --file site.lock
+HELP
+        ;;
+    outdated)
+        cat <<HELP
+usage: ./build.sh outdated [--file FILE] [--stack FILE] [--mirror URL] [--out FOLDER]
+
+Compare a lock file with Debian's archive, and list the packages that have
+security updates or other updates.
+
+  --file FILE     a lock file or a kept release; default: the last build's lock
+  --stack FILE    the stack, as for build
+
+example:
+  ./build.sh outdated --file site.lock
+HELP
+        ;;
+    why-big)
+        cat <<HELP
+usage: ./build.sh why-big [--stack FILE] [--out FOLDER]
+
+List the largest files of the built ISO image, and the largest packages of a node.
+
+  --stack FILE    the stack, as for build
+
+example:
+  ./build.sh why-big
 HELP
         ;;
     test)
@@ -74,7 +126,8 @@ HELP
     try)
         cat <<HELP
 usage: ./build.sh try [--layout LAYOUT] [--firmware bios|uefi|uefi-sb] [--keep]
-                      [--awkward | --nodes N [--netboot]] [--mirror URL] [--out FOLDER]
+                      [--awkward | --nodes N [--netboot]] [--without-zfs]
+                      [--mirror URL] [--out FOLDER]
 
 Build the ISO image if needed, install it on QEMU VMs, and wait until the nodes
 are ready.
@@ -86,6 +139,7 @@ are ready.
   --nodes N       install 2 to 8 servers, which form one cluster
   --netboot       install the cluster over the network (PXE)
   --awkward       no serial port, a wrong clock, no time server
+  --without-zfs   build without OpenZFS, which is much faster
   --keep          leave the nodes running
 
 example:
@@ -110,10 +164,12 @@ HELP
         ;;
     bench)
         cat <<HELP
-usage: ./build.sh bench serve|guests
+usage: ./build.sh bench serve|guests|build [zfs]
 
 serve measures the netboot server with simulated servers. guests measures three nodes in
-namespaces with 100 and 1,000 guests, after a build. Both need a checkout.
+namespaces with 100 and 1,000 guests, after a build. build measures a cold build
+without ZFS beside the bare tools; 'build zfs' compiles OpenZFS with and without debug
+information. All need a checkout.
 
 'bench cluster [SIZE ...] [--minutes N]' forms clusters in namespaces, from a kit
 and by joining. The default sizes are 3, 8, 16, and the most that fit into RAM.
@@ -186,6 +242,13 @@ host_packages() {
     fi
 }
 
+# Writes standard input to a file atomically, because another build may be reading it.
+replace_file() {
+    local new
+    new=$(mktemp "$1.XXXXXX")
+    cat >"$new" && chmod 644 "$new" && mv "$new" "$1"
+}
+
 # Writes the apt configuration for the trees: the repositories, and this host's proxy settings.
 apt_settings() {
     local debian=${mirror:-$(repository_of Debian)} security
@@ -197,11 +260,11 @@ apt_settings() {
     printf 'deb %s %s %s\n' \
         "$debian" "$suite" "$components" \
         "$debian" "$suite-updates" "$components" \
-        "$security" "$suite-security" "$components" >"$cache/apt/sources.list"
+        "$security" "$suite-security" "$components" | replace_file "$cache/apt/sources.list"
     {
         apt-config dump | grep -E '^Acquire::(https?::|Check-Valid-Until)' || true
         printf 'Acquire::Languages "none";\nAPT::Install-Recommends "false";\n'
-    } >"$cache/apt/apt.conf"
+    } | replace_file "$cache/apt/apt.conf"
 }
 
 tools_tree() {
@@ -254,20 +317,21 @@ git_folder() {
     printf '%s' "${folder%/worktrees/*}"
 }
 
-# Runs a command in the tools tree, with the checkout, its history, the cache and the directory
-# of the site or stack file mounted at their usual paths. The mounts end with their namespace.
+# Runs a command in the tools tree, with the checkout, its history, the cache and the directories
+# of the named files mounted at their usual paths. The mounts end with their namespace.
 enter() {
     # shellcheck disable=SC2016
     unshare --mount --propagation private bash -euc '
-        tools=$1 top=$2 git=$3 cache=$4 keys=$5 out=$6 site=$7 stack=$8
-        shift 8
+        tools=$1 top=$2 git=$3 cache=$4 keys=$5 out=$6 site=$7 stack=$8 inputs=$9
+        shift 9
+        mapfile -t inputs <<<"$inputs"
         mount --bind "$tools" "$tools"
         mount --rbind /dev "$tools/dev"
         mount --rbind /sys "$tools/sys"
         mount -t proc proc "$tools/proc"
         mount -t tmpfs tmpfs "$tools/run"
         mount -t tmpfs tmpfs "$tools/tmp"
-        for folder in "$top" "$git" "$cache" "$keys" "$out" "${site%/*}" "${stack%/*}"; do
+        for folder in "$top" "$git" "$cache" "$keys" "$out" "${site%/*}" "${stack%/*}" "${inputs[@]}"; do
             [[ $folder ]] || continue
             mkdir -p "$tools$folder"
             mount --rbind "$folder" "$tools$folder"
@@ -286,7 +350,7 @@ enter() {
             HOME=/root LANG=C.UTF-8 TERM="${TERM:-dumb}" CI="${CI:-}" \
             PYTHONPYCACHEPREFIX="$cache/python" BLACK_CACHE_DIR="$cache/black" \
             SLIPWAY_CACHE="$cache" SLIPWAY_KEYS="$keys" SLIPWAY_OUT="$out" "$@"
-    ' _ "$tools" "$top" "$(git_folder)" "$cache" "$keys" "$out" "$site" "$stack" "$@"
+    ' _ "$tools" "$top" "$(git_folder)" "$cache" "$keys" "$out" "$site" "$stack" "$inputs" "$@"
 }
 
 # Deletes by name, because out/ also holds prepared images and SLIPWAY_CACHE may hold other files.
@@ -309,7 +373,7 @@ delete_output() {
 
 delete_cache() {
     [[ -d $cache ]] || return 0
-    rm -rf "$cache"/{apt,black,libvirt,lint,lock,mypy,packages.bin,python,stacks,steps,tools}
+    rm -rf "$cache"/{apt,archive,black,libvirt,lint,lock,mypy,packages.bin,python,stacks,steps,tools}
     rmdir --ignore-fail-on-non-empty "$cache"
 }
 
@@ -329,16 +393,27 @@ restore_owner() {
     [[ -z ${SUDO_UID:-} || ! -d $out ]] || chown -R "$SUDO_UID:${SUDO_GID:-0}" "$out"
 }
 
-# Sets command, arguments, mirror, site, stack and out. Exits after help, the version or a usage error.
+# Passes on an option with a path, and has the path's directory mounted in the tools tree.
+add_path_option() {
+    local path folder
+    path=$(realpath -m -- "$2")
+    folder=$path
+    [[ -d $path ]] || folder=${path%/*}
+    [[ ! -d $folder ]] || inputs+=$folder$'\n'
+    arguments+=("$1" "$path")
+}
+
+# Sets command, arguments, mirror, site, stack, inputs and out. Exits after help, the version or a
+# usage error.
 parse_arguments() {
     if [[ ${1-} == help ]]; then
         set -- "${@:2}" --help
     fi
-    command=build mirror="" site="" stack="" arguments=()
+    command=build mirror="" site="" stack="" inputs="" arguments=()
     case ${1-} in
     -h | --help) usage && exit 0 ;;
     "" | --*) ;;
-    build | test | try | serve | bench | run | clean) command=$1 && shift ;;
+    build | lock | outdated | why-big | test | try | serve | bench | run | clean) command=$1 && shift ;;
     *) usage >&2 && fail "there is no command $1" ;;
     esac
     while (($#)); do
@@ -368,14 +443,22 @@ parse_arguments() {
             arguments+=(--stack "${stack:-$2}") && shift 2
             ;;
         --stack=*) set -- --stack "${1#*=}" "${@:2}" ;;
+        --locked | --file | --zfs-modules)
+            if [[ $command != run && ${2:--} != -* ]]; then
+                add_path_option "$1" "$2" && shift 2
+            else
+                arguments+=("$1") && shift
+            fi
+            ;;
+        --locked=* | --file=* | --zfs-modules=*) set -- "${1%%=*}" "${1#*=}" "${@:2}" ;;
         --) arguments+=("${@:2}") && break ;;
         *) arguments+=("$1") && shift ;;
         esac
     done
     case $command in
     bench)
-        [[ ${arguments[0]-} == cluster || ${arguments[*]-} =~ ^(serve|guests)$ ]] ||
-            fail "the benchmarks are: ./build.sh bench cluster, ./build.sh bench serve, and ./build.sh bench guests"
+        [[ ${arguments[0]-} == cluster || ${arguments[*]-} =~ ^(serve|guests|build( zfs)?)$ ]] ||
+            fail "the benchmarks are: ./build.sh bench build, ./build.sh bench cluster, ./build.sh bench serve, and ./build.sh bench guests"
         ;;
     clean)
         [[ " ${arguments[*]-}" =~ ^(\ (--all|--yes)?)+$ ]] ||
@@ -402,7 +485,7 @@ main() {
     apt_settings
     tools_tree
     case $command in
-    build) enter python3 -m image build "${arguments[@]}" ;;
+    build | lock | outdated | why-big) enter python3 -m image "$command" "${arguments[@]}" ;;
     test)
         enter python3 -m pytest -p tests.build --numprocesses auto --dist loadgroup --durations 40 \
             "${arguments[@]}"

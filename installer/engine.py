@@ -191,6 +191,7 @@ class Engine:
         check_accounts_can_be_created(
             action for action in plan.actions if isinstance(action, AddUser)
         )
+        check.medium.require(required_medium_files(plan))
         self.report.message("plan made")
         program = self._load_program(answer)
         with self.report.step(MEDIUM_CHECK_STEP) as progress:

@@ -114,7 +114,11 @@ class Role(Model):
 
 
 class SoftwareStack(Model):
-    """All roles of a node. suite and components are those of the Debian archive."""
+    """All roles of a node. suite and components are those of the Debian archive.
+
+    Attributes:
+        excluded: The files, with wildcards, that the builder does not unpack from packages.
+    """
 
     name: str
     summary: str
@@ -122,6 +126,7 @@ class SoftwareStack(Model):
     components: tuple[str, ...]
     kernel: str
     roles: tuple[Role, ...]
+    excluded: tuple[PathPattern, ...] = ()
 
     def has_role(self, name: str) -> bool:
         """Return whether the stack has a role of this name."""

@@ -17,7 +17,7 @@ from image.tryout import cli as tryout
 INSTALLER = ("validate", "plan", "match", "schema", "inventory")
 IMAGE = ("prepare", "inspect", "serve")
 # build.sh runs these, because they need root or its Debian 13 tools tree.
-BUILD = ("build", "try", "clean")
+BUILD = ("build", "try", "lock", "outdated", "why-big", "clean")
 USAGE = f"""usage: slipway COMMAND [OPTIONS]
 
 Slipway {__version__} installs servers as one highly available hypervisor cluster.
@@ -38,6 +38,9 @@ Build and install:
   prepare ISO ...         create an ISO image for an unattended installation
   inspect ISO             show the contents of an ISO image
   serve --site FILE       install servers over the network (PXE)
+  lock                    record Debian's newest packages, for build --locked
+  outdated                list the packages with security updates since the lock
+  why-big                 list what takes the space in the ISO image
   clean [--all]           delete the build's output, or its cache too
 
 'slipway COMMAND --help' describes a command and shows an example.
@@ -58,8 +61,26 @@ def add_build_parser(
         "slipway build --refresh",
     )
     parser.add_argument("--verbose", action="store_true", help="show the output of the build tools")
-    parser.add_argument(
+    packages = parser.add_mutually_exclusive_group()
+    packages.add_argument(
         "--refresh", action="store_true", help="use Debian's newest packages, for a new release"
+    )
+    packages.add_argument(
+        "--locked",
+        nargs="?",
+        const="",
+        metavar="PATH",
+        help="use the packages of a lock file or a kept release; default: out/slipway.lock",
+    )
+    zfs = parser.add_mutually_exclusive_group()
+    zfs.add_argument(
+        "--without-zfs", action="store_true", help="build without OpenZFS, which is much faster"
+    )
+    zfs.add_argument(
+        "--zfs-modules",
+        type=Path,
+        metavar="FILE",
+        help="take the compiled modules from another build's slipway-zfs-modules.tar",
     )
     parser.add_argument(
         "--stack",
@@ -69,12 +90,48 @@ def add_build_parser(
     return parser
 
 
+def add_report_parsers(
+    commands: argparse._SubParsersAction[argparse.ArgumentParser],
+) -> dict[str, argparse.ArgumentParser]:
+    """Add the commands that describe a build without running it, and return them by name."""
+    lock = add_command(
+        commands,
+        "lock",
+        "record Debian's newest packages for --locked",
+        "Write a lock file with the version and SHA-256 of every package that a build needs.",
+        "slipway lock --file site.lock",
+    )
+    outdated = add_command(
+        commands,
+        "outdated",
+        "list the packages with security updates since the lock",
+        "Compare a lock file with Debian's archive, and list the packages that have updates.",
+        "slipway outdated",
+    )
+    why_big = add_command(
+        commands,
+        "why-big",
+        "list what takes the space in the ISO image",
+        "List the largest files of the built ISO image, and the largest packages of a node.",
+        "slipway why-big",
+    )
+    lock.add_argument("--file", type=Path, help="the lock file; default: out/slipway.lock")
+    outdated.add_argument(
+        "--file", type=Path, help="a lock file or a kept release; default: the last build's lock"
+    )
+    parsers = {"lock": lock, "outdated": outdated, "why-big": why_big}
+    for parser in parsers.values():
+        parser.add_argument("--stack", metavar="FILE", help="the stack, as for build")
+    return parsers
+
+
 def make_parser() -> argparse.ArgumentParser:
     """Return the parser for `init` and for the commands that build.sh runs."""
     parser = argparse.ArgumentParser(prog="slipway")
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
     init.add_parser(commands)
     build, trial = add_build_parser(commands), tryout.add_parser(commands)
+    reports = add_report_parsers(commands).values()
     clean = add_command(
         commands,
         "clean",
@@ -85,11 +142,11 @@ def make_parser() -> argparse.ArgumentParser:
     )
     clean.add_argument("--all", action="store_true", help="also delete the build cache")
     clean.add_argument("--yes", action="store_true", help="do not ask for confirmation")
-    for each in (build, trial):
+    for each in (build, trial, *reports):
         each.add_argument(
             "--mirror", metavar="URL", help="Debian mirror; default: the one that this host uses"
         )
-    for each in (build, trial, clean):
+    for each in (build, trial, *reports, clean):
         each.add_argument(
             "--out", type=Path, metavar="FOLDER", help="output directory; default: out"
         )

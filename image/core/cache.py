@@ -2,25 +2,32 @@
 
 A step's ID is the SHA-256 of its name and its inputs. If a result with that ID exists, the step is
 not run again. The inputs are stored with the result, so that a rebuild can be explained.
+
+Several builds may use one cache. Only one of them runs a step at a time, and none deletes a result
+that another has reserved.
 """
 
 from __future__ import annotations
 
+import fcntl
 import hashlib
 import json
+import os
 import shutil
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from agent.core.lock import file_lock
 from image.core.progress import OutputListener
 
 # Results kept per step. The previous one makes switching between two versions fast.
 RESULTS_KEPT = 2
 DURATION_FILE = "seconds"
 # The steps whose results serve every stack.
-SHARED_STEPS = ("zfs-modules", "wheel", "administrator")
+SHARED_STEPS = ("zfs-modules", "wheel", "administrator", "boot-loaders")
 
 
 @dataclass(frozen=True)
@@ -58,24 +65,51 @@ class StepCache:
         """Return the directory with the results of the named step."""
         return (self.root if name in SHARED_STEPS else self.stack_root or self.root) / name
 
+    def locate(self, step: BuildStep) -> Path:
+        """Return the directory that holds the step's result once it has run."""
+        return self.folder(step.name) / step.id
+
     def find(self, step: BuildStep) -> Path | None:
         """Return the directory of the step's finished result, or None."""
-        folder = self.folder(step.name) / step.id
+        folder = self.locate(step)
         return folder if folder.is_dir() else None
+
+    @contextmanager
+    def reserve(self, step: BuildStep) -> Iterator[None]:
+        """Keep the step's present or future result from being deleted during the block."""
+        self.folder(step.name).mkdir(parents=True, exist_ok=True)
+        path = self.locate(step).with_suffix(".used")
+        while True:
+            with path.open("w") as file:
+                fcntl.flock(file, fcntl.LOCK_SH)
+                # The file is deleted together with the result, perhaps while this call waited.
+                if os.fstat(file.fileno()).st_nlink:
+                    yield
+                    return
 
     def make(self, step: BuildStep, hear: OutputListener) -> Path:
         """Run the step and return its directory. An interrupted run never counts as finished."""
-        folder = self.folder(step.name) / step.id
-        partial = folder.with_suffix(".partial")
-        shutil.rmtree(partial, ignore_errors=True)
-        partial.mkdir(parents=True)
-        begin = time.monotonic()
-        step.make(partial, hear)
-        (partial / DURATION_FILE).write_text(f"{time.monotonic() - begin:.1f}")
-        (partial / "inputs.json").write_text(json.dumps(step.inputs, indent=2, sort_keys=True))
-        partial.rename(folder)
-        self._delete_old_results(step.name)
+        folder = self.locate(step)
+        waiting = "waiting for another build, which runs this step"
+        with file_lock(folder.with_name("running"), lambda: hear(waiting)):
+            if folder.is_dir():
+                return folder
+            for leftover in folder.parent.glob("*.partial"):
+                shutil.rmtree(leftover)
+            partial = folder.with_suffix(".partial")
+            partial.mkdir()
+            begin = time.monotonic()
+            step.make(partial, hear)
+            (partial / DURATION_FILE).write_text(f"{time.monotonic() - begin:.1f}")
+            (partial / "inputs.json").write_text(json.dumps(step.inputs, indent=2, sort_keys=True))
+            partial.rename(folder)
+            self._delete_old_results(step.name)
         return folder
+
+    def read_last_duration(self, name: str) -> float:
+        """Return the seconds that the step took for its newest result, or 0 if it has none."""
+        results = self._newest_first(name)
+        return float((results[0] / DURATION_FILE).read_text()) if results else 0
 
     def why(self, step: BuildStep) -> str:
         """Explain a rebuild: name the inputs that differ from those of the newest result."""
@@ -94,7 +128,11 @@ class StepCache:
 
     def _delete_old_results(self, name: str) -> None:
         for old in self._newest_first(name)[RESULTS_KEPT:]:
-            shutil.rmtree(old)
+            with old.with_suffix(".used").open("w") as file, suppress(BlockingIOError):
+                fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                # An interrupted deletion must not leave what looks like a finished result.
+                shutil.rmtree(old.rename(old.with_suffix(".partial")))
+                old.with_suffix(".used").unlink()
 
 
 def hash_inputs(inputs: dict[str, str]) -> str:

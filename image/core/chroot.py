@@ -6,6 +6,7 @@ import shutil
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
+from urllib.parse import quote
 
 from agent.core.errors import SlipwayError
 from agent.core.process import Argument, ProcessResult, run
@@ -25,6 +26,7 @@ DPKG_OPTIONS = (
 
 # apt's cache of downloaded packages.
 APT_CACHE_DIR = "var/cache/apt/archives"
+APT_MOUNT_POINT = "/run/apt"
 # Files that package installation leaves behind in a tree.
 PACKAGING_LEFTOVERS = (
     "etc/apt/apt.conf.d/99mmdebstrap",
@@ -33,11 +35,16 @@ PACKAGING_LEFTOVERS = (
     "var/cache/apt/*.bin",
     f"{APT_CACHE_DIR}/*.deb",
     "var/lib/dpkg/*-old",
-    "var/log/*",
+    "var/cache/debconf/*-old",
+    "var/cache/ldconfig/*",
+    "var/cache/man/*/",
+    "var/cache/man/index.db",
+    "var/log/journal",
     "tmp/*",
 )
 # The mounts that a chroot needs: (file system type or bind source, mount point).
 SYSTEM_MOUNTS = (("proc", "proc"), ("sysfs", "sys"), ("/dev", "dev"), ("tmpfs", "run"))
+RESOLVER_FILE = "run/NetworkManager/resolv.conf"
 # A file next to an image that holds the total size of the image's files.
 UNPACKED_SIZE_FILE = "unpacked-bytes"
 
@@ -56,7 +63,7 @@ def mount_system_filesystems(root: Path) -> Iterator[Path]:
 
 def _place_resolver(root: Path) -> None:
     """Copy the host's resolv.conf to the target of the tree's symlink, so that apt has DNS."""
-    resolver = root / "run/NetworkManager/resolv.conf"
+    resolver = root / RESOLVER_FILE
     resolver.parent.mkdir()
     shutil.copyfile("/etc/resolv.conf", resolver)
 
@@ -96,18 +103,35 @@ def run_in_chroot(
     return run(["chroot", root, *argv], env={"INITRD": "No"}, on_line=on_line)
 
 
+def run_apt(root: Path, apt: Path, words: Sequence[str], hear: OutputListener) -> None:
+    """Update a tree's package lists and run apt-get there. The tree must have /run mounted.
+
+    Args:
+        apt: The directory with sources.list and apt.conf, and perhaps the repository itself.
+    """
+    inside = root / APT_MOUNT_POINT.lstrip("/")
+    inside.mkdir(exist_ok=True)
+    sources = (
+        (apt / "sources.list").read_text().replace(f":{quote(str(apt))} ", f":{APT_MOUNT_POINT} ")
+    )
+    (root / "run/sources.list").write_text(sources)
+    # The node's own sources differ from the build's, so they are ignored here.
+    options = {"SourceList": "/run/sources.list", "SourceParts": "-"}
+    command = ["apt-get", "--config-file", f"{APT_MOUNT_POINT}/apt.conf"]
+    command += [f"--option=Dir::Etc::{name}={value}" for name, value in options.items()]
+    run(["mount", "--bind", apt, inside])
+    try:
+        for each in (["update"], words):
+            run_in_chroot(root, [*command, *each], on_line=hear)
+    finally:
+        run(["umount", "--lazy", inside])
+
+
 def apt_install(root: Path, apt: Path, packages: Sequence[str], hear: OutputListener) -> None:
     """Install packages in a tree, using the build's apt configuration in the directory `apt`."""
-    for name in ("apt.conf", "sources.list"):
-        shutil.copy(apt / name, root / "tmp" / name)
-    # The node's own sources differ from the build's, so they are ignored here.
-    sources = {"SourceList": "/tmp/sources.list", "SourceParts": "-"}
-    setting = ["--config-file", "/tmp/apt.conf"]
-    setting += [f"--option=Dir::Etc::{name}={value}" for name, value in sources.items()]
-    run_in_chroot(root, ["apt-get", *setting, "update"], on_line=hear)
     options = ["--yes", "--no-install-recommends"]
     options += [f"--option=DPkg::Options::=--{option}" for option in DPKG_OPTIONS]
-    run_in_chroot(root, ["apt-get", *setting, *options, "install", *packages], on_line=hear)
+    run_apt(root, apt, [*options, "install", *packages], hear)
 
 
 def apt_install_files(
@@ -139,6 +163,13 @@ def delete_matching_paths(root: Path, patterns: Iterable[str]) -> None:
                 path.unlink()
 
 
+def delete_logs(root: Path) -> None:
+    """Delete the files below /var/log. The directories stay, because services expect them."""
+    for path in sorted((root / "var/log").rglob("*")):
+        if path.is_symlink() or not path.is_dir():
+            path.unlink()
+
+
 def write_squashfs(
     tree: Path, image: Path, hear: OutputListener, excluded: Sequence[str] = ()
 ) -> None:
@@ -157,8 +188,9 @@ def make_mksquashfs_command(source: Path, output: Path, excluded: Sequence[str] 
     """Return the mksquashfs command.
 
     The `excluded` patterns come last, because mksquashfs treats everything after -e as a pattern.
-    zstd level 9 with 128 KiB blocks is 2 % larger than level 15, and six times as fast.
+    zstd level 9 is 2 % larger than level 15, and six times as fast. Larger blocks would slow down
+    the live system, which reads many small files.
     """
     arguments = ["mksquashfs", str(source), str(output), "-noappend", "-comp", "zstd"]
-    arguments += ["-Xcompression-level", "9", "-b", "128K", "-no-progress", "-wildcards"]
+    arguments += ["-Xcompression-level", "9", "-b", "256K", "-no-progress", "-wildcards"]
     return [*arguments, "-e", *excluded] if excluded else arguments

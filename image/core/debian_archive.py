@@ -1,19 +1,26 @@
-"""Query Debian's archive: the packages that a tree was built from, and the current ones."""
+"""Query Debian's archive: the packages that it offers now, and their dependencies."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
 from email.utils import parsedate_to_datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from urllib.parse import unquote
 
 from agent.core.process import run
 from agent.node.stack import SoftwareStack
+from image.core.lock import format_paragraphs, parse_paragraphs
 
-APT_LISTS_DIR = "var/lib/apt/lists"
 DATE = re.compile(r"^Date: (.+)$", re.MULTILINE)
-APT_INSTALL_LINE = re.compile(r"^Inst (\S+) \((\S+) ", re.MULTILINE)
+DOWNLOAD_LINE = re.compile(r"^'.+' ([^_ ]+)_([^_ ]+)_\S+\.deb ", re.MULTILINE)
+# mmdebstrap installs these packages in every tree.
+MINIMAL_SYSTEM = ("?essential", "?priority(required)")
+# The security archive keeps its files here, and the main archive directly in pool/.
+SECURITY_POOL = "pool/updates/"
 
 
 def list_stack_packages(stack: SoftwareStack) -> Sequence[str]:
@@ -24,45 +31,59 @@ def list_stack_packages(stack: SoftwareStack) -> Sequence[str]:
     return sorted(names)
 
 
-def read_archive_date(root: Path) -> int:
-    """Return when Debian signed the newest package list of a tree, in seconds since 1970."""
-    texts = (path.read_text() for path in (root / APT_LISTS_DIR).glob("*Release"))
-    dates = (date for text in texts for date in DATE.findall(text))
-    return max(int(parsedate_to_datetime(date).timestamp()) for date in dates)
+@dataclass(frozen=True)
+class PackageLists:
+    """The archive's package lists in `folder`. `apt` holds sources.list and apt.conf."""
+
+    apt: Path
+    folder: Path
+
+    def read_date(self) -> int:
+        """Return when Debian signed the newest of the lists, in seconds since 1970."""
+        texts = (path.read_text() for path in self.folder.glob("*Release"))
+        dates = (date for text in texts for date in DATE.findall(text))
+        return max(int(parsedate_to_datetime(date).timestamp()) for date in dates)
+
+    def resolve(self, names: Collection[str]) -> dict[str, str]:
+        """Return the version of each package in a new tree with these. Raises CommandFailed."""
+        # --simulate would take ten times as long, because it also orders the installation.
+        output = self.run("apt-get", "--print-uris", "--yes", "install", *MINIMAL_SYSTEM, *names)
+        return {name: unquote(version) for name, version in DOWNLOAD_LINE.findall(output)}
+
+    def describe(self, *words: str) -> list[dict[str, str]]:
+        """Return the paragraphs that `apt-cache show` prints for these arguments."""
+        return parse_paragraphs(self.run("apt-cache", "show", *words))
+
+    def run(self, program: str, *words: str) -> str:
+        """Run one of apt's programs on these lists, and return its output."""
+        options = {
+            "Dir::Etc::SourceList": self.apt / "sources.list",
+            "Dir::Etc::SourceParts": "-",
+            "Dir::State::Lists": self.folder,
+            "Dir::State::Status": self.folder / "state/status",
+            "Dir::State::extended_states": self.folder / "state/extended",
+            "Dir::Cache::archives": self.folder / "state",
+            "Dir::Cache::pkgcache": self.folder / "state/cache",
+            "Dir::Cache::srcpkgcache": "",
+        }
+        settings = (f"--option={name}={value}" for name, value in options.items())
+        return run([program, f"--config-file={self.apt / 'apt.conf'}", *settings, *words]).stdout
 
 
-def read_tree_versions(root: Path, apt: Path, names: Collection[str]) -> dict[str, str]:
-    """Return the versions of these packages and their dependencies in a tree's package lists.
+@contextmanager
+def fetch_package_lists(apt: Path, provided: Collection[str] = ()) -> Iterator[PackageLists]:
+    """Download the archive's current lists. Raises CommandFailed.
 
     Args:
-        apt: The directory with sources.list and apt.conf.
+        provided: The virtual packages that the build provides itself.
     """
-    return _select(root / APT_LISTS_DIR, apt, names)
-
-
-def fetch_newest_versions(apt: Path, names: Collection[str]) -> dict[str, str]:
-    """Return the versions that the archive offers now. Raises CommandFailed."""
-    with TemporaryDirectory() as folder:
+    with TemporaryDirectory() as name:
+        lists = PackageLists(apt, Path(name))
         # apt downloads as another user.
-        Path(folder).chmod(0o755)
-        run([*_make_command(Path(folder), apt), "update", "--error-on=any"])
-        return _select(Path(folder), apt, names)
-
-
-def _select(lists: Path, apt: Path, names: Collection[str]) -> dict[str, str]:
-    # mmdebstrap adds the packages of this priority to every tree.
-    install = ["--simulate", "install", "?essential", "?priority(required)", *names]
-    return dict(APT_INSTALL_LINE.findall(run([*_make_command(lists, apt), *install]).stdout))
-
-
-def _make_command(lists: Path, apt: Path) -> list[str]:
-    options = {
-        "Dir::Etc::SourceList": apt / "sources.list",
-        "Dir::Etc::SourceParts": "-",
-        "Dir::State::Lists": lists,
-        "Dir::State::Status": "/dev/null",
-        "Dir::Cache::pkgcache": "",
-        "Dir::Cache::srcpkgcache": "",
-    }
-    settings = (f"--option={name}={value}" for name, value in options.items())
-    return ["apt-get", f"--config-file={apt / 'apt.conf'}", *settings]
+        lists.folder.chmod(0o755)
+        (lists.folder / "state").mkdir()
+        installed = {"Status": "install ok installed", "Version": "1", "Architecture": "all"}
+        own = ({"Package": f"own-{x}", **installed, "Provides": x} for x in provided)
+        (lists.folder / "state/status").write_text(format_paragraphs(own))
+        lists.run("apt-get", "update", "--error-on=any")
+        yield lists

@@ -12,11 +12,13 @@ from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 
+from agent.core.lock import file_lock
 from agent.core.process import run
 
 # With this extended key usage, shim accepts the certificate only for kernel modules.
 MODULE_SIGNING_KEY_USAGE = "codeSigning,1.3.6.1.4.1.2312.16.1.2"
 VALIDITY_DAYS = 36500
+LOCK_FILE = ".busy"
 
 
 @dataclass(frozen=True)
@@ -45,13 +47,14 @@ class SiteKeys:
 
     def make(self) -> list[Path]:
         """Create the keys that are missing, and return their public files. Safe to repeat."""
-        missing = [path for path in (self.certificate, self.packages) if not path.exists()]
-        # The random part distinguishes two sites' keys in a server's list of enrolled keys.
-        name = f"Slipway site {secrets.token_hex(4)}"
-        if not self.certificate.exists():
-            self._make_certificate(name)
-        if not self.packages.exists():
-            self._make_packages_key(name)
+        with file_lock(self.folder / LOCK_FILE):
+            missing = [path for path in (self.certificate, self.packages) if not path.exists()]
+            # The random part distinguishes two sites' keys in a server's list of enrolled keys.
+            name = f"Slipway site {secrets.token_hex(4)}"
+            if not self.certificate.exists():
+                self._make_certificate(name)
+            if not self.packages.exists():
+                self._make_packages_key(name)
         return missing
 
     def read_certificate_date(self) -> int:
@@ -66,9 +69,14 @@ class SiteKeys:
         created = (int(line.split(":")[5]) for line in lines if line.startswith("pub:"))
         return max(self.read_certificate_date(), *created)
 
-    def sign(self, file: Path) -> str:
-        """Return the file's text with an OpenPGP cleartext signature."""
-        return self._gpg("--clearsign", "--output", "-", str(file))
+    def sign(self, file: Path, date: int = 0) -> str:
+        """Return the file's text with an OpenPGP cleartext signature.
+
+        Args:
+            date: Makes the signature reproducible. It must not be earlier than `read_date`.
+        """
+        clock = ["--faked-system-time", f"{date}!"] if date else []
+        return self._gpg(*clock, "--clearsign", "--output", "-", str(file))
 
     def _make_certificate(self, name: str) -> None:
         new = self.certificate.with_suffix(".new")
@@ -89,8 +97,10 @@ class SiteKeys:
 
     def _gpg(self, *words: str) -> str:
         home = ["--homedir", str(self.folder / "gnupg")]
-        try:
-            return run(["gpg", *home, "--batch", "--passphrase", "", *words]).stdout
-        finally:
-            # gpg-agent would otherwise keep running after the build.
-            run(["gpgconf", *home, "--kill", "gpg-agent"])
+        # Another build must not stop the agent while this one uses it.
+        with file_lock(self.folder / "gnupg" / LOCK_FILE):
+            try:
+                return run(["gpg", *home, "--batch", "--passphrase", "", *words]).stdout
+            finally:
+                # gpg-agent would otherwise keep running after the build.
+                run(["gpgconf", *home, "--kill", "gpg-agent"])

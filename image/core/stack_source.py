@@ -17,7 +17,7 @@ from pydantic import ValidationError
 from agent.core.errors import SlipwayError
 from agent.core.field_types import Name
 from agent.core.model import Model
-from agent.node.stack import BASE, CLUSTER, HYPERVISOR, Role, SoftwareStack
+from agent.node.stack import BASE, CLUSTER, HYPERVISOR, PathPattern, Role, SoftwareStack
 from image.core.cache import hash_file, hash_inputs, hash_paths
 from image.core.version import read_source_date
 
@@ -42,6 +42,7 @@ class _StackFile(Model):
     files: str = ""
     debs: tuple[str, ...] = ()
     roles: tuple[Role, ...] = ()
+    excluded: tuple[PathPattern, ...] | None = None
 
 
 @dataclass(frozen=True)
@@ -103,6 +104,7 @@ def read_stack_source(path: Path) -> StackSource:
     kernel = given.kernel or (parent.kernel if parent else "")
     if not kernel:
         raise _invalid(path, "it needs `extends` or `kernel`")
+    inherited = parent.excluded if parent else ()
     stack = SoftwareStack(
         name=given.name,
         summary=given.summary,
@@ -110,6 +112,7 @@ def read_stack_source(path: Path) -> StackSource:
         components=given.components,
         kernel=kernel,
         roles=_merge_roles(parent.roles if parent else (), given, path),
+        excluded=inherited if given.excluded is None else given.excluded,
     )
     if not stack.has_role(BASE):
         raise _invalid(path, f"it lacks the role {BASE}, which the installer and the agent need")

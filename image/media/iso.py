@@ -15,9 +15,16 @@ from agent import __version__
 from agent.core.process import run
 from agent.core.template import render_tree
 from image.core.progress import OutputListener
+from image.core.reproducible import fix_environment
 from image.media.iso_id import ID_FILE_PREFIX, LIVE_UUID_FILE, derive_iso_id
 from image.serve.netboot_scripts import KERNEL_PARAMETERS, SERIAL_LINES
 
+# The packages that hold the boot loaders of the ISO image and the netboot tree.
+BOOT_LOADER_PACKAGES = (
+    *("grub-efi-amd64-signed", "grub-pc-bin", "ipxe"),
+    *("shim-helpers-amd64-signed", "shim-signed"),
+)
+ROOT = Path("/")
 GRUB_BIOS_DIR = Path("/usr/lib/grub/i386-pc")
 SIGNED_GRUB = Path("/usr/lib/grub/x86_64-efi-signed/gcdx64.efi.signed")
 SHIM = Path("/usr/lib/shim/shimx64.efi.signed")
@@ -40,11 +47,17 @@ class IsoContents:
         files: The source file for each path on the image.
         epoch: The timestamp of all files, in seconds since 1970.
         build: Distinguishes this image from other builds of the same version.
+        loaders: The tree in which BOOT_LOADER_PACKAGES are unpacked.
     """
 
     files: dict[str, Path]
     epoch: int
     build: str = ""
+    loaders: Path = ROOT
+
+    def find_loader(self, path: Path) -> Path:
+        """Return where a file or directory of the boot loaders' packages is."""
+        return self.loaders / path.relative_to(ROOT)
 
     @property
     def mark(self) -> str:
@@ -80,26 +93,28 @@ def build_esp(
         run(["mcopy", "-m", "-i", esp, source, target])
 
 
-def build_bios_boot_image(output: Path) -> None:
+def build_bios_boot_image(output: Path, modules: Path = GRUB_BIOS_DIR) -> None:
     """Write GRUB's El Torito image for BIOS: cdboot.img followed by a core image."""
     core = output.with_suffix(".core")
-    target = ["-O", "i386-pc", "-d", str(GRUB_BIOS_DIR), "-p", "/boot/grub", "-o", str(core)]
+    target = ["-O", "i386-pc", "-d", str(modules), "-p", "/boot/grub", "-o", str(core)]
     run(["grub-mkimage", *target, *BIOS_MODULES])
-    output.write_bytes((GRUB_BIOS_DIR / "cdboot.img").read_bytes() + core.read_bytes())
+    output.write_bytes((modules / "cdboot.img").read_bytes() + core.read_bytes())
     core.unlink()
 
 
 def make_xorriso_command(contents: IsoContents, tree: Path, esp: Path, output: Path) -> list[str]:
     """Return the xorriso command. Large files are grafted in place, not copied first."""
     grafts = [f"{path}={source}" for path, source in sorted(contents.files.items())]
+    mbr = contents.find_loader(GRUB_BIOS_DIR / "boot_hybrid.img")
     return [
         *("xorriso", "-no_rc", "-as", "mkisofs", "-iso-level", "3"),
         *("-full-iso9660-filenames", "-joliet", "-joliet-long", "-rational-rock"),
         *("-volid", f"SLIPWAY_{__version__}".replace(".", "_").upper(), "-o", str(output)),
         f"--modification-date={contents.mark}",
+        *("--set_all_file_dates", f"@{contents.epoch}"),
         *("-b", "boot/grub/i386-pc/eltorito.img", "-no-emul-boot", "-boot-load-size", "4"),
         *("-boot-info-table", "--grub2-boot-info"),
-        *("--grub2-mbr", str(GRUB_BIOS_DIR / "boot_hybrid.img"), "--mbr-force-bootable"),
+        *("--grub2-mbr", str(mbr), "--mbr-force-bootable"),
         *("-partition_offset", "16", "-append_partition", "2", "0xef", str(esp)),
         *("-appended_part_as_gpt", "-eltorito-alt-boot"),
         *("-e", "--interval:appended_partition_2:all::", "-no-emul-boot"),
@@ -121,21 +136,23 @@ def build_iso(contents: IsoContents, output: Path, hear: OutputListener) -> None
     )
     bios = tree / "boot/grub/i386-pc"
     bios.mkdir(parents=True)
-    for module in (*GRUB_BIOS_DIR.glob("*.mod"), *GRUB_BIOS_DIR.glob("*.lst")):
+    modules = contents.find_loader(GRUB_BIOS_DIR)
+    for module in (*modules.glob("*.mod"), *modules.glob("*.lst")):
         shutil.copy(module, bios)
-    build_bios_boot_image(bios / "eltorito.img")
+    build_bios_boot_image(bios / "eltorito.img", modules)
     # A USB drive that the files were copied to boots from here, since a file copy omits the ESP.
     efi = tree / "EFI/boot"
     efi.mkdir(parents=True)
     for name, source in EFI_FILES.items():
-        shutil.copy(source, efi / name)
+        shutil.copy(contents.find_loader(source), efi / name)
     (tree / ".disk").mkdir()
     (tree / ".disk" / contents.marker).touch()
     (tree / LIVE_UUID_FILE).write_text(f"{contents.mark}\n")
     touch = ["touch", "--no-dereference", f"--date=@{contents.epoch}", "{}", "+"]
     run(["find", tree, "-exec", *touch])
-    build_esp(esp, SHIM, SIGNED_GRUB, tree / "boot/grub/stub.cfg")
-    epoch = {"SOURCE_DATE_EPOCH": str(contents.epoch)}
-    run(make_xorriso_command(contents, tree, esp, output), env=epoch, on_line=hear)
+    shim, grub, key_manager = (efi / name for name in EFI_FILES)
+    with fix_environment(contents.epoch):
+        build_esp(esp, shim, grub, tree / "boot/grub/stub.cfg", key_manager)
+        run(make_xorriso_command(contents, tree, esp, output), on_line=hear)
     shutil.rmtree(tree)
     esp.unlink()

@@ -13,7 +13,7 @@ from agent import __version__
 from agent.core.template import render_tree
 from image.core.cache import hash_file
 from image.core.hard_links import link_or_copy
-from image.media.iso import MOK_MANAGER, SHIM
+from image.media.iso import MOK_MANAGER, ROOT, SHIM
 from image.rootfs.live import INSTALLER_FILE
 from image.serve.netboot_scripts import (
     KERNEL_PARAMETERS,
@@ -38,10 +38,15 @@ FIRMWARE_FILES = {
 LIVE_IMAGES = (PATHS_ON_MEDIUM[NODE_IMAGE], INSTALLER_FILE)
 
 
-def build_netboot_tree(files: Mapping[str, Path], folder: Path) -> None:
-    """Fill `folder`/tree. `files` maps paths on the ISO image to files, which are hard-linked."""
+def build_netboot_tree(files: Mapping[str, Path], folder: Path, loaders: Path = ROOT) -> None:
+    """Fill `folder`/tree. `files` maps paths on the ISO image to files, which are hard-linked.
+
+    Args:
+        loaders: The tree in which the boot loaders' packages are unpacked.
+    """
+    firmware = {name: loaders / path.relative_to(ROOT) for name, path in FIRMWARE_FILES.items()}
     tree = folder / TREE_DIR
-    for path, source in {**files, **FIRMWARE_FILES}.items():
+    for path, source in {**files, **firmware}.items():
         link_or_copy(source, tree / path)
     (tree / LIVE_SUMS).write_text(compute_checksum_lines(LIVE_IMAGES, tree, below="live"))
     render_tree(

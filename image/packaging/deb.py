@@ -9,6 +9,7 @@ from pathlib import Path
 from agent.core.process import run
 from agent.core.template import render_tree
 from image.core.changelog import read_newest_release
+from image.core.reproducible import normalize_files
 from image.packaging.manpages import MAN_DIR
 
 MAINTAINER = "The Slipway developers <slipway@example.org>"
@@ -31,6 +32,7 @@ def build_deb(tree: Path, top: Path, file: Path) -> None:
     render_tree("deb", documents, name=name, release=release, date=date, maintainer=MAINTAINER)
     pages = sorted((tree / MAN_DIR).glob("*"))
     run(["gzip", "--best", "--no-name", documents / "changelog", *pages])
+    normalize_files([tree, *tree.rglob("*")])
     # The package is reproducible, so an unchanged build keeps its release name.
     epoch = {"SOURCE_DATE_EPOCH": str(int(release.date.timestamp()))}
     run(["dpkg-deb", "--build", "--root-owner-group", "-Zxz", tree, file], env=epoch)

@@ -41,12 +41,13 @@ def derive_release_name(debs: Sequence[Path]) -> str:
 
 
 def build_release(
-    name: str, debs: Sequence[Path], keys: SiteKeys, folder: Path, debian: str = ""
+    name: str, debs: Sequence[Path], keys: SiteKeys, folder: Path, debian: str = "", epoch: int = 0
 ) -> None:
     """Create `folder`/repository with this one release in it.
 
     Args:
         debian: The Debian suite that the packages come from, such as trixie.
+        epoch: The date of the release and its signature. The default is the newest file's.
     """
     repository = folder / REPOSITORY
     release = repository / name
@@ -55,20 +56,22 @@ def build_release(
     suite = release / "dists" / name
     index = suite / PACKAGES_INDEX
     index.parent.mkdir(parents=True)
-    index.write_text(run(["apt-ftparchive", "packages", "pool"], cwd=release).stdout)
+    unused = (f"--option=APT::FTPArchive::{kind}=false" for kind in ("MD5", "SHA1", "SHA512"))
+    listed = run(["apt-ftparchive", *unused, "packages", "pool"], cwd=release).stdout
+    # apt-ftparchive lists the files in the order of the directory.
+    index.write_text("".join(sorted(f"{x}\n\n" for x in listed.split("\n\n") if x)))
     # apt reads the plain index from local media, and the compressed one from web servers.
     run(["xz", "--keep", index])
-    # Using the newest package's date makes the release independent of the time of the build.
-    date = datetime.fromtimestamp(max(deb.stat().st_mtime for deb in debs), UTC)
+    date = datetime.fromtimestamp(epoch or max(deb.stat().st_mtime for deb in debs), UTC)
     fields = {"Origin": "Slipway", "Suite": name, "Codename": name, "Components": "main"}
     fields |= {"Architectures": "amd64", "Date": format_datetime(date, usegmt=True)}
     fields |= {DEBIAN_SUITE: debian} if debian else {}
     lines = "".join(f"{key}: {value}\n" for key, value in fields.items())
     sums = run(["apt-ftparchive", "release", "."], cwd=suite).stdout.partition("\nSHA256:")[2]
     plain = folder / "Release"
-    sha256_lines = sums.partition("\nSHA512:")[0].rstrip()
+    sha256_lines = "\n".join(sorted(sums.partition("\nSHA512:")[0].rstrip().split("\n")))
     plain.write_text(f"{lines}SHA256:{sha256_lines}\n")
-    (suite / "InRelease").write_text(keys.sign(plain))
+    (suite / "InRelease").write_text(keys.sign(plain, epoch))
     plain.unlink()
     build = int(match[1]) if (match := BUILD_NUMBER_PATTERN.search(index.read_text())) else 0
     about = {"name": name, "version": __version__, "build": build, "date": date.isoformat()}
@@ -95,8 +98,8 @@ def _rank_release(about: dict[str, Any]) -> tuple[object, ...]:
     return version, about.get("build", 0), about["date"], about["name"]
 
 
-def publish_release(made: Path, repository: Path) -> None:
-    """Add a release to the published repository. `made` is the output of `build_release`.
+def publish_release(made: Path, repository: Path) -> Path:
+    """Add the output of `build_release` to the published repository, and return its directory.
 
     Raises:
         SlipwayError: A release with the same name but different packages is already published.
@@ -118,3 +121,4 @@ def publish_release(made: Path, repository: Path) -> None:
             hint="Move that directory away, then build again.",
         )
     write_release_index(repository)
+    return target

@@ -1,14 +1,18 @@
-"""Run the build: obtain the result of every step in order, then publish the output."""
+"""Run the build: plan its steps, run those that are not cached, and publish the output."""
 
 from __future__ import annotations
 
 import json
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
 from agent import __version__
 from agent.core.errors import SlipwayError
+from agent.core.files import write_atomically
+from agent.core.lock import file_lock
 from agent.core.process import run
 from agent.upgrade.releases import REPOSITORY
 from image.admin import admin_deb, wheel
@@ -16,10 +20,22 @@ from image.core.cache import BuildStep, StepCache, hash_file
 from image.core.changelog import read_newest_release
 from image.core.hard_links import link_or_copy, link_tree
 from image.core.progress import BuildProgress
+from image.core.stack_source import read_stack_source
 from image.media import netboot
 from image.packaging import agent_deb
 from image.packaging.repository import publish_release
-from image.pipeline.steps import ISO_NAME, BuildSteps, StepResult, collect_medium_files
+from image.pipeline.locking import BUILD_INPUTS_DIR, LOCK_NAME
+from image.pipeline.scheduler import run_steps
+from image.pipeline.steps import (
+    BOM_NAME,
+    INSTALL_ISO_NAME,
+    ISO_NAME,
+    USED_LOCK_NAME,
+    BuildSteps,
+    StepResult,
+    collect_medium_files,
+)
+from image.rootfs.zfs_modules import EXPORT_NAME
 
 MANIFEST = "manifest.json"
 CHECKSUMS_FILE = "SHA256SUMS"
@@ -34,24 +50,71 @@ class Build:
     cache: StepCache
     progress: BuildProgress
     out: Path
+    with_zfs: bool = True
 
     def run(self) -> None:
         """Run the steps that are not cached, and publish the result unless `out` is up to date."""
         check_output_dir(self.out)
-        results = self._obtain_all()
+        planned = self.plan()
+        with ExitStack() as reserved:
+            for step in planned:
+                reserved.enter_context(self.cache.reserve(step))
+            run_steps(planned, self.cache, self.progress)
+            with file_lock(self.progress.logs / "publishing"):
+                self._publish({step.name: self._predict(step) for step in planned})
+
+    def plan(self) -> list[BuildStep]:
+        """Return the steps of this build. Each comes after those that it needs."""
+        steps, planned = self.steps, list[BuildStep]()
+
+        def add(step: BuildStep) -> StepResult:
+            planned.append(step)
+            return self._predict(step)
+
+        tree = add(steps.packages())
+        zfs_packages = None
+        if self.with_zfs:
+            zfs_packages = add(steps.zfs_packages(tree, add(steps.compile_modules())))
+        live_system = add(steps.live(tree, zfs_packages))
+        has_files = read_stack_source(steps.stack_file).files is not None
+        deb = add(steps.package(tree if has_files else None))
+        node_image = add(steps.node(tree, deb))
+        zfs = add(steps.zfs(tree, zfs_packages, node_image)) if zfs_packages else None
+        upgrades = add(steps.upgrades(deb, zfs_packages))
+        template = add(steps.debian_template())
+        installer = add(steps.installer(live_system, node_image, zfs, template))
+        files = collect_medium_files(live_system, node_image, zfs, template, installer)
+        # The installer's ID covers the other parts, because it holds their digests.
+        parts, loaders = [installer], add(steps.boot_loaders())
+        add(steps.iso(files, None, parts, loaders))
+        add(steps.iso(files, upgrades, parts, loaders))
+        add(steps.netboot(files, parts, loaders))
+        add(steps.bill(tree, deb, zfs_packages))
+        add(steps.administrator(add(steps.wheel())))
+        add(steps.used_lock())
+        return planned
+
+    def _predict(self, step: BuildStep) -> StepResult:
+        return StepResult(step.name, step.id, self.cache.locate(step))
+
+    def _publish(self, results: dict[str, StepResult]) -> None:
         steps = {name: result.id for name, result in results.items()}
         files = [
             results["iso"].folder / ISO_NAME,
+            results["install-iso"].folder / INSTALL_ISO_NAME,
             agent_deb.agent_deb_path(results["package"].folder),
             wheel.wheel_path(results["wheel"].folder),
             admin_deb.admin_deb_path(results["administrator"].folder),
+            results["bill"].folder / BOM_NAME,
+            results["lock"].folder / USED_LOCK_NAME,
+            *([results["zfs-modules"].folder / EXPORT_NAME] if self.with_zfs else []),
         ]
         tree, repository = self.out / NETBOOT_DIR, self.out / REPOSITORY
         if is_published(steps, [*files, tree, repository], self.out):
             print(f"nothing has changed: {self.out / ISO_NAME}")
             return
         publish_files(files, self.out)
-        publish_release(results["release"].folder, repository)
+        self._keep_build_inputs(publish_release(results["release"].folder, repository))
         link_tree(results["netboot"].folder / netboot.TREE_DIR, tree)
         manifest = {
             "version": __version__,
@@ -62,39 +125,16 @@ class Build:
             "packages": list_installed_packages(results["packages"].folder / "root"),
         }
         (self.out / MANIFEST).write_text(json.dumps(manifest, indent=2) + "\n")
-        size = files[0].stat().st_size / 1e6
-        seconds = self.progress.total()
-        print(f"{self.out / ISO_NAME}: {size:.0f} MB, and {NETBOOT_DIR}/, built in {seconds:.0f} s")
+        full, small = (f"{self.out / x.name}: {x.stat().st_size / 1e6:.0f} MB" for x in files[:2])
+        print(f"{small}, for installations")
+        print(f"{full}, and {NETBOOT_DIR}/, built in {self.progress.total():.0f} s")
 
-    def _obtain_all(self) -> dict[str, StepResult]:
-        tree = self._obtain(self.steps.packages())
-        modules = self._obtain(self.steps.zfs_modules(tree))
-        zfs_packages = self._obtain(self.steps.zfs_packages(tree, modules))
-        live_system = self._obtain(self.steps.live(tree, zfs_packages))
-        deb = self._obtain(self.steps.package(tree))
-        node_image = self._obtain(self.steps.node(tree, deb))
-        zfs = self._obtain(self.steps.zfs(tree, zfs_packages, node_image))
-        upgrades = self._obtain(self.steps.release(tree, zfs_packages, zfs, deb))
-        template = self._obtain(self.steps.debian_template())
-        installer = self._obtain(self.steps.installer(live_system, node_image, zfs, template))
-        parts = (live_system, node_image, zfs, template, installer)
-        files = collect_medium_files(*parts)
-        iso = self._obtain(self.steps.iso(files, upgrades, parts))
-        netboot_tree = self._obtain(self.steps.netboot(files, parts))
-        python_package = self._obtain(self.steps.wheel())
-        admin_package = self._obtain(self.steps.administrator(python_package))
-        packages = (deb, python_package, admin_package)
-        results = (tree, modules, zfs_packages, *packages, *parts, upgrades, iso, netboot_tree)
-        return {result.name: result for result in results}
-
-    def _obtain(self, step: BuildStep) -> StepResult:
-        folder = self.cache.find(step)
-        if folder:
-            self.progress.taken(step.name)
-        else:
-            with self.progress.stage(step.name, self.cache.why(step)) as on_line:
-                folder = self.cache.make(step, on_line)
-        return StepResult(step.name, step.id, folder)
+    def _keep_build_inputs(self, release: Path) -> None:
+        """Add to a release what --locked needs to build it again without a mirror."""
+        lock, folder = self.steps.lock, release / BUILD_INPUTS_DIR
+        others = [x for x in lock.packages if not (release / "pool" / x.file_name).exists()]
+        self.steps.pool.copy_present(others, folder)
+        write_atomically(folder / LOCK_NAME, lock.format())
 
 
 def check_output_dir(out: Path) -> None:
@@ -128,7 +168,9 @@ def publish_files(files: Sequence[Path], out: Path) -> None:
         (out / name).unlink(missing_ok=True)
     for file in files:
         link_or_copy(file, out / file.name)
-    sums = (f"{hash_file(out / file.name)}  {file.name}\n" for file in files)
+    with ThreadPoolExecutor() as threads:
+        digests = threads.map(hash_file, (out / file.name for file in files))
+    sums = (f"{digest}  {file.name}\n" for digest, file in zip(digests, files, strict=True))
     (out / CHECKSUMS_FILE).write_text("".join(sums))
 
 

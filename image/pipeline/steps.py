@@ -1,38 +1,50 @@
 """The build steps: the inputs of each, and the function that runs it.
 
-packages ─┬─► zfs-modules ─► zfs-packages ─┬─► live ─┐
-          │                                ├─► zfs ◄─┼─► installer ─┬─► iso
-          └─► node ◄─ package (.deb) ──────┼─────────┘              └─► netboot
-                                           └─► release ─► iso           wheel ─► administrator
+Defining a step reads no other step's result, so the whole build is planned before any step runs.
+A step needs exactly those steps whose IDs are among its inputs.
 """
 
 from __future__ import annotations
 
+import re
+import shutil
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from agent import __version__
+from agent.core.files import write_atomically
 from agent.core.template import TEMPLATES
 from agent.node.stack import SoftwareStack
 from agent.upgrade.releases import REPOSITORY
 from image.admin import admin_deb, wheel
 from image.core.cache import DURATION_FILE, BuildStep, hash_inputs, hash_paths
 from image.core.changelog import read_newest_release
-from image.core.chroot import APT_CACHE_DIR, read_kernel_version
 from image.core.code_digest import hash_reachable_code
-from image.core.debian_archive import list_stack_packages, read_archive_date
+from image.core.debian_archive import list_stack_packages
+from image.core.lock import PackageLock
+from image.core.package_pool import PackagePool
 from image.core.progress import OutputListener
+from image.core.reproducible import fix_environment
 from image.core.site_keys import SiteKeys
 from image.core.stack_source import read_stack_source
 from image.core.version import compose_version, read_source_date
 from image.media import iso, netboot
-from image.packaging import agent_deb, repository
+from image.packaging import agent_deb, bill_of_materials, repository
 from image.packaging.deb import MANUAL_FILES
-from image.rootfs import base, debian_template, live, node, zfs
+from image.pipeline.locking import BOOT, COMPILER, LIVE, NODE, SOURCE, TEMPLATE, ZFS
+from image.rootfs import base, debian_template, live, node, zfs, zfs_modules
 from installer.core import medium
 
-ISO_NAME = f"slipway-{__version__}-amd64.iso"
+NAME_PREFIX = f"slipway-{__version__}-amd64"
+ISO_NAME, INSTALL_ISO_NAME = f"{NAME_PREFIX}.iso", f"{NAME_PREFIX}-install.iso"
+BOM_NAME, USED_LOCK_NAME = f"{NAME_PREFIX}.cdx.json", f"{NAME_PREFIX}.lock"
+# The packages of the compiler's tree whose version can change the modules.
+COMPILER_PATTERN = re.compile(r"binutils|gcc-\d+|linux-headers-\d.*-amd64")
+
+Make = Callable[[Path, OutputListener], None]
 
 
 @dataclass(frozen=True)
@@ -55,104 +67,111 @@ class BuildSteps:
 
     Attributes:
         top: The checkout.
-        apt: The directory with sources.list and apt.conf.
         epoch: The timestamp of all built files, in seconds since 1970.
-        refreshed: The digest of the last refresh; see image.pipeline.refresh.
+        lock, pool: The Debian packages to build from, and their files.
     """
 
     top: Path
-    apt: Path
     keys: SiteKeys
     stack_file: Path
     stack: SoftwareStack
     epoch: int
-    refreshed: str = ""
+    lock: PackageLock
+    pool: PackagePool
 
     def packages(self) -> BuildStep:
-        """The base tree with the stack's packages."""
-        names = list_stack_packages(self.stack)
+        """The base tree with the stack's packages. A new release of Slipway keeps it."""
         inputs = {
-            "packages": " ".join(names),
-            "sources": (self.apt / "sources.list").read_text(),
+            "packages": " ".join(list_stack_packages(self.stack)),
+            "excluded": " ".join(self.stack.excluded),
+            "versions": self.lock.compute_digest(NODE),
             "code": self._hash_code(base.build_base_tree),
             "locale": _hash_templates("locale"),
-            **self._describe_refresh(),
         }
-        return BuildStep(
-            "packages",
-            inputs,
-            lambda folder, hear: base.build_base_tree(self.stack, self.apt, folder, hear),
-        )
 
-    def zfs_modules(self, tree: StepResult) -> BuildStep:
-        """The OpenZFS kernel modules, recompiled only for a new kernel or OpenZFS version.
+        def make(folder: Path, hear: OutputListener) -> None:
+            with self._serve(hear, NODE) as apt:
+                base.build_base_tree(self.stack, apt, folder, hear)
 
-        The step's code is not an input: it does not affect the modules, and compiling takes
-        minutes.
+        return _define_step("packages", inputs, make, self.lock.date)
+
+    def compile_modules(self, variables: Sequence[str] = zfs_modules.NO_DEBUG_INFO) -> BuildStep:
+        """The OpenZFS kernel modules, recompiled only for a new kernel, OpenZFS or compiler.
+
+        The step's code is not an input, because compiling takes minutes. Whatever changes the
+        modules must be among the `variables`.
         """
-        root = tree.folder / "root"
-        inputs = {
-            "kernel": read_kernel_version(root),
-            "zfs": (tree.folder / base.ZFS_VERSION_FILE).read_text(),
-        }
-        return BuildStep(
-            "zfs-modules",
-            inputs,
-            lambda folder, hear: zfs.compile_zfs_modules(root, self.apt, folder, hear),
-        )
+        compiler = (x for x in self.lock.select(COMPILER) if COMPILER_PATTERN.fullmatch(x.name))
+        inputs = {each.name: each.version for each in (*compiler, *self.lock.select(SOURCE))}
+        inputs["variables"] = " ".join(variables)
+
+        def make(folder: Path, hear: OutputListener) -> None:
+            names = self.lock.requested[COMPILER]
+            with self._serve(hear, COMPILER, SOURCE) as apt:
+                zfs_modules.build_zfs_modules(self.stack.suite, names, apt, folder, hear, variables)
+            zfs_modules.export_zfs_modules(folder, inputs)
+
+        return BuildStep("zfs-modules", inputs, make)
 
     def zfs_packages(self, tree: StepResult, modules: StepResult) -> BuildStep:
         """The packages with the OpenZFS modules, signed with the site's key."""
+        (source,) = self.lock.select(SOURCE)
+        tools = zfs.list_zfs_packages(self.stack)
         inputs = {
+            "packages": tree.id,
             "zfs-modules": modules.id,
             "certificate": self.keys.certificate.read_text(),
             "templates": _hash_templates("deb", "metapackage", "zfs", "zfs-modules"),
-            "tools": " ".join(zfs.list_zfs_packages(self.stack)),
+            "release": repr(read_newest_release(self.top / "CHANGELOG.md")),
+            "tools": " ".join(tools),
             "code": self._hash_code(zfs.build_zfs_debs),
         }
-        version = (tree.folder / base.ZFS_VERSION_FILE).read_text()
-        return BuildStep(
-            "zfs-packages",
-            inputs,
-            lambda folder, _: zfs.build_zfs_debs(
-                zfs.CompiledModules(tree.folder / "root", modules.folder, version),
-                self.keys,
-                self.apt,
-                self.top,
-                folder,
-                zfs.list_zfs_packages(self.stack),
-            ),
-        )
 
-    def live(self, tree: StepResult, zfs_packages: StepResult) -> BuildStep:
+        def make(folder: Path, hear: OutputListener) -> None:
+            compiled = zfs.CompiledModules(tree.folder / "root", modules.folder, source.version)
+            with self._serve(hear, COMPILER) as apt:
+                zfs.build_zfs_debs(compiled, self.keys, apt, self.top, folder, tools)
+
+        return _define_step("zfs-packages", inputs, make, self.epoch)
+
+    def live(self, tree: StepResult, zfs_packages: StepResult | None) -> BuildStep:
         """The live system's layer, the kernel and the initrd."""
+        groups = (LIVE, ZFS) if zfs_packages else (LIVE,)
         inputs = {
             "packages": tree.id,
-            "zfs-packages": zfs_packages.id,
+            **_list_ids(zfs_packages),
+            "versions": self.lock.compute_digest(*groups),
             "initramfs": _hash_templates(*live.INITRAMFS_TEMPLATES),
             "code": self._hash_code(live.build_live_layer),
         }
+
+        def make(folder: Path, hear: OutputListener) -> None:
+            modules = zfs_packages.folder if zfs_packages else None
+            with self._serve(hear, *groups) as apt:
+                live.build_live_layer(tree.folder / "root", modules, apt, folder, hear)
+
+        return _define_step("live", inputs, make, self.epoch)
+
+    def boot_loaders(self) -> BuildStep:
+        """The unpacked boot loaders of the ISO image and the netboot tree."""
+        packages = self.lock.select(BOOT)
         return BuildStep(
-            "live",
-            inputs,
-            lambda folder, hear: live.build_live_layer(
-                tree.folder / "root", zfs_packages.folder, self.apt, folder, hear
-            ),
+            "boot-loaders",
+            {"versions": self.lock.compute_digest(BOOT)},
+            lambda folder, hear: self.pool.extract(packages, folder / "root", hear),
         )
 
     def package(self, tree: StepResult | None = None) -> BuildStep:
         """The Debian packages `slipway` and `slipway-node`.
 
         Args:
-            tree: The base tree of the same release. The date of its package lists is part of the
-                version.
+            tree: The base tree. A stack's own files are checked against its packages.
         """
-        debian = tree.folder / "root" if tree else None
-        archive_date = read_archive_date(debian) if debian else 0
         source = read_stack_source(self.stack_file)
         source_date = read_source_date(self.top) + source.read_date()
-        version = compose_version(source_date, archive_date, self.keys.read_date())
+        version = compose_version(source_date, self.lock.date, self.keys.read_date())
         inputs = {
+            **_list_ids(tree),
             "version": version,
             "agent": hash_paths([self.top / "agent"], self.top),
             "manual": hash_paths([self.top / name for name in MANUAL_FILES], self.top),
@@ -170,13 +189,19 @@ class BuildSteps:
             "release": repr(read_newest_release(self.top / "CHANGELOG.md")),
             "code": self._hash_code(agent_deb.build_node_debs),
         }
-        return BuildStep(
-            "package",
-            inputs,
-            lambda folder, _: agent_deb.build_node_debs(
-                self.top, self.stack_file, self.keys, folder, version, debian
-            ),
-        )
+
+        def make(folder: Path, hear: OutputListener) -> None:
+            with TemporaryDirectory() as scratch:
+                debian = tree.folder / "root" if tree else Path(scratch)
+                if not tree:
+                    # apt's package has the URLs of Debian's public archive.
+                    apt = [each for each in self.lock.select(NODE) if each.name == "apt"]
+                    self.pool.extract(apt, debian, hear)
+                agent_deb.build_node_debs(
+                    self.top, self.stack_file, self.keys, folder, version, debian
+                )
+
+        return _define_step("package", inputs, make, self.epoch)
 
     def wheel(self) -> BuildStep:
         """The workstation's Python package."""
@@ -202,13 +227,11 @@ class BuildSteps:
             "code": self._hash_code(node.build_node_image),
         }
         file = agent_deb.agent_deb_path(deb.folder)
-        return BuildStep(
-            "node",
-            inputs,
-            lambda folder, hear: node.build_node_image(
-                self.stack, tree.folder / "root", file, folder, hear
-            ),
-        )
+
+        def make(folder: Path, hear: OutputListener) -> None:
+            node.build_node_image(self.stack, tree.folder / "root", file, folder, hear)
+
+        return _define_step("node", inputs, make, self.epoch)
 
     def zfs(self, tree: StepResult, zfs_packages: StepResult, node_image: StepResult) -> BuildStep:
         """The layer for nodes with ZFS.
@@ -220,41 +243,38 @@ class BuildSteps:
             "packages": tree.id,
             "zfs-packages": zfs_packages.id,
             "node": node_image.id,
+            "versions": self.lock.compute_digest(ZFS),
             "code": self._hash_code(zfs.build_zfs_layer),
         }
         lower = [node_image.folder / "layer", tree.folder / "root"]
-        return BuildStep(
-            "zfs",
-            inputs,
-            lambda folder, hear: zfs.build_zfs_layer(
-                lower, zfs_packages.folder, self.apt, folder, hear
-            ),
-        )
 
-    def release(
-        self, tree: StepResult, zfs_packages: StepResult, zfs_layer: StepResult, deb: StepResult
-    ) -> BuildStep:
+        def make(folder: Path, hear: OutputListener) -> None:
+            with self._serve(hear, ZFS) as apt:
+                zfs.build_zfs_layer(lower, zfs_packages.folder, apt, folder, hear)
+
+        return _define_step("zfs", inputs, make, self.epoch)
+
+    def upgrades(self, deb: StepResult, zfs_packages: StepResult | None) -> BuildStep:
         """The signed repository with all node packages, for upgrades."""
+        groups = (NODE, ZFS) if zfs_packages else (NODE,)
+        own = [deb, zfs_packages] if zfs_packages else [deb]
+        date = max(read_source_date(self.top), self.lock.date, self.keys.read_date())
         inputs = {
-            "packages": tree.id,
-            "zfs-packages": zfs_packages.id,
-            "zfs": zfs_layer.id,
-            "package": deb.id,
+            **_list_ids(*own),
+            "versions": self.lock.compute_digest(*groups),
+            "date": str(date),
             "key": self.keys.packages.read_text(),
             "templates": _hash_templates("repository"),
             "code": self._hash_code(repository.build_release),
         }
-        directories = (
-            tree.folder / "root" / APT_CACHE_DIR,
-            zfs_layer.folder / zfs.DEBS_DIR,
-            zfs_packages.folder,
-            deb.folder,
-        )
 
-        def make(folder: Path, _hear: OutputListener) -> None:
-            debs = sorted(deb for directory in directories for deb in directory.glob("*.deb"))
+        def make(folder: Path, hear: OutputListener) -> None:
+            debian = folder / "debian"
+            self.pool.link(self.lock.select(*groups), debian, hear)
+            debs = sorted(x for at in (debian, *(x.folder for x in own)) for x in at.glob("*.deb"))
             name = repository.derive_release_name(debs)
-            repository.build_release(name, debs, self.keys, folder, self.stack.suite)
+            repository.build_release(name, debs, self.keys, folder, self.stack.suite, date)
+            shutil.rmtree(debian)
 
         return BuildStep("release", inputs, make)
 
@@ -262,80 +282,110 @@ class BuildSteps:
         """The layer with the Debian container template."""
         inputs = {
             "stack": self.stack.suite,
-            "sources": (self.apt / "sources.list").read_text(),
+            "versions": self.lock.compute_digest(TEMPLATE),
             "templates": _hash_templates("debian-template"),
-            "epoch": str(self.epoch),
-            **self._describe_refresh(),
             "code": self._hash_code(debian_template.build_debian_template),
         }
-        return BuildStep(
-            "debian-template",
-            inputs,
-            lambda folder, hear: debian_template.build_debian_template(
-                self.stack, self.apt, self.epoch, folder, hear
-            ),
-        )
+
+        def make(folder: Path, hear: OutputListener) -> None:
+            with self._serve(hear, TEMPLATE) as apt:
+                debian_template.build_debian_template(self.stack, apt, self.epoch, folder, hear)
+
+        return _define_step("debian-template", inputs, make, self.epoch)
 
     def installer(
         self,
         live_system: StepResult,
         node_image: StepResult,
-        zfs_layer: StepResult,
+        zfs_layer: StepResult | None,
         template: StepResult,
     ) -> BuildStep:
         """The live system's image with the installer."""
         inputs = {
-            "live": live_system.id,
-            "node": node_image.id,
-            "zfs": zfs_layer.id,
-            "debian-template": template.id,
+            **_list_ids(live_system, node_image, zfs_layer, template),
             "installer": hash_paths([self.top / "installer"], self.top),
             "templates": _hash_templates("."),
             "code": self._hash_code(live.build_installer_image),
         }
-        images = (
-            node_image.folder / medium.NODE_IMAGE,
-            zfs_layer.folder / medium.ZFS_IMAGE,
-            template.folder / medium.TEMPLATE_IMAGE,
-        )
-        return BuildStep(
-            "installer",
-            inputs,
-            lambda folder, hear: live.build_installer_image(
-                self.top, live_system.folder, images, folder, hear
-            ),
-        )
+        images = list(_locate_images(node_image, zfs_layer, template).values())
+
+        def make(folder: Path, hear: OutputListener) -> None:
+            live.build_installer_image(self.top, live_system.folder, images, folder, hear)
+
+        return _define_step("installer", inputs, make, self.epoch)
 
     def iso(
-        self, files: dict[str, Path], upgrades: StepResult, parts: Sequence[StepResult]
+        self,
+        files: dict[str, Path],
+        upgrades: StepResult | None,
+        parts: Sequence[StepResult],
+        loaders: StepResult | None = None,
     ) -> BuildStep:
-        """The ISO image. `files` is from `collect_medium_files`; `parts` are their steps."""
+        """An ISO image. `files` is from `collect_medium_files`; `parts` are their steps.
+
+        Args:
+            upgrades: The release to include, or None for the image that only installs.
+            loaders: The boot loaders. The default is those of the tools tree.
+        """
         inputs = {
-            **{part.name: part.id for part in parts},
+            **_list_ids(*parts, upgrades, loaders),
             "templates": _hash_templates("iso", "boot"),
             "code": self._hash_code(iso.build_iso),
             "epoch": str(self.epoch),
-            "release": upgrades.id,
         }
-        repository = {REPOSITORY: upgrades.folder / REPOSITORY}
-        contents = iso.IsoContents(files | repository, self.epoch, hash_inputs(inputs))
+        step, name = ("iso", ISO_NAME) if upgrades else ("install-iso", INSTALL_ISO_NAME)
+        files = files | ({REPOSITORY: upgrades.folder / REPOSITORY} if upgrades else {})
+        contents = iso.IsoContents(files, self.epoch, hash_inputs(inputs), _locate_root(loaders))
         return BuildStep(
-            "iso", inputs, lambda folder, hear: iso.build_iso(contents, folder / ISO_NAME, hear)
+            step, inputs, lambda folder, hear: iso.build_iso(contents, folder / name, hear)
         )
 
-    def netboot(self, files: dict[str, Path], parts: Sequence[StepResult]) -> BuildStep:
+    def netboot(
+        self, files: dict[str, Path], parts: Sequence[StepResult], loaders: StepResult | None = None
+    ) -> BuildStep:
         """The netboot tree, which shares its large files with the ISO image."""
         inputs = {
-            **{part.name: part.id for part in parts},
+            **_list_ids(*parts, loaders),
             "templates": _hash_templates("netboot", "boot"),
             "code": self._hash_code(netboot.build_netboot_tree),
         }
+        root = _locate_root(loaders)
         return BuildStep(
-            "netboot", inputs, lambda folder, _: netboot.build_netboot_tree(files, folder)
+            "netboot", inputs, lambda folder, _: netboot.build_netboot_tree(files, folder, root)
         )
 
-    def _describe_refresh(self) -> dict[str, str]:
-        return {"refreshed": self.refreshed} if self.refreshed else {}
+    def bill(self, tree: StepResult, deb: StepResult, zfs_packages: StepResult | None) -> BuildStep:
+        """The bill of materials. The source of OpenZFS stands for its modules' licenses."""
+        groups = (NODE, LIVE, TEMPLATE, BOOT, *((ZFS, SOURCE) if zfs_packages else ()))
+        own = [deb, zfs_packages] if zfs_packages else [deb]
+        inputs = {
+            **_list_ids(tree, *own),
+            "versions": self.lock.compute_digest(*groups),
+            "epoch": str(self.epoch),
+            "code": self._hash_code(bill_of_materials.write_bill_of_materials),
+        }
+
+        def make(folder: Path, hear: OutputListener) -> None:
+            packages, debian = self.lock.select(*groups), folder / "debian"
+            self.pool.link(packages, debian, hear)
+            debs = sorted(deb for each in own for deb in each.folder.glob("*.deb"))
+            contents = bill_of_materials.Contents(packages, debian, tree.folder / "root", debs)
+            bill_of_materials.write_bill_of_materials(contents, self.epoch, folder / BOM_NAME)
+            shutil.rmtree(debian)
+
+        return BuildStep("bill", inputs, make)
+
+    def used_lock(self) -> BuildStep:
+        """The lock of this build, to be published beside the ISO image."""
+        text = self.lock.format()
+        return BuildStep(
+            "lock",
+            {"lock": hash_inputs({USED_LOCK_NAME: text})},
+            lambda folder, _: write_atomically(folder / USED_LOCK_NAME, text),
+        )
+
+    def _serve(self, hear: OutputListener, *groups: str) -> AbstractContextManager[Path]:
+        return self.pool.serve(self.lock.select(*groups), self.stack.suite, hear)
 
     def _hash_code(self, make: Callable[..., None]) -> str:
         return hash_reachable_code(make, self.top)
@@ -344,24 +394,46 @@ class BuildSteps:
 def collect_medium_files(
     live_system: StepResult,
     node_image: StepResult,
-    zfs_layer: StepResult,
+    zfs_layer: StepResult | None,
     template: StepResult,
     installer: StepResult,
 ) -> dict[str, Path]:
     """Return the large files that the ISO image and the netboot tree share: source by path."""
-    producers = {
-        medium.KERNEL: live_system,
-        medium.INITRD: live_system,
+    files = {name: live_system.folder / name for name in (medium.KERNEL, medium.INITRD)}
+    files |= _locate_images(node_image, zfs_layer, template)
+    return {
+        **{medium.PATHS_ON_MEDIUM[name]: path for name, path in files.items()},
+        live.INSTALLER_FILE: installer.folder / live.INSTALLER_IMAGE,
+    }
+
+
+def _locate_images(
+    node_image: StepResult, zfs_layer: StepResult | None, template: StepResult
+) -> dict[str, Path]:
+    steps = {
         medium.NODE_IMAGE: node_image,
         medium.ZFS_IMAGE: zfs_layer,
         medium.TEMPLATE_IMAGE: template,
     }
-    return {
-        **{
-            medium.PATHS_ON_MEDIUM[name]: result.folder / name for name, result in producers.items()
-        },
-        live.INSTALLER_FILE: installer.folder / live.INSTALLER_IMAGE,
-    }
+    return {name: result.folder / name for name, result in steps.items() if result}
+
+
+def _locate_root(loaders: StepResult | None) -> Path:
+    return loaders.folder / "root" if loaders else iso.ROOT
+
+
+def _list_ids(*results: StepResult | None) -> dict[str, str]:
+    return {result.name: result.id for result in results if result}
+
+
+def _define_step(name: str, inputs: dict[str, str], make: Make, epoch: int) -> BuildStep:
+    """Return a step whose programs use `epoch` as the date."""
+
+    def make_at_epoch(folder: Path, hear: OutputListener) -> None:
+        with fix_environment(epoch):
+            make(folder, hear)
+
+    return BuildStep(name, {**inputs, "epoch": str(epoch)}, make_at_epoch)
 
 
 def _hash_templates(*folders: str) -> str:

@@ -14,8 +14,14 @@ from agent.core.template import render_tree
 from agent.guests.templates.store import STORE_DIR, TemplateStore
 from agent.node.stack import SoftwareStack
 from image.core import chroot
-from image.core.chroot import PACKAGING_LEFTOVERS, delete_matching_paths, write_squashfs
+from image.core.chroot import (
+    PACKAGING_LEFTOVERS,
+    delete_logs,
+    delete_matching_paths,
+    write_squashfs,
+)
 from image.core.progress import OutputListener
+from image.core.reproducible import normalize_files
 from image.rootfs.node import set_public_debian_mirror
 from installer.core.medium import TEMPLATE_IMAGE
 
@@ -38,7 +44,7 @@ MASKED_UNITS = ("sys-kernel-config.mount", "sys-kernel-debug.mount", "systemd-mo
 DELETED_PATHS = (
     *PACKAGING_LEFTOVERS,
     *("etc/hostname", "etc/resolv.conf.dpkg*", "etc/.resolv.conf.*.bak"),
-    *("var/cache/ldconfig/*", "dev/*", "run/*"),
+    *("dev/*", "run/*"),
 )
 # Level 9 is 14 % larger than level 19, and 30 times as fast.
 COMPRESSION = "zstd -9 -T0"
@@ -53,6 +59,7 @@ def make_tar_command(root: Path, epoch: int, output: Path) -> list[str]:
     """Return a reproducible tar command. File times are clamped to `epoch`, in seconds."""
     return [
         *("tar", "--create", "--numeric-owner", "--xattrs", "--xattrs-include=*"),
+        "--pax-option=exthdr.name=%d/PaxHeaders/%f,delete=atime,delete=ctime",
         *("--sort=name", f"--mtime=@{epoch}", "--clamp-mtime", f"--directory={root}"),
         *(f"--use-compress-program={COMPRESSION}", f"--file={output}", "."),
     ]
@@ -64,11 +71,12 @@ def build_debian_template(
     """Write `folder`/debian-template.squashfs, a template store with the Debian template."""
     root, archive, layer = folder / "root", folder / "archive", folder / "layer"
     run(make_bootstrap_command(stack, apt, root), on_line=hear)
-    render_tree("debian-template", root)
+    normalize_files(render_tree("debian-template", root))
     set_public_debian_mirror(root)
     run(["systemctl", f"--root={root}", "enable", *ENABLED_UNITS], on_line=hear)
     run(["systemctl", f"--root={root}", "mask", *MASKED_UNITS], on_line=hear)
     delete_matching_paths(root, DELETED_PATHS)
+    delete_logs(root)
     run(make_tar_command(root, epoch, archive), on_line=hear)
     store = TemplateStore(layer / STORE_DIR.relative_to("/"))
     store.keep(f"debian/{read_debian_version(root)}/amd64", ".tar.zst", archive)

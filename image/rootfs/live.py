@@ -14,7 +14,9 @@ from image.core.cache import hash_file
 from image.core.chroot import (
     PACKAGING_LEFTOVERS,
     UNPACKED_SIZE_FILE,
+    apt_install,
     apt_install_files,
+    delete_logs,
     delete_matching_paths,
     make_mksquashfs_command,
     mount_overlay,
@@ -23,6 +25,7 @@ from image.core.chroot import (
     run_in_chroot,
 )
 from image.core.progress import OutputListener
+from image.core.reproducible import normalize_files
 from image.packaging.agent_deb import LIBRARY_DIR, copy_sources
 from image.rootfs.zfs import format_modules_package_name
 from installer.core.medium import INITRD, KERNEL
@@ -37,9 +40,10 @@ PACKAGES = (
     "python3-tomlkit",
     "python3-urwid",
     "squashfs-tools",
-    "zfs-initramfs",
-    "zfsutils-linux",
 )
+ZFS_PACKAGES = ("zfs-initramfs", "zfsutils-linux")
+# OpenZFS's package would choose a random ID. Nodes get their own as a kernel parameter.
+HOST_ID = b"slip"
 # The templates that configure the live initrd. Nodes build their initrds with only the first.
 INITRAMFS_TEMPLATES = ("initramfs", "initramfs-live")
 INSTALLER_IMAGE = "installer.squashfs"
@@ -48,7 +52,7 @@ INSTALLER_FILE = f"live/20-{INSTALLER_IMAGE}"
 
 
 def build_live_layer(
-    packages: Path, modules: Path, apt: Path, folder: Path, hear: OutputListener
+    packages: Path, modules: Path | None, apt: Path, folder: Path, hear: OutputListener
 ) -> None:
     """Fill `folder` with the kernel, the initrd and `layer`, which the live system adds.
 
@@ -56,20 +60,25 @@ def build_live_layer(
     both the live system and any node. A node's first update replaces it with a smaller one.
 
     Args:
-        modules: The directory with the OpenZFS packages.
+        modules: The directory with the OpenZFS packages, or None to build without ZFS.
     """
     with mount_overlay([packages], folder / "overlay") as (root, upper):
         version = read_kernel_version(root)
         with mount_system_filesystems(root):
-            module_debs = sorted(modules.glob(f"{format_modules_package_name(version)}_*.deb"))
-            apt_install_files(root, apt, module_debs, hear, PACKAGES)
+            if modules:
+                debs = sorted(modules.glob(f"{format_modules_package_name(version)}_*.deb"))
+                (root / "etc/hostid").write_bytes(HOST_ID)
+                apt_install_files(root, apt, debs, hear, [*PACKAGES, *ZFS_PACKAGES])
+            else:
+                apt_install(root, apt, PACKAGES, hear)
             for templates in INITRAMFS_TEMPLATES:
-                render_tree(templates, root)
+                normalize_files(render_tree(templates, root))
             run_in_chroot(root, ["mkinitramfs", "-o", f"/tmp/{INITRD}", version], on_line=hear)
         shutil.copy(root / "boot" / f"vmlinuz-{version}", folder / KERNEL)
         shutil.copy(root / "tmp" / INITRD, folder / INITRD)
         (folder / "kernel-version").write_text(version)
         delete_matching_paths(upper, (*PACKAGING_LEFTOVERS, "boot/initrd*"))
+        delete_logs(upper)
         run(["cp", "--archive", upper, folder / "layer"])
     shutil.rmtree(folder / "overlay")
 
@@ -107,7 +116,8 @@ def build_installer_image(
     copy_sources(("installer",), top, layer / LIBRARY_DIR)
     compile_translations(layer / LIBRARY_DIR / "installer" / "locale")
     shutil.copytree(TEMPLATES, layer / LIBRARY_DIR / "config-templates", symlinks=True)
-    render_tree("live", layer, version=__version__)
+    rendered = render_tree("live", layer, version=__version__)
+    normalize_files([*rendered, *(layer / LIBRARY_DIR).rglob("*")])
     # Without the prefix, compiled files and tracebacks would name the build host's folder.
     prefix = ("-s", layer, "-p", "/")
     run(["python3", "-m", "compileall", "-q", *prefix, layer / LIBRARY_DIR / "installer"])

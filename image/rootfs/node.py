@@ -12,6 +12,7 @@ from agent.node.stack import SoftwareStack
 from image.core.chroot import (
     PACKAGING_LEFTOVERS,
     PUBLIC_SOURCES_FILE,
+    delete_logs,
     delete_matching_paths,
     mount_overlay,
     mount_system_filesystems,
@@ -19,6 +20,7 @@ from image.core.chroot import (
     write_squashfs,
 )
 from image.core.progress import OutputListener
+from image.core.reproducible import normalize_files
 from installer.core.medium import NODE_IMAGE
 
 # mmdebstrap's copy of the build's sources.list.
@@ -29,8 +31,6 @@ REPLACED_PATHS = (BUILD_SOURCES, "etc/cockpit/disallowed-users")
 DELETED_PATHS = (
     *PACKAGING_LEFTOVERS,
     "usr/sbin/policy-rc.d",
-    "var/cache/ldconfig/*",
-    "var/cache/debconf/*-old",
     "var/lib/systemd/random-seed",
     "var/tmp/*",
     # SysV init scripts. If a unit has one, systemctl enables and disables both, and reloads all
@@ -55,15 +55,14 @@ def build_node_image(
     `folder`/layer keeps the differences from the base tree, for layers that build on the node.
     """
     with mount_overlay([packages], folder / "overlay") as (root, upper):
-        render_tree("image", root, version=__version__)
+        normalize_files(render_tree("image", root, version=__version__))
         delete_matching_paths(root, REPLACED_PATHS)
         install_deb(deb, root, hear, *sorted(set(deb.parent.glob("*.deb")) - {deb}))
-        # mdadm's package lists the arrays of the build host.
-        run(["sed", "--in-place", "/^ARRAY/d", root / "etc/mdadm/mdadm.conf"])
         disable_unwanted_services(stack, root, hear)
         delete_matching_paths(
             root, [*DELETED_PATHS, *(path for role in stack.roles for path in role.removed)]
         )
+        delete_logs(root)
         delete_unconfined_profiles(root)
         (root / "etc/machine-id").write_text("uninitialized\n")
         mark_update_done(root)

@@ -1,6 +1,6 @@
-"""OpenZFS: the kernel modules, their signed packages, and the layer for nodes with a ZFS pool.
+"""OpenZFS: the packages with the signed kernel modules, and the layer for nodes with a ZFS pool.
 
-The modules are compiled once per kernel. Nodes without a ZFS pool do not get the layer.
+Nodes without a ZFS pool do not get the layer.
 """
 
 from __future__ import annotations
@@ -14,10 +14,10 @@ from agent.core.process import run
 from agent.core.template import render_tree
 from agent.node.stack import SoftwareStack
 from image.core.chroot import (
-    APT_CACHE_DIR,
     PACKAGING_LEFTOVERS,
     apt_install,
     apt_install_files,
+    delete_logs,
     delete_matching_paths,
     mount_overlay,
     mount_system_filesystems,
@@ -29,40 +29,17 @@ from image.core.progress import OutputListener
 from image.core.site_keys import SiteKeys
 from image.packaging.deb import MAINTAINER, build_deb
 from image.packaging.metapackage import Metapackage, build_metapackage
+from image.rootfs.zfs_modules import XZ
 from installer.core.medium import ZFS_IMAGE
 
 TOOL_PACKAGES = ("zfsutils-linux", "zfs-zed", "zfs-initramfs", "sanoid")
-DKMS_PACKAGE = "zfs-dkms"
 # Deleted from the layer. The host ID must not be the same on every node.
 DELETED_PATHS = (*PACKAGING_LEFTOVERS, "etc/hostid")
-# The directory next to the layer that holds its .deb files, for upgrades.
-DEBS_DIR = "archives"
 
 
 def list_zfs_packages(stack: SoftwareStack) -> list[str]:
     """Return the packages, other than the modules, that a node with a ZFS pool gets."""
     return [*TOOL_PACKAGES, *(name for role in stack.roles for name in role.zfs_packages)]
-
-
-def compile_zfs_modules(packages: Path, apt: Path, folder: Path, hear: OutputListener) -> None:
-    """Compile the kernel modules in a temporary overlay, and copy them to `folder`/modules."""
-    with mount_overlay([packages], folder / "overlay") as (root, _):
-        kernel = read_kernel_version(root)
-        with mount_system_filesystems(root):
-            apt_install(root, apt, [f"linux-headers-{kernel}", DKMS_PACKAGE], hear)
-        shutil.copytree(root / dkms_modules_dir(kernel), folder / "modules")
-    shutil.rmtree(folder / "overlay")
-
-
-def dkms_modules_dir(kernel: str) -> str:
-    """Return the directory, relative to the root, where DKMS installs modules."""
-    return f"usr/lib/modules/{kernel}/updates/dkms"
-
-
-def add_modules(modules: Path, root: Path, kernel: str) -> None:
-    """Copy compiled modules into a tree, and run depmod there."""
-    shutil.copytree(modules / "modules", root / dkms_modules_dir(kernel), dirs_exist_ok=True)
-    run_in_chroot(root, ["depmod", kernel])
 
 
 @dataclass(frozen=True)
@@ -132,8 +109,7 @@ def sign_modules(folder: Path, root: Path, keys: SiteKeys) -> None:
         target = f"/run/signing/{module.name}"
         run_in_chroot(root, [f"/{program.relative_to(root)}", "sha256", *signer, target])
         shutil.copy(signing_dir / module.name, module)
-        # The kernel's own decompressor supports only these xz settings.
-        run(["xz", "--check=crc32", "--lzma2=dict=1MiB", module])
+        run([*XZ, module])
 
 
 def build_zfs_layer(
@@ -147,7 +123,7 @@ def build_zfs_layer(
     with mount_overlay(lower, folder / "overlay") as (root, upper):
         with mount_system_filesystems(root):
             apt_install_files(root, apt, sorted(modules.glob("*.deb")), hear)
-        shutil.copytree(upper / APT_CACHE_DIR, folder / DEBS_DIR)
         delete_matching_paths(root, DELETED_PATHS)
+        delete_logs(root)
         write_squashfs(upper, folder / ZFS_IMAGE, hear)
     shutil.rmtree(folder / "overlay")

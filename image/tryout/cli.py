@@ -53,6 +53,9 @@ def add_parser(
         action="store_true",
         help="no serial port, a clock eight hours fast, no time server, an address in 10.0.3.0/24",
     )
+    parser.add_argument(
+        "--without-zfs", action="store_true", help="build without OpenZFS, which is much faster"
+    )
     parser.add_argument("--keep", action="store_true", help="leave the nodes running")
     return parser
 
@@ -65,6 +68,8 @@ def check_options(options: argparse.Namespace) -> None:
         raise SlipwayError(
             "--keep does not work with --netboot, whose network is deleted when the command exits"
         )
+    if getattr(options, "without_zfs", False) and options.layout.startswith(("zfs", "data-pools")):
+        raise SlipwayError(f"the layout {options.layout} needs ZFS", hint="Omit --without-zfs.")
     if options.awkward and options.nodes > 1:
         raise SlipwayError("--awkward installs a single node", hint="Omit --nodes.")
 

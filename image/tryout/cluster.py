@@ -31,7 +31,7 @@ def try_cluster(count: int, firmware: FirmwareName, *, keep: bool, folder: Path)
 
     With `keep`, the nodes stay running. Raises SlipwayError if a step fails.
     """
-    image = iso.find_newest_iso()
+    image = iso.find_newest_iso(installation_only=True)
     shutil.rmtree(folder, ignore_errors=True)
     key = ensure_key_pair(folder / "key")
     chosen = accelerator.detect_accelerator(iso.extract_file(image, iso.KERNEL, folder / "vmlinuz"))

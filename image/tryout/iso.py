@@ -13,9 +13,10 @@ INITRD = "/live/initrd.img"
 NODE_IMAGE = "/live/10-node.squashfs"
 
 
-def find_newest_iso() -> Path:
+def find_newest_iso(*, installation_only: bool = False) -> Path:
     """Return the most recently built ISO image. Raises SlipwayError if there is none."""
-    images = sorted(OUT.glob("slipway-*-amd64.iso"), key=lambda path: path.stat().st_mtime)
+    pattern = "slipway-*-amd64-install.iso" if installation_only else "slipway-*-amd64.iso"
+    images = sorted(OUT.glob(pattern), key=lambda path: path.stat().st_mtime)
     if not images:
         raise SlipwayError(
             "no ISO image was found", where=str(OUT), hint="Build one with: slipway build"

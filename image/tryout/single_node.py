@@ -45,7 +45,7 @@ def try_single_node(
         keep: Leave the node running.
         awkward: Use the server of image.tryout.awkward.
     """
-    image = iso.find_newest_iso()
+    image = iso.find_newest_iso(installation_only=True)
     shutil.rmtree(folder, ignore_errors=True)
     key = ensure_key_pair(folder / "key")
     chosen = accelerator.detect_accelerator(iso.extract_file(image, iso.KERNEL, folder / "vmlinuz"))

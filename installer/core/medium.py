@@ -95,6 +95,14 @@ class MediumManifest(BaseModel):
                     "no disk was changed",
                 )
 
+    def require(self, names: Collection[str]) -> None:
+        """Raise SlipwayError if the names include the ZFS layer and the medium has none."""
+        if ZFS_IMAGE in names and ZFS_IMAGE not in self.files:
+            raise SlipwayError(
+                "this installation medium was built without ZFS; no disk was changed",
+                hint="Choose another file system, or build the medium again without --without-zfs.",
+            )
+
     def obtain(self, names: Iterable[str]) -> None:
         """Download and verify the files that are missing after a netboot. Raises SlipwayError."""
         for name in names:

@@ -20,14 +20,17 @@ from image.core.chroot import (
     mount_system_filesystems,
     read_kernel_version,
 )
+from image.core.lock import read_lock
 from image.core.site_keys import SiteKeys
-from image.rootfs.base import ZFS_VERSION_FILE
+from image.pipeline import locking
+from image.pipeline.steps import USED_LOCK_NAME
 from image.rootfs.zfs import (
     CompiledModules,
     build_zfs_debs,
-    compile_zfs_modules,
     format_modules_package_name,
 )
+from image.rootfs.zfs_modules import compile_zfs_modules
+from image.serve.paths import OUT
 from image.tryout.install import LOGIN_TIMEOUT, InstalledNode, wait_until_ready
 from image.tryout.ssh import SshLogin
 from tests.lab.cells import install_cell
@@ -85,7 +88,8 @@ def make_update(tree: Path, repository: Path) -> None:
         shutil.copy(package, repository)
         modules = work / "modules"
         compile_zfs_modules(root, apt, modules, lambda _: None)
-        compiled = CompiledModules(root, modules, (tree / ZFS_VERSION_FILE).read_text())
+        (source,) = read_lock(OUT / USED_LOCK_NAME).select(locking.SOURCE)
+        compiled = CompiledModules(root, modules, source.version)
         build_zfs_debs(compiled, keys, apt, TOP, repository)
     shutil.rmtree(work)
     listed = run(["dpkg-scanpackages", "--multiversion", "."], cwd=repository).stdout

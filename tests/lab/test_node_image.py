@@ -109,6 +109,11 @@ def test_nothing_is_baked_in(paths: tuple[str, ...], pattern: str) -> None:
     assert fnmatch.filter(paths, pattern) == []
 
 
+def test_log_directories_stay_and_are_empty(paths: tuple[str, ...]) -> None:
+    assert "var/log/libvirt/qemu" in paths
+    assert fnmatch.filter(paths, "var/log/*.log") == []
+
+
 def test_units_have_no_script_beside_them(paths: tuple[str, ...]) -> None:
     assert fnmatch.filter(paths, "etc/init.d/*") == []
 

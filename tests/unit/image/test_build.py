@@ -6,8 +6,12 @@ import json
 from pathlib import Path
 
 from agent.core.process import run
+from image.packaging.bill_of_materials import list_licenses
+from image.packaging.metapackage import Metapackage, build_metapackage
 from image.pipeline.build import MANIFEST, is_published, publish_files
 from image.rootfs.node import delete_unconfined_profiles
+from tests.places import TOP
+from tests.rebuild import describe_differences
 
 
 def make_files(folder: Path) -> list[Path]:
@@ -50,3 +54,18 @@ def test_only_profiles_that_confine_nothing_are_removed(tmp_path: Path) -> None:
     (profiles / "chronyd").write_text("profile chronyd /usr/sbin/chronyd { }")
     delete_unconfined_profiles(tmp_path)
     assert sorted(path.name for path in profiles.iterdir()) == ["abstractions", "chronyd"]
+
+
+def test_the_comparison_of_two_builds_names_the_difference(tmp_path, quick_packages):
+    about = Metapackage("slipway-node", "1", "all of it")
+    for name, needed in (("first", "libc6"), ("again", "libc6"), ("other", "dpkg")):
+        build_metapackage(about, [needed], TOP, tmp_path / name)
+    assert describe_differences(tmp_path / "first", tmp_path / "again") == ""
+    report = describe_differences(tmp_path / "first", tmp_path / "other")
+    assert f"These differ: {about.file}" in report and "./control" in report and "dpkg" in report
+
+
+def test_licenses_come_from_fields_or_from_references():
+    structured = "Format: x\n\nFiles: *\nLicense: GPL-2+ or MIT\n text\n\nLicense: MIT \n"
+    assert list_licenses(structured) == ["GPL-2+ or MIT", "MIT"]
+    assert list_licenses("License:\nSee /usr/share/common-licenses/LGPL-2.1.") == ["LGPL-2.1"]

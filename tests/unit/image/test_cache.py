@@ -57,7 +57,7 @@ def test_old_results_go(tmp_path: Path) -> None:
     for number in range(RESULTS_KEPT + 2):
         made = cache.make(make_step({"a": str(number)}), nothing)
         os.utime(made, (number, number))
-    assert len(list((tmp_path / "tree").iterdir())) == RESULTS_KEPT
+    assert len(list((tmp_path / "tree").glob("*/"))) == RESULTS_KEPT
     assert cache.find(make_step({"a": str(RESULTS_KEPT + 1)}))
 
 

@@ -9,6 +9,8 @@ import pytest
 
 from agent.node import stack
 from image.core.code_digest import hash_reachable_code
+from image.core.lock import PackageLock
+from image.core.package_pool import PackagePool
 from image.core.site_keys import SiteKeys
 from image.pipeline.steps import BuildSteps
 from tests.places import TOP
@@ -17,15 +19,15 @@ STACK = TOP / "image/stacks/kvm-ha.toml"
 
 
 def id_of_packages(top: Path, apt: Path) -> str:
-    (apt / "sources.list").write_text("deb http://example.org/debian trixie main\n")
-    return BuildSteps(top, apt, SiteKeys(apt), STACK, stack.load(STACK), 0).packages().id
+    lock, pool = PackageLock(0, {}, {}, ()), PackagePool(apt, apt)
+    return BuildSteps(top, SiteKeys(apt), STACK, stack.load(STACK), 0, lock, pool).packages().id
 
 
 @pytest.mark.parametrize(
     ("file", "old", "new", "matters"),
     [
         ("image/core/chroot.py", "DPKG_OPTIONS = (", 'DPKG_OPTIONS = ("force-all",', True),
-        ("image/rootfs/zfs.py", 'DKMS_PACKAGE = "zfs-dkms"', 'DKMS_PACKAGE = "zfs"', True),
+        ("image/core/reproducible.py", 'HOST_NAME = "localhost"', 'HOST_NAME = "node"', True),
         ("agent/core/process.py", '"LC_ALL": "C.UTF-8"', '"LC_ALL": "POSIX"', True),
         (
             "image/core/debian_archive.py",
@@ -35,7 +37,7 @@ def id_of_packages(top: Path, apt: Path) -> str:
         ),
         ("image/rootfs/base.py", "# Services must not start", "# Nothing may start", False),
         ("agent/core/template.py", "the template cannot be", "no template can be", False),
-        ("image/rootfs/zfs.py", 'DEBS_DIR = "archives"', 'DEBS_DIR = "files"', False),
+        ("image/core/chroot.py", '"256K"', '"1M"', False),
         ("image/media/iso.py", "def build_iso(", "def build_image(", False),
     ],
 )

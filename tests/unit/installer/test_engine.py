@@ -152,6 +152,15 @@ def test_an_account_of_the_node_is_refused_before_anything_is_done(run: Run) -> 
     assert "a system account or group named daemon" in run.texts()[1]
 
 
+def test_zfs_is_refused_by_a_medium_without_it(run: Run) -> None:
+    run.tables = {
+        "disk-setup": {"filesystem": "zfs", "disk-list": ["sda"], "zfs": {"raid": "raid0"}}
+    }
+    run.error = AssertionError("something was done")
+    assert start.run_installer_flow(unattended=True) == 1
+    assert "built without ZFS; no disk was changed" in run.texts()[1]
+
+
 def test_a_program_that_is_not_there_is_an_error_before_anything_is_done(run: Run) -> None:
     run.error = AssertionError("something was done")
     with serving(reply(404)) as server:

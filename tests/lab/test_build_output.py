@@ -1,0 +1,78 @@
+"""The build's output is small, has a valid bill of materials, and can be reproduced."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+from tempfile import mkdtemp
+
+import pytest
+from cyclonedx.schema import SchemaVersion
+from cyclonedx.validation.json import JsonStrictValidator
+
+from agent.core.process import run
+from image.core.lock import parse_paragraphs
+from image.pipeline import why_big
+from image.pipeline.steps import BOM_NAME, INSTALL_ISO_NAME
+from tests import rebuild
+
+pytestmark = pytest.mark.lab
+
+SLOW_STEPS = (
+    *("packages", "zfs-modules", "zfs-packages", "live", "node", "zfs", "debian-template"),
+    "bill",
+)
+
+
+@pytest.fixture
+def out(built_iso: Path) -> Path:
+    return built_iso.parent
+
+
+@pytest.fixture
+def scratch() -> Iterator[Path]:
+    """A directory on the cache's file system, for hard links and overlays."""
+    folder = Path(mkdtemp(dir=os.environ["SLIPWAY_CACHE"], prefix="rebuild-"))
+    folder.chmod(0o755)
+    yield folder
+    shutil.rmtree(folder)
+
+
+def test_the_installation_iso_lacks_only_the_repository(built_iso: Path, out: Path) -> None:
+    small, full = map(why_big.measure_iso, (out / INSTALL_ISO_NAME, built_iso))
+    assert full.pop("repository") > 100e6
+    assert small == full and "layers/zfs.squashfs" in small
+    assert (out / INSTALL_ISO_NAME).stat().st_size <= 550e6
+
+
+def test_why_big_names_the_kernel(built_iso: Path, out: Path) -> None:
+    report = why_big.format_report(built_iso, out / "netboot")
+    assert "MB  live/10-node.squashfs\n" in report and "MB  linux-image-" in report
+
+
+def test_the_bill_of_materials_is_valid_and_complete(out: Path) -> None:
+    text = (out / BOM_NAME).read_text()
+    assert JsonStrictValidator(SchemaVersion.V1_6).validate_str(text) is None
+    components = json.loads(text)["components"]
+    listed = {(each["name"], each["version"]) for each in components}
+    for image in ("live/10-node", "live/20-installer", "layers/zfs"):
+        status = ["unsquashfs", "-cat", out / f"netboot/{image}.squashfs", "var/lib/dpkg/status"]
+        installed = parse_paragraphs(run(status).stdout)
+        assert {(each["Package"], each["Version"]) for each in installed} <= listed
+    licenses = {x["name"]: [y["license"]["name"] for y in x["licenses"]] for x in components}
+    assert "GPL-3+" in licenses["bash"] and "gcc" not in licenses
+    assert any("CDDL" in name for x in licenses if "slipway-zfs-" in x for name in licenses[x])
+
+
+def test_the_quick_steps_are_reproducible(out: Path, scratch: Path) -> None:
+    again = rebuild.build_again(out, scratch, SLOW_STEPS)
+    assert not rebuild.describe_differences(out, again, rebuild.find_release(out).name)
+
+
+@pytest.mark.matrix
+def test_the_whole_build_is_reproducible(out: Path, scratch: Path) -> None:
+    again = rebuild.build_again(out, scratch, ())
+    assert not rebuild.describe_differences(out, again, rebuild.find_release(out).name)
