@@ -115,7 +115,7 @@ def test_one_that_ends_by_itself_in_the_last_moment_keeps_no_other_on(
         run(["virsh", "destroy", "db"], check=False)
         return asked
 
-    monkeypatch.setattr(shutdown, "_wait", wait)
+    monkeypatch.setattr(shutdown, "wait_for_shutdown", wait)
     shutdown.shut_down_local_guests(AMPLE)
     assert hypervisor.list_active_vms() == {}
 
