@@ -37,6 +37,7 @@ class Laboratory:
     lower: Sequence[Path]
     cgroups: Path
     nodes: dict[int, Node] = field(default_factory=dict)
+    agents: list[subprocess.Popen[bytes]] = field(default_factory=list)
 
     def machine(self, number: int) -> Node:
         """A blank machine, installed and running."""
@@ -80,7 +81,8 @@ class Laboratory:
                 settings.write('[cluster]\nmode = "form"\n')
         shutil.copy(CLUSTER_STEP, node.root / "root")
         argv = ["python3", "-I", f"/root/{CLUSTER_STEP.name}", pause_at]
-        return node.start(argv, node.folder / "join.log")
+        self.agents.append(node.start(argv, node.folder / "join.log"))
+        return self.agents[-1]
 
     def form(self, nodes: Sequence[Node], kit: str = "") -> None:
         """Run the cluster step on these nodes at once, and wait until all are members."""
@@ -199,6 +201,8 @@ def laboratory(
                 for node in lab.nodes.values():
                     keep_log(node)
                     node.remove()
+                for agent in lab.agents:
+                    agent.wait(timeout=30)
     finally:
         remove_groups(own)
         run(["umount", cgroups])
