@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from agent.cluster import leave, local_daemons, status
-from agent.cluster.forming.form import abandon_forming
 from agent.cluster.join import joined_node_name, read_pending_join
 from agent.cluster.kit_state import is_forming
 from agent.cluster.names import local_node_name
-from agent.cluster.pacemaker import corosync_conf
+from agent.cluster.pacemaker import corosync_conf, pcs
 from agent.cluster.pacemaker.cib import Cib
 from agent.cluster.trust.records import TrustRecords
 from agent.cluster.trust.state_dir import ClusterStateDir
@@ -111,13 +110,13 @@ def _is_waiting_for_membership() -> bool:
     """Return whether the node has a kit or a join token that has not made it a member yet."""
     if joined_node_name():
         return False
-    if local_daemons.is_cluster_configured():
-        return is_forming()
-    return FORMING_KIT.exists() or read_pending_join() is not None
+    pending = FORMING_KIT.exists() or read_pending_join() is not None
+    return is_forming() or (pending and not local_daemons.is_cluster_configured())
 
 
 def _stop_waiting_for_membership(folder: ClusterStateDir) -> None:
     with folder.alone():
         if _is_waiting_for_membership():
             folder.write(folder.left, "", secret=False)
-            abandon_forming(folder)
+        if is_forming(folder):
+            pcs.destroy_local_cluster()

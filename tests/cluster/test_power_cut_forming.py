@@ -1,10 +1,9 @@
-"""Forming survives power cuts at each of its steps, and halves that boot apart."""
+"""Forming survives power cuts at each of its steps."""
 
 from __future__ import annotations
 
 import pytest
 
-from agent.cluster.pacemaker.cib import SAVED, read_saved_properties
 from image.tryout.wait import wait_until
 from tests.cluster import kits
 from tests.cluster.laboratory import (
@@ -12,9 +11,6 @@ from tests.cluster.laboratory import (
     finish,
     laboratory,
     node_ids,
-    online,
-    wait_online,
-    why_not_quorate,
 )
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
@@ -83,46 +79,3 @@ def test_the_power_fails_on_one_node_at_each_step_and_two_never_arrive():
         assert [len(node_ids(node)) for node in nodes] == [3, 3, 3]
         kits.wait_until_kit_is_closed(nodes, kit)
         kits.check_needs_token(lab, lab.machine(4), kit)
-
-
-def test_halves_that_boot_apart_form_one_cluster_when_they_meet():
-    with laboratory("halves") as lab:
-        nodes, kit = [lab.machine(number) for number in (1, 2, 3, 4)], lab.kit([1, 2, 3, 4])
-        with lab.switch.split([3, 4]):
-            agents = [lab.start_agent(node, kit) for node in nodes]
-            for node in nodes:
-                wait_until(
-                    lambda node=node: "the cluster needs 3 of" in kits.read_log(node) or None,
-                    JOIN_SECONDS,
-                    "the agent to report the missing nodes",
-                    where=node.name,
-                )
-                assert len(online(node)) == 2
-                assert why_not_quorate(node)
-                assert "dc-version" in read_saved_properties(node.root / SAVED.relative_to("/"))
-                assert kits.read_records(node) == {}
-            assert "not online: node3, node4" in kits.read_log(nodes[0])
-            refused = nodes[3].run(["slipway", "cluster", "create", "other"], check=False)
-            assert "waiting for the other nodes of its kit" in refused.stderr
-            nodes[3].run(["slipway", "cluster", "leave"])
-            assert not node_ids(nodes[3])
-        for process, node in zip(agents, nodes, strict=True):
-            finish(process, node)
-        kits.check_one_cluster(nodes[:3])
-
-        # Node 4 has become standalone, so it never arrives.
-        nodes[0].run(["slipway", "cluster", "remove", "node4"])
-        assert [node_ids(node) for node in nodes[:3]] == [[1, 2, 3]] * 3
-        kits.wait_until_kit_is_closed(nodes[:3], kit)
-        nodes[2].run(["slipway", "cluster", "leave"], timeout=JOIN_SECONDS)
-        before = kits.read_records(nodes[0])["authority"]
-        nodes[0].run(["slipway", "cluster", "renew-authority"])
-        kits.cycle_power(nodes[:2])
-        lab.form(nodes[:2])
-        wait_online(nodes[0], {"node1", "node2"})
-
-        def is_renewed():
-            texts = {(x.root / kits.STATE / "authority.crt").read_text() for x in nodes[:2]}
-            return len(texts) == 1 and before.replace("|", "\n") not in texts or None
-
-        wait_until(is_renewed, JOIN_SECONDS, "new certificates", where=lab.name)

@@ -71,14 +71,6 @@ def form_cluster(
     _Forming(kit, node, systemd, folder, say).run()
 
 
-def abandon_forming(folder: ClusterStateDir = ClusterStateDir()) -> None:
-    """Undo an unfinished attempt, if any. The caller holds the lock. Raises SlipwayError."""
-    if is_forming(folder):
-        pcs.destroy_local_cluster()
-        leave.remove_member_services(folder)
-        folder.forming.unlink()
-
-
 @dataclass(frozen=True)
 class _Forming:
     kit: ClusterKit
@@ -145,7 +137,9 @@ class _Forming:
             self._check_not_expired()
 
     def _give_up(self) -> OperatorRequiredError:
-        abandon_forming(self.folder)
+        if is_forming(self.folder):
+            pcs.destroy_local_cluster()
+            leave.remove_member_services(self.folder)
         return OperatorRequiredError(
             f"the cluster {self.kit.name} exists, and its kit no longer admits {self.node}",
             hint=f"on a member, run: slipway token create --node {self.node} --replace; then run "

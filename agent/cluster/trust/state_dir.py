@@ -119,7 +119,7 @@ class ClusterStateDir:
     def of_cluster(self) -> tuple[Path, ...]:
         """Return the files that belong to one cluster and are useless in another."""
         given = (self.certificate, self.serving, self.authority, self.authority_secret)
-        return (*given, self.revoked, self.pcsd_token, self.rotation)
+        return (*given, self.revoked, self.pcsd_token, self.rotation, self.forming)
 
     def set_aside(self) -> None:
         """Move the current cluster's files to `earlier`. Raises OSError.
