@@ -18,6 +18,7 @@ from agent.cluster.names import local_node_name
 from agent.core.command_plan import Command, plan_call
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.lock import file_lock
+from agent.core.preconditions import Precondition, require_output
 from agent.core.process import run
 from agent.core.progress import warn
 from agent.guest_model.live import copy_disks_from_running_vm
@@ -202,10 +203,15 @@ def plan_new_definition(definition: Vm) -> tuple[Command, ...]:
         (*VIRSH, "define", "/dev/stdin"),
         undo=(*VIRSH, "undefine", definition.uuid, "--keep-nvram", "--keep-tpm"),
         input=definition.without_secrets().xml,
-        makes=True,
+        mine=make_identity_check(definition.name, definition.uuid),
         call=lambda: _define(definition),
     )
     return step, plan_publish()
+
+
+def make_identity_check(name: str, uuid: str) -> Precondition:
+    """Verify that the VM of this name has this UUID. libvirt may finish a call that has failed."""
+    return require_output(*VIRSH, "domuuid", "--domain", name, says=uuid.lower())
 
 
 def plan_publish(*, required: bool = False) -> Command:

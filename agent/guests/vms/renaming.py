@@ -11,6 +11,7 @@ from agent.guests.power import VIRSH
 from agent.guests.vms.definition import (
     VmState,
     check_name_unused,
+    make_identity_check,
     plan_definition_change,
     plan_publish,
 )
@@ -28,6 +29,7 @@ def plan_rename(vm: VmState, new: str) -> tuple[Command, ...]:
     rename = plan_create_with_undo(
         *(*VIRSH, "domrename", "--domain", vm.name, "--new-name", new),
         undo=(*VIRSH, "domrename", "--domain", new, "--new-name", vm.name),
+        mine=make_identity_check(new, vm.stored.uuid),
     )
     move, forget = _plan_move_variables(vm)
     return (

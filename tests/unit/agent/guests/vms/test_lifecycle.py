@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import subprocess
 from hashlib import sha256
 from pathlib import Path
@@ -204,6 +205,19 @@ def test_a_refused_creation_leaves_nothing(vm, words, reason):
     said = vm("create", "web", *SMALL, *words, status=1)
     assert reason in said and "secret" not in said
     assert not list_files() and not hypervisor.list_vms()
+
+
+def test_a_call_that_fails_after_its_effect_is_undone(vm):
+    define_with_virsh("old")
+    virsh = shutil.which("virsh")
+    fail = 'case "$*" in *" define "* | *"--new-name new") exit 1 ;; esac'
+    own_node.stand_in("virsh", f'{virsh} "$@" || exit\n{fail}')
+    try:
+        vm("create", "web", *SMALL, status=1)
+        vm("rename", "old", "new", status=1)
+    finally:
+        (own_node.PROGRAMS / "virsh").unlink()
+    assert not list_files() and [each.name for each in hypervisor.list_vms()] == ["old"]
 
 
 def test_a_running_vm_of_virsh_changes_live_and_keeps_foreign_xml(vm, tmp_path):
