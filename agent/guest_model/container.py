@@ -29,6 +29,8 @@ PACKAGE_FOLDERS = ("/usr/share/lxc", "/usr/share/lxcfs", "/usr/lib/slipway")
 # Devices that every node has, and that hold no state.
 COMMON_DEVICES = ("/dev/net/tun", "/dev/net", "/dev/fuse", "/dev/kvm", "/dev/kmsg", "/dev/null")
 VIRTUAL_FILESYSTEMS = ("tmpfs", "proc", "sysfs", "devpts", "mqueue", "cgroup", "cgroup2")
+# The file system type in the mount entries of a container's own volumes. A bind mount ignores it.
+VOLUME_TYPE = "slipway"
 
 
 @dataclass(frozen=True)
@@ -90,9 +92,26 @@ class ContainerConfig:
 
     def without(self, parts: Iterable[DeviceOrSetting]) -> ContainerConfig:
         """Remove the lines of the given parts, which must come from this configuration."""
-        gone = {part.position[0] for part in parts}
+        return self.without_lines(part.position[0] for part in parts)
+
+    def without_lines(self, numbers: Iterable[int]) -> ContainerConfig:
+        """Remove the lines with these numbers."""
+        gone = set(numbers)
         kept = (text for number, text in enumerate(self.text.split("\n")) if number not in gone)
         return ContainerConfig("\n".join(kept))
+
+    def with_first_values(self, key: str, values: Sequence[str]) -> ContainerConfig:
+        """Add lines before the key's other effective lines, or else at the end."""
+        texts = self.text.removesuffix("\n").split("\n")
+        own = [line for line in self.lines if line.key == key]
+        cleared = max((line.number for line in own if not line.value), default=-1)
+        at = min((line.number for line in own if line.number > cleared), default=len(texts))
+        texts[at:at] = [f"{key} = {value}" for value in values]
+        return ContainerConfig("\n".join(texts) + "\n")
+
+    def get_value(self, key: str) -> str:
+        """Return the value that counts for a key that has only one; empty if it is not set."""
+        return _unquoted(self.values.get(key, ("",))[-1])
 
     def with_values(self, new: Mapping[str, Sequence[str]]) -> ContainerConfig:
         """Replace the lines of these keys: in place of the first, or else at the end."""
@@ -145,7 +164,10 @@ def _mount(entry: str) -> Iterator[DeviceOrSetting]:
     bound = bool({"bind", "rbind"} & set(options.split(",")))
     if (kind in VIRTUAL_FILESYSTEMS and not bound) or source in COMMON_DEVICES:
         return
-    if bound and source.startswith("/dev/"):
+    if kind == VOLUME_TYPE:
+        # Like the root file system, a volume belongs to the container and goes wherever it goes.
+        yield DeviceOrSetting(DeviceKind.ROOT_FILESYSTEM, f"/{target}", DeviceSource(source))
+    elif bound and source.startswith("/dev/"):
         yield DeviceOrSetting(DeviceKind.HOST_DEVICE, source)
     else:
         yield DeviceOrSetting(DeviceKind.MOUNT, f"/{target.lstrip('/')}", DeviceSource(source))

@@ -6,8 +6,7 @@ from collections.abc import Mapping
 
 from agent.cluster.pacemaker.cib import Cib
 from agent.guests.containers import lxc
-from agent.guests.containers import query as containers_query
-from agent.guests.containers.plan import INCOMPLETE
+from agent.guests.definitions import ha_containers
 from agent.guests.definitions import model as definitions
 from agent.guests.model import Guest, GuestOwner, GuestPowerState
 from agent.node import hypervisor
@@ -27,9 +26,7 @@ def list_guests() -> tuple[Guest, ...]:
     Raises Retry, CommandFailed, ContainerError.
     """
     machines = (describe_vm(each) for each in hypervisor.list_vms())
-    names = containers_query.list_containers()
-    doing = containers_query.list_states_and_addresses() if names else {}
-    containers = (_container(name, *doing.get(name, (INCOMPLETE, ()))) for name in names)
+    containers = (_container(*row) for row in ha_containers.list_containers_with_state())
     return (*sorted(machines, key=lambda one: one.name), *containers)
 
 
@@ -45,8 +42,8 @@ def describe_vm(machine: VmStatus) -> Guest:
     )
 
 
-def _container(name: str, lxc_state: str, addresses: tuple[str, ...]) -> Guest:
-    values = lxc.parse_config_values(containers_query.read_configuration(name))
+def _container(name: str, text: str, lxc_state: str, addresses: tuple[str, ...]) -> Guest:
+    values = lxc.parse_config_values(text)
     return describe_container(name, CONTAINER_STATES.get(lxc_state, "other"), values, addresses)
 
 

@@ -7,10 +7,11 @@ import logging
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.caller import Role
-from agent.core.errors import TransientError
+from agent.core.errors import SlipwayError, TransientError
 from agent.core.operation import Request, operation
 from agent.guests.backup import disaster_recovery, schedule
 from agent.guests.definitions.sync import sync_definitions
+from agent.guests.ha.memory import reconcile_memory
 from agent.guests.maintenance.drain import start_maintenance_if_needed
 from agent.guests.replication.reconcile import reconcile_replication
 from agent.upgrade.trigger import start_upgrade_if_needed
@@ -35,3 +36,7 @@ def reconcile_node(_request: Request) -> None:
     disaster_recovery.sync_encryption_certificate(records)
     start_maintenance_if_needed(own, records)
     start_upgrade_if_needed(own, records)
+    try:
+        reconcile_memory(own)
+    except SlipwayError as error:
+        log.warning("Pacemaker does not know the guests' current memory: %s", error)

@@ -5,7 +5,8 @@ from __future__ import annotations
 from agent.core.cli_progress import printing_messages
 from agent.core.command_plan import Command
 from agent.core.process import run
-from agent.guests.containers.plan import ContainerState, plan_undo_interrupted_rollback
+from agent.guests.containers.plan import plan_undo_interrupted_rollback
+from agent.guests.containers.state import ContainerState
 from agent.guests.containers.volumes import VolumeBackend
 from agent.guests.power import plan_container_start
 from agent.guests.templates.fetch import TemplateFetcher

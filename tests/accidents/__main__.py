@@ -9,6 +9,7 @@ from tempfile import TemporaryDirectory
 from agent.__main__ import make_parser
 from agent.guests.containers.query import choose_storage
 from agent.node import config
+from tests.accidents.container_disks import ContainerDisks
 from tests.accidents.containers import Containers
 from tests.accidents.machines import Machines
 from tests.accidents.node import Node
@@ -22,8 +23,12 @@ def main(seed: str, seconds: str, pool: str | None = None) -> None:
         node = Node(Path(backups), seed)
         machines = Machines(node, Path(storages))
         node.parts = [Containers(node, choose_storage(config.load(), pool)), machines]
+        both, own = list(node.parts), choose_storage(config.load(), pool)
+        disks = ContainerDisks(node, own, Path(storages), pool or "local")
+        node.parts.append(disks)
         said = node.work(float(seconds))
-        for guests in node.parts:
+        disks.end()
+        for guests in both:
             for name in guests.guests:
                 guests.end(name)
         for name in machines.storages:

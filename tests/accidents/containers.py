@@ -28,6 +28,19 @@ from tests.accidents.node import Node
 DISK_BYTES = 64 << 20
 
 
+def create_container(name: str, storage: GuestStorage) -> None:
+    """Create a container with an empty disk."""
+    volumes = make_volume_backend(storage)
+    run_plan((*volumes.create(name, DISK_BYTES), *volumes.close(name)))
+    network = ContainerNetwork("vmbr0", "00:16:3e:00:00:01")
+    record = ContainerMetadata(storage=storage, disk_bytes=DISK_BYTES, template="debian")
+    folder = LXC_DIR / name
+    folder.mkdir(exist_ok=True)
+    (folder / METADATA_FILE).write_text(record.model_dump_json())
+    container = ContainerSpec(name, network, memory_bytes=512 << 20, cores=1)
+    (folder / "config").write_text(lxc.render_config(container, volumes.rootfs(name)))
+
+
 class Containers(Guests):
     """Two containers, and more."""
 
@@ -42,14 +55,7 @@ class Containers(Guests):
             self.make(name)
 
     def make(self, name: str) -> None:
-        run_plan((*self.volumes.create(name, DISK_BYTES), *self.volumes.close(name)))
-        network = ContainerNetwork("vmbr0", "00:16:3e:00:00:01")
-        record = ContainerMetadata(storage=self.storage, disk_bytes=DISK_BYTES, template="debian")
-        folder = LXC_DIR / name
-        folder.mkdir(exist_ok=True)
-        (folder / METADATA_FILE).write_text(record.model_dump_json())
-        container = ContainerSpec(name, network, memory_bytes=512 << 20, cores=1)
-        (folder / "config").write_text(lxc.render_config(container, self.volumes.rootfs(name)))
+        create_container(name, self.storage)
         self.guests[name] = Guest({""})
         self.go_on(name)
 

@@ -45,11 +45,11 @@ class Node:
         """A word that nothing else has."""
         return f"{word}{next(self._numbers)}"
 
-    def slipway(self, *words: str) -> bool:
+    def slipway(self, *words: str, programs: int = 0) -> bool:
         """Run a command of `slipway`, perhaps with an accident; whether it ended well."""
         how = self.chance.choice(HOWS)
         ended = self.run(
-            words, Accident(self.chance.randrange(self.PROGRAMS), how) if how else None
+            words, Accident(self.chance.randrange(programs or self.PROGRAMS), how) if how else None
         )
         if ended.cut:
             self.restarted()

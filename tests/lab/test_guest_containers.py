@@ -7,6 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from tests.lab.container_life import lives
+from tests.lab.container_sequence import Sequence
 from tests.lab.containers import COMMAND_LIMIT, LIMITS, TEMPLATE, Containers
 from tests.lab.host import Host
 
@@ -33,6 +34,10 @@ def saved(host: Host) -> Iterator[Containers]:
 
 def test_the_life_of_a_container(host: Host) -> None:
     lives(host, "container")
+
+
+def test_the_whole_lifecycle_with_a_volume(host: Host) -> None:
+    Sequence({host.run("hostname", "--short"): host.ssh}).run()
 
 
 def test_a_failed_create_leaves_nothing(host: Host) -> None:

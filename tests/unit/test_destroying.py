@@ -24,9 +24,13 @@ SAFE = {"destructive_command", "plan_create_with_undo"}
 PROVEN = {
     "agent/cluster/trust/state_dir.py": "the folder is Slipway's own, and not in use",
     "agent/core/command_plan.py": "`delete_tree_argv` is the words alone",
+    "agent/dispatch/ssh_sessions.py": "the script of a session deletes itself",
     "agent/first_boot/steps/secrets.py": "the folder is Slipway's own",
     "agent/guests/backup/schedule.py": "units with Slipway's name",
     "agent/guests/containers/btrfs.py": "`_delete` is the words alone",
+    "agent/guests/container_lifecycle/migration/leftovers.py": "the script of an SSH session",
+    "agent/guests/containers/copying.py": "the marker of a copy, which is Slipway's own",
+    "agent/guests/containers/images.py": "mkfs formats an image that was just created",
     "agent/guests/containers/lvm.py": "a volume that was just made; a snapshot that a person names",
     "agent/guests/containers/zfs.py": "a snapshot that a person names; `rollback` adds the proofs",
     "agent/guests/ha/plan.py": "every member has the definition",

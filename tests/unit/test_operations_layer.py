@@ -170,4 +170,4 @@ def test_operators_can_only_start_stop_and_migrate():
     power = {
         f"{kind}.{verb}" for kind in ("guest", "vm", "container") for verb in ("start", "stop")
     }
-    assert allowed == {*power, "migrate", "task.cancel"}
+    assert allowed == {*power, "migrate", "container.migrate", "task.cancel"}

@@ -19,7 +19,7 @@ from agent.core.process import run
 from agent.core.progress import report_note, warn
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.policy import GuestOperation, group_devices_by_action
-from agent.guests.backup import files, local_guests, plan, vms
+from agent.guests.backup import containers, files, local_guests, plan, vms
 from agent.guests.backup.model import (
     KINDS,
     Backup,
@@ -30,10 +30,11 @@ from agent.guests.backup.model import (
     select_backup,
     select_expired_backups,
 )
-from agent.guests.containers import lxc
 from agent.guests.containers import query as containers_query
-from agent.guests.containers.model import CONFIG_FILE
+from agent.guests.containers.model import CONFIG_FILE, ImageStorage, RbdStorage
 from agent.guests.containers.model import container_dir as container_folder
+from agent.guests.containers.volumes import make_volume_backend
+from agent.guests.definitions.ha_containers import read_owned_container
 from agent.guests.definitions.limits import check_guest_limit
 from agent.guests.definitions.model import check_name, make_guest_key
 from agent.node import config, hypervisor
@@ -151,19 +152,27 @@ def _plan(name: str, kind: BackupKind, place: Path) -> tuple[Command, ...]:
     )
     if kind == "vm":
         return vms.plan_backup(name, place, time)
-    seen = local_guests.read_owned_container(name)
+    seen = read_owned_container(name)
     if not seen.configuration:
         raise SlipwayError("its configuration is missing", where=str(container_folder(name)))
     for part in group_devices_by_action(
         ContainerConfig(seen.configuration).parts, GuestOperation.BACKUP
     ).omitted:
         warn(f"{name}: not in the backup: {part}")
-    storage = seen.record.storage
-    for path in containers_query.list_nested_subvolumes(name, storage):
-        warn(f"{name}: not in the backup: btrfs subvolume {path}")
-    leftover = containers_query.has_disk(plan.temporary_clone_name(name), storage)
-    return plan.plan_container_backup(
-        place, seen, containers_query.read_volume_backend(storage), time, leftover=leftover
+    own, clone = config.load().storage, containers.temporary_clone_name(name)
+    leftovers: list[Command] = []
+    for disk in seen.record.disks:
+        if not disk.path:
+            warn(f"{name}: not in the backup: the detached disk {disk}")
+        for path in containers_query.list_nested_subvolumes(disk.name_for(name), disk.storage):
+            warn(f"{name}: not in the backup: btrfs subvolume {path}")
+        holder = own if isinstance(disk.storage, ImageStorage | RbdStorage) else disk.storage
+        if containers_query.has_disk(copy := disk.name_for(clone), holder):
+            leftovers += containers.plan_delete_clone(copy, make_volume_backend(holder))
+    volumes = containers_query.read_volume_backend(seen.record.storage)
+    staging = make_volume_backend(own)
+    return *leftovers, *containers.plan_container_backup(
+        place, seen, volumes, time, staging=staging
     )
 
 
@@ -267,14 +276,22 @@ def _restore_container(backup: Backup, name: str, storage: str | None) -> tuple[
     record = containers_query.read_metadata(backup.path)
     settings = config.load()
     # A backup is not trusted, so it may name only storage that this node has configured.
-    if storage or record.storage not in (settings.storage, *settings.data_pools.values()):
-        own = containers_query.choose_storage(settings, storage)
-        record = record.model_copy(update={"storage": own})
+    disks = [
+        (
+            disk
+            if not storage and containers_query.is_configured(settings, disk.storage)
+            else disk.model_copy(
+                update={"storage": containers_query.choose_storage(settings, storage)}
+            )
+        )
+        for disk in record.disks
+        if disk.path
+    ]
+    record = record.with_disks(disks)
     volumes = containers_query.read_volume_backend(record.storage)
-    saved = files.read_text(backup.path / CONFIG_FILE)
-    text, left = lxc.make_restored_config(saved, name, volumes.rootfs(name))
+    text, left = containers.restore_config(files.read_text(backup.path / CONFIG_FILE), name, record)
     if left:
         lines = [f"  {line}" for line in left]
         for line in ("these configuration lines were not restored; review them:", *lines):
             warn(line)
-    return plan.plan_container_restore(backup, record, volumes, text)
+    return containers.plan_container_restore(backup, record, volumes, text)

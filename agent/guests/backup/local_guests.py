@@ -1,7 +1,7 @@
 """Finds the guests that this node backs up. In a cluster, these are the guests that it owns.
 
 Pacemaker starts VMs from copies of their definitions, so libvirt does not know a stopped HA-managed
-VM. A container that came from another node has left its metadata there.
+VM.
 """
 
 from __future__ import annotations
@@ -19,9 +19,6 @@ from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError
 from agent.core.process import run
 from agent.guest_model.vm import Vm
 from agent.guests.containers import query as containers_query
-from agent.guests.containers.model import ContainerMetadata, container_dir
-from agent.guests.containers.plan import METADATA_FILE, ContainerState
-from agent.guests.containers.volumes import make_volume_backend
 from agent.guests.definitions.model import (
     SUFFIXES,
     GuestKind,
@@ -31,8 +28,7 @@ from agent.guests.definitions.model import (
     parse_claims,
     parse_guest_key,
 )
-from agent.node import config, hypervisor
-from agent.node.storage import Zfs
+from agent.node import hypervisor
 
 
 def list_used_names() -> dict[str, GuestKind]:
@@ -111,25 +107,3 @@ def read_vm_start_marker(name: str, disks: Iterable[str]) -> object:
     # Pacemaker's history is needed for block devices, whose times do not change.
     times = [run(["stat", "-L", "--cached=never", "--format=%y %s", disk]).stdout for disk in disks]
     return operations, times
-
-
-def read_owned_container(name: str) -> ContainerState:
-    """Read a container of this node, even if another node created it. Raises ContainerError."""
-    if (container_dir(name) / METADATA_FILE).exists():
-        return containers_query.read_container(name)
-    copy, storage = definition_copy_path(make_guest_key("container", name)), config.load().storage
-    if not copy.exists() or not isinstance(storage, Zfs):
-        return containers_query.read_container(name)
-    query = [
-        "zfs",
-        "get",
-        "-H",
-        "-p",
-        "-o",
-        "value",
-        "refquota",
-        make_volume_backend(storage).disk(name),
-    ]
-    record = ContainerMetadata(storage=storage, disk_bytes=int(run(query).stdout), template="")
-    # LXC knows this container only while it runs. The backup does not depend on its state.
-    return ContainerState(name, record, copy.read_text(), state="")

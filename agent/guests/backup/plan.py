@@ -30,7 +30,7 @@ from agent.guests.backup.extras import (
     plan_write_secret,
 )
 from agent.guests.backup.files import read_firmware_state
-from agent.guests.backup.meters import meter_archiving, meter_vm_backup
+from agent.guests.backup.meters import meter_vm_backup
 from agent.guests.backup.model import (
     DEFINITION_FILES,
     PARTIAL_SUFFIX,
@@ -39,17 +39,6 @@ from agent.guests.backup.model import (
     guest_backup_dir,
 )
 from agent.guests.backup.virtnbd import run_backup_tool, run_restore_tool
-from agent.guests.containers.lxc import make_restored_config
-from agent.guests.containers.model import CONFIG_FILE, ContainerMetadata
-from agent.guests.containers.model import container_dir as container_folder
-from agent.guests.containers.plan import (
-    METADATA_FILE,
-    ContainerState,
-    plan_container_dir,
-    plan_undo_interrupted_rollback,
-)
-from agent.guests.containers.rootfs import plan_extract_backup as unpack
-from agent.guests.containers.volumes import VolumeBackend
 from agent.storages.volumes.meters import meter_reading
 
 # Holds the blocks that a VM overwrites during its backup, on the file system of the disks. AppArmor
@@ -86,8 +75,8 @@ def plan_vm_backup(
             compressed blocks into them, and it writes out all zeros of a volume.
         disks: The targets of all disks that the backup must contain.
     """
-    begin, end = _begin_and_commit(place, "vm", guest, time)
-    partial = Path(_partial_path(end))
+    begin, end = plan_begin_and_commit(place, "vm", guest, time)
+    partial = Path(get_partial_path(end))
     compress = () if raw else ("--compress",)
     options = ("--level", "copy", "--raw", *compress, "--noprogress", "--nocolor")
     thin = (
@@ -117,7 +106,7 @@ def plan_vm_backup(
         ),
         # Not every file system can punch holes.
         *(replace(each, may_fail=True) for each in thin),
-        _flush(end),
+        plan_flush(end),
         replace(end, proofs=saved),
     )
 
@@ -136,8 +125,8 @@ def plan_offline_vm_backup(
     The backup is discarded if the VM starts meanwhile. Its files are named as virtnbdbackup would
     name them. `disks` has the format and path of each disk, by target.
     """
-    begin, end = _begin_and_commit(place, "vm", guest, time)
-    partial = Path(_partial_path(end))
+    begin, end = plan_begin_and_commit(place, "vm", guest, time)
+    partial = Path(get_partial_path(end))
     # A lock on the images would make a start fail, and the VM is more important than its backup.
     read = ("qemu-img", "convert", "--force-share", "-c", "-O", "qcow2")
     off = require_absent(
@@ -162,7 +151,7 @@ def plan_offline_vm_backup(
             replace(command("cp", file, partial), may_fail=True, warnings=EVERY_LINE)
             for file in files
         ),
-        _flush(end),
+        plan_flush(end),
         replace(end, proofs=(off,)),
     )
 
@@ -177,61 +166,12 @@ def get_virtnbdbackup_file_path(folder: Path, disk: str) -> Path:
     return folder / f"{disk}.copy.data"
 
 
-def temporary_clone_name(container: str) -> str:
-    """Return the name of the temporary clone that is archived. No container can have it."""
-    return f"{container}_backup"
-
-
-def plan_container_backup(
-    place: Path, seen: ContainerState, volumes: VolumeBackend, time: str, *, leftover: bool = False
-) -> tuple[Command, ...]:
-    """Plan to archive a container's files, from a snapshot if the storage supports that.
-
-    `leftover` says that the temporary clone of an interrupted backup still exists.
-    """
-    begin, end = _begin_and_commit(place, "container", seen.name, time)
-    partial = _partial_path(end)
-    copy = temporary_clone_name(seen.name)
-    live = volumes.copies_live
-    source = copy if live else seen.name
-    own = container_folder(copy)
-    files = ("--file", Path(partial, ROOTFS_ARCHIVE), "--directory", volumes.path(source), ".")
-    archive = command("tar", "--create", *TAR_OPTIONS, TAR_IGNORE_SOCKETS, *files)
-    cloning = volumes.linked_clone(seen.name, copy, seen.record.disk_bytes) if live else ()
-    return (
-        *begin,
-        plan_write_file(Path(partial, CONFIG_FILE), seen.configuration),
-        plan_write_file(Path(partial, METADATA_FILE), seen.record.model_dump_json(indent=2) + "\n"),
-        *plan_undo_interrupted_rollback(seen, volumes),
-        *(_delete_clone(copy, volumes) if leftover else ()),
-        # This is safe to delete, because no container can have this name.
-        destructive_command(*delete_tree_argv(own), proofs=()),
-        *map(_always_undo, (plan_create_directory(own), *cloning)),
-        *volumes.open(source),
-        meter_archiving(
-            replace(archive, warnings=EVERY_LINE), f"backing up {seen.name}", volumes.path(source)
-        ),
-        *volumes.close(source),
-        *(volumes.remove(copy, (), ()) if live else ()),
-        destructive_command(*delete_tree_argv(own), proofs=()),
-        _flush(end),
-        end,
-    )
-
-
-def _always_undo(each: Command) -> Command:
+def always_undo(each: Command) -> Command:
     """Undo the command even if it did not finish. Nothing else uses the name that it creates."""
     return replace(each, makes=False)
 
 
-def _delete_clone(copy: str, volumes: VolumeBackend) -> Iterator[Command]:
-    """Delete the temporary clone, mounted or not."""
-    for each in volumes.close(copy):
-        yield replace(each, may_fail=True)
-    yield from volumes.remove(copy, (), ())
-
-
-def _begin_and_commit(
+def plan_begin_and_commit(
     place: Path, kind: BackupKind, guest: str, time: str
 ) -> tuple[tuple[Command, ...], Command]:
     """Return the first commands of a backup, and the last one, which gives it its final name.
@@ -244,18 +184,19 @@ def _begin_and_commit(
     begin = (
         command("install", "--directory", "--mode=0700", folder),
         command("find", folder, *old),
-        _always_undo(plan_create_directory(partial, "0700")),
+        always_undo(plan_create_directory(partial, "0700")),
     )
     return begin, command("mv", "--no-target-directory", partial, complete)
 
 
-def _partial_path(end: Command) -> str:
+def get_partial_path(end: Command) -> str:
+    """Return the directory of an unfinished backup, given its last command."""
     return end.argv[-2]
 
 
-def _flush(end: Command) -> Command:
+def plan_flush(end: Command) -> Command:
     """Flush the backup. Older backups are pruned next, so this one must survive a power cut."""
-    return command("sync", "--file-system", _partial_path(end))
+    return command("sync", "--file-system", get_partial_path(end))
 
 
 def plan_prune(backups: Sequence[Backup]) -> tuple[Command, ...]:
@@ -380,28 +321,3 @@ def restored_disk_path(
 ) -> Path:
     """Return the path of a restored VM's disk. `target` is its name in the VM."""
     return images / (volume.name if volume else f"{name}-{target}.qcow2")
-
-
-def plan_container_restore(
-    backup: Backup, record: ContainerMetadata, volumes: VolumeBackend, configuration: str = ""
-) -> tuple[Command, ...]:
-    """Plan to restore a container. LXC lists it only when it is complete.
-
-    The default for `configuration` is the safe part of the saved configuration.
-    """
-    name, folder = backup.guest, container_folder(backup.guest)
-    archive = backup.path / ROOTFS_ARCHIVE
-    if not configuration:
-        text = (backup.path / CONFIG_FILE).read_text()
-        configuration, _ = make_restored_config(text, name, volumes.rootfs(name))
-    return (
-        *plan_container_dir(name, record, volumes),
-        *volumes.create(name, record.disk_bytes),
-        *(
-            meter_reading(step, f"restoring {name}", archive, "zstd")
-            for step in unpack(archive, volumes.path(name))
-        ),
-        *volumes.limit(name, record.disk_bytes),
-        *volumes.close(name),
-        plan_write_file(folder / CONFIG_FILE, configuration),
-    )

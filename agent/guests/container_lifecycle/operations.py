@@ -2,223 +2,300 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
-from dataclasses import replace
-from functools import cache
+from collections.abc import Iterable
+from functools import cache, partial
 
+from agent.cluster import local_daemons
+from agent.cluster.names import local_node_name
+from agent.cluster.pacemaker.cib import Cib
 from agent.core.caller import Role
-from agent.core.command_plan import Command
+from agent.core.command_plan import Command, command, plan_call
+from agent.core.errors import ErrorCode
 from agent.core.operation import Plan, Request, apply_plan, operation
 from agent.core.progress import warn
-from agent.guest_model.container import ContainerConfig
-from agent.guest_model.parts import DeviceKind
-from agent.guest_model.policy import GuestOperation, group_devices_by_action
-from agent.guests import power
+from agent.guest_model.metadata import read_metadata, with_metadata
+from agent.guests.container_lifecycle import creation, power, renaming
+from agent.guests.container_lifecycle.definition import (
+    Container,
+    locate_container,
+    locate_unless_replica,
+    lock_container,
+    plan_change,
+    prepare_offline_change,
+    read_container,
+)
+from agent.guests.container_lifecycle.details import describe_container
+from agent.guests.container_lifecycle.migration import leftovers
 from agent.guests.container_lifecycle.model import (
     CloneRequest,
+    ContainerDetails,
     ContainerQuery,
     ContainerRequest,
     ContainerSummary,
     CreateRequest,
-    NetworkRequest,
+    RenameRequest,
+    SetRequest,
     SnapshotRequest,
     StopRequest,
+    TemplateRequest,
 )
-from agent.guests.containers import lxc, model, plan, query
-from agent.guests.containers.model import ContainerMetadata, ContainerNetwork, ContainerSpec
-from agent.guests.containers.plan import ContainerState
-from agent.guests.containers.volumes import VolumeBackend
-from agent.guests.definitions import owner
-from agent.guests.definitions.limits import check_guest_limit
-from agent.guests.definitions.model import make_guest_key
-from agent.guests.templates.store import TemplateStore
-from agent.node import config
+from agent.guests.containers import lxc, model, plan, query, running
+from agent.guests.containers.model import ContainerError
+from agent.guests.containers.state import FROZEN, RUNNING
+from agent.guests.definitions.ha_containers import list_containers_with_state
+from agent.guests.definitions.replication_records import parse_replication_jobs
+from agent.guests.ha.operations import (
+    AddGuestRequest,
+    HaGuestRequest,
+    add_ha_guest,
+    remove_ha_guest,
+)
+from agent.guests.ha.query import require_quorate_cluster
+from agent.guests.metadata import check_unprotected
+from agent.guests.power import choose_power_node, plan_container_start
+from agent.guests.vms.definition import plan_publish
 from agent.node.guest_lock import lock_guest, lock_guests
-
-
-def _locate(request: ContainerQuery | ContainerRequest | CloneRequest) -> str:
-    return owner.locate_guest(request.name, "container")
-
-
-def _locate_unless_replica(request: ContainerRequest) -> str:
-    """On a node with a replica the user may mean the replica, so the original is left alone."""
-    return "" if query.is_name_used(request.name) else _locate(request)
 
 
 @operation("container.list", role=Role.VIEWER, changes=False)
 def list_local_containers(_request: Request) -> tuple[ContainerSummary, ...]:
     """List this node's containers. LXC and each storage are queried once."""
-    names = query.list_containers()
-    states = query.list_states_and_addresses() if names else {}
     group_snapshots = cache(query.group_snapshots_by_container)
 
-    def summarize(name: str) -> ContainerSummary:
-        record = query.read_metadata(model.container_dir(name))
-        settings = lxc.parse_settings(lxc.parse_config_values(query.read_configuration(name)))
-        state, addresses = states.get(name, (plan.INCOMPLETE, ()))
+    def summarize(name: str, text: str, state: str, addresses: tuple[str, ...]) -> ContainerSummary:
+        record = query.find_metadata(name, text)
+        settings = lxc.parse_settings(lxc.parse_config_values(text))
         return ContainerSummary(
             name=name,
             state=state,
-            addresses=addresses if state == plan.RUNNING else (),
+            addresses=addresses if state == RUNNING else (),
             memory_bytes=settings.memory_bytes,
             cores=settings.cores,
             disk_bytes=record.disk_bytes,
             start_at_boot=settings.start_at_boot,
-            snapshots=tuple(group_snapshots(record.storage).get(name, ())),
+            snapshots=tuple(group_snapshots(record.storage).get(record.root.name_for(name), ())),
             template=record.template,
         )
 
-    return tuple(map(summarize, names))
+    return tuple(summarize(*row) for row in list_containers_with_state())
 
 
-@operation("container.create", role=Role.ADMINISTRATOR, changes=True, task=True)
+@operation("container.show", role=Role.VIEWER, changes=False, locate=locate_container)
+def show_container(request: ContainerQuery) -> ContainerDetails:
+    """Return a container's settings, and name those that wait for a restart."""
+    return describe_container(read_container(request.name))
+
+
+@operation(
+    "container.create",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    task=True,
+    locate=creation.choose_node_for,
+)
 def create_from_template(request: CreateRequest) -> Plan:
-    """Create a container from a template. After a failure, nothing is left behind."""
-    container = ContainerSpec(
-        name=model.check_name(request.name),
-        network=_make_network(request),
-        memory_bytes=model.parse_size(request.memory, model.MIN_MEMORY_BYTES),
-        cores=model.parse_cores(request.cores),
-        start_at_boot=request.start_at_boot,
-    )
-    record = ContainerMetadata(
-        storage=query.choose_storage(config.load(), request.storage),
-        disk_bytes=model.parse_size(request.disk, model.MIN_DISK_BYTES),
-        template=request.template,
-    )
-    with lock_guest(container.name, "container create", skip=request.dry_run):
-        _check_can_add(container.name)
-        template = TemplateStore().get(request.template)
-        volumes = query.read_volume_backend(record.storage)
-        commands = plan.plan_create(container, record, volumes, template.path)
-        return _apply(request, _recheck_name(container.name, commands))
+    """Create a container from a template. If that fails, nothing is left behind."""
+    with lock_guest(model.check_name(request.name), "container create", skip=request.dry_run):
+        created = creation.create_container(request)
+        start = plan_container_start(request.name) if request.start else ()
+        return created + apply_plan(start, dry_run=request.dry_run)
 
 
-@operation("container.clone", role=Role.ADMINISTRATOR, changes=True, task=True, locate=_locate)
+@operation(
+    "container.clone", role=Role.ADMINISTRATOR, changes=True, task=True, locate=locate_container
+)
 def create_clone(request: CloneRequest) -> Plan:
-    """Clone a container on its node, and warn about the parts that are not copied."""
-    new = model.check_name(request.new)
-    with lock_guests((request.name, new), "container clone", skip=request.dry_run):
-        source = query.read_container(request.name)
-        container = ContainerSpec(name=new, network=_make_network(request), memory_bytes=0, cores=0)
-        _check_can_add(new)
-        commands = plan.plan_clone(source, container, _read_backend(source), linked=request.linked)
-        _warn_about_uncopied_parts(source, new)
-        return _apply(request, _recheck_name(new, commands))
+    """Clone a container on its node."""
+    return creation.clone_container(request)
 
 
-@operation("container.start", role=Role.OPERATOR, changes=True, locate=_locate)
+@operation("container.set", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
+def change_settings(request: SetRequest) -> Plan:
+    """Change a container's limits and metadata. A running container gets its limits at once."""
+    values = {}
+    if request.memory is not None:
+        values[running.MEMORY_KEY] = str(model.parse_size(request.memory, model.MIN_MEMORY_BYTES))
+    if request.cores is not None:
+        time = round(model.parse_cores(request.cores) * lxc.CPU_PERIOD)
+        values[running.CPU_KEY] = f"{time} {lxc.CPU_PERIOD}"
+    if request.start_at_boot is not None:
+        values[lxc.AUTOSTART_KEY] = str(int(request.start_at_boot))
+    with lock_container(request.name, "set", skip=request.dry_run) as container:
+        config = container.config.with_values({key: (value,) for key, value in values.items()})
+        return _apply(request, plan_change(container, request.apply_metadata(config)))
+
+
+@operation("container.template", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
+def convert_to_template(request: TemplateRequest) -> Plan:
+    """Make a stopped container a source of clones that cannot start, or revert that."""
+    with lock_container(request.name, "template", skip=request.dry_run) as container:
+        plan.check_stopped(container.seen)
+        if container.resource and not request.revert:
+            raise ContainerError(
+                f"the container {request.name} is HA-managed, but a template never runs",
+                hint=f"run: slipway ha remove {request.name}",
+                code=ErrorCode.CONFLICT,
+            )
+        metadata = read_metadata(container.config).model_copy(
+            update={"template": not request.revert}
+        )
+        config = container.config.with_values({} if request.revert else {lxc.AUTOSTART_KEY: ("0",)})
+        return _apply(request, plan_change(container, with_metadata(config, metadata)))
+
+
+@operation("container.rename", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
+def rename_container(request: RenameRequest) -> Plan:
+    """Rename a stopped container, its disks and its host name. It keeps its HA settings."""
+    name, new, dry_run = request.name, model.check_name(request.new), request.dry_run
+    with (
+        lock_guests((name, new), "container rename", skip=dry_run),
+        lock_container(name, "rename", skip=dry_run) as container,
+    ):
+        renaming.check_not_renaming(name, new)
+        if not renaming.read_unfinished_rename(name):
+            creation.check_can_add(new)
+        _check_not_replicated(container)
+        container = prepare_offline_change(container, dry_run=dry_run)
+        resource, commands = container.read_ha_resource(), renaming.plan_rename(container, new)
+        if resource is None:
+            return _apply(request, commands)
+        removed = _remove_from_ha(request)
+        again = AddGuestRequest(
+            guest=new, group=resource.group, failback=resource.failback, stopped=True
+        )
+        try:
+            container = container if dry_run else read_container(name)
+            renamed = _apply(request, renaming.plan_rename(container, new))
+        except BaseException:
+            warn(f"{name} is no longer HA-managed; to add it again, run: slipway ha add {name}")
+            raise
+        add = plan_call(partial(add_ha_guest, again), "ha", "add", new)
+        return removed + renamed + _apply(request, (add,))
+
+
+def _remove_from_ha(request: ContainerRequest) -> Plan:
+    removed = remove_ha_guest(HaGuestRequest(guest=request.name, dry_run=request.dry_run))
+    # Until this node has noticed the removal, it would restore a missing configuration.
+    return removed + _apply(request, [plan_publish(required=True)])
+
+
+def _check_not_replicated(container: Container) -> None:
+    is_clustered = local_daemons.is_cluster_configured()
+    if is_clustered and container.key in parse_replication_jobs(Cib().texts()):
+        raise ContainerError(
+            f"the container {container.name} is replicated, and its replicas have its name",
+            hint=f"run: slipway replicate remove {container.name}",
+            code=ErrorCode.CONFLICT,
+        )
+
+
+def _locate_stop(request: ContainerRequest) -> str:
+    return choose_power_node(request.name, "container")
+
+
+@operation("container.start", role=Role.OPERATOR, changes=True, locate=locate_container)
 def boot_container(request: ContainerRequest) -> Plan:
     """Start a container, and wait until its init is running."""
     with lock_guest(request.name, "container start", skip=request.dry_run):
-        current = query.read_container(request.name)
-        repair = plan.plan_undo_interrupted_rollback(current, _read_backend(current))
-        return _apply(request, (*repair, *power.plan_container_start(request.name)))
+        renaming.check_not_renaming(request.name)
+        return _apply(request, power.plan_start(read_container(request.name)))
 
 
-@operation("container.stop", role=Role.OPERATOR, changes=True, locate=_locate)
+@operation("container.stop", role=Role.OPERATOR, changes=True, locate=_locate_stop)
 def shut_down_container(request: StopRequest) -> Plan:
-    """Shut down a container."""
+    """Shut down a container, and wait until it has stopped."""
     # A forced stop is for emergencies, so it does not wait for a backup.
     with lock_guest(request.name, "container stop", skip=request.dry_run or request.force):
-        query.read_container(request.name)
-        return _apply(request, (lxc.plan_lxc_stop(request.name, force=request.force),))
+        return _apply(request, power.plan_stop(request.name, force=request.force))
 
 
-@operation("container.remove", role=Role.ADMINISTRATOR, changes=True, locate=_locate_unless_replica)
+@operation("container.reboot", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
+def reboot_container(request: ContainerRequest) -> Plan:
+    """Shut down a container and start it, which applies its pending changes."""
+    with lock_container(request.name, "reboot", skip=request.dry_run) as container:
+        if local_daemons.is_cluster_configured():
+            # Without quorum, the container would stay stopped.
+            require_quorate_cluster(local_node_name())
+        return _apply(request, power.plan_reboot(container))
+
+
+@operation("container.suspend", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
+def suspend_container(request: ContainerRequest) -> Plan:
+    """Freeze a container's processes. They keep their memory."""
+    with lock_guest(request.name, "container suspend", skip=request.dry_run):
+        power.check_state(read_container(request.name), RUNNING)
+        return _apply(request, (command("lxc-freeze", "--name", request.name),))
+
+
+@operation("container.resume", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
+def resume_container(request: ContainerRequest) -> Plan:
+    """Let a suspended container continue."""
+    with lock_guest(request.name, "container resume", skip=request.dry_run):
+        power.check_state(read_container(request.name), FROZEN)
+        return _apply(request, (command("lxc-unfreeze", "--name", request.name),))
+
+
+@operation("container.remove", role=Role.ADMINISTRATOR, changes=True, locate=locate_unless_replica)
 def remove_container(request: ContainerRequest) -> Plan:
-    """Delete a container with its disk and snapshots."""
-    with lock_guest(request.name, "container remove", skip=request.dry_run):
-        current = query.read_container(request.name)
-        owner.check_owned_locally("container", request.name)
-        return _apply(request, plan.plan_delete(current, _read_backend(current)))
+    """Delete a container with its disks and snapshots, or what a migration has left of it here."""
+    name, dry_run = request.name, request.dry_run
+    with lock_guest(name, "container remove", skip=dry_run):
+        if commands := leftovers.plan_discard(name):
+            return _apply(request, commands)
+        with lock_container(name, "remove", skip=dry_run) as container:
+            renaming.check_not_renaming(name)
+            check_unprotected(name, container.config)
+            container = prepare_offline_change(container, dry_run=dry_run)
+            removed = Plan()
+            if container.resource:
+                removed = _remove_from_ha(request)
+                container = read_container(name)
+            deleted = _apply(request, plan.plan_delete(container.seen, container.volumes))
+            # A claim that lingers would keep the name in use on the other members.
+            is_clustered = local_daemons.is_cluster_configured()
+            return removed + deleted + _apply(request, [plan_publish()] if is_clustered else [])
 
 
-@operation("container.snapshot.list", role=Role.VIEWER, changes=False, locate=_locate)
+@operation("container.snapshot.list", role=Role.VIEWER, changes=False, locate=locate_container)
 def list_container_snapshots(request: ContainerQuery) -> tuple[str, ...]:
     """List a container's snapshots, oldest first."""
-    return query.read_container(request.name).snapshots
-
-
-@operation("container.snapshot.create", role=Role.ADMINISTRATOR, changes=True, locate=_locate)
-def create_snapshot(request: SnapshotRequest) -> Plan:
-    """Take a snapshot of a container's disk."""
-    with lock_guest(request.name, "container snapshot", skip=request.dry_run):
-        current = query.read_container(request.name)
-        label = model.check_snapshot_name(request.snapshot)
-        return _apply(request, plan.plan_snapshot(current, label, _read_backend(current)))
+    return read_container(request.name).seen.snapshots
 
 
 @operation(
-    "container.snapshot.remove",
-    role=Role.ADMINISTRATOR,
-    changes=True,
-    locate=_locate_unless_replica,
+    "container.snapshot.create", role=Role.ADMINISTRATOR, changes=True, locate=locate_container
+)
+def create_snapshot(request: SnapshotRequest) -> Plan:
+    """Take a snapshot of a container's attached disks."""
+    with lock_guest(request.name, "container snapshot", skip=request.dry_run):
+        container, label = read_container(request.name), model.check_snapshot_name(request.snapshot)
+        return _apply(request, plan.plan_snapshot(container.seen, label, container.volumes))
+
+
+@operation(
+    "container.snapshot.remove", role=Role.ADMINISTRATOR, changes=True, locate=locate_unless_replica
 )
 def delete_snapshot(request: SnapshotRequest) -> Plan:
-    """Delete a snapshot of a container's disk."""
+    """Delete a snapshot of a container's disks."""
     with lock_guest(request.name, "container snapshot", skip=request.dry_run):
-        current = query.read_container(request.name)
-        commands = plan.plan_delete_snapshot(current, request.snapshot, _read_backend(current))
+        container = read_container(request.name)
+        commands = plan.plan_delete_snapshot(container.seen, request.snapshot, container.volumes)
         return _apply(request, commands)
 
 
 @operation(
-    "container.rollback", role=Role.ADMINISTRATOR, changes=True, locate=_locate_unless_replica
+    "container.rollback", role=Role.ADMINISTRATOR, changes=True, locate=locate_unless_replica
 )
 def roll_back_to_snapshot(request: SnapshotRequest) -> Plan:
-    """Roll a stopped container's disk back to a snapshot."""
-    with lock_guest(request.name, "container rollback", skip=request.dry_run):
-        current = query.read_container(request.name)
-        owner.check_owned_locally("container", request.name)
-        commands = plan.plan_rollback(current, request.snapshot, _read_backend(current))
+    """Roll a stopped container's disks back to a snapshot. Its settings stay as they are."""
+    with lock_container(request.name, "rollback", skip=request.dry_run) as container:
+        container = prepare_offline_change(container, dry_run=request.dry_run)
+        commands = plan.plan_rollback(container.seen, request.snapshot, container.volumes)
+        for disk in container.disks:
+            if disk.disk.path and request.snapshot not in disk.snapshots:
+                warn(f"the volume {disk.disk} lacks the snapshot, and is not rolled back")
         return _apply(request, commands)
 
 
-def _check_can_add(name: str) -> None:
-    query.check_name_unused(name)
-    owner.check_name_unused_elsewhere(name)
-    check_guest_limit(make_guest_key("container", name))
-
-
-def _recheck_name(name: str, commands: Iterable[Command]) -> Iterator[Command]:
-    """Check the name again once other members can see it, in case one creates it meanwhile."""
-
-    def write_and_check(write: Callable[[], object]) -> None:
-        write()
-        owner.check_name_unused_elsewhere(name)
-
-    metadata = str(model.container_dir(name) / plan.METADATA_FILE)
-    return (replace(x, guard=write_and_check) if x.writes == metadata else x for x in commands)
-
-
-def _warn_about_uncopied_parts(source: ContainerState, new: str) -> None:
-    parts = ContainerConfig(source.configuration).parts
-    verdict = group_devices_by_action(parts, GuestOperation.CLONE)
-    for part in verdict.omitted:
-        warn(f"{new}: left out of the clone: {part}")
-    for path in query.list_nested_subvolumes(source.name, source.record.storage):
-        warn(f"{new}: left out of the clone: btrfs subvolume {path}")
-    for part in (part for part in verdict.carried if part.kind is DeviceKind.MOUNT):
-        warn(f"{new}: not copied, but shared with {source.name}: {part}")
-
-
-def _make_network(request: NetworkRequest) -> ContainerNetwork:
-    if request.bridge is not None:
-        query.check_bridge(request.bridge)
-    addresses = model.parse_addresses(request.addresses)
-    return ContainerNetwork(
-        bridge=request.bridge or "",
-        mac=query.generate_mac(),
-        addresses=addresses,
-        gateways=model.parse_gateways(request.gateways, addresses),
-        name_servers=query.list_name_servers() if addresses else (),
-    )
-
-
-def _read_backend(container: ContainerState) -> VolumeBackend:
-    return query.read_volume_backend(container.record.storage)
-
-
-def _apply(request: ContainerRequest | NetworkRequest, commands: Iterable[Command]) -> Plan:
+def _apply(request: ContainerRequest, commands: Iterable[Command]) -> Plan:
     return apply_plan(commands, dry_run=request.dry_run, undo=True)

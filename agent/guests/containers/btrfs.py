@@ -46,6 +46,20 @@ class BtrfsVolumes:
         """Do nothing: `create` has set the limit."""
         return ()
 
+    def grow(self, name: str, size: int) -> tuple[Command, ...]:
+        """Raise the limit."""
+        return self._limit(name, size)
+
+    def grow_filesystem(self, _name: str) -> tuple[Command, ...]:
+        """Do nothing: only the limit restricts a subvolume."""
+        return ()
+
+    def rename(self, name: str, new: str, snapshots: Sequence[str]) -> tuple[Command, ...]:
+        """Rename the snapshots, and then the subvolume."""
+        ends = (*(f".{label}" for label in snapshots), "")
+        pairs = ((self.path(name + end), self.path(new + end)) for end in ends)
+        return tuple(plan_create_with_undo(*_rename(a, b), undo=_rename(b, a)) for a, b in pairs)
+
     def open(self, _name: str) -> tuple[Command, ...]:
         """Do nothing: the files are always accessible."""
         return ()

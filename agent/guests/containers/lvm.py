@@ -7,7 +7,6 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from agent.core.command_plan import (
-    THIS_RUN,
     Command,
     command,
     destructive_command,
@@ -17,6 +16,7 @@ from agent.core.preconditions import Precondition, require_output
 from agent.guests.containers.meters import plan_metered_copy
 from agent.guests.containers.model import ContainerError, rootfs_dir, temporary_snapshot_name
 from agent.node.storage import LvmThin
+from agent.storages.volumes.devices import created_this_run, plan_create_logical_volume
 
 # By default, LVM does not activate a thin snapshot automatically.
 NO_ACTIVATION_SKIP = ("--setactivationskip", "n")
@@ -52,6 +52,27 @@ class LvmVolumes:
     def limit(self, _name: str, _size: int) -> tuple[Command, ...]:
         """Do nothing: a volume has a fixed size."""
         return ()
+
+    def grow(self, name: str, size: int) -> tuple[Command, ...]:
+        """Extend the volume. LVM rounds to extents, and fails if the volume has that size."""
+        volume = self._volume(name)
+        is_enough = require_output(
+            *("lvs", "--noheadings", "--options", "lv_name", "--select", f"lv_size>={size}b"),
+            volume,
+            says=_lv(name),
+        )
+        return (replace(command("lvextend", "--size", f"{size}b", volume), reached=is_enough),)
+
+    def grow_filesystem(self, name: str) -> tuple[Command, ...]:
+        """Grow the mounted ext4."""
+        return (command("resize2fs", self._device(name)),)
+
+    def rename(self, name: str, new: str, snapshots: Sequence[str]) -> tuple[Command, ...]:
+        """Rename the snapshots, and then the volume."""
+        rename = ("lvrename", self.storage.volume_group)
+        ends = (*(f".{label}" for label in snapshots), "")
+        pairs = ((_lv(name + end), _lv(new + end)) for end in ends)
+        return tuple(plan_create_with_undo(*rename, a, b, undo=(*rename, b, a)) for a, b in pairs)
 
     def open(self, name: str) -> tuple[Command, ...]:
         """Mount the volume."""
@@ -123,9 +144,7 @@ class LvmVolumes:
                 self._clone(_lv(origin), _lv(source)),
             )
             after = (
-                destructive_command(
-                    "lvremove", "--yes", moment, proofs=[_created_this_run(moment)]
-                ),
+                destructive_command("lvremove", "--yes", moment, proofs=[created_this_run(moment)]),
             )
         # A thick volume would show an earlier volume's data in the blocks that dd skips.
         sparse = "sparse," if self.storage.thin_pool else ""
@@ -166,12 +185,7 @@ class LvmVolumes:
         return self._make(volume, "--snapshot", *NO_ACTIVATION_SKIP, f"{group}/{origin}")
 
     def _make(self, volume: str, *options: str) -> Command:
-        made = f"{self.storage.volume_group}/{volume}"
-        return plan_create_with_undo(
-            *("lvcreate", "--name", volume, "--addtag", THIS_RUN, *options),
-            undo=("lvremove", "--yes", made),
-            mine=_created_this_run(made),
-        )
+        return plan_create_logical_volume(self.storage.volume_group, volume, *options)
 
     def _require_thin_pool(self, what: str) -> None:
         if not self.storage.thin_pool:
@@ -184,10 +198,6 @@ class LvmVolumes:
 
     def _device(self, name: str) -> Path:
         return Path("/dev", self._volume(name))
-
-
-def _created_this_run(volume: str) -> Precondition:
-    return require_output("lvs", "--noheadings", "--options", "lv_tags", volume, says=THIS_RUN)
 
 
 def _lv(name: str) -> str:

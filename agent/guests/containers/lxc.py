@@ -25,6 +25,7 @@ SAFE_VALUE_PATTERN = re.compile(r"[A-Za-z0-9_.:/ -]*")
 STOP_TIMEOUT_SECONDS = 60
 # The kernel's default period for a CPU limit, in microseconds.
 CPU_PERIOD = 100_000
+AUTOSTART_KEY = "lxc.start.auto"
 
 
 def render_config(container: ContainerSpec, rootfs: str) -> str:
@@ -68,7 +69,7 @@ def parse_settings(found: Mapping[str, tuple[str, ...]]) -> LxcSettings:
     return LxcSettings(
         cores=0 if time == "max" else int(time) / int(period[0] if period else CPU_PERIOD),
         memory_bytes=0 if memory == "MAX" else int(memory.rstrip("".join(SIZE_UNITS))) * unit,
-        start_at_boot=last("lxc.start.auto", "0") == "1",
+        start_at_boot=last(AUTOSTART_KEY, "0") == "1",
     )
 
 
@@ -133,3 +134,9 @@ def plan_lxc_stop(name: str, *, force: bool) -> Command:
     """Plan to shut down the container. It is killed after a timeout, or at once with `force`."""
     how = ("--kill",) if force else ("--timeout", str(STOP_TIMEOUT_SECONDS))
     return command("lxc-stop", "--name", name, *how)
+
+
+def make_state_query(name: str, source: Path | None = None) -> tuple[str, ...]:
+    """Return the command line that prints the state. `source` is a configuration elsewhere."""
+    elsewhere = ("--rcfile", str(source)) if source else ()
+    return "lxc-info", "--name", name, "--state", "--no-humanize", *elsewhere

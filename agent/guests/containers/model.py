@@ -7,14 +7,28 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from ipaddress import IPv4Interface, IPv6Interface, ip_address, ip_interface
 from pathlib import Path
+from typing import Annotated, Any, Literal
+
+from pydantic import (
+    AfterValidator,
+    Field,
+    SerializerFunctionWrapHandler,
+    model_serializer,
+    model_validator,
+)
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.field_types import NODE_NAME
 from agent.core.model import Model
-from agent.node.storage import GuestStorage
+from agent.node.storage import Directory, LvmThin, Zfs
 
 LXC_DIR = Path("/var/lib/lxc")
 CONFIG_FILE = "config"
+# What is known about running containers.
+RUNTIME_DIR = Path("/run/slipway/containers")
+ROOT_PATH = "/"
+MAX_VOLUMES = MAX_NICS = 16
+DISK_ID = r"disk[1-9][0-9]{0,3}"
 SNAPSHOT_NAME_PATTERN = re.compile(r"[A-Za-z0-9][A-Za-z0-9_-]{0,62}")
 SIZE_PATTERN = re.compile(r"(\d+(?:\.\d+)?)\s*([KMGT])i?B?", re.IGNORECASE)
 SIZE_UNITS = {"K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40}
@@ -34,13 +48,23 @@ class ContainerError(SlipwayError):
 
 @dataclass(frozen=True)
 class ContainerNetwork:
-    """A container's only NIC. Without `addresses`, it uses DHCP."""
+    """A container's NIC. Without `addresses`, it uses DHCP.
+
+    Attributes:
+        index: The N of lxc.net.N. Users call the NIC netN.
+        name: Its name inside the container.
+        vlan, rate: The VLAN tag, and the limit in Mbit/s for each direction. 0 means none.
+    """
 
     bridge: str
     mac: str
     addresses: tuple[IPv4Interface | IPv6Interface, ...] = ()
     gateways: tuple[str, ...] = ()
     name_servers: tuple[str, ...] = ()
+    index: int = 0
+    name: str = "eth0"
+    vlan: int = 0
+    rate: int = 0
 
 
 @dataclass(frozen=True)
@@ -52,14 +76,152 @@ class ContainerSpec:
     memory_bytes: int
     cores: float
     start_at_boot: bool = False
+    more_networks: tuple[ContainerNetwork, ...] = ()
+
+    @property
+    def networks(self) -> tuple[ContainerNetwork, ...]:
+        """All NICs."""
+        return self.network, *self.more_networks
+
+
+class ImageStorage(Model):
+    """A configured storage of files, on which each disk is a raw image with ext4."""
+
+    kind: Literal["image"] = "image"
+    name: str
+    path: Path
+    shared: bool
+
+    def __str__(self) -> str:
+        return self.name
+
+
+class RbdStorage(Model):
+    """A configured Ceph pool, on which each disk is an RBD image with ext4."""
+
+    kind: Literal["rbd"] = "rbd"
+    name: str
+    pool: str
+
+    def __str__(self) -> str:
+        return self.name
+
+
+ContainerStorage = Annotated[
+    LvmThin | Zfs | Directory | ImageStorage | RbdStorage, Field(discriminator="kind")
+]
+
+
+def check_mount_path(path: str) -> str:
+    """Return the path at which a container can have a volume. Raises ValueError."""
+    path = path.rstrip("/")
+    names = path.split("/")[1:]
+    if not re.fullmatch(r"(/[A-Za-z0-9_.+@-]+)+", path) or {".", ".."} & {*names}:
+        raise ValueError("a volume needs an absolute path of letters, digits and _ . + @ -")
+    if len(path) > 255 or names[0] in ("dev", "proc", "sys", "run") or path == "/etc":
+        raise ValueError(f"a volume cannot be mounted at {path[:255]}")
+    return path
+
+
+MountPath = Annotated[str, AfterValidator(check_mount_path)]
+
+
+class ContainerDisk(Model):
+    """One of a container's disks.
+
+    Attributes:
+        id: Distinguishes it from the container's other disks. Empty for the first root disk.
+        path: Where the container mounts it; empty if it is detached.
+    """
+
+    id: Annotated[str, Field(pattern=f"^({DISK_ID})?$")]
+    path: Literal["", "/"] | MountPath
+    storage: ContainerStorage
+    size_bytes: int
+
+    def __str__(self) -> str:
+        return "rootfs" if self.path == ROOT_PATH else self.path or self.id or "disk0"
+
+    @property
+    def is_shared(self) -> bool:
+        """Whether every node reaches the disk."""
+        storage = self.storage
+        return storage.shared if isinstance(storage, ImageStorage) else storage.kind == "rbd"
+
+    @property
+    def is_mounted_by_hook(self) -> bool:
+        """Whether the node mounts the disk while the container runs. LXC mounts a root LV."""
+        if isinstance(self.storage, LvmThin):
+            return self.path not in ("", ROOT_PATH)
+        return bool(self.path) and isinstance(self.storage, ImageStorage | RbdStorage)
+
+    def name_for(self, container: str) -> str:
+        """Return the name by which a backend knows this disk of the container."""
+        return f"{container}_{self.id}" if self.id else container
 
 
 class ContainerMetadata(Model):
-    """What LXC's configuration does not hold. It is stored beside it, in slipway.json."""
+    """A container's disks and origin, which LXC's settings do not hold.
 
-    storage: GuestStorage
+    It is stored in slipway.json beside the configuration; see also agent.guests.containers.record.
+    `storage`, `disk_bytes` and `root_id` describe the root disk, and `volumes` all others.
+    """
+
+    storage: ContainerStorage
     disk_bytes: int
     template: str
+    root_id: Annotated[str, Field(pattern=f"^({DISK_ID})?$")] = ""
+    volumes: tuple[ContainerDisk, ...] = ()
+
+    @model_validator(mode="after")
+    def _check_disks(self) -> ContainerMetadata:
+        ids, paths = [x.id for x in self.disks], [x.path for x in self.disks if x.path]
+        if len({*ids}) < len(ids) or len({*paths}) < len(paths):
+            raise ValueError("two disks have the same id or path")
+        return self
+
+    @model_serializer(mode="wrap")
+    def _omit_unused(self, serialize: SerializerFunctionWrapHandler) -> dict[str, Any]:
+        """0.2.0 rejects keys that it does not know."""
+        new = ("root_id", "volumes")
+        return {key: value for key, value in serialize(self).items() if value or key not in new}
+
+    @property
+    def root(self) -> ContainerDisk:
+        """The root disk."""
+        size = self.disk_bytes
+        return ContainerDisk(id=self.root_id, path=ROOT_PATH, storage=self.storage, size_bytes=size)
+
+    @property
+    def disks(self) -> tuple[ContainerDisk, ...]:
+        """All disks, beginning with the root disk."""
+        return self.root, *self.volumes
+
+    @property
+    def attached(self) -> tuple[ContainerDisk, ...]:
+        """The disks that the container mounts, in that order."""
+        return tuple(sorted((x for x in self.disks if x.path), key=lambda disk: disk.path))
+
+    @property
+    def is_shared(self) -> bool:
+        """Whether every node reaches all disks."""
+        return all(disk.is_shared for disk in self.disks)
+
+    def with_disks(self, disks: Sequence[ContainerDisk]) -> ContainerMetadata:
+        """Replace all disks. One of them is the root disk."""
+        root = next(disk for disk in disks if disk.path == ROOT_PATH)
+        return ContainerMetadata(
+            storage=root.storage,
+            disk_bytes=root.size_bytes,
+            template=self.template,
+            root_id=root.id,
+            volumes=tuple(disk for disk in disks if disk is not root),
+        )
+
+    def make_disk_id(self) -> str:
+        """Return the lowest id that no disk has."""
+        used = {disk.id for disk in self.disks}
+        return next(x for n in range(1, len(used) + 2) if (x := f"disk{n}") not in used)
 
 
 def container_dir(name: str) -> Path:
@@ -68,8 +230,9 @@ def container_dir(name: str) -> Path:
 
 
 def rootfs_dir(name: str) -> Path:
-    """Return where the container's disk is mounted: while it is filled, or always on ZFS."""
-    return LXC_DIR / name / "rootfs"
+    """Return where the disk of this name is mounted: while it is open, or always on ZFS."""
+    match = re.fullmatch(f"(.+)_({DISK_ID})", name)
+    return LXC_DIR / match[1] / match[2] if match else LXC_DIR / name / "rootfs"
 
 
 def temporary_snapshot_name(source: str, name: str) -> str:

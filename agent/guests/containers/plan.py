@@ -1,12 +1,17 @@
-"""Plans the commands of container operations. Pure."""
+"""Plans the commands of container operations. Pure.
+
+A function's `volumes` is the backend of the root disk.
+"""
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from agent.core.command_plan import (
     Command,
+    command,
     delete_tree_argv,
     destructive_command,
     plan_create_directory,
@@ -15,70 +20,91 @@ from agent.core.command_plan import (
 from agent.core.errors import ErrorCode
 from agent.core.preconditions import Precondition, require_absent, require_output
 from agent.guest_model.container import ContainerConfig
+from agent.guest_model.metadata import read_metadata, with_metadata
 from agent.guest_model.policy import GuestOperation, group_devices_by_action
-from agent.guests.containers import lxc, rootfs
+from agent.guests.containers import lxc, nics, rootfs
+from agent.guests.containers.copying import DiskCopy, plan_copies, plan_while_frozen
 from agent.guests.containers.model import (
     CONFIG_FILE,
     ContainerError,
     ContainerMetadata,
     ContainerSpec,
+    ContainerStorage,
     container_dir,
 )
-from agent.guests.containers.volumes import VolumeBackend
+from agent.guests.containers.record import with_disks
+from agent.guests.containers.state import INCOMPLETE, RUNNING, STOPPED, ContainerState, DiskState
+from agent.guests.containers.volumes import VolumeBackend, make_volume_backend
+from agent.node.storage import LvmThin
 
 METADATA_FILE = "slipway.json"
-RUNNING, STOPPED = "RUNNING", "STOPPED"
-INCOMPLETE = "INCOMPLETE"
 
 
-@dataclass(frozen=True)
-class ContainerState:
-    """The current state of a container on this node.
-
-    Attributes:
-        configuration: Its LXC configuration; empty if its creation was interrupted.
-        state: Its LXC state, or `INCOMPLETE`.
-        snapshots: Their names, oldest first.
-        has_disk: Whether its disk exists.
-        disk: The disk's unique id.
-        aside: Whether an interrupted rollback has left a renamed disk.
-    """
-
-    name: str
-    record: ContainerMetadata
-    configuration: str
-    state: str
-    snapshots: tuple[str, ...] = ()
-    has_disk: bool = True
-    disk: str = ""
-    aside: bool = False
+def list_new_disks(name: str, record: ContainerMetadata, volumes: VolumeBackend) -> list[DiskState]:
+    """Return the disks that a new container gets, in the order in which they are mounted."""
+    return [
+        DiskState(
+            x, x.name_for(name), volumes if x == record.root else make_volume_backend(x.storage)
+        )
+        for x in record.attached
+    ]
 
 
 def plan_create(
-    container: ContainerSpec, record: ContainerMetadata, volumes: VolumeBackend, template: Path
+    container: ContainerSpec,
+    record: ContainerMetadata,
+    volumes: VolumeBackend,
+    template: Path,
+    *,
+    customize: Sequence[Command] | None = None,
+    edit: Callable[[ContainerConfig], ContainerConfig] = lambda config: config,
 ) -> tuple[Command, ...]:
-    """Plan to create a container from a template. LXC lists it only when it is complete."""
-    root = volumes.path(container.name)
+    """Plan to create a container from a template. LXC lists it only when it is complete.
+
+    Args:
+        customize: Changes the extracted files; by default, to the container's name and network.
+        edit: Changes the new configuration.
+    """
+    root, *extras = disks = list_new_disks(container.name, record, volumes)
+    config = ContainerConfig(lxc.render_config(container, volumes.rootfs(root.name)))
+    for nic in container.networks:
+        config = nics.with_nic(config, nic)
+    if customize is None:
+        customize = (rootfs.plan_write_host_settings(container, root.path),)
+    places = [(disk.path, root.path / disk.disk.path[1:]) for disk in extras]
     return (
         *plan_container_dir(container.name, record, volumes),
-        *volumes.create(container.name, record.disk_bytes),
-        *rootfs.plan_extract_template(template, root),
-        rootfs.plan_write_host_settings(container, root),
-        *volumes.limit(container.name, record.disk_bytes),
-        *volumes.close(container.name),
-        *_configure(container.name, lxc.render_config(container, volumes.rootfs(container.name))),
+        *(step for x in disks for step in x.volumes.create(x.name, x.disk.size_bytes)),
+        *(step for path, place in places for step in rootfs.plan_bind(path, root.path, place)),
+        *rootfs.plan_extract_template(template, root.path),
+        *customize,
+        *(command("umount", place) for _, place in reversed(places)),
+        *(step for disk in disks for step in plan_finish_disk(disk)),
+        *_configure(container.name, with_disks(edit(config).text, container.name, record)),
     )
 
 
-def plan_clone(
-    source: ContainerState, container: ContainerSpec, volumes: VolumeBackend, *, linked: bool
-) -> tuple[Command, ...]:
-    """Plan to clone a container. Only the name and network of `container` are used.
+def plan_finish_disk(new: DiskState) -> tuple[Command, ...]:
+    """Plan to limit and close a new disk after it was filled."""
+    return *new.volumes.limit(new.name, new.disk.size_bytes), *new.volumes.close(new.name)
 
-    Raises ContainerError if the storage or a part of the source does not allow it.
+
+def plan_clone(
+    source: ContainerState,
+    container: ContainerSpec,
+    volumes: VolumeBackend,
+    *,
+    linked: bool,
+    target: tuple[ContainerStorage, VolumeBackend] | None = None,
+) -> tuple[Command, ...]:
+    """Plan to clone a container. Only the name and networks of `container` are used.
+
+    `target` is the storage for the clone's disks; by default, each is beside its source. Raises
+    ContainerError if the storage or a part of the source does not allow it.
     """
-    name, size = container.name, source.record.disk_bytes
-    if not linked and source.state == RUNNING and not volumes.copies_live:
+    name, disks = container.name, source.list_attached(volumes)
+    is_thick = isinstance(source.record.storage, LvmThin) and not volumes.copies_live
+    if not linked and source.state == RUNNING and is_thick and not target:
         raise ContainerError(
             f"{source.name} is running, and its storage cannot copy a disk that is in use",
             hint=f"run: slipway container stop {source.name}",
@@ -91,75 +117,104 @@ def plan_clone(
             f"{source.name} cannot be cloned with these parts: {', '.join(map(str, refused))}",
             hint=f"remove them from {container_dir(source.name) / CONFIG_FILE} first",
         )
-    copy = volumes.linked_clone if linked else volumes.full_clone
-    text = lxc.make_clone_config(
-        source.configuration, name, volumes.rootfs(name), container.network
-    )
+    if linked and target:
+        raise ContainerError("a linked clone stays on the storage of its source")
+    copies = [DiskCopy(x, x.disk.name_for(name), target[1] if target else x.volumes) for x in disks]
+    if linked:
+        copies = [replace(copy, method="linked") for copy in copies]
+    elif not target and len(disks) == 1 and (volumes.copies_live or is_thick):
+        copies = [replace(copies[0], method="full")]
+    moved = {"storage": target[0]} if target else {}
+    record = source.record.with_disks([each.disk.model_copy(update=moved) for each in disks])
+    root = copies[0]
     return (
-        *plan_container_dir(name, source.record, volumes),
-        *copy(source.name, name, size),
-        *volumes.open(name),
-        rootfs.plan_write_host_settings(container, volumes.path(name)),
-        *volumes.close(name),
-        *_configure(name, text),
+        *plan_container_dir(name, record, root.volumes),
+        *plan_copies(source.name, copies, running=source.state == RUNNING),
+        *root.volumes.open(root.name),
+        rootfs.plan_write_host_settings(container, root.volumes.path(root.name)),
+        *root.volumes.close(root.name),
+        *_configure(name, _make_clone_config(source, container, record)),
     )
+
+
+def _make_clone_config(
+    source: ContainerState, new: ContainerSpec, record: ContainerMetadata
+) -> str:
+    config = ContainerConfig(lxc.make_clone_config(source.configuration, new.name, "", new.network))
+    if "lxc.net.0.type" not in config.values:
+        config = nics.without_nic(config, 0)
+    for nic in (nic for nic in new.networks if nic.bridge):
+        config = nics.with_nic(config, nic)
+    metadata = read_metadata(config).model_copy(update={"template": False, "protected": False})
+    return with_disks(with_metadata(config, metadata).text, new.name, record)
 
 
 def plan_undo_interrupted_rollback(
     seen: ContainerState, volumes: VolumeBackend
 ) -> tuple[Command, ...]:
-    """Plan to restore the old disk if a rollback was interrupted before the new one existed."""
-    return volumes.bring_back(seen.name) if seen.aside and not seen.has_disk else ()
+    """Plan to restore the old disks if a rollback was interrupted before the new ones existed."""
+    return tuple(step for disk in seen.list_disks(volumes) for step in disk.plan_bring_back())
 
 
 def plan_delete(seen: ContainerState, volumes: VolumeBackend) -> tuple[Command, ...]:
-    """Plan to delete a container and its disk. Raises ContainerError unless it is stopped."""
-    _check_stopped(seen)
-    stopped = _require_stopped(seen)
-    same = _require_same_disk(seen, volumes)
-    has_disk = seen.has_disk or seen.aside
+    """Plan to delete a container and its disks. Raises ContainerError unless it is stopped."""
+    check_stopped(seen)
+    stopped = require_stopped(seen)
     return (
-        *_clean_up_rollback(seen, volumes),
-        *(volumes.remove(seen.name, seen.snapshots, (*stopped, same)) if has_disk else ()),
+        *(step for disk in seen.list_disks(volumes) for step in disk.plan_delete(*stopped)),
         destructive_command(*delete_tree_argv(container_dir(seen.name)), proofs=stopped),
     )
 
 
 def plan_snapshot(seen: ContainerState, label: str, volumes: VolumeBackend) -> tuple[Command, ...]:
-    """Plan a snapshot. Raises ContainerError if the name is in use."""
+    """Plan a snapshot of all attached disks. Raises ContainerError if the name is in use.
+
+    The snapshot exists once the root disk has it, so that comes last.
+    """
     if label in seen.snapshots:
         raise ContainerError(f"{seen.name} already has a snapshot {label}", code=ErrorCode.CONFLICT)
-    return (*plan_undo_interrupted_rollback(seen, volumes), *volumes.snapshot(seen.name, label))
+    disks = seen.list_attached(volumes)
+    taken = [step for x in reversed(disks) for step in x.volumes.snapshot(x.name, label)]
+    return (
+        *plan_undo_interrupted_rollback(seen, volumes),
+        *_remove_snapshots(disks, label),
+        *(plan_while_frozen(seen.name, taken) if disks[1:] and seen.state == RUNNING else taken),
+    )
 
 
 def plan_delete_snapshot(
     seen: ContainerState, label: str, volumes: VolumeBackend
 ) -> tuple[Command, ...]:
     """Plan to delete a snapshot. Raises ContainerError if it does not exist."""
-    _check_snapshot(seen, label)
-    return volumes.remove_snapshot(seen.name, label)
+    disks = seen.list_disks(volumes)
+    if not any(label in disk.snapshots for disk in disks):
+        _check_snapshot(seen, label)
+    return tuple(_remove_snapshots(disks, label))
+
+
+def _remove_snapshots(disks: Sequence[DiskState], label: str) -> Iterator[Command]:
+    for disk in disks:
+        if label in disk.snapshots:
+            yield from disk.volumes.remove_snapshot(disk.name, label)
 
 
 def plan_rollback(seen: ContainerState, label: str, volumes: VolumeBackend) -> tuple[Command, ...]:
-    """Plan a rollback to a snapshot. Raises ContainerError unless the container is stopped."""
+    """Plan to roll back the attached disks that have a snapshot.
+
+    Raises ContainerError unless the container is stopped.
+    """
     _check_snapshot(seen, label)
-    _check_stopped(seen)
-    newer = seen.snapshots[seen.snapshots.index(label) + 1 :]
-    first, *others = (
-        *_clean_up_rollback(seen, volumes),
-        *volumes.rollback(seen.name, label, newer, seen.record.disk_bytes),
-    )
-    same = (_require_same_disk(seen, volumes),) if seen.has_disk else ()
-    return (replace(first, proofs=(*_require_stopped(seen), *same, *first.proofs)), *others)
-
-
-def _clean_up_rollback(seen: ContainerState, volumes: VolumeBackend) -> tuple[Command, ...]:
-    """Clean up an interrupted rollback: delete the old disk if the new one exists."""
-    return (
-        volumes.forget_aside(seen.name)
-        if seen.aside and seen.has_disk
-        else plan_undo_interrupted_rollback(seen, volumes)
-    )
+    check_stopped(seen)
+    commands: list[Command] = []
+    for disk in (each for each in seen.list_attached(volumes) if label in each.snapshots):
+        newer = disk.snapshots[disk.snapshots.index(label) + 1 :]
+        first, *others = (
+            *disk.plan_clean_up_rollback(),
+            *disk.volumes.rollback(disk.name, label, newer, disk.disk.size_bytes),
+        )
+        same = (disk.require_unchanged(),) if disk.exists else ()
+        commands += (replace(first, proofs=(*require_stopped(seen), *same, *first.proofs)), *others)
+    return tuple(commands)
 
 
 def plan_container_dir(
@@ -167,17 +222,33 @@ def plan_container_dir(
 ) -> tuple[Command, ...]:
     """Plan to create the container's directory and metadata.
 
-    Afterwards, `plan_delete` treats a disk of this name as the container's. So none may exist yet.
+    Afterwards, `plan_delete` treats disks of these names as the container's. So none may exist yet.
     """
     folder = container_dir(name)
-    free = require_absent(
-        *volumes.question(name), otherwise=f"a disk for container {name} already exists"
+    free = (
+        require_no_disk(volumes, name, record.root.name_for(name)),
+        *(
+            require_no_disk(make_volume_backend(x.storage), name, x.name_for(name))
+            for x in record.volumes
+        ),
     )
     return (
         # A power cut may have left an empty directory.
-        Command(("rmdir", str(folder)), may_fail=True, proofs=(free,)),
+        Command(("rmdir", str(folder)), may_fail=True, proofs=free),
         plan_create_directory(folder, "0711"),
-        plan_write_file(folder / METADATA_FILE, record.model_dump_json(indent=2) + "\n"),
+        plan_write_file(folder / METADATA_FILE, format_metadata(record)),
+    )
+
+
+def format_metadata(record: ContainerMetadata) -> str:
+    """Return the content of slipway.json."""
+    return record.model_dump_json(indent=2) + "\n"
+
+
+def require_no_disk(volumes: VolumeBackend, container: str, name: str) -> Precondition:
+    """Require that the storage has no disk of this name."""
+    return require_absent(
+        *volumes.question(name), otherwise=f"a disk for container {container} already exists"
     )
 
 
@@ -190,8 +261,9 @@ def _configure(name: str, text: str) -> tuple[Command, ...]:
     return plan_write_file(container_dir(name) / CONFIG_FILE, text), sync
 
 
-def _check_stopped(seen: ContainerState) -> None:
-    if seen.state not in (STOPPED, INCOMPLETE):
+def check_stopped(seen: ContainerState) -> None:
+    """Raise ContainerError unless the container is stopped."""
+    if seen.is_active:
         does = "is running" if seen.state == RUNNING else f"is not stopped but {seen.state}"
         raise ContainerError(
             f"the container {seen.name} {does}",
@@ -200,18 +272,11 @@ def _check_stopped(seen: ContainerState) -> None:
         )
 
 
-def _require_stopped(seen: ContainerState) -> tuple[Precondition, ...]:
+def require_stopped(seen: ContainerState) -> tuple[Precondition, ...]:
     """Require that the container is still stopped. LXC does not know an incomplete one."""
-    query = ("lxc-info", "--name", seen.name, "--state", "--no-humanize")
+    query = lxc.make_state_query(seen.name, seen.copy)
     stopped = require_output(*query, says=STOPPED, otherwise=f"the container {seen.name} is in use")
     return () if seen.state == INCOMPLETE else (stopped,)
-
-
-def _require_same_disk(seen: ContainerState, volumes: VolumeBackend) -> Precondition:
-    """Require that the disk has not been replaced since the plan was made."""
-    return require_output(
-        *volumes.question(seen.name), says=seen.disk, otherwise="the disk was replaced"
-    )
 
 
 def _check_snapshot(seen: ContainerState, label: str) -> None:

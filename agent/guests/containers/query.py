@@ -6,6 +6,7 @@ import json
 import re
 import secrets
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import assert_never
 
@@ -13,21 +14,32 @@ from pydantic import TypeAdapter, ValidationError
 
 from agent.core import schema_version
 from agent.core.bounded import read_bounded
-from agent.core.errors import ErrorCode
+from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
+from agent.guests.containers.images import RbdVolumes
+from agent.guests.containers.lxc import make_state_query
 from agent.guests.containers.model import (
     CLONE_SNAPSHOT_PREFIX,
     CONFIG_FILE,
     LXC_DIR,
     SYNC_SNAPSHOT_PREFIX,
+    ContainerDisk,
     ContainerError,
     ContainerMetadata,
+    ContainerStorage,
+    ImageStorage,
+    RbdStorage,
     container_dir,
 )
-from agent.guests.containers.plan import INCOMPLETE, METADATA_FILE, ContainerState
+from agent.guests.containers.plan import METADATA_FILE
+from agent.guests.containers.record import RECORD_COMMENT, parse_metadata
+from agent.guests.containers.state import INCOMPLETE, ContainerState, DiskState
 from agent.guests.containers.volumes import VolumeBackend, make_volume_backend
-from agent.node.config import NodeConfig
-from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
+from agent.node.config import ZFS_POOL, NodeConfig
+from agent.node.storage import MOUNTS, Directory, LvmThin, Zfs
+from agent.storages import registry
+from agent.storages.model import Lvm, Rbd, RemoteStorage, ThinPool
+from agent.storages.mounts import is_mounted
 
 SYSFS_NET_DIR = Path("/sys/class/net")
 RESOLV_CONF = Path("/etc/resolv.conf")
@@ -39,32 +51,84 @@ INTERNAL_SNAPSHOTS = (CLONE_SNAPSHOT_PREFIX, SYNC_SNAPSHOT_PREFIX)
 
 
 def list_containers() -> tuple[str, ...]:
-    """Return the names of the containers that Slipway created on this node."""
-    return tuple(sorted(path.parent.name for path in LXC_DIR.glob(f"*/{METADATA_FILE}")))
+    """Return the names of the containers that Slipway created, and that are defined here."""
+    made = {path.parent.name for path in LXC_DIR.glob(f"*/{METADATA_FILE}")}
+    others = (path for path in LXC_DIR.glob(f"*/{CONFIG_FILE}") if path.parent.name not in made)
+    return tuple(sorted({*made, *(path.parent.name for path in others if has_record(path))}))
 
 
-def read_container(name: str) -> ContainerState:
-    """Read a container. Raises ContainerError if it is missing or Slipway did not create it."""
-    folder = container_dir(name)
-    if not (folder / METADATA_FILE).exists():
-        what = "was not created by Slipway" if folder.exists() else "does not exist"
-        raise ContainerError(
-            f"the container {name} {what}",
-            hint="see: slipway container list, lxc-ls --fancy",
-            code=ErrorCode.NOT_FOUND,
-        )
-    record = read_metadata(folder)
-    there = has_disk(name, record.storage)
+def has_record(path: Path) -> bool:
+    """Return whether a configuration file describes the disks of its container."""
+    try:
+        return RECORD_COMMENT.encode() in path.read_bytes()
+    except OSError:
+        return False
+
+
+def read_container(
+    name: str, copy: Path | None = None, record: ContainerMetadata | None = None
+) -> ContainerState:
+    """Read a container. Raises ContainerError if it is missing or Slipway did not create it.
+
+    Args:
+        copy: The file with its configuration, unless that is in its own directory.
+        record: Its metadata, if no file of this node has it.
+    """
+    text = copy.read_text() if copy else read_configuration(name)
+    record = record or find_metadata(name, text)
+    root, *extras = (read_disk(name, disk) for disk in record.disks)
+    is_complete = copy or (container_dir(name) / CONFIG_FILE).exists()
     return ContainerState(
         name=name,
         record=record,
-        configuration=read_configuration(name),
-        state=read_state(name) if (folder / CONFIG_FILE).exists() else INCOMPLETE,
-        snapshots=list_snapshots(name, record.storage),
-        has_disk=there,
-        disk=read_disk_id(name, record.storage) if there else "",
-        aside=has_disk(f"{name}+old", record.storage),
+        configuration=text,
+        state=read_state(name, copy) if is_complete else INCOMPLETE,
+        snapshots=root.snapshots,
+        has_disk=root.exists,
+        disk=root.identity,
+        aside=root.aside,
+        is_open=root.is_open,
+        extras=tuple(extras),
+        copy=copy,
     )
+
+
+def find_metadata(name: str, configuration: str) -> ContainerMetadata:
+    """Return a container's metadata, without querying its storages. Raises SlipwayError."""
+    folder = container_dir(name)
+    try:
+        return parse_metadata(configuration) or read_metadata(folder)
+    except (SlipwayError, OSError):
+        if (folder / METADATA_FILE).exists() or RECORD_COMMENT in configuration:
+            raise
+    what = "was not created by Slipway" if folder.exists() else "does not exist"
+    raise ContainerError(
+        f"the container {name} {what}",
+        hint="see: slipway container list, lxc-ls --fancy",
+        code=ErrorCode.NOT_FOUND,
+    )
+
+
+def read_disk(container: str, disk: ContainerDisk) -> DiskState:
+    """Read the state of a container's disk."""
+    name, storage = disk.name_for(container), disk.storage
+    volumes, exists = make_volume_backend(storage), has_disk(name, storage)
+    is_image = isinstance(storage, ImageStorage | RbdStorage)
+    return DiskState(
+        disk=disk,
+        name=name,
+        volumes=volumes,
+        snapshots=list_snapshots(name, storage),
+        exists=exists,
+        identity=read_disk_id(name, storage) if exists else "",
+        aside=not is_image and has_disk(f"{name}+old", storage),
+        is_open=disk.is_mounted_by_hook and volumes.path(name).is_mount(),
+    )
+
+
+def list_disks(seen: ContainerState) -> tuple[DiskState, ...]:
+    """Return all disks of a container, beginning with the root disk."""
+    return seen.list_disks(read_volume_backend(seen.record.storage))
 
 
 def read_configuration(name: str) -> str:
@@ -73,9 +137,9 @@ def read_configuration(name: str) -> str:
     return path.read_text() if path.exists() else ""
 
 
-def read_state(name: str) -> str:
+def read_state(name: str, copy: Path | None = None) -> str:
     """Return the container's LXC state, such as RUNNING, STOPPED or FROZEN."""
-    return run(["lxc-info", "--name", name, "--state", "--no-humanize"]).stdout.strip()
+    return run(make_state_query(name, copy)).stdout.strip()
 
 
 def list_states_and_addresses() -> dict[str, tuple[str, tuple[str, ...]]]:
@@ -117,20 +181,64 @@ def check_bridge(bridge: str) -> None:
         )
 
 
-def choose_storage(config: NodeConfig, pool: str | None) -> GuestStorage:
-    """Return the named data pool, or else the node's guest storage. Raises ContainerError."""
-    if pool is None:
+def choose_storage(config: NodeConfig, pool: str | None) -> ContainerStorage:
+    """Return a data pool or configured storage, or else the node's own. Raises SlipwayError."""
+    if pool in config.data_pools:
+        return config.data_pools[pool]
+    configured = registry.load() if pool else {}
+    if pool is None or (pool not in configured and pool in ("local", ZFS_POOL)):
         return config.storage
-    if pool not in config.data_pools:
+    if pool not in configured:
         raise ContainerError(
             f"there is no pool {pool}",
-            hint=f"available pools: {', '.join(config.data_pools) or 'none'}",
+            hint=f"available pools: {', '.join((*config.data_pools, *configured)) or 'none'}",
             code=ErrorCode.NOT_FOUND,
         )
-    return config.data_pools[pool]
+    match storage := configured[pool]:
+        case Zfs():
+            return storage
+        case ThinPool():
+            return LvmThin(volume_group=storage.volume_group, thin_pool=storage.thin_pool)
+        case Lvm():
+            return LvmThin(volume_group=storage.volume_group)
+        case Rbd():
+            return RbdStorage(name=pool, pool=storage.pool)
+    if (folder := storage.folder(pool)) is None:
+        raise ContainerError(
+            f"the storage {pool} cannot hold container disks: the node does not mount a storage "
+            f"of the type {storage.kind}, and cannot create block devices on it",
+            hint="Use NFS, SMB, RBD, LVM, ZFS or a directory.",
+        )
+    chosen = ImageStorage(name=pool, path=folder, shared=isinstance(storage, RemoteStorage))
+    check_mounted(chosen)
+    return chosen
 
 
-def read_volume_backend(storage: GuestStorage) -> VolumeBackend:
+def is_configured(config: NodeConfig, storage: ContainerStorage) -> bool:
+    """Return whether this node can put disks on a storage that a backup or a member names."""
+    for pool in (None, *config.data_pools, *registry.load()):
+        with suppress(ContainerError):
+            if choose_storage(config, pool) == storage:
+                return True
+    return False
+
+
+def is_available(storage: ImageStorage) -> bool:
+    """Return whether the storage's files are accessible."""
+    return is_mounted(storage.name) if storage.path.parent == MOUNTS else storage.path.is_dir()
+
+
+def check_mounted(storage: ImageStorage) -> None:
+    """Raise ContainerError if a storage only seems empty, because it is not mounted."""
+    if not is_available(storage):
+        raise ContainerError(
+            f"the storage {storage} is not mounted",
+            hint="See: slipway storage list",
+            code=ErrorCode.UNAVAILABLE,
+        )
+
+
+def read_volume_backend(storage: ContainerStorage) -> VolumeBackend:
     """Return the backend for a storage, after checking whether btrfs quotas are enabled."""
     quota = False
     if isinstance(storage, Directory):
@@ -138,7 +246,7 @@ def read_volume_backend(storage: GuestStorage) -> VolumeBackend:
     return make_volume_backend(storage, quota=quota)
 
 
-def list_snapshots(name: str, storage: GuestStorage) -> tuple[str, ...]:
+def list_snapshots(name: str, storage: ContainerStorage) -> tuple[str, ...]:
     """Return the names of the container's snapshots, oldest first."""
     match storage:
         case LvmThin(volume_group=group):
@@ -150,11 +258,16 @@ def list_snapshots(name: str, storage: GuestStorage) -> tuple[str, ...]:
             return tuple(label for label in labels if not label.startswith(INTERNAL_SNAPSHOTS))
         case Directory(path=path):
             return _strip_prefix(f"container-{name}.", _btrfs_snapshots(path, name))
+        case ImageStorage():
+            return ()
+        case RbdStorage():
+            found = RbdVolumes(storage).find_volume(name).inspect()
+            return found.snapshots if found else ()
         case _:
             assert_never(storage)
 
 
-def group_snapshots_by_container(storage: GuestStorage) -> dict[str, list[str]]:
+def group_snapshots_by_container(storage: ContainerStorage) -> dict[str, list[str]]:
     """Return the snapshots of all containers on a storage, oldest first, with a single query."""
     match storage:
         case LvmThin(volume_group=group):
@@ -165,6 +278,9 @@ def group_snapshots_by_container(storage: GuestStorage) -> dict[str, list[str]]:
         case Directory(path=path):
             names = _strip_prefix("container-", _btrfs_snapshots(path, "*"))
             found = [x.partition(".") for x in names]
+        case ImageStorage() | RbdStorage():
+            # A list must not wait for a server, which may be down.
+            return {}
         case _:
             assert_never(storage)
     snapshots: dict[str, list[str]] = {}
@@ -174,7 +290,7 @@ def group_snapshots_by_container(storage: GuestStorage) -> dict[str, list[str]]:
     return snapshots
 
 
-def has_disk(name: str, storage: GuestStorage) -> bool:
+def has_disk(name: str, storage: ContainerStorage) -> bool:
     """Return whether the container's disk exists."""
     match storage:
         case LvmThin(volume_group=group):
@@ -184,11 +300,16 @@ def has_disk(name: str, storage: GuestStorage) -> bool:
             return found.status == 0
         case Directory(path=path):
             return (path / f"container-{name}").exists()
+        case ImageStorage():
+            check_mounted(storage)
+            return Path(make_volume_backend(storage).disk(name)).exists()
+        case RbdStorage():
+            return RbdVolumes(storage).find_volume(name).inspect() is not None
         case _:
             assert_never(storage)
 
 
-def list_nested_subvolumes(name: str, storage: GuestStorage) -> tuple[str, ...]:
+def list_nested_subvolumes(name: str, storage: ContainerStorage) -> tuple[str, ...]:
     """Return the btrfs subvolumes inside a container's disk. A snapshot has them only as empty
     directories, so backups and clones lack their files.
     """
@@ -199,8 +320,11 @@ def list_nested_subvolumes(name: str, storage: GuestStorage) -> tuple[str, ...]:
     return tuple(f"/{path}" for line in lines if (path := line.partition(f"{root.name}/")[2]))
 
 
-def read_disk_id(name: str, storage: GuestStorage) -> str:
+def read_disk_id(name: str, storage: ContainerStorage) -> str:
     """Return the unique id of the container's disk."""
+    if isinstance(storage, RbdStorage):
+        # Without Ceph's programs, no id can be read.
+        return f"container-{name}"
     output = " ".join(run(make_volume_backend(storage).question(name)).stdout.split())
     # Most of the output of btrfs changes with each write. Only the name and UUID are stable.
     own = re.search(r"Name: \S+ UUID: \S+", output)

@@ -7,15 +7,16 @@ written by a user of the container's id range, who cannot change the node's file
 from __future__ import annotations
 
 import io
+import json
 import tarfile
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
 from agent.core.command_plan import EVERY_LINE, Command, command
 from agent.core.template import render
 from agent.guests.containers.meters import make_archive_meter
-from agent.guests.containers.model import ContainerSpec
+from agent.guests.containers.model import ContainerNetwork, ContainerSpec
 
 # The id range of all containers, starting with their root. It is above the node's accounts, and
 # /etc/subuid lists it.
@@ -76,6 +77,48 @@ try:
             file.write(content)
 except OSError as error:
     sys.exit(f"cannot write the host name and network settings into the container: {error}")"""
+# Sets root's password hash and adds SSH keys, which are JSON on standard input. See above.
+SET_LOGIN_SCRIPT = """import json, os, sys
+password, keys = json.load(sys.stdin)
+os.umask(0o077)
+try:
+    os.chroot(sys.argv[1])
+    os.chdir("/")
+    if password:
+        with open("/etc/shadow", "r+b") as file:
+            rows = [line.split(b":") for line in file.read(1 << 24).splitlines()]
+            next(row for row in rows if row[0] == b"root")[1:2] = [password.encode()]
+            file.seek(0)
+            file.write(b"".join(b":".join(row) + b"\\n" for row in rows))
+            file.truncate()
+    if keys:
+        os.makedirs("/root/.ssh", exist_ok=True)
+        with open("/root/.ssh/authorized_keys", "ab") as file:
+            file.write(("\\n" * bool(file.tell()) + "\\n".join(keys) + "\\n").encode())
+except (OSError, StopIteration) as error:
+    sys.exit(f"cannot set root's login in the container: {str(error) or 'it has no root'}")"""
+NETWORK_FILE = "etc/systemd/network/05-slipway.network"
+
+
+def plan_bind(volume: Path, root: Path, place: Path) -> tuple[Command, ...]:
+    """Plan to mount a new volume in a root file system that is still empty."""
+    return (
+        command("mkdir", "--parents", place),
+        command("mount", "--bind", volume, place, undo=("umount", place)),
+        plan_give_to_container(root),
+    )
+
+
+def plan_give_to_container(new: Path) -> Command:
+    """Plan to make the container's root the owner of a new disk's directories."""
+    return command("chown", "--recursive", "--no-dereference", f"{FIRST_ID}:{FIRST_ID}", new)
+
+
+def plan_set_login(root: Path, password_hash: str, keys: Sequence[str]) -> Command:
+    """Plan to set root's password, unless the hash is empty, and to add SSH keys for root."""
+    inside = ("python3", "-I", "-S", "-c", SET_LOGIN_SCRIPT, str(root))
+    values = json.dumps([password_hash, keys]).encode()
+    return Command((*AS_CONTAINER_ROOT, *inside), input=values, about_input="root's login")
 
 
 def plan_extract_template(template: Path, root: Path) -> tuple[Command, ...]:
@@ -110,7 +153,11 @@ def plan_extract_backup(archive: Path, root: Path) -> tuple[Command, ...]:
 
 def plan_write_host_settings(container: ContainerSpec, root: Path) -> Command:
     """Plan to write the container's host name, machine id and network settings."""
-    files = render_identity_files(container)
+    return plan_write_files(render_identity_files(container), root)
+
+
+def plan_write_files(files: Mapping[str, str], root: Path) -> Command:
+    """Plan to replace files in a root file system. `files` has their contents by relative path."""
     about = "\n".join(line for name in files for line in (f"{name}:", *files[name].splitlines()))
     inside = ("python3", "-I", "-S", "-c", WRITE_FILES_SCRIPT, str(root))
     return Command((*AS_CONTAINER_ROOT, *inside), input=_archive(files), about_input=about)
@@ -118,11 +165,21 @@ def plan_write_host_settings(container: ContainerSpec, root: Path) -> Command:
 
 def render_identity_files(container: ContainerSpec) -> Mapping[str, str]:
     """Return file contents by path, for systemd-networkd and for Debian's and Alpine's ifupdown."""
-    names = ["etc/hostname", "etc/hosts", "etc/machine-id"]
-    names += ["etc/network/interfaces", "etc/systemd/network/05-slipway.network"]
-    if container.network.name_servers:
-        names.append("etc/resolv.conf")
-    return {name: render(f"agent/container/{name}", container=container) for name in names}
+    paths = ("etc/hostname", "etc/hosts", "etc/machine-id")
+    files = {path: render(f"agent/container/{path}", name=container.name) for path in paths}
+    return files | render_network_files(container.networks)
+
+
+def render_network_files(networks: Sequence[ContainerNetwork]) -> dict[str, str]:
+    """Return the contents of the files that configure these NICs, by path."""
+    path = "etc/network/interfaces"
+    files = {path: render(f"agent/container/{path}", networks=networks)}
+    for nic in networks:
+        own = NETWORK_FILE.replace(".", f"-net{nic.index}.") if nic.index else NETWORK_FILE
+        files[own] = render(f"agent/container/{NETWORK_FILE}", network=nic)
+        if nic.name_servers:
+            files["etc/resolv.conf"] = render("agent/container/etc/resolv.conf", network=nic)
+    return files
 
 
 def _archive(files: Mapping[str, str]) -> bytes:

@@ -9,13 +9,15 @@ from typing import Protocol, assert_never
 from agent.core.command_plan import Command
 from agent.core.preconditions import Precondition
 from agent.guests.containers.btrfs import BtrfsVolumes
+from agent.guests.containers.images import FileVolumes, RbdVolumes
 from agent.guests.containers.lvm import LvmVolumes
+from agent.guests.containers.model import ContainerStorage, ImageStorage, RbdStorage
 from agent.guests.containers.zfs import ZfsVolumes
-from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
+from agent.node.storage import Directory, LvmThin, Zfs
 
 
 class VolumeBackend(Protocol):
-    """Plans commands for a container's disk, given the container's name. Sizes are in bytes."""
+    """Plans commands for a container's disk, given the disk's name. Sizes are in bytes."""
 
     @property
     def copies_live(self) -> bool:
@@ -35,6 +37,15 @@ class VolumeBackend(Protocol):
 
     def limit(self, name: str, size: int) -> tuple[Command, ...]:
         """Limit a new disk to its size, after it was filled."""
+
+    def grow(self, name: str, size: int) -> tuple[Command, ...]:
+        """Enlarge a disk, which may be in use."""
+
+    def grow_filesystem(self, name: str) -> tuple[Command, ...]:
+        """Make the file system of an open disk use all of it."""
+
+    def rename(self, name: str, new: str, snapshots: Sequence[str]) -> tuple[Command, ...]:
+        """Rename these snapshots, and then the disk, which is not in use."""
 
     def open(self, name: str) -> tuple[Command, ...]:
         """Make the disk's files accessible at `path`."""
@@ -74,7 +85,7 @@ class VolumeBackend(Protocol):
         """Delete the disk and its snapshots. `proofs` verify that it is the right disk."""
 
 
-def make_volume_backend(storage: GuestStorage, *, quota: bool = False) -> VolumeBackend:
+def make_volume_backend(storage: ContainerStorage, *, quota: bool = False) -> VolumeBackend:
     """Return the backend for a storage. For `quota`, see `BtrfsVolumes`."""
     match storage:
         case LvmThin():
@@ -83,5 +94,9 @@ def make_volume_backend(storage: GuestStorage, *, quota: bool = False) -> Volume
             return ZfsVolumes(storage)
         case Directory():
             return BtrfsVolumes(storage, quota)
+        case ImageStorage():
+            return FileVolumes(storage)
+        case RbdStorage():
+            return RbdVolumes(storage)
         case _:
             assert_never(storage)

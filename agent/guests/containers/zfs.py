@@ -7,20 +7,19 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from agent.core.command_plan import (
-    THIS_RUN,
     Command,
     command,
     destructive_command,
     plan_create_with_undo,
 )
-from agent.core.preconditions import Precondition, require_output
+from agent.core.preconditions import Precondition
 from agent.guests.containers.meters import plan_metered_copy
 from agent.guests.containers.model import CLONE_SNAPSHOT_PREFIX, ContainerError, rootfs_dir
 from agent.node.storage import Zfs
+from agent.storages.volumes.zfs import created_this_run, plan_create_dataset
 
 # systemd's journal and file capabilities need these.
 DATASET_PROPERTIES = ("-o", "acltype=posixacl", "-o", "xattr=sa")
-RUN_ID_PROPERTY = "slipway:run"
 
 
 @dataclass(frozen=True)
@@ -44,7 +43,11 @@ class ZfsVolumes:
 
     def create(self, name: str, _size: int) -> tuple[Command, ...]:
         """Create a dataset without a quota; `limit` sets it later."""
-        return (_make("create", self._dataset(name), *DATASET_PROPERTIES, *_mountpoint(name)),)
+        return (
+            plan_create_dataset(
+                "create", self._dataset(name), *DATASET_PROPERTIES, *_mountpoint(name)
+            ),
+        )
 
     def limit(self, name: str, size: int) -> tuple[Command, ...]:
         """Set the quota after the dataset was filled.
@@ -53,6 +56,25 @@ class ZfsVolumes:
         that is too small would take hours to fail.
         """
         return (command("zfs", "set", f"refquota={size}", self._dataset(name)),)
+
+    def grow(self, name: str, size: int) -> tuple[Command, ...]:
+        """Raise the quota."""
+        return self.limit(name, size)
+
+    def grow_filesystem(self, _name: str) -> tuple[Command, ...]:
+        """Do nothing: only the quota limits a dataset."""
+        return ()
+
+    def rename(self, name: str, new: str, _snapshots: Sequence[str]) -> tuple[Command, ...]:
+        """Rename the dataset with its snapshots, and mount it for its new container."""
+        old, renamed = self._dataset(name), self._dataset(new)
+        here, there = (("zfs", "set", f"mountpoint={rootfs_dir(x)}", old) for x in (name, new))
+        return (
+            command(*there, undo=here),
+            plan_create_with_undo(
+                "zfs", "rename", old, renamed, undo=("zfs", "rename", renamed, old)
+            ),
+        )
 
     def open(self, _name: str) -> tuple[Command, ...]:
         """Do nothing: the dataset is already mounted."""
@@ -87,7 +109,7 @@ class ZfsVolumes:
         snapshot, taken = self._own_snapshot(source, name)
         return (
             *taken,
-            _make(
+            plan_create_dataset(
                 "clone",
                 self._dataset(name),
                 *DATASET_PROPERTIES,
@@ -96,7 +118,7 @@ class ZfsVolumes:
             ),
             *self.limit(name, size),
             destructive_command(
-                "zfs", "destroy", "-d", snapshot, proofs=[_created_this_run(snapshot)]
+                "zfs", "destroy", "-d", snapshot, proofs=[created_this_run(snapshot)]
             ),
         )
 
@@ -109,7 +131,7 @@ class ZfsVolumes:
             *self.create(name, size),
             plan_metered_copy("cp", "--archive", f"{files}/.", rootfs_dir(name)),
             *self.limit(name, size),
-            destructive_command("zfs", "destroy", snapshot, proofs=[_created_this_run(snapshot)]),
+            destructive_command("zfs", "destroy", snapshot, proofs=[created_this_run(snapshot)]),
         )
 
     def bring_back(self, _name: str) -> tuple[Command, ...]:
@@ -134,29 +156,10 @@ class ZfsVolumes:
         snapshot = f"{self._dataset(source)}@{CLONE_SNAPSHOT_PREFIX}{name}"
         # Only Slipway uses this name. A power cut may have left such a snapshot behind.
         left = replace(destructive_command("zfs", "destroy", snapshot, proofs=()), may_fail=True)
-        return snapshot, (left, _make("snapshot", snapshot))
+        return snapshot, (left, plan_create_dataset("snapshot", snapshot))
 
     def _dataset(self, name: str) -> str:
         return f"{self.storage.dataset}/container-{name}"
-
-
-def _make(verb: str, made: str, *options: str, origin: str = "") -> Command:
-    words = (
-        "zfs",
-        verb,
-        "-o",
-        f"{RUN_ID_PROPERTY}={THIS_RUN}",
-        *options,
-        *([origin] if origin else []),
-        made,
-    )
-    return plan_create_with_undo(
-        *words, undo=("zfs", "destroy", "-r", made), mine=_created_this_run(made)
-    )
-
-
-def _created_this_run(made: str) -> Precondition:
-    return require_output("zfs", "get", "-H", "-o", "value", RUN_ID_PROPERTY, made, says=THIS_RUN)
 
 
 def _mountpoint(name: str) -> tuple[str, ...]:

@@ -18,7 +18,7 @@ from agent.guest_model.parts import DeviceSource
 from agent.guest_model.vm import DRIVES, Vm
 from agent.guest_model.volume_record import list_recorded_sources, read_volume_record
 from agent.guests.containers import query as containers_query
-from agent.guests.containers.model import container_dir
+from agent.guests.containers.record import parse_metadata
 from agent.guests.containers.volumes import make_volume_backend
 from agent.guests.definitions import query as definitions
 from agent.guests.definitions.model import definition_copy_path, format_guest_key, parse_guest_key
@@ -103,9 +103,18 @@ def _disks() -> Iterator[tuple[str, str]]:
     for key, place in places:
         if path := resolve_disk_path(place):
             yield key, path
+    records = {
+        parse_guest_key(key)[1]: parse_metadata(definition_copy_path(key).read_text())
+        for key in definitions.list_ha_markers()
+        if parse_guest_key(key)[0] == "container" and definition_copy_path(key).exists()
+    }
     for name in containers_query.list_containers():
-        record = containers_query.read_metadata(container_dir(name))
-        yield f"container-{name}", make_volume_backend(record.storage).disk(name)
+        records[name] = containers_query.find_metadata(
+            name, containers_query.read_configuration(name)
+        )
+    for name, record in records.items():
+        for each in record.disks if record else ():
+            yield f"container-{name}", make_volume_backend(each.storage).disk(each.name_for(name))
 
 
 def resolve_disk_path(place: str) -> str:

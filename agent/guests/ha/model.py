@@ -24,6 +24,8 @@ AGENTS = ("VirtualDomain", "lxc")
 DEFAULT_STICKINESS, FAILBACK_STICKINESS = 1000, 0
 # The option of `virsh migrate` that copies the disks.
 COPY_STORAGE = "--copy-storage-all"
+# The meta attribute of a container whose disks are all on shared storage.
+SHARED_DISKS_META = "slipway-shared-disks"
 
 
 class HaGroup(Model):
@@ -124,7 +126,8 @@ def _resource(cib: Element, element: Element, options: Mapping[str, str]) -> HaR
         group=_group_of(cib, name),
         wanted="stopped" if stopped else "started",
         failback=meta.get("resource-stickiness") == str(FAILBACK_STICKINESS),
-        local=element.get("type") == "lxc" or COPY_STORAGE in options.get("migrate_options", ""),
+        local=(element.get("type") == "lxc" and meta.get(SHARED_DISKS_META) != "true")
+        or COPY_STORAGE in options.get("migrate_options", ""),
     )
 
 

@@ -13,6 +13,8 @@ from agent.cluster.pacemaker.guard import plan_pcs_cib_write
 from agent.core.command_plan import Command, command
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.preconditions import require_absent
+from agent.guests.containers.model import CONFIG_FILE, container_dir
+from agent.guests.containers.plan import METADATA_FILE
 from agent.guests.definitions.model import (
     OwnershipClaim,
     definition_copy_path,
@@ -24,6 +26,7 @@ from agent.guests.ha.model import (
     COPY_STORAGE,
     DEFAULT_STICKINESS,
     FAILBACK_STICKINESS,
+    SHARED_DISKS_META,
     HaGroup,
     HaResource,
 )
@@ -95,6 +98,7 @@ class HaCandidate:
         ties: What exists only on this node and cannot be copied, such as snapshots.
         defined: Whether libvirt has a persistent definition, which is then removed.
         datasets: The ZFS dataset of each local disk of a VM; empty if the disk has none.
+        shared: Whether it is a container whose disks are all on shared storage.
     """
 
     key: str
@@ -104,6 +108,7 @@ class HaCandidate:
     ties: tuple[str, ...] = ()
     defined: bool = True
     datasets: Mapping[str, str] = field(default_factory=dict)
+    shared: bool = False
 
 
 def plan_ha_add(
@@ -150,7 +155,15 @@ def plan_ha_add(
     return (
         *plan_cib_transaction(changes),
         *((undefine,) if kind == "vm" and candidate.defined else ()),
+        *((_plan_undefine_container(candidate.key),) if candidate.shared else ()),
     )
+
+
+def _plan_undefine_container(key: str) -> Command:
+    """These files would stay behind when the container moves, and outlive its deletion."""
+    folder = container_dir(parse_guest_key(key)[1])
+    forget = command("rm", "--force", folder / CONFIG_FILE, folder / METADATA_FILE)
+    return replace(forget, proofs=(make_resource_exists_check(key),))
 
 
 def build_migrate_options(copied: Sequence[str]) -> tuple[str, ...]:
@@ -267,7 +280,8 @@ def _create(candidate: HaCandidate, stickiness: int) -> tuple[str, ...]:
     meta = ("meta", f"resource-stickiness={stickiness}", FAILURE_TIMEOUT)
     if kind == "container":
         agent = ("ocf:slipway:lxc", config, f"container={name}")
-        return (*create, *agent, *_operations(CONTAINER_OPERATIONS), *meta)
+        shared = (f"{SHARED_DISKS_META}=true",) if candidate.shared else ()
+        return (*create, *agent, *_operations(CONTAINER_OPERATIONS), *meta, *shared)
     options = (
         "hypervisor=qemu:///system",
         "migration_transport=tls",

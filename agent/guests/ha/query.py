@@ -14,9 +14,11 @@ from agent.cluster.pacemaker.crm_mon import PacemakerView
 from agent.cluster.status import ClusterState
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guest_model.container import ContainerConfig
+from agent.guest_model.metadata import read_metadata
 from agent.guest_model.policy import GuestOperation
-from agent.guests.containers import query as containers
+from agent.guests.containers.volumes import make_volume_backend
 from agent.guests.definitions import query as definitions
+from agent.guests.definitions.ha_containers import read_owned_container
 from agent.guests.definitions.model import (
     OwnershipClaim,
     make_guest_key,
@@ -155,10 +157,7 @@ def read_ha_candidate(name: str) -> HaCandidate:
     kind, plain = parse_guest_key(found)
     texts = definitions.read_local_definitions()
     if kind == "container":
-        local = (f"the container's files ({containers.read_container(plain).record.storage.kind})",)
-        parts = ContainerConfig(texts.get(found, "")).parts
-        ties = describe_node_dependencies(parts, GuestOperation.FAILOVER, read_storage_kinds())
-        return HaCandidate(found, claim, local if found in texts else (), ties=ties)
+        return _read_container_candidate(found, claim, texts.get(found))
     if found not in texts:
         return HaCandidate(found, claim, defined=False)
     # Parts that were plugged into the running VM count as well.
@@ -178,6 +177,29 @@ def read_ha_candidate(name: str) -> HaCandidate:
         copied=tuple(dict.fromkeys(disk.target for disk in disks)),
         ties=(*ties, *hypervisor.list_vm_snapshots_and_saved_state(plain)),
         datasets={str(disk): disk.dataset for disk in disks},
+    )
+
+
+def _read_container_candidate(key: str, claim: OwnershipClaim, text: str | None) -> HaCandidate:
+    if text is None:
+        return HaCandidate(key, claim)
+    name, definition = parse_guest_key(key)[1], ContainerConfig(text)
+    record = read_owned_container(name, managed=False).record
+    ties = describe_node_dependencies(
+        definition.parts, GuestOperation.FAILOVER, read_storage_kinds()
+    )
+    if read_metadata(definition).template:
+        ties += ("it is a template",)
+    local = {
+        (f"its disk {x}" if record.volumes else "the container's files") + f" ({x.storage.kind})": x
+        for x in record.disks
+        if not x.is_shared
+    }
+    datasets = {
+        place: make_volume_backend(x.storage).disk(x.name_for(name)) for place, x in local.items()
+    }
+    return HaCandidate(
+        key, claim, tuple(local), ties=ties, datasets=datasets, shared=record.is_shared
     )
 
 

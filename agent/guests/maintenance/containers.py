@@ -1,4 +1,4 @@
-"""Moves a container to a member with its replica: stops it, replicates it and starts it there.
+"""Exchanges replicated containers with members that run 0.2.0, which lack `container migrate`.
 
 During the move the CIB has the record `arriving-KEY`: `NODE:start|off:RECORD`. RECORD is the
 metadata that Slipway stores beside LXC's configuration. Every member already has a copy of the
@@ -7,10 +7,8 @@ definition. The target completes the move by claiming the container, so it never
 
 from __future__ import annotations
 
-import logging
 import re
-import time
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -32,12 +30,10 @@ from agent.guests.definitions.model import (
     parse_claims,
     parse_guest_key,
 )
-from agent.guests.definitions.replication_outcomes import read_latest_outcome
-from agent.guests.replication.jobs import replicate_guest, run_final_replication
+from agent.guests.replication.jobs import has_replicated, replicate_guest, run_final_replication
 
 HANDOVER_TIMEOUT_SECONDS = 300.0
 _TEXT = re.compile(rf"({NODE_NAME}):(start|off):(.*)", re.DOTALL)
-log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
@@ -77,7 +73,7 @@ def replicate_before_move(key: str, node: str, shared: RecordStore) -> None:
     This verifies that replication works before the container is stopped, and keeps the downtime
     short if the member's replica is old.
     """
-    if not _reaches(key, node, shared, lambda: replicate_guest(parse_guest_key(key)[1])):
+    if not has_replicated(key, node, shared, lambda: replicate_guest(parse_guest_key(key)[1])):
         raise TransientError(f"{format_guest_key(key)} was not moved: replication to {node} failed")
 
 
@@ -95,7 +91,7 @@ def send_container(key: str, node: str, shared: RecordStore, stopped: Path) -> N
     record = (folder / METADATA_FILE).read_text() if (folder / METADATA_FILE).exists() else ""
     starts = key in shutdown.list_running_guests()
     shutdown.shut_down_local_guests(shutdown.read_shutdown_timeout(), stopped, only={key})
-    if not _reaches(key, node, shared, lambda: run_final_replication(key, shared)):
+    if not has_replicated(key, node, shared, lambda: run_final_replication(key, shared)):
         raise SlipwayError(
             f"{format_guest_key(key)} was not moved: the final replication to {node} failed"
         )
@@ -114,17 +110,6 @@ def send_container(key: str, node: str, shared: RecordStore, stopped: Path) -> N
     for name in (CONFIG_FILE, METADATA_FILE):
         (folder / name).unlink(missing_ok=True)
     (stopped / key).unlink(missing_ok=True)
-
-
-def _reaches(key: str, node: str, shared: RecordStore, replicate: Callable[[], object]) -> bool:
-    """Replicate, and return whether `node` is now up to date. Other targets may fail."""
-    begin = int(time.time())
-    try:
-        replicate()
-    except SlipwayError as error:
-        log.warning("%s", error)
-    last = read_latest_outcome(shared.texts(), key, node)
-    return last is not None and not last.error and last.time >= begin
 
 
 def accept_containers(own: str, shared: RecordStore, stopped: Path) -> None:

@@ -22,6 +22,7 @@ from agent.core.obstacle import describe_error_with_remedy
 from agent.core.process import run
 from agent.core.wait import Backoff, retry_with_backoff, wait_until
 from agent.guests import shutdown
+from agent.guests.container_lifecycle.migration.departure import MigrateRequest, migrate_container
 from agent.guests.definitions.model import (
     JSON_GUEST_KINDS,
     format_guest_key,
@@ -29,6 +30,7 @@ from agent.guests.definitions.model import (
     parse_claims,
     parse_guest_key,
 )
+from agent.guests.definitions.owner import is_member_responding
 from agent.guests.definitions.unavailable_nodes import parse_unavailable_nodes
 from agent.guests.maintenance import containers, query
 from agent.guests.maintenance.model import (
@@ -190,6 +192,9 @@ def _move(one: str, node: str, own: str, shared: RecordStore, stopped: Path) -> 
             own, members.nodes, parse_unavailable_nodes(shared.texts())
         ):
             raise TransientError(f"{node} cannot accept guests now")
+        if is_member_responding(node):
+            migrate_container(MigrateRequest(name=parse_guest_key(one)[1], node=node), stopped)
+            return
         containers.replicate_before_move(one, node, shared)
         what = read_migrating_guest(parse_guest_key(one)[1])
         if what.resource is None:

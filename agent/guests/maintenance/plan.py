@@ -20,7 +20,7 @@ class GuestToDrain:
         managed: Whether it is HA-managed.
         stops: Whether a maintenance rule says to shut it down.
         barred: The members that it cannot move to, each with the reason.
-        copied: The members that have its replica.
+        copied: The members that have its replica, or for a container its shared disks.
     """
 
     key: str

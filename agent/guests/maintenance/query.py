@@ -10,6 +10,7 @@ from agent.core.errors import SlipwayError
 from agent.core.obstacle import ProblemWithRemedy, describe_error_with_remedy
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.policy import GuestOperation
+from agent.guests.containers.record import parse_metadata
 from agent.guests.definitions import query as definitions
 from agent.guests.definitions.model import parse_claims, parse_guest_key
 from agent.guests.definitions.replication_records import parse_replica_nodes
@@ -76,7 +77,7 @@ def read_drain_plan(own: str) -> DrainPlan:
     for key in others:
         moves = parse_guest_key(key)[0] == "vm" and key not in stops
         barred = _barred(key, members, targets) if moves else {}
-        copied = replicated.get(key, frozenset())
+        copied = frozenset(free) if _is_shared(key) else replicated.get(key, frozenset())
         if copied and parse_guest_key(key)[0] == "container" and _has_local_mounts(key):
             copied = frozenset()
         residents.append(GuestToDrain(key, stops=key in stops, barred=barred, copied=copied))
@@ -90,6 +91,13 @@ def _tied(key: str, nodes: Collection[str]) -> dict[str, ProblemWithRemedy]:
     except SlipwayError as error:
         return dict.fromkeys(nodes, describe_error_with_remedy(error))
     return {}
+
+
+def _is_shared(key: str) -> bool:
+    """Return whether a guest is a container whose disks are all on shared storage."""
+    is_container = parse_guest_key(key)[0] == "container"
+    record = parse_metadata(definitions.read_local_definition(key) or "") if is_container else None
+    return record is not None and record.is_shared
 
 
 def _has_local_mounts(key: str) -> bool:

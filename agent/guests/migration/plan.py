@@ -99,13 +99,12 @@ class MigrationPlan:
 def check_migration(moving: MigratingGuest, node: str, cluster: MigrationMembers) -> None:
     """Raise SlipwayError if the guest cannot migrate to `node`, without querying that node."""
     kind, name = parse_guest_key(moving.key)
-    _check_node(node, cluster)
+    check_target_node(node, cluster)
     if kind == "container":
         raise SlipwayError(
             f"{format_guest_key(moving.key)} cannot be migrated while it runs: "
             "LXC has no live migration",
-            hint="use slipway backup run on its node and slipway backup restore on the other, "
-            "with shared storage; or use HA with replicas for failover",
+            hint=f"To restart it on {node}, run: slipway container migrate {name} {node}",
             code=ErrorCode.INVALID,
         )
     if moving.resource is not None:
@@ -148,7 +147,8 @@ def compute_migration_timeout(moving: MigratingGuest) -> int:
     return MIGRATION_TIMEOUT_SECONDS + copied // SLOWEST_BYTES_PER_SECOND
 
 
-def _check_node(node: str, cluster: MigrationMembers) -> None:
+def check_target_node(node: str, cluster: MigrationMembers) -> None:
+    """Raise SlipwayError unless the node is a member that accepts guests."""
     if node not in cluster.members:
         raise SlipwayError(
             f"{node} is not a member of the cluster",
@@ -251,7 +251,7 @@ def plan_ha_move(
 
     A container is restarted by the move.
     """
-    _check_node(node, cluster)
+    check_target_node(node, cluster)
     _check_ha(moving, resource, node, cluster)
     return command(
         "pcs", "resource", "move", resource.id, node, f"--wait={MIGRATION_TIMEOUT_SECONDS}"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import nullcontext
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -26,6 +26,7 @@ from agent.guest_model.vm import Vm
 from agent.guests.containers import query as containers
 from agent.guests.containers.model import container_dir
 from agent.guests.containers.plan import METADATA_FILE
+from agent.guests.containers.record import parse_metadata
 from agent.guests.definitions import query as definitions
 from agent.guests.definitions.model import (
     OwnershipClaim,
@@ -149,12 +150,20 @@ def read_guest_disks(name: str) -> GuestDisks:
         definition_copy_path(key).read_text() if definition_copy_path(key).exists() else ""
     )
     return plan.add_unreplicated_devices(
-        _container_disks(key, claim), ContainerConfig(text).parts, storages
+        _container_disks(key, claim, text), ContainerConfig(text).parts, storages
     )
 
 
-def _container_disks(key: str, claim: OwnershipClaim) -> GuestDisks:
+def _container_disks(key: str, claim: OwnershipClaim, text: str) -> GuestDisks:
     plain = parse_guest_key(key)[1]
+    if record := parse_metadata(text):
+        datasets, others = [], []
+        for disk in record.disks:
+            if isinstance(disk.storage, Zfs):
+                datasets.append(f"{disk.storage.dataset}/container-{disk.name_for(plain)}")
+            elif not disk.is_shared:
+                others.append(f"{disk} ({disk.storage.kind})")
+        return GuestDisks(key, claim, tuple(datasets), others=tuple(others))
     # An HA-managed container's metadata stays on its first node. Elsewhere its disk is the replica.
     made_here = (container_dir(plain) / METADATA_FILE).exists()
     if not made_here and (replica := parse_replicated_disks(Cib().texts(), key)):
@@ -299,6 +308,19 @@ def run_final_replication(key: str, shared: RecordStore = Cib()) -> None:
         )
     if failed:
         raise SlipwayError("\n".join(failed))
+
+
+def has_replicated(
+    key: str, node: str, shared: RecordStore, replicate: Callable[[], object]
+) -> bool:
+    """Replicate, and return whether `node` is now up to date. Other targets may fail."""
+    begin = int(time.time())
+    try:
+        replicate()
+    except SlipwayError as error:
+        log.warning("%s", error)
+    last = read_latest_outcome(shared.texts(), key, node)
+    return last is not None and not last.error and last.time >= begin
 
 
 def _mark_unfinished(key: str, own: str, shared: RecordStore) -> None:

@@ -16,6 +16,7 @@ from agent.guests.containers import query
 from agent.node import config, hypervisor
 from agent.node.storage import Directory
 from tests.accidents.chance import SEED, seconds
+from tests.accidents.container_disks import ContainerDisks
 from tests.accidents.containers import Containers
 from tests.accidents.disks import Disks, mirror
 from tests.accidents.machines import Machines
@@ -56,6 +57,12 @@ def test_nothing_is_lost(node, tmp_path):
         hypervisor.register_pool("local", Directory(path=DISKS))
         node.parts += [Containers(node, Directory(path=DISKS)), Machines(node, tmp_path, DISKS)]
         print(node.work(SECONDS))
+
+
+def test_no_disk_of_a_container_is_lost(node, tmp_path):
+    print(f"SLIPWAY_RANDOM_SEED={SEED}")
+    node.parts = [ContainerDisks(node, Directory(path=DISKS), tmp_path)]
+    print(node.work(SECONDS / 2))
 
 
 def taken(containers, monkeypatch):

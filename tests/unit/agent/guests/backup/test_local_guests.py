@@ -15,6 +15,7 @@ from agent.core import schema_version
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.guests.backup import executor, local_guests
+from agent.guests.definitions import ha_containers
 from agent.guests.definitions.model import definition_copy_path
 from agent.node import config, hypervisor
 from agent.node.hypervisor import DomainDefinition
@@ -57,13 +58,13 @@ def test_a_container_that_has_failed_over_and_is_off() -> None:
     DATASET.mkdir(parents=True)
     run(["zfs", "set", "refquota=1073741824", "tank/container-mail"])
     assert local_guests.list_owned_guests() == {"mail": "container"}
-    seen = local_guests.read_owned_container("mail")
+    seen = ha_containers.read_owned_container("mail")
     assert (seen.configuration, seen.record.disk_bytes) == (copy.read_text(), 1 << 30)
 
 
 def test_a_container_that_is_not_here_is_said_to_be_none() -> None:
     with pytest.raises(SlipwayError, match="container mail does not exist"):
-        local_guests.read_owned_container("mail")
+        ha_containers.read_owned_container("mail")
 
 
 def test_names_of_other_members_guests_are_taken(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from agent.guests.backup import plan
+from agent.guests.backup import containers, plan
 from agent.guests.backup.model import Backup
 from agent.guests.containers.model import ContainerMetadata
 from agent.guests.containers.plan import ContainerState
@@ -21,7 +21,9 @@ RECORD = ContainerMetadata(storage=STORAGE, disk_bytes=1 << 30, template="debian
 
 def test_a_container_is_archived_from_a_snapshot() -> None:
     seen = ContainerState("mail", RECORD, "", "RUNNING")
-    commands = plan.plan_container_backup(Path("/b"), seen, make_volume_backend(STORAGE), TIME)
+    commands = containers.plan_container_backup(
+        Path("/b"), seen, make_volume_backend(STORAGE), TIME
+    )
     programs = [each.argv[0] for each in commands]
     at = programs.index("tar")
     assert (
@@ -38,7 +40,9 @@ def test_zfs_takes_the_name_of_the_copy() -> None:
     seen = ContainerState(
         "mail", ContainerMetadata(storage=storage, disk_bytes=1, template="debian"), "", "RUNNING"
     )
-    commands = plan.plan_container_backup(Path("/b"), seen, make_volume_backend(storage), TIME)
+    commands = containers.plan_container_backup(
+        Path("/b"), seen, make_volume_backend(storage), TIME
+    )
     clone = next(each.argv[-1] for each in commands if each.argv[:2] == ("zfs", "clone"))
     assert re.fullmatch(r"[A-Za-z0-9_.:/-]+", clone)
 
@@ -46,7 +50,7 @@ def test_zfs_takes_the_name_of_the_copy() -> None:
 def test_the_copy_of_an_interrupted_backup_goes_first() -> None:
     seen = ContainerState("mail", RECORD, "", "RUNNING")
     volumes = make_volume_backend(STORAGE)
-    commands = plan.plan_container_backup(Path("/b"), seen, volumes, TIME, leftover=True)
+    commands = containers.plan_container_backup(Path("/b"), seen, volumes, TIME, leftover=True)
     programs = [each.argv[0] for each in commands]
     at = programs.index("lvremove")
     assert at < programs.index("lvcreate")
@@ -110,5 +114,5 @@ def test_a_container_gets_the_configuration_that_it_is_given_or_that_of_its_back
 ) -> None:
     (tmp_path / "config").write_text("lxc.start.order = 77\n")
     asked = (Backup("container", "web", TIME, tmp_path), RECORD, make_volume_backend(STORAGE))
-    assert plan.plan_container_restore(*asked, "given")[-1].input == "given"
-    assert "lxc.start.order = 77" in plan.plan_container_restore(*asked)[-1].input
+    assert containers.plan_container_restore(*asked, "given")[-1].input == "given"
+    assert "lxc.start.order = 77" in containers.plan_container_restore(*asked)[-1].input

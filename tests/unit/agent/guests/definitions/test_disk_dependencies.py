@@ -34,7 +34,9 @@ def node(tmp_path, monkeypatch):
     monkeypatch.setattr(disk_dependencies.hypervisor, "list_domain_definitions", lambda: guests)
     monkeypatch.setattr(disk_dependencies.definitions, "read_copy_digests", dict)
     monkeypatch.setattr(disk_dependencies.containers_query, "list_containers", lambda: ("mail",))
-    monkeypatch.setattr(disk_dependencies, "container_dir", lambda name: tmp_path / "lxc" / name)
+    monkeypatch.setattr(
+        disk_dependencies.containers_query, "container_dir", lambda name: tmp_path / "lxc" / name
+    )
     return tmp_path, guests
 
 

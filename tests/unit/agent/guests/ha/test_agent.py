@@ -76,3 +76,15 @@ def test_a_container_is_asked_to_stop_as_its_definition_says(root: Path) -> None
         assert ask(root, "stop", OCF_RESKEY_container="mail").status == 0
     asked = f"lxc-stop --name mail --rcfile {CONFIG} --nowait"
     assert said(root)[1:3] == [asked, "stop 300000"] and said(root).count(asked) == 1
+
+
+def test_a_suspended_container_counts_as_running(root: Path) -> None:
+    for name, script in (
+        ("lxc-info", "echo 'State: FROZEN'"),
+        ("lxc-unfreeze", "touch $OCF_ROOT/running"),
+    ):
+        (root / "bin" / name).write_text(f"#!/bin/sh\n{script}\n")
+        (root / "bin" / name).chmod(0o755)
+    assert ask(root, "monitor", OCF_RESKEY_container="mail").status == 0
+    assert ask(root, "stop", OCF_RESKEY_container="mail").status == 0
+    assert said(root)[1].startswith("lxc-stop")

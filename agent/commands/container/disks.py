@@ -1,0 +1,124 @@
+"""The commands for a container's disks."""
+
+from __future__ import annotations
+
+import argparse
+
+from agent.commands.calls import add_no_wait_option, call_change
+from agent.commands.container.common import add_container_command, select_container
+from agent.commands.parsers import Subcommands, add_command_group
+from agent.core.cli_terminal import set_handler
+from agent.guests.container_lifecycle.disks import operations
+
+
+def add_parsers(container_actions: Subcommands) -> None:
+    """Add `disk`."""
+    actions = add_command_group(
+        container_actions,
+        "disk",
+        "manage a container's disks",
+        "Manage the root disk and the volumes of a container.",
+        "slipway container disk resize web rootfs +4G",
+    )
+    parser = add_container_command(
+        actions,
+        "add",
+        "add a volume",
+        "Add an empty volume. A running container mounts it at its next start.",
+        "disk add web /srv 20G",
+    )
+    parser.add_argument("path", metavar="PATH", help="where the container mounts it")
+    parser.add_argument("size", metavar="SIZE", help="such as 20G")
+    parser.add_argument("--storage", metavar="STORAGE", help="default: that of the root disk")
+    set_handler(parser, add_disk, report="Added volume {path} to container {name}.")
+
+    description = "Enlarge a disk and its file system, also while the container runs."
+    parser = _add_disk_command(actions, "resize", "enlarge a disk", description, "rootfs +4G")
+    parser.add_argument("size", metavar="SIZE", help="the new size, or +SIZE to add that much")
+    set_handler(parser, resize_disk, report="Resized disk {disk} of container {name}.")
+
+    description = "Copy a stopped container's disk to another storage, and delete the old disk."
+    parser = _add_disk_command(actions, "move", "move a disk", description, "rootfs nas")
+    parser.add_argument("storage", metavar="STORAGE", help="the new storage")
+    parser.add_argument(
+        "--delete-snapshots", action="store_true", help="delete its snapshots, which cannot move"
+    )
+    add_no_wait_option(parser)
+    set_handler(parser, move_disk, report="Moved disk {disk} of container {name} to {storage}.")
+
+    description = "Detach a volume from a stopped container. Its data is kept."
+    parser = _add_disk_command(actions, "detach", "detach a volume", description, "/srv")
+    set_handler(parser, detach_disk, report="Detached volume {disk} from container {name}.")
+
+    description = "Attach a detached disk. A running container mounts it at its next start."
+    parser = _add_disk_command(actions, "attach", "attach a disk", description, "disk1 /srv")
+    parser.add_argument("path", metavar="PATH", help="where the container mounts it")
+    set_handler(parser, attach_disk, report="Attached disk {disk} to container {name}.")
+
+    description = "Delete a detached disk and its snapshots. This cannot be undone."
+    parser = _add_disk_command(actions, "delete", "delete a detached disk", description, "disk1")
+    set_handler(
+        parser,
+        delete_disk,
+        question="Delete disk {disk} of container {name}?",
+        report="Deleted disk {disk} of container {name}.",
+    )
+
+
+def _add_disk_command(
+    actions: Subcommands, name: str, summary: str, description: str, example: str
+) -> argparse.ArgumentParser:
+    parser = add_container_command(
+        actions, name, summary, description, f"disk {name} web {example}"
+    )
+    parser.add_argument(
+        "disk", metavar="DISK", help="rootfs, the path of a volume, or the name of a detached disk"
+    )
+    return parser
+
+
+def add_disk(options: argparse.Namespace) -> int:
+    """Add a volume."""
+    request = operations.AddDiskRequest(
+        **select_container(options), path=options.path, size=options.size, storage=options.storage
+    )
+    return call_change(options, operations.add_disk, request)
+
+
+def resize_disk(options: argparse.Namespace) -> int:
+    """Enlarge a disk."""
+    request = operations.ResizeRequest(
+        **select_container(options), disk=options.disk, size=options.size
+    )
+    return call_change(options, operations.resize_disk, request)
+
+
+def move_disk(options: argparse.Namespace) -> int:
+    """Move a disk to another storage."""
+    request = operations.MoveRequest(
+        **select_container(options),
+        disk=options.disk,
+        storage=options.storage,
+        delete_snapshots=options.delete_snapshots,
+    )
+    return call_change(options, operations.move_disk, request)
+
+
+def detach_disk(options: argparse.Namespace) -> int:
+    """Detach a volume."""
+    request = operations.DiskRequest(**select_container(options), disk=options.disk)
+    return call_change(options, operations.detach_disk, request)
+
+
+def attach_disk(options: argparse.Namespace) -> int:
+    """Attach a detached disk."""
+    request = operations.AttachRequest(
+        **select_container(options), disk=options.disk, path=options.path
+    )
+    return call_change(options, operations.attach_disk, request)
+
+
+def delete_disk(options: argparse.Namespace) -> int:
+    """Delete a detached disk."""
+    request = operations.DiskRequest(**select_container(options), disk=options.disk)
+    return call_change(options, operations.delete_disk, request)

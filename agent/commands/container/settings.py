@@ -1,0 +1,138 @@
+"""The commands that list and show containers, and change their settings."""
+
+from __future__ import annotations
+
+import argparse
+import json
+
+from agent.commands.calls import add_node_option, call_change, call_operation
+from agent.commands.container.common import add_container_command, select_container
+from agent.commands.guest_options import add_metadata_options, describe_metadata, select_metadata
+from agent.commands.parsers import Subcommands, add_json_option
+from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
+from agent.core.operation import Request
+from agent.guests.container_lifecycle import model, operations
+
+
+def add_parsers(actions: Subcommands) -> None:
+    """Add `list`, `show`, `set` and `rename`."""
+    parser = add_command(
+        actions,
+        "list",
+        "list the containers of this node",
+        "List the containers of this node with their state, limits and IP addresses.",
+        "slipway container list",
+    )
+    add_json_option(parser)
+    add_node_option(parser)
+    set_handler(parser, show_containers)
+
+    parser = add_command(
+        actions,
+        "show",
+        "show a container's settings",
+        "Show a container's settings, disks and NICs, and the changes that wait for a restart.",
+        "slipway container show web",
+    )
+    parser.add_argument("name", metavar="NAME", help="name of the container")
+    add_json_option(parser)
+    set_handler(parser, show_container)
+
+    parser = add_container_command(
+        actions,
+        "set",
+        "change a container's settings",
+        "Change the limits and metadata of a container. A running container gets new limits at "
+        "once, except a memory limit below what it uses.",
+        "set web --memory 2G --cores 2",
+    )
+    parser.add_argument("--memory", metavar="SIZE", help="RAM limit")
+    parser.add_argument("--cores", metavar="NUMBER", help="CPU time quota, such as 0.5")
+    parser.add_argument(
+        "--start-at-boot",
+        action=argparse.BooleanOptionalAction,
+        help="start it when the node boots",
+    )
+    add_metadata_options(parser)
+    set_handler(parser, change_container, report="Changed container {name}.")
+
+    parser = add_container_command(
+        actions,
+        "rename",
+        "rename a container",
+        "Rename a stopped container, its disks and its host name. Backups keep the old name.",
+        "rename web shop",
+    )
+    parser.add_argument("new", metavar="NEW", help="the new name")
+    set_handler(parser, rename_container, report="Renamed container {name} to {new}.")
+
+
+def show_containers(options: argparse.Namespace) -> int:
+    """Print the containers of a node."""
+    rows = call_operation(options, operations.list_local_containers, Request())
+    if options.json:
+        print(json.dumps([row.model_dump(mode="json") for row in rows], indent=2))
+        return 0
+    for row in rows:
+        memory = f"{row.memory_bytes >> 20} MiB" if row.memory_bytes else "all"
+        cores = f"{row.cores:g}" if row.cores else "all"
+        words = [f"{row.name:24}", f"{row.state:11}", f"{memory} memory"]
+        words += [f"{row.disk_bytes >> 20} MiB disk", f"{cores} cores"]
+        words += ["starts at boot"] if row.start_at_boot else []
+        print("  ".join([*words, *row.addresses]))
+    return 0
+
+
+def show_container(options: argparse.Namespace) -> int:
+    """Print a container's settings."""
+    query = model.ContainerQuery(name=options.name)
+    found = call_operation(options, operations.show_container, query)
+    if options.json:
+        print(json.dumps(found.model_dump(mode="json"), indent=2))
+        return 0
+    rows = {
+        "Name": found.name,
+        "State": f"{found.state.lower()} on {found.node}{', HA-managed' if found.ha else ''}",
+        "Memory": f"{found.memory_bytes >> 20} MiB" if found.memory_bytes else "all",
+        "Cores": f"{found.cores:g}" if found.cores else "all",
+        "Start at boot": "yes" if found.start_at_boot else "no",
+        **describe_metadata(found.metadata),
+        **{f"Disk {disk.id}": _format_disk(disk) for disk in found.disks},
+        **{f"NIC {nic.id}": _format_nic(nic) for nic in found.nics},
+        "Snapshots": ", ".join(found.snapshots),
+        "After a restart": ", ".join(found.pending),
+    }
+    width = max(map(len, rows)) + 2
+    for label, value in rows.items():
+        if value:
+            print(f"{label:{width}}" + value.replace("\n", "\n" + " " * width))
+    return 0
+
+
+def _format_disk(disk: model.DiskDetails) -> str:
+    return f"{disk.size_bytes >> 20} MiB, {disk.location}{'' if disk.path else ', detached'}"
+
+
+def _format_nic(nic: model.NicDetails) -> str:
+    limits = (f"VLAN {nic.vlan}" if nic.vlan else "", f"{nic.rate} Mbit/s" if nic.rate else "")
+    words = (nic.name, nic.mac, nic.bridge, *limits, *(nic.addresses or ("DHCP",)))
+    return ", ".join(filter(None, words))
+
+
+def change_container(options: argparse.Namespace) -> int:
+    """Change a container's settings."""
+    request = model.SetRequest(
+        **select_container(options),
+        **select_metadata(options),
+        memory=options.memory,
+        cores=options.cores,
+        start_at_boot=options.start_at_boot,
+    )
+    return call_change(options, operations.change_settings, request)
+
+
+def rename_container(options: argparse.Namespace) -> int:
+    """Rename a container."""
+    request = model.RenameRequest(**select_container(options), new=options.new)
+    return call_change(options, operations.rename_container, request)

@@ -1,0 +1,184 @@
+"""Creates containers: from an archive of a root file system, or as clones."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+from agent.core.command_plan import Command
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.operation import Plan, apply_plan
+from agent.core.process import run
+from agent.core.progress import warn
+from agent.guest_model.parts import DeviceKind
+from agent.guest_model.policy import GuestOperation, group_devices_by_action
+from agent.guests.container_lifecycle import networks
+from agent.guests.container_lifecycle.definition import Container, read_container
+from agent.guests.container_lifecycle.model import CloneRequest, CreateRequest, VolumeSettings
+from agent.guests.containers import model, nics, plan, query, rootfs
+from agent.guests.containers.model import (
+    ContainerDisk,
+    ContainerError,
+    ContainerMetadata,
+    ContainerNetwork,
+    ContainerSpec,
+)
+from agent.guests.definitions import owner
+from agent.guests.definitions.limits import check_guest_limit
+from agent.guests.definitions.model import make_guest_key
+from agent.guests.definitions.query import list_ha_markers
+from agent.guests.placement.choice import choose_node
+from agent.guests.placement.operations import GuestNeeds
+from agent.guests.templates.store import TemplateStore
+from agent.node import config
+from agent.node.guest_lock import lock_guest, lock_guests
+from agent.storages import registry
+from agent.storages.model import RemoteStorage
+
+MAX_PASSWORD_BYTES = 256
+
+
+def choose_node_for(request: CreateRequest) -> str:
+    """Return the member with the most room, if the request allows another node than this one.
+
+    0.1.0 and 0.2.0 create a container on the calling node, and scripts then use it there. They know
+    no shared storage, so a container on that is placed automatically.
+    """
+    if not request.any_node and not isinstance(
+        registry.load().get(request.storage or ""), RemoteStorage
+    ):
+        return ""
+    with suppress(SlipwayError):
+        storages = (request.storage, *(volume.storage for volume in request.volumes))
+        needs = GuestNeeds(
+            storages=tuple(filter(None, storages)),
+            bridges=tuple(x.bridge or networks.DEFAULT_BRIDGE for x in (request, *request.nics)),
+            files=(TemplateStore().get(request.template).path,),
+        )
+        return choose_node(needs)
+    return ""
+
+
+def create_container(
+    request: CreateRequest, archive: Path | None = None, *, keep_files: bool = False
+) -> Plan:
+    """Create a stopped container. After a failure, nothing is left behind.
+
+    Args:
+        archive: A tar archive with the container's own user ids; by default, the template.
+        keep_files: Keep the archive's host name, machine id and network settings.
+    """
+    first, *more = (networks.make_nic(x, n) for n, x in enumerate((request, *request.nics)))
+    container = ContainerSpec(
+        name=model.check_name(request.name),
+        network=first,
+        memory_bytes=model.parse_size(request.memory, model.MIN_MEMORY_BYTES),
+        cores=model.parse_cores(request.cores),
+        start_at_boot=request.start_at_boot,
+        more_networks=tuple(more),
+    )
+    record = ContainerMetadata(
+        storage=query.choose_storage(config.load(), request.storage),
+        disk_bytes=model.parse_size(request.disk, model.MIN_DISK_BYTES),
+        template=request.template,
+    )
+    for volume in request.volumes:
+        record = record.with_disks((*record.disks, make_volume(record, volume)))
+    with lock_guest(container.name, "container create", skip=request.dry_run):
+        check_can_add(container.name)
+        archive = archive or TemplateStore().get(request.template).path
+        volumes = query.read_volume_backend(record.storage)
+        root = volumes.path(container.name)
+        customize = [] if keep_files else [rootfs.plan_write_host_settings(container, root)]
+        if (password := _hash_password(request)) or request.ssh_keys:
+            customize.append(rootfs.plan_set_login(root, password, request.ssh_keys))
+        commands = plan.plan_create(
+            container, record, volumes, archive, customize=customize, edit=request.apply_metadata
+        )
+        return apply_plan(
+            recheck_name(container.name, commands), dry_run=request.dry_run, undo=True
+        )
+
+
+def make_volume(record: ContainerMetadata, volume: VolumeSettings) -> ContainerDisk:
+    """Return a further disk for a container. Raises SlipwayError."""
+    check_path_unused(record, volume.path)
+    if len(record.volumes) >= model.MAX_VOLUMES:
+        raise ContainerError(f"a container can have at most {model.MAX_VOLUMES} volumes")
+    own = record.storage
+    return ContainerDisk(
+        id=record.make_disk_id(),
+        path=volume.path,
+        storage=query.choose_storage(config.load(), volume.storage) if volume.storage else own,
+        size_bytes=model.parse_size(volume.size, model.MIN_DISK_BYTES),
+    )
+
+
+def check_path_unused(record: ContainerMetadata, path: str) -> None:
+    """Raise ContainerError if the container has a volume at this path."""
+    if any(disk.path == path for disk in record.volumes):
+        raise ContainerError(f"the container already has a volume at {path}")
+
+
+def _hash_password(request: CreateRequest) -> str:
+    """Every distribution's C library knows SHA-512 crypt, whereas musl lacks yescrypt."""
+    password = request.password.get_secret_value()
+    if not password.isprintable() or len(password.encode()) > MAX_PASSWORD_BYTES:
+        raise ContainerError(f"a password is one line of at most {MAX_PASSWORD_BYTES} bytes")
+    argv = ["openssl", "passwd", "-6", "-stdin"]
+    return run(argv, input=f"{password}\n").stdout.strip() if password else ""
+
+
+def clone_container(request: CloneRequest) -> Plan:
+    """Clone a container, and warn about the parts that are not copied."""
+    new = model.check_name(request.new)
+    with lock_guests((request.name, new), "container clone", skip=request.dry_run):
+        source = read_container(request.name)
+        own = {n: networks.renew_nic(nic) for n, nic in nics.parse_nics(source.config).items()}
+        first = own.pop(0, ContainerNetwork("", query.generate_mac()))
+        more = tuple(nic for nic in own.values() if nic.bridge)
+        container = ContainerSpec(new, networks.change_nic(first, request), 0, 0, False, more)
+        check_can_add(new)
+        storage = query.choose_storage(config.load(), request.storage) if request.storage else None
+        target = (storage, query.read_volume_backend(storage)) if storage else None
+        commands = plan.plan_clone(
+            source.seen, container, source.volumes, linked=request.linked, target=target
+        )
+        _warn_about_uncopied_parts(source, new)
+        return apply_plan(recheck_name(new, commands), dry_run=request.dry_run, undo=True)
+
+
+def check_can_add(name: str) -> None:
+    """Raise SlipwayError unless a new container can have this name."""
+    query.check_name_unused(name)
+    owner.check_name_unused_elsewhere(name)
+    # An HA-managed container of this node may have no files in LXC's directory.
+    if make_guest_key("container", name) in list_ha_markers():
+        raise ContainerError(f"a container named {name} already exists", code=ErrorCode.CONFLICT)
+    check_guest_limit(make_guest_key("container", name))
+
+
+def recheck_name(name: str, commands: Iterable[Command]) -> Iterator[Command]:
+    """Check the name again once other members can see it, in case one creates it meanwhile."""
+
+    def write_and_check(write: Callable[[], object]) -> None:
+        write()
+        owner.check_name_unused_elsewhere(name)
+
+    metadata = str(model.container_dir(name) / plan.METADATA_FILE)
+    return (replace(x, guard=write_and_check) if x.writes == metadata else x for x in commands)
+
+
+def _warn_about_uncopied_parts(source: Container, new: str) -> None:
+    verdict = group_devices_by_action(source.config.parts, GuestOperation.CLONE)
+    for part in verdict.omitted:
+        warn(f"{new}: left out of the clone: {part}")
+    for disk in source.disks:
+        if not disk.disk.path:
+            warn(f"{new}: left out of the clone: the detached disk {disk.disk}")
+        for path in query.list_nested_subvolumes(disk.name, disk.disk.storage):
+            warn(f"{new}: left out of the clone: btrfs subvolume {path}")
+    for part in (part for part in verdict.carried if part.kind is DeviceKind.MOUNT):
+        warn(f"{new}: not copied, but shared with {source.name}: {part}")

@@ -1,0 +1,198 @@
+"""Finds, locks and changes a container, whether it is running, stopped or HA-managed."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from typing import Protocol
+
+from agent.cluster import local_daemons
+from agent.cluster.names import local_node_name
+from agent.core.command_plan import Command, plan_write_file
+from agent.core.errors import ErrorCode
+from agent.core.files import write_atomically
+from agent.core.progress import report_note
+from agent.guest_model.container import ContainerConfig
+from agent.guests.containers import attachment, plan, query, running
+from agent.guests.containers.model import (
+    CONFIG_FILE,
+    ContainerError,
+    ContainerMetadata,
+    container_dir,
+)
+from agent.guests.containers.record import with_disks
+from agent.guests.containers.state import INCOMPLETE, ContainerState, DiskState
+from agent.guests.containers.volumes import VolumeBackend
+from agent.guests.definitions import owner
+from agent.guests.definitions.copies import write_copy
+from agent.guests.definitions.ha_containers import read_owned_container
+from agent.guests.definitions.model import make_guest_key
+from agent.guests.definitions.sync import sync_definitions
+from agent.guests.ha import query as ha
+from agent.guests.ha.model import HaResource, parse_ha_resources
+from agent.guests.power import find_resource
+from agent.guests.vms.definition import plan_publish
+from agent.node.guest_lock import lock_guest
+
+
+class _Named(Protocol):
+    @property
+    def name(self) -> str:
+        """The container's name."""
+
+
+def locate_container(request: _Named) -> str:
+    """Return the member that has the request's container."""
+    return owner.locate_guest(request.name, "container")
+
+
+def locate_unless_replica(request: _Named) -> str:
+    """On a node with a replica the user may mean the replica, so the original is left alone."""
+    return "" if query.is_name_used(request.name) else locate_container(request)
+
+
+@dataclass(frozen=True)
+class Container:
+    """A container of this node. `resource` is its Pacemaker resource, if it is HA-managed."""
+
+    seen: ContainerState
+    volumes: VolumeBackend
+    resource: str = ""
+
+    @property
+    def name(self) -> str:
+        """The container's name."""
+        return self.seen.name
+
+    @property
+    def key(self) -> str:
+        """The container's key in the cluster."""
+        return make_guest_key("container", self.name)
+
+    @property
+    def config(self) -> ContainerConfig:
+        """The configuration of its next start."""
+        return ContainerConfig(self.seen.configuration)
+
+    @property
+    def disks(self) -> tuple[DiskState, ...]:
+        """All disks, beginning with the root disk."""
+        return self.seen.list_disks(self.volumes)
+
+    def read_ha_resource(self) -> HaResource | None:
+        """Return the settings of its Pacemaker resource."""
+        return parse_ha_resources(ha.read_cib()).get(self.key) if self.resource else None
+
+
+def read_container(name: str) -> Container:
+    """Read a container of this node. Raises SlipwayError."""
+    resource = find_resource("container", name)
+    seen = read_owned_container(name, managed=bool(resource))
+    return Container(seen, query.read_volume_backend(seen.record.storage), resource)
+
+
+@contextmanager
+def lock_container(name: str, operation: str, *, skip: bool = False) -> Iterator[Container]:
+    """Lock and read a container. Raises SlipwayError unless this node may change it."""
+    with lock_guest(name, f"container {operation}", skip=skip):
+        found = read_container(name)
+        # The claim follows a container that Pacemaker has moved only at the next synchronization.
+        is_claim_late = bool(found.resource) and found.seen.is_active
+        if is_claim_late and not skip:
+            sync_definitions()
+            found = read_container(name)
+        if not (is_claim_late and skip):
+            owner.check_owned_locally("container", name)
+        yield found
+
+
+def prepare_offline_change(container: Container, *, dry_run: bool) -> Container:
+    """Return a stopped container with its disks released. Raises SlipwayError if it may run."""
+    plan.check_stopped(container.seen)
+    if resource := container.read_ha_resource():
+        place = ha.read_placement(container.key)
+        if resource.wanted != "stopped" or (place and place.node):
+            raise ContainerError(
+                f"the container {container.name} is HA-managed, and Pacemaker may run it",
+                hint=f"run: slipway container stop {container.name}",
+                code=ErrorCode.CONFLICT,
+            )
+    if dry_run or not any(disk.is_mounted_by_hook for disk in container.seen.record.disks):
+        return container
+    attachment.release_disks(container.name, container.seen.record)
+    return read_container(container.name)
+
+
+def plan_store(
+    container: Container, config: ContainerConfig, record: ContainerMetadata | None = None
+) -> list[Command]:
+    """Plan to store a configuration, and with `record` other disks. Each file changes atomically.
+
+    Raises SlipwayError if the container is incomplete, or if its cluster has no quorum.
+    """
+    name, folder, copy = container.name, container_dir(container.name), container.seen.copy
+    if container.seen.state == INCOMPLETE:
+        raise ContainerError(
+            f"the creation of the container {name} was interrupted",
+            hint=f"run: slipway container delete {name}",
+            code=ErrorCode.CONFLICT,
+        )
+    if local_daemons.is_cluster_configured():
+        ha.require_quorate_cluster(local_node_name())
+    text = with_disks(config.text, name, record) if record else config.text
+    commands = []
+    if copy:
+        commands.append(
+            replace(plan_write_file(copy, text, "0600"), call=partial(write_copy, copy, text))
+        )
+    if (folder / CONFIG_FILE).exists():
+        commands.append(plan_replace_file(folder / CONFIG_FILE, text))
+    if record and (folder / plan.METADATA_FILE).exists():
+        commands.append(
+            plan_replace_file(folder / plan.METADATA_FILE, plan.format_metadata(record))
+        )
+    return commands
+
+
+def plan_replace_file(path: Path, text: str) -> Command:
+    """Plan to write one of a container's files, so that a power cut leaves the old or new one."""
+    return replace(
+        plan_write_file(path, text), call=partial(write_atomically, path, text, mode=0o640)
+    )
+
+
+def plan_change(
+    container: Container, config: ContainerConfig, record: ContainerMetadata | None = None
+) -> list[Command]:
+    """Plan to apply a configuration as far as a running container allows, and to store it."""
+    stored, seen = plan_store(container, config, record), container.seen
+    if not seen.is_active:
+        return [*stored, plan_announce(container)]
+    before = running.read_running_config(seen)
+    live, after = running.plan_live_change(seen.name, before, config)
+    new = ContainerConfig(with_disks(config.text, seen.name, record)) if record else config
+
+    def record_and_store(store: Callable[[], object]) -> None:
+        running.record_running_config(seen, after)
+        try:
+            store()
+        except BaseException:
+            running.record_running_config(seen, before)
+            raise
+        if pending := running.list_pending(after, new):
+            report_note(f"slipway: these changes wait for a restart: {', '.join(pending)}")
+
+    return [
+        *live,
+        replace(stored[0], guard=record_and_store),
+        *stored[1:],
+        plan_announce(container),
+    ]
+
+
+def plan_announce(container: Container) -> Command:
+    """Plan to send the stored configuration to the other members. Nothing is undone after it."""
+    return plan_publish(required=bool(container.resource))

@@ -1,0 +1,1 @@
+"""The root disks and volumes of containers."""

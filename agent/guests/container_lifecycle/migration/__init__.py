@@ -1,0 +1,1 @@
+"""Restart migration of containers."""

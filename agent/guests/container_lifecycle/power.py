@@ -1,0 +1,87 @@
+"""Plans to start, stop and reboot a container: through Pacemaker if it is HA-managed."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+
+from agent.cluster.pacemaker.guard import plan_pcs_cib_write
+from agent.core.command_plan import Command, command
+from agent.core.errors import ErrorCode
+from agent.core.wait import wait_until
+from agent.guest_model.metadata import read_metadata
+from agent.guests import power
+from agent.guests.container_lifecycle.definition import Container
+from agent.guests.containers import lxc, plan, query
+from agent.guests.containers.model import ContainerError
+from agent.guests.containers.state import FROZEN
+from agent.guests.definitions.model import make_guest_key
+from agent.guests.ha.query import read_placement
+
+# A little more than the timeouts of Pacemaker's operations.
+HA_SECONDS = {"started": 240, "stopped": 960}
+
+
+def plan_start(container: Container) -> list[Command]:
+    """Plan to start a container. The plan ends when its init is running."""
+    name = container.name
+    if read_metadata(container.config).template:
+        raise ContainerError(
+            f"the container {name} is a template, which cannot start",
+            hint=f"Clone it, or run: slipway container template {name} --revert",
+            code=ErrorCode.CONFLICT,
+        )
+    repair = plan.plan_undo_interrupted_rollback(container.seen, container.volumes)
+    if container.resource:
+        return [*repair, *plan_ha_state(name, container.resource, "started")]
+    return [*repair, *power.plan_container_start(name)]
+
+
+def plan_stop(name: str, *, force: bool = False) -> list[Command]:
+    """Plan to stop a container. Its storage is not read, because that may be the reason."""
+    resource = power.find_resource("container", name)
+    stop = lxc.plan_lxc_stop(name, force=force)
+    if resource:
+        disable, wait = plan_ha_state(name, resource, "stopped")
+        return [disable, *([replace(stop, may_fail=True)] if force else []), wait]
+    query.find_metadata(name, query.read_configuration(name))
+    # A frozen container would ignore the request until the timeout.
+    is_frozen = not force and query.read_configuration(name) and query.read_state(name) == FROZEN
+    return [*([command("lxc-unfreeze", "--name", name)] if is_frozen else []), stop]
+
+
+def plan_reboot(container: Container) -> list[Command]:
+    """Plan to stop and start a running container, which applies all pending changes."""
+    check_state(container, "RUNNING")
+    first, *stop = plan_stop(container.name)
+    if container.resource:
+        first = replace(first, undo=("pcs", "resource", "enable", container.resource))
+    return [first, *stop, *plan_start(container)]
+
+
+def check_state(container: Container, wanted: str) -> None:
+    """Raise ContainerError unless the container has this LXC state."""
+    if container.seen.state != wanted:
+        word = "suspended" if wanted == FROZEN else wanted.lower()
+        raise ContainerError(
+            f"the container {container.name} is not {word} but {container.seen.state}",
+            code=ErrorCode.CONFLICT,
+        )
+
+
+def plan_ha_state(name: str, resource: str, state: str) -> tuple[Command, Command]:
+    """Plan to have Pacemaker start or stop a container, and to wait until it has done so."""
+    verb = "enable" if state == "started" else "disable"
+    wait = Command(("crm_resource", "--wait"), call=partial(_wait_for, name, state))
+    return plan_pcs_cib_write("resource", verb, resource), wait
+
+
+def _wait_for(name: str, state: str) -> None:
+    def is_reached() -> bool:
+        place = read_placement(make_guest_key("container", name))
+        if state == "stopped":
+            return place is None or (place.node is None and place.state in ("stopped", "failed"))
+        return place is not None and place.state == state
+
+    what = f"Pacemaker to report the container {name} as {state}"
+    wait_until(is_reached, HA_SECONDS[state], what, pause=1)

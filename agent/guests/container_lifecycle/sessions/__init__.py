@@ -1,0 +1,1 @@
+"""The consoles of containers, and commands that run in them."""

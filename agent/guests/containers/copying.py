@@ -1,0 +1,95 @@
+"""Plans point-in-time copies of a container's disks, also while it runs. Pure.
+
+A disk that its storage cannot clone is copied file by file: once while the container runs, and the
+changes again while it is frozen or stopped.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Literal
+
+from agent.core.command_plan import Command, command
+from agent.guests.containers.meters import plan_metered_copy
+from agent.guests.containers.model import RUNTIME_DIR
+from agent.guests.containers.state import DiskState
+from agent.guests.containers.volumes import VolumeBackend
+
+# The container controls the source, and could replace a directory with a link to the node's files
+# while it is read. The source is therefore read through a mount that follows no links.
+# A file can change without a new size or time, through a memory map or within one clock tick. The
+# first pass therefore leaves a marker, and the final pass compares the contents of newer files.
+COPY_SCRIPT = """pass=$1 source=$2 target=$3 marker=$4
+mount --bind --options ro,nosymfollow "$source" "$source" && cd "$source" || exit
+copy() {
+    rsync --archive --acls --xattrs --numeric-ids --filter='-x system.*' --filter='-x btrfs.*' "$@"
+}
+if [ "$pass" = first ]; then
+    mkdir -p "${marker%/*}" && touch --date='2 seconds ago' "$marker" || exit
+    sync --file-system . || exit
+    copy --hard-links --sparse --delete ./ "$target/"
+    status=$?
+    # Files may vanish or change while the container runs.
+    case $status in 23 | 24) exit 0 ;; *) exit $status ;; esac
+fi
+copy --hard-links --sparse --delete ./ "$target/" || exit
+[ -e "$marker" ] || exit 0
+find . -type f -cnewer "$marker" -print0 >"$marker.list" &&
+    copy -I --inplace --no-whole-file --from0 --files-from="$marker.list" ./ "$target/" &&
+    rm "$marker" "$marker.list\""""
+
+
+@dataclass(frozen=True)
+class DiskCopy:
+    """A copy of `source` that is named `name` on the storage of `volumes`.
+
+    `method` is the storage's own linked or full clone, or a copy of the files.
+    """
+
+    source: DiskState
+    name: str
+    volumes: VolumeBackend
+    method: Literal["linked", "full", "files"] = "files"
+
+
+def plan_file_copy(source: DiskState, target: Path | str, *, final: bool) -> Command:
+    """Plan to make a directory, or one of rsync's remote paths, equal to an open disk."""
+    marker = RUNTIME_DIR / f"{source.name}.copied"
+    copy = plan_metered_copy(
+        *("unshare", "--mount", "--propagation=slave", "sh", "-c", COPY_SCRIPT, "sh"),
+        *("final" if final else "first", source.path, target, marker),
+    )
+    return replace(copy, undo=("rm", "--force", str(marker), f"{marker}.list"))
+
+
+def plan_copies(container: str, copies: Sequence[DiskCopy], *, running: bool) -> list[Command]:
+    """Plan to copy disks as they are at one moment. The copies are not open afterwards."""
+    by_file = [copy for copy in copies if copy.method == "files"]
+    before: list[Command] = []
+    moment: list[Command] = []
+    after: list[Command] = []
+    for copy in copies:
+        source, size = copy.source, copy.source.disk.size_bytes
+        if copy.method != "files":
+            clone = (
+                copy.volumes.linked_clone if copy.method == "linked" else copy.volumes.full_clone
+            )
+            moment += clone(source.name, copy.name, size)
+            continue
+        target = copy.volumes.path(copy.name)
+        before += (*source.plan_open(), *copy.volumes.create(copy.name, size))
+        before += (plan_file_copy(source, target, final=False),) if running else ()
+        moment.append(plan_file_copy(source, target, final=True))
+        after += (*copy.volumes.limit(copy.name, size), command("sync", "--file-system", target))
+        after += (*copy.volumes.close(copy.name), *source.plan_close())
+    if running and (by_file or len(copies) > 1):
+        moment = plan_while_frozen(container, moment)
+    return [*before, *moment, *after]
+
+
+def plan_while_frozen(container: str, commands: Sequence[Command]) -> list[Command]:
+    """Plan to run commands while none of a running container's processes does."""
+    thaw = ("lxc-unfreeze", "--name", container)
+    return [command("lxc-freeze", "--name", container, undo=thaw), *commands, command(*thaw)]

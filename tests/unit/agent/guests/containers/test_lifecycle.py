@@ -1,0 +1,183 @@
+"""The lifecycle of containers with volumes and on shared storage, with the real tools."""
+
+import json
+import os
+from pathlib import Path
+
+import pytest
+
+from agent.__main__ import main
+from agent.core.process import run
+from agent.guests.backup import local_guests
+from agent.guests.containers import query
+from agent.guests.containers.model import container_dir
+from agent.guests.containers.rootfs import FIRST_ID
+from agent.node import hypervisor
+from agent.node.storage import MOUNTS
+from tests.unit.agent.guests.containers.real_node import (
+    DISKS,
+    container,
+    inside,
+    make_name,
+    omit_host_features,
+    real_node,
+)
+
+WEB, COPY = make_name("web"), make_name("copy")
+CREATE = f"create {WEB} --template tiny --disk 64M"
+KEY = "ssh-ed25519 AAAA" + "C" * 64 + " admin@example.org"
+IMAGES = MOUNTS / "nas/containers"
+
+
+@pytest.fixture(autouse=True)
+def node(tmp_path_factory, monkeypatch):
+    omit_host_features(monkeypatch)
+    monkeypatch.setattr(hypervisor, "list_domain_definitions", lambda: ())
+    monkeypatch.setattr(local_guests, "list_vms", lambda: ())
+    with real_node(tmp_path_factory.mktemp("node"), tmp_path_factory.mktemp("nas")):
+        yield
+
+
+def show(capsys, name=WEB):
+    capsys.readouterr()
+    container(f"show {name} --json")
+    return json.loads(capsys.readouterr().out)
+
+
+def list_files(name):
+    return sorted(x.name for folder in (IMAGES, DISKS) for x in folder.glob(f"container-{name}*"))
+
+
+def test_a_container_on_shared_storage(tmp_path, capsys):
+    (tmp_path / "password").write_text("a secret\n")
+    (tmp_path / "key").write_text(KEY)
+    login = f"--password-file {tmp_path}/password --ssh-key {tmp_path}/key"
+    create = f"{CREATE} --storage nas --volume /srv:64M {login} --nic bridge=vmbr1,ip=192.0.2.9/24"
+    container(f"{create} --dry-run")
+    assert "$6$" not in capsys.readouterr().out and not list_files(WEB)
+    container(f"{create} --start")
+    assert inside(WEB, "cat /root/.ssh/authorized_keys /srv/shipped") == f"{KEY}\nfrom the template"
+    root, nobody = inside(WEB, "cat /etc/shadow").splitlines()
+    hashed = root.split(":")[1]
+    expected = run(["openssl", "passwd", "-6", "-salt", hashed.split("$")[2], "a secret"]).stdout
+    assert (hashed, nobody) == (expected.strip(), "nobody:*:20000::::::")
+    assert "address 192.0.2.9/24" in inside(WEB, "cat /etc/network/interfaces")
+    assert "eth1" in inside(WEB, "cat /proc/net/dev")
+    assert "mmp" in run(["dumpe2fs", "-h", IMAGES / f"container-{WEB}.raw"]).stdout
+    inside(WEB, "echo one >/srv/data; echo two >/data")
+    assert (container_dir(WEB) / "disk1/data").read_text() == "one\n"
+
+    container(f"snapshot {WEB} before", 1)
+    assert "the storage nas cannot make snapshots" in capsys.readouterr().err
+    container(f"clone {WEB} {COPY}")
+    assert main(["backup", "run", WEB, "--to", str(tmp_path)]) == 0
+    assert show(capsys)["state"] == "RUNNING" and not list_files(f"{WEB}_backup")
+    macs = {nic["mac"] for name in (WEB, COPY) for nic in show(capsys, name)["nics"]}
+    assert len(macs) == 4
+
+    container(f"stop {WEB} --force")
+    container(f"delete {WEB}")
+    assert not list_files(WEB) and not container_dir(WEB).exists()
+    assert main(["backup", "restore", WEB, "--from", str(tmp_path)]) == 0
+    assert "not restored" not in capsys.readouterr().err
+    for name in (WEB, COPY):
+        container(f"start {name}")
+        assert inside(name, "cat /srv/data /data /etc/hostname").split() == ["one", "two", name]
+        container(f"stop {name} --force")
+        container(f"delete {name}")
+    assert not list_files("")
+
+
+def test_changes_apply_live_or_wait_for_a_restart(capsys):
+    container(f"{CREATE} --start")
+    config = container_dir(WEB) / "config"
+    own = "# A note.\nlxc.environment = OWN=1\n"
+    config.write_text(config.read_text() + own)
+    container(f"nic set {WEB} net0 --bridge vmbr1")
+    assert len(os.listdir("/sys/class/net/vmbr1/brif")) == 1
+    container(f"set {WEB} --tags b,a --protected")
+    assert show(capsys)["pending"] == []
+    container(f"nic add {WEB}")
+    container(f"disk add {WEB} /var/db 64M --storage files")
+    assert show(capsys)["pending"] == ["net1", "disk /var/db"]
+    container(f"suspend {WEB}")
+    container(f"reboot {WEB}", 1)
+    container(f"resume {WEB}")
+    container(f"reboot {WEB}")
+    found = show(capsys)
+    assert (found["pending"], found["metadata"]["tags"]) == ([], ["a", "b"])
+    container(f"exec {WEB} -- /bin/cat /missing", 1)
+    assert main(["container", "exec", WEB, "--", "/bin/sh", "-c", "echo x >/var/db/x; exit 7"]) == 7
+    assert (container_dir(WEB) / "disk1/x").stat().st_uid == FIRST_ID
+    container(f"nic remove {WEB} net1")
+    container(f"stop {WEB}")
+    container(f"delete {WEB}", 1)
+    assert "protected" in capsys.readouterr().err
+    assert own in config.read_text() and "lxc.net.1" not in config.read_text()
+
+
+def test_volumes_are_snapshotted_moved_and_renamed_with_their_container(capsys):
+    container(f"{CREATE} --volume /srv:64M")
+    data = DISKS / f"container-{WEB}_disk1/shipped"
+    container(f"snapshot {WEB} before")
+    data.write_text("broken")
+    container(f"rollback {WEB} before")
+    assert data.read_text() == "from the template"
+    container(f"disk resize {WEB} /srv +64M")
+    container(f"disk resize {WEB} /srv 64M", 1)
+    container(f"disk move {WEB} rootfs nas", 1)
+    assert "--delete-snapshots" in capsys.readouterr().err
+    container(f"disk move {WEB} rootfs nas --delete-snapshots")
+    container(f"rename {WEB} {COPY}")
+    ends = ("_disk1", "_disk1.before", "_disk2.raw")
+    assert list_files("") == [f"container-{COPY}{end}" for end in ends]
+    assert query.list_containers() == (COPY,) and not container_dir(WEB).exists()
+    container(f"disk delete {COPY} /srv", 1)
+    container(f"disk detach {COPY} /srv")
+    container(f"disk attach {COPY} disk1 /data")
+    container(f"template {COPY}")
+    container(f"start {COPY}", 1)
+    container(f"clone {COPY} {WEB} --storage local")
+    container(f"start {WEB}")
+    assert inside(WEB, "cat /etc/hostname /data/shipped") == f"{WEB}\nfrom the template"
+    assert [disk["size_bytes"] >> 20 for disk in show(capsys)["disks"]] == [64, 128]
+    container(f"disk detach {COPY} /data")
+    container(f"disk delete {COPY} disk1")
+    assert list_files(COPY) == [f"container-{COPY}_disk2.raw"]
+
+
+def test_an_image_grows_while_its_container_runs():
+    # CAP_SYS_RESOURCE
+    if not int(Path("/proc/self/status").read_text().split("CapEff:")[1].split()[0], 16) >> 24 & 1:
+        pytest.skip("this process may not resize a mounted ext4")
+    container(f"{CREATE} --storage nas --start")
+    container(f"disk resize {WEB} rootfs 200M")
+    found = os.statvfs(container_dir(WEB) / "rootfs")
+    assert found.f_blocks * found.f_frsize > 150 << 20
+
+
+def test_a_container_is_not_deleted_while_its_storage_is_missing(capsys):
+    container(f"{CREATE} --storage nas")
+    run(["umount", MOUNTS / "nas"])
+    container(f"delete {WEB}", 1)
+    assert "the storage nas is not mounted" in capsys.readouterr().err
+    assert query.list_containers() == (WEB,)
+
+
+def test_bad_input_leaves_nothing(capsys):
+    for options in (
+        "--volume /srv",
+        "--volume srv:1G",
+        "--volume /a/../etc:1G",
+        "--volume /proc/x:1G",
+        "--volume /srv:64M --volume /srv/:64M",
+        "--volume /srv:64M:none",
+        "--nic bridge=none",
+        "--nic colour=red",
+        "--nic vlan=x",
+        "--vlan 20",
+        "--mac 01:00:00:00:00:01",
+    ):
+        container(f"{CREATE} {options}", 1)
+        assert "Traceback" not in capsys.readouterr().err
+    assert not list_files("") and not query.list_containers()
