@@ -25,6 +25,7 @@ Maintainer: Nobody <nobody@example.org>
 Description: a program with settings
 """
 SHIM = "usr/lib/shim/shimx64.efi.signed"
+CLUSTER, PCSD_SOCKET = "etc/corosync/corosync.conf", "slipway-pcsd.socket"
 SHARED = ("usr/bin/daemon", "etc/untouched.conf", "etc/edited.conf", "etc/deleted.conf", SHIM)
 FILES = {
     "1": (*SHARED, "usr/share/daemon/gone", "var/lib/daemon/state", "var/images/README"),
@@ -106,11 +107,10 @@ def assert_rolled_back(system):
     assert shown.split() == ["daemon", "1"]
 
 
-def test_packages_are_rolled_back_and_everything_else_stays(top, tmp_path):
+def boot_snapshot(top, tmp_path):
+    """Run the rollback program as the snapshot does, and return the arguments of systemctl."""
     folder, root = top
-    copy, system, asked = folder / "@old-system", folder / "@", tmp_path / "asked"
-    mount("tmpfs", copy / "srv", "tmpfs")
-    (copy / "srv/disk").write_text("on a dataset")
+    copy, asked = folder / "@old-system", tmp_path / "asked"
     # Here the snapshot is not the running system's root, and the ESP is a directory.
     stand_in(
         "mount",
@@ -121,10 +121,18 @@ def test_packages_are_rolled_back_and_everything_else_stays(top, tmp_path):
     (tmp_path / "esp/grub").mkdir(parents=True)
     write(Path("/"), rollback.render_rollback_files(root, ["1A2B-3C4D"]))
     run(["sh", rollback.PROGRAM])
+    return asked.read_text()
+
+
+def test_packages_are_rolled_back_and_everything_else_stays(top, tmp_path):
+    copy, system = top[0] / "@old-system", top[0] / "@"
+    mount("tmpfs", copy / "srv", "tmpfs")
+    (copy / "srv/disk").write_text("on a dataset")
+    asked = boot_snapshot(top, tmp_path)
     assert_rolled_back(system)
     assert (copy / "srv/disk").read_text() == "on a dataset"
     assert "next=back" in (tmp_path / "esp/grub/trial.env").read_text()
-    assert asked.read_text().endswith("--force reboot\n")
+    assert asked.endswith("--force reboot\n")
     (newer,) = (system / rollback.REPLACED.relative_to("/")).iterdir()
     kept = ("usr/bin/daemon", "usr/share/added/file", "etc/untouched.conf", "etc/added.conf")
     assert read(newer) == dict.fromkeys((*kept, "boot/initrd"), "2")
@@ -136,6 +144,26 @@ def test_packages_are_rolled_back_and_everything_else_stays(top, tmp_path):
     run(["sh", rollback.PROGRAM])
     assert not copy.exists() and not rollback.PROGRAM.exists()
     assert_rolled_back(system)
+
+
+@pytest.mark.parametrize(
+    ("files", "enabled"),
+    [
+        ((CLUSTER,), "pcsd.service"),
+        ((CLUSTER, f"usr/lib/systemd/system/{PCSD_SOCKET}"), PCSD_SOCKET),
+        ((), PCSD_SOCKET),
+    ],
+    ids=["member of 0.2.0", "member of a later release", "standalone"],
+)
+def test_pcsd_is_enabled_again_if_the_old_release_needs_that(top, tmp_path, files, enabled):
+    system = top[0] / "@"
+    write(system, dict.fromkeys(files, ""))
+    units = system / rollback.UNITS.relative_to("/")
+    for target in ("sockets", "multi-user"):
+        (units / f"{target}.target.wants").mkdir(parents=True)
+    (units / "sockets.target.wants" / PCSD_SOCKET).symlink_to("nowhere")
+    boot_snapshot(top, tmp_path)
+    assert [link.name for link in units.rglob("*") if "pcsd" in link.name] == [enabled]
 
 
 def test_a_mounted_file_system_keeps_its_files(top, monkeypatch):
