@@ -68,6 +68,8 @@ def rotate_shared_keys(shared: RecordStore) -> None:
     registry.COROSYNC_KEY_PENDING.write(shared, True)
     registry.KEY_ROTATION.update(shared, lambda count: (count or 0) + 1)
     try:
+        # The removal skips a member whose pcsd does not start in time. It needs the new list.
+        pcs.distribute_corosync_conf()
         pcs.renew_corosync_key()
     except CommandFailed as error:
         log.warning("Corosync's key is renewed when all members are online: %s", error.output)

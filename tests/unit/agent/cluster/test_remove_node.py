@@ -126,7 +126,8 @@ def test_nothing_that_a_removed_member_knew_opens_anything(
     with own_folders(tmp_path / "node"), pcsd.serving(server):
         install("pcs")
         remove_node.remove_member(node, state)
-        assert (corosync_conf.PATH.parent / "authkey").exists()
+        # pcs skips a member whose pcsd starts too slowly, so the configuration is sent again.
+        assert {"authkey", "sync"} <= {path.name for path in corosync_conf.PATH.parent.iterdir()}
     assert node not in server.members and node not in server.tokens
     assert set(server.members) == {"node1", other}
     known = TrustRecords(shared.texts())
@@ -147,6 +148,7 @@ def test_one_that_was_removed_by_half_is_removed_whole(
     server.tokens["node9"] = "old"
     monkeypatch.setattr(remove_node, "Cib", lambda: shared)
     monkeypatch.setattr(remove_node, "Pcsd", lambda: Pcsd(tmp_path / "pcsd"))
+    monkeypatch.setattr(removal_cleanup.pcs, "distribute_corosync_conf", lambda: None)
     monkeypatch.setattr(removal_cleanup.pcs, "renew_corosync_key", lambda: None)
     with pcsd.serving(server):
         remove_node.remove_member("node9", state)
@@ -160,6 +162,7 @@ def test_a_node_that_is_certainly_off_is_removed_whatever_pacemaker_says_to_that
     server = pcsd.Pcsd(tmp_path / "pcsd", **{each.name: each.addresses for each in state.members})
     monkeypatch.setattr(remove_node, "Cib", Memory)
     monkeypatch.setattr(remove_node, "Pcsd", lambda: Pcsd(tmp_path / "pcsd"))
+    monkeypatch.setattr(removal_cleanup.pcs, "distribute_corosync_conf", lambda: None)
     monkeypatch.setattr(removal_cleanup.pcs, "renew_corosync_key", lambda: None)
     (tmp_path / "node").mkdir()
     with own_folders(tmp_path / "node"), pcsd.serving(server):
