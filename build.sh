@@ -28,6 +28,7 @@ usage: ./build.sh [COMMAND] [OPTIONS]
                           install the ISO image on emulated servers
   serve --site FILE       install servers over the network (PXE)
   bench build             measure a cold build beside the bare tools
+  bench import            measure the extraction of a Proxmox VE backup
   bench serve|guests      measure the netboot server, or a cluster with 1,000 guests
   bench cluster [SIZE ...]
                           measure how fast a cluster forms, from a kit and by joining
@@ -164,7 +165,9 @@ HELP
         ;;
     bench)
         cat <<HELP
-usage: ./build.sh bench serve|guests|build [zfs]
+usage: ./build.sh bench serve|guests|import|build [zfs]
+
+import compares the extraction of a VMA archive with zstd and a sparse copy.
 
 serve measures the netboot server with simulated servers. guests measures three nodes in
 namespaces with 100 and 1,000 guests, after a build. build measures a cold build
@@ -457,8 +460,8 @@ parse_arguments() {
     done
     case $command in
     bench)
-        [[ ${arguments[0]-} == cluster || ${arguments[*]-} =~ ^(serve|guests|build( zfs)?)$ ]] ||
-            fail "the benchmarks are: ./build.sh bench build, ./build.sh bench cluster, ./build.sh bench serve, and ./build.sh bench guests"
+        [[ ${arguments[0]-} == cluster || ${arguments[*]-} =~ ^(serve|guests|import|build( zfs)?)$ ]] ||
+            fail "the benchmarks are: ./build.sh bench build, ./build.sh bench cluster, ./build.sh bench import, ./build.sh bench serve, and ./build.sh bench guests"
         ;;
     clean)
         [[ " ${arguments[*]-}" =~ ^(\ (--all|--yes)?)+$ ]] ||

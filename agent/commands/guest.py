@@ -10,6 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from agent.commands.calls import add_node_option, call_change, call_operation
+from agent.commands.guest_import import add_import_parser
 from agent.commands.parsers import (
     INTERNAL,
     Subcommands,
@@ -52,6 +53,7 @@ def add_parser(commands: Subcommands) -> None:
     set_handler(parser, show_guests)
 
     _add_power(actions)
+    add_import_parser(actions)
     parser = add_command(
         actions,
         "sync",

@@ -6,20 +6,25 @@ decoding is strict, and standard input stays open. `run` overrides all of them.
 
 from __future__ import annotations
 
+import fcntl
 import logging
 import os
 import shlex
+import subprocess
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
+from io import BufferedIOBase, BufferedReader
 from pathlib import Path
+from tempfile import TemporaryFile
 from threading import Event, Timer
+from typing import cast
 
 import sh
 
-from agent.core.errors import CommandFailed, CommandTimeout, ToolMissing
+from agent.core.errors import CommandFailed, CommandTimeout, SlipwayError, ToolMissing
 
 log = logging.getLogger(__name__)
 # sh would log a program's standard input, which carries secrets.
@@ -46,6 +51,8 @@ QUIRKS: dict[str, object] = {
 }
 # The caller waits for the program. With True instead of 1, sh would make it ignore SIGHUP.
 BACKGROUND: dict[str, object] = {"_bg": 1, "_bg_exc": False}
+# The largest pipe that Linux allows by default; a larger one needs fewer context switches.
+PIPE_BYTES = 1 << 20
 _exported: ContextVar[Mapping[str, str]] = ContextVar("exported")
 
 
@@ -130,6 +137,42 @@ def run(
         output = "".join(tail) if on_line else (result.stderr.strip() or result.stdout)
         raise CommandFailed(words, result.status, output.strip()[-ERROR_CHARACTERS:])
     return result
+
+
+@contextmanager
+def stream_output(argv: Sequence[str], source: BufferedReader) -> Iterator[BufferedIOBase]:
+    """Run a filter on an open file, and yield its output as a pipe. sh would copy it in a thread.
+
+    The program is killed if the block stops reading early. If the program has failed by itself,
+    CommandFailed is raised, also instead of an error of the block. Raises ToolMissing.
+    """
+    with TemporaryFile() as errors:
+        try:
+            program = subprocess.Popen(
+                argv, stdin=source, stdout=subprocess.PIPE, stderr=errors, env=ENVIRONMENT
+            )
+        except FileNotFoundError as error:
+            raise ToolMissing(argv[0]) from error
+        pipe = cast(BufferedReader, program.stdout)
+        with suppress(OSError):
+            fcntl.fcntl(pipe, fcntl.F_SETPIPE_SZ, PIPE_BYTES)
+
+        def check_status() -> None:
+            if not pipe.peek(1) and program.wait():
+                errors.seek(0)
+                output = _text(errors.read()).strip()[-ERROR_CHARACTERS:]
+                raise CommandFailed(tuple(argv), program.returncode, output)
+
+        with program:
+            try:
+                yield pipe
+            except SlipwayError:
+                check_status()
+                raise
+            else:
+                check_status()
+            finally:
+                program.kill()
 
 
 def _wait(program: sh.RunningCommand, seconds: float) -> None:

@@ -14,6 +14,7 @@ from agent.guest_model.metadata import Definition, read_metadata, with_metadata
 from agent.guest_model.vm import Vm
 
 MAX_TAGS = 32
+TAG = r"[A-Za-z0-9_][A-Za-z0-9_+.-]{0,63}"
 MAX_DESCRIPTION_CHARACTERS = 4096
 # XML cannot hold these characters, and a terminal would interpret some of them.
 _CONTROL = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
@@ -21,7 +22,7 @@ _CONTROL = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
 
 def _check_tags(tags: tuple[str, ...]) -> tuple[str, ...]:
     for tag in tags:
-        if not re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9_+.-]{0,63}", tag):
+        if not re.fullmatch(TAG, tag):
             raise ValueError(f"invalid tag {tag[:64]!r}: use up to 64 letters, digits and _ + . -")
     return tuple(sorted(set(tags)))
 

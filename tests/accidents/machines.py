@@ -12,6 +12,7 @@ from agent.node import hypervisor
 from agent.storages.disks import list_vm_disks
 from tests.accidents.guests import Guest, Guests
 from tests.accidents.node import Node
+from tests.foreign_guests import make_vma
 
 IMAGES = Path("/var/lib/libvirt/images")
 MACHINE = """<domain type='qemu'><name>{name}</name><memory unit='MiB'>64</memory>
@@ -67,8 +68,8 @@ class Machines(Guests):
             (folder / f"{name}-vda.qcow2").unlink(missing_ok=True)
 
     def steps(self) -> Sequence[Callable[[], object]]:
-        storages = (self.add_storage, self.remove_storage)
-        return (*super().steps(), *storages, self.create, self.change, self.rename, self.delete)
+        others = (self.add_storage, self.remove_storage, self.import_vm)
+        return (*super().steps(), *others, self.create, self.change, self.rename, self.delete)
 
     def list_names(self) -> set[str]:
         return {each.name for each in hypervisor.list_vms()}
@@ -109,6 +110,29 @@ class Machines(Guests):
             if not is_protected and name not in self.list_names():
                 disk.unlink(missing_ok=True)
                 del self.guests[name]
+
+    def import_vm(self) -> None:
+        """An existing VM stays as it is, and a new one is defined only with all its data."""
+        if not self.storages:
+            self.add_storage()
+            return
+        chance, text = self.node.chance, self.node.name("imported")
+        name = chance.choice([self.any()[0], self.node.name("vm"), self.node.name("vm")])
+        disk = f"content: {text}".encode().ljust(1 << 20, b"\0")
+        backup = make_vma("memory: 64\nvirtio0: disk", {"drive-virtio0": disk})
+        is_cut = chance.random() < 0.25
+        with NamedTemporaryFile() as file:
+            Path(file.name).write_bytes(backup[:-1] if is_cut else backup)
+            options = ("--name", name, "--storage", chance.choice(sorted(self.storages)))
+            done = self.node.slipway("guest", "import", file.name, *options)
+        assert not (done and (is_cut or name in self.guests)), name
+        if name not in self.guests:
+            if hypervisor.read_definition(name):
+                assert not is_cut and (not done or self.read(name) == text), name
+            if done:
+                self.guests[name] = Guest({text})
+            else:
+                self.give_up(name)
 
     def add_storage(self) -> None:
         """One that is there already stays as it is."""

@@ -26,7 +26,8 @@ from agent.tasks import runner
 ASKING = re.compile(
     r"(lxc-info|stat|lvs|findmnt|lsblk|systemd-escape|qemu-img info|sfdisk --json|wipefs --no-act"
     r"|btrfs (subvolume|qgroup|filesystem) show|btrfs replace status|zfs (list|get)|zpool status"
-    r"|virsh (domid|pool-dumpxml)|virt-install .*--print-xml)\b"
+    r"|virsh (domid|pool-dumpxml)|virt-install .*--print-xml"
+    r"|virsh( \S+){0,2} (capabilities|cpu-models))\b"
 )
 How = Literal["fails", "ends badly", "cut before", "cut after"]
 

@@ -13,3 +13,4 @@ def copy_to(node: Login) -> None:
     node.run(["mkdir", "-p", FOLDER])
     for file in (TOP / "tests/accidents").glob("*.py"):
         node.copy(file, f"{FOLDER}/{file.name}")
+    node.copy(TOP / "tests/foreign_guests.py", "/root/tests/foreign_guests.py")

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
-from pathlib import Path
 
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
@@ -61,15 +60,8 @@ def choose_node_for(request: CreateRequest) -> str:
     return ""
 
 
-def create_container(
-    request: CreateRequest, archive: Path | None = None, *, keep_files: bool = False
-) -> Plan:
-    """Create a stopped container. After a failure, nothing is left behind.
-
-    Args:
-        archive: A tar archive with the container's own user ids; by default, the template.
-        keep_files: Keep the archive's host name, machine id and network settings.
-    """
+def create_container(request: CreateRequest) -> Plan:
+    """Create a stopped container from a template. After a failure, nothing is left behind."""
     first, *more = (networks.make_nic(x, n) for n, x in enumerate((request, *request.nics)))
     container = ContainerSpec(
         name=model.check_name(request.name),
@@ -88,10 +80,10 @@ def create_container(
         record = record.with_disks((*record.disks, make_volume(record, volume)))
     with lock_guest(container.name, "container create", skip=request.dry_run):
         check_can_add(container.name)
-        archive = archive or TemplateStore().get(request.template).path
+        archive = TemplateStore().get(request.template).path
         volumes = query.read_volume_backend(record.storage)
         root = volumes.path(container.name)
-        customize = [] if keep_files else [rootfs.plan_write_host_settings(container, root)]
+        customize = [rootfs.plan_write_host_settings(container, root)]
         if (password := _hash_password(request)) or request.ssh_keys:
             customize.append(rootfs.plan_set_login(root, password, request.ssh_keys))
         commands = plan.plan_create(

@@ -56,12 +56,14 @@ def plan_create(
     volumes: VolumeBackend,
     template: Path,
     *,
+    extract: Callable[[Path, Path], Sequence[Command]] = rootfs.plan_extract_template,
     customize: Sequence[Command] | None = None,
     edit: Callable[[ContainerConfig], ContainerConfig] = lambda config: config,
 ) -> tuple[Command, ...]:
     """Plan to create a container from a template. LXC lists it only when it is complete.
 
     Args:
+        extract: Plans to extract the archive into the root file system.
         customize: Changes the extracted files; by default, to the container's name and network.
         edit: Changes the new configuration.
     """
@@ -76,7 +78,7 @@ def plan_create(
         *plan_container_dir(container.name, record, volumes),
         *(step for x in disks for step in x.volumes.create(x.name, x.disk.size_bytes)),
         *(step for path, place in places for step in rootfs.plan_bind(path, root.path, place)),
-        *rootfs.plan_extract_template(template, root.path),
+        *extract(template, root.path),
         *customize,
         *(command("umount", place) for _, place in reversed(places)),
         *(step for disk in disks for step in plan_finish_disk(disk)),

@@ -57,6 +57,8 @@ EXTRACT_COMMAND = (
     "--delay-directory-restore",
     "--warning=no-timestamp",
 )
+# Runs a program in a directory, with an archive as its input, before the privileges are dropped.
+OPEN_ARCHIVE_SCRIPT = 'archive=$1 && cd "$2" && shift 2 && exec "$@" <"$archive"'
 # LXC provides /dev. Without --anchored, tar would exclude every directory of that name.
 EXCLUDE_DEV_OPTIONS = ("--anchored", "--exclude=./dev/*", "--exclude=dev/*")
 # Extracts the archive on standard input into the directory in its argument. All containers share
@@ -134,18 +136,37 @@ def plan_extract_template(template: Path, root: Path) -> tuple[Command, ...]:
     )
 
 
+def plan_extract_foreign(
+    archive: Path, root: Path, decompressor: str, excluded: str
+) -> tuple[Command, ...]:
+    """Plan to extract an archive with the container's own ids, which only root may be able to read.
+
+    `decompressor` is a program or "", and `excluded` a directory that is left out.
+    """
+    options = [*EXCLUDE_DEV_OPTIONS, f"--exclude=./{excluded}", f"--exclude={excluded}"]
+    options += [f"--use-compress-program={decompressor}"] if decompressor else []
+    inside = (*AS_CONTAINER_ROOT, *EXTRACT_COMMAND, *options, "--file", "-")
+    extract = command("sh", "-c", OPEN_ARCHIVE_SCRIPT, "sh", archive, root, *inside)
+    return (
+        command("chown", "--recursive", "--no-dereference", f"{FIRST_ID}:{FIRST_ID}", root),
+        replace(extract, warnings=EVERY_LINE, meter=make_archive_meter(archive)),
+    )
+
+
 def plan_extract_backup(archive: Path, root: Path) -> tuple[Command, ...]:
     """Plan to extract a backup's archive, which only root can read, into the root file system.
 
     All files get owners in the container's id range. Files of the node's root get its last id.
     """
     whole = (*AS_ROOT_WITH_HOST_IDS, *EXTRACT_COMMAND, "--zstd", "--file", "-")
-    enter = 'archive=$1 && cd "$2" && shift 2 && exec "$@" <"$archive"'
     adopt = ("chown", "--recursive", "--no-dereference")
     return (
         # A new ext4 has lost+found, and so has the archive.
         command(*adopt, f"{FIRST_ID}:{FIRST_ID}", root),
-        replace(command("sh", "-c", enter, "sh", archive, root, *whole), warnings=EVERY_LINE),
+        replace(
+            command("sh", "-c", OPEN_ARCHIVE_SCRIPT, "sh", archive, root, *whole),
+            warnings=EVERY_LINE,
+        ),
         command(*adopt, f"--from={SPARE_ID}", str(SPARE_ID - 1), root),
         command(*adopt, f"--from=:{SPARE_ID}", f":{SPARE_ID - 1}", root),
     )

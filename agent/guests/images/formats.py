@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
+from uuid import UUID
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
@@ -31,7 +32,6 @@ MAGIC_NUMBERS = {
     "vdi": (64, b"\x7f\x10\xda\xbe"),
 }
 COMPRESSED = "the file is compressed; decompress it first"
-VMDK_DESCRIPTOR = b"# Disk DescriptorFile"
 # Files that would otherwise pass as raw images.
 UNSUPPORTED = {
     b"\x1f\x8b\x08": COMPRESSED,
@@ -41,11 +41,15 @@ UNSUPPORTED = {
     b"PK\x03\x04": COMPRESSED,
     b"QED\x00": "the format QED is not supported",
     b"COWD": "the file is a VMware snapshot; delete the VM's snapshots first",
-    VMDK_DESCRIPTOR: "the file is a VMDK descriptor, which names other files",
 }
 # The exit statuses of `qemu-img check`: consistent, leaked clusters, and a format without checks.
 CHECK_PASSED = (0, 3, 63)
 VHD_DIFFERENCING = 4
+UTF16_MARKS = (b"\xff\xfe", b"\xfe\xff")
+# Two types of GPT partition, and the attribute of the partition that SYSLINUX boots.
+ESP = UUID("c12a7328-f81f-11d2-ba4b-00a0c93ec93b").bytes_le
+BIOS_BOOT = UUID("21686148-6449-6e6f-744e-656564454649").bytes_le
+LEGACY_BOOTABLE = 1 << 2
 # The identifiers of ISO 9660 and UDF in the first volume descriptor.
 ISO_OFFSET, ISO_MAGIC_NUMBERS = 0x8001, (b"CD001", b"BEA01")
 
@@ -105,7 +109,11 @@ def inspect_image(path: Path, part: tuple[int, int] | None = None, name: str = "
         raise ImageError("the image is truncated", where=where)
     # QEMU reads whole sectors; a tar archive pads its members to them.
     padded = part and (offset, length + -length % SECTOR_BYTES)
-    image = DiskImage(path, image_format, 0, padded)
+    return verify_image(DiskImage(path, image_format, 0, padded), where)
+
+
+def verify_image(image: DiskImage, where: str) -> DiskImage:
+    """Verify an image whose format is known, and return it with its size. Raises ImageError."""
     info = _read_info(image, where)
     _require_self_contained(info, where)
     image = _require_size(replace(image, size_bytes=info["virtual-size"]), where)
@@ -136,13 +144,30 @@ def is_iso(path: Path) -> bool:
         return file.read(5) in ISO_MAGIC_NUMBERS
 
 
+def is_vmdk_descriptor(head: bytes) -> bool:
+    """Return whether a file that begins like this is a list of a VMDK's files."""
+    if head.startswith(MAGIC_NUMBERS["vmdk"][1]):
+        # QEMU takes a sparse VMDK without a capacity for a descriptor.
+        return not any(head[12:20])
+    text = head.decode("utf-16" if head[:2] in UTF16_MARKS else "utf-8-sig", errors="replace")
+    return text.lstrip().startswith("# Disk DescriptorFile")
+
+
 def needs_uefi(image: DiskImage) -> bool:
-    """Return whether the disk has a GPT but no boot code for a BIOS."""
+    """Return whether the disk has a GPT, and nothing from which a BIOS could boot it."""
     with TemporaryDirectory(prefix="slipway-") as folder:
         copy = Path(folder, "sectors")
-        run(["qemu-img", "dd", f"bs={SECTOR_BYTES}", "count=2", f"if={image.source}", f"of={copy}"])
+        run(
+            ["qemu-img", "dd", f"bs={SECTOR_BYTES}", "count=34", f"if={image.source}", f"of={copy}"]
+        )
         sectors = copy.read_bytes()
-    return sectors[SECTOR_BYTES:].startswith(b"EFI PART") and not any(sectors[:440])
+    if not sectors.startswith(b"EFI PART", SECTOR_BYTES):
+        return False
+    entries = [sectors[at : at + 128] for at in range(2 * SECTOR_BYTES, len(sectors), 128)]
+    types = {entry[:16] for entry in entries}
+    has_bios_loader = BIOS_BOOT in types or any(entry[48] & LEGACY_BOOTABLE for entry in entries)
+    # Windows writes boot code also to disks that only UEFI can boot.
+    return not any(sectors[:440]) or (ESP in types and not has_bios_loader)
 
 
 def _identify_format(head: bytes, where: str) -> str:
@@ -151,9 +176,8 @@ def _identify_format(head: bytes, where: str) -> str:
             raise ImageError(reason, where=where)
     found = (name for name, (at, magic) in MAGIC_NUMBERS.items() if head.startswith(magic, at))
     image_format = next(found, "raw")
-    # QEMU takes a VMDK without a capacity for a descriptor, and opens the files that it names.
-    if image_format == "vmdk" and not any(head[12:20]):
-        raise ImageError(UNSUPPORTED[VMDK_DESCRIPTOR], where=where)
+    if is_vmdk_descriptor(head):
+        raise ImageError("the file is a VMDK descriptor, which names other files", where=where)
     # QEMU ignores the parent of a differencing VHD, so most of the disk would be missing.
     if image_format == "vpc" and int.from_bytes(head[60:64], "big") == VHD_DIFFERENCING:
         raise ImageError("the image has a backing file; merge the two first", where=where)

@@ -14,11 +14,16 @@ from agent.core.progress import Meter
 BLOCK_BYTES = 512
 
 
-def meter_reading(step: Command, text: str, source: Path, program: str = "") -> Command:
-    """Report how much of a file or device the step's program, or the given one, has read."""
+def meter_reading(
+    step: Command, text: str, source: Path, program: str = "", length: int = 0
+) -> Command:
+    """Report how much of a file or device the step's program, or the given one, has read.
+
+    `length` is the number of bytes that it reads, if that is only a part of the source.
+    """
 
     def read() -> tuple[int, int]:
-        total = _measure_file(source)
+        total = length or _measure_file(source)
         return min(count_read_bytes(program or step.argv[0]), total), total
 
     return replace(step, meter=Meter(text, read))

@@ -6,7 +6,7 @@ import random
 import pytest
 
 from agent.core.process import run
-from agent.guests.images.formats import ImageError, inspect_image, needs_uefi
+from agent.guests.images.formats import BIOS_BOOT, ESP, ImageError, inspect_image, needs_uefi
 
 CONTENT = random.Random(1).randbytes(1 << 20)
 FORMATS = ("qcow2", "vmdk", "vhdx", "vdi", "vpc")
@@ -83,7 +83,16 @@ def test_other_files_do_not_pass_as_raw(tmp_path, content, reason):
         inspect_image(tmp_path / "disk")
 
 
-@pytest.mark.parametrize("boot_code, expected", [(b"", True), (b"\xeb\x63", False)])
-def test_gpt_without_boot_code_needs_uefi(tmp_path, boot_code, expected):
-    content = boot_code.ljust(512, b"\0") + b"EFI PART".ljust(65024, b"\0")
+@pytest.mark.parametrize(
+    "boot_code, types, expected",
+    [
+        (b"", (), True),
+        (b"\xeb", (), False),
+        (b"\xeb", (ESP,), True),
+        (b"\xeb", (ESP, BIOS_BOOT), False),
+    ],
+)
+def test_gpt_without_a_bios_loader_needs_uefi(tmp_path, boot_code, types, expected):
+    table = b"".join(each.ljust(128, b"\0") for each in types).ljust(64512, b"\0")
+    content = boot_code.ljust(512, b"\0") + b"EFI PART".ljust(512, b"\0") + table
     assert needs_uefi(inspect_image(make_image(tmp_path / "a", content=content))) is expected

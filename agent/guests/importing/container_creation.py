@@ -1,0 +1,67 @@
+"""Creates the container that a backup of Proxmox VE describes. A failure undoes every step."""
+
+from __future__ import annotations
+
+from agent.core.operation import Plan, apply_plan
+from agent.guest_model.container import ContainerConfig
+from agent.guests.container_lifecycle.creation import check_can_add, recheck_name
+from agent.guests.containers import model, nics, plan, query, rootfs
+from agent.guests.containers.model import ContainerMetadata, ContainerNetwork, ContainerSpec
+from agent.guests.importing import adaptation
+from agent.guests.importing.container_source import CONFIG_FOLDER, ContainerSource
+from agent.guests.importing.model import ForeignContainer
+from agent.guests.importing.streams import find_decompressor
+from agent.guests.metadata import MetadataRequest
+from agent.node import config
+from agent.node.guest_lock import lock_guest
+
+
+def create_container(source: ContainerSource, storage: str | None, *, dry_run: bool) -> Plan:
+    """Create a stopped container with its own files, unchanged. Raises SlipwayError or OSError."""
+    foreign = source.container
+    # The configuration's template has one NIC, which `_configure` replaces.
+    container = ContainerSpec(
+        name=model.check_name(foreign.name),
+        network=ContainerNetwork("", ""),
+        memory_bytes=foreign.memory_mib << 20,
+        cores=foreign.cpu_limit,
+        start_at_boot=foreign.start_at_boot,
+    )
+    record = ContainerMetadata(
+        storage=query.choose_storage(config.load(), storage),
+        disk_bytes=foreign.disk_bytes // 512 * 512,
+        template="",
+    )
+    with lock_guest(container.name, "guest import", skip=dry_run):
+        check_can_add(container.name)
+        adaptation.check_identity_unused(foreign)
+        decompressor = find_decompressor(source.path)
+        commands = plan.plan_create(
+            container,
+            record,
+            query.read_volume_backend(record.storage),
+            source.path,
+            extract=lambda path, root: rootfs.plan_extract_foreign(
+                path, root, decompressor, CONFIG_FOLDER
+            ),
+            customize=(),
+            edit=lambda text: _configure(text, foreign),
+        )
+        return apply_plan(recheck_name(container.name, commands), dry_run=dry_run, undo=True)
+
+
+def _configure(text: ContainerConfig, foreign: ForeignContainer) -> ContainerConfig:
+    text = nics.without_nic(text, 0)
+    for index, nic in enumerate(foreign.nics):
+        name, mac = nic.interface or f"eth{index}", nic.mac or query.generate_mac()
+        network = ContainerNetwork(
+            nic.network, mac, index=index, name=name, vlan=nic.vlan, rate=nic.rate_mbit
+        )
+        text = nics.with_nic(text, network)
+        if nic.mtu:
+            text = text.with_values({f"lxc.net.{index}.mtu": (str(nic.mtu),)})
+        if not nic.is_connected:
+            text = text.with_values({f"lxc.net.{index}.link": ()})
+    if not foreign.cpu_limit:
+        text = text.with_values({"lxc.cgroup2.cpu.max": ()})
+    return MetadataRequest(**foreign.metadata).apply_metadata(text)

@@ -1,0 +1,78 @@
+"""Creates the guest that a source describes. A failure undoes every step."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from agent.core.command_plan import Command
+from agent.core.operation import Plan, apply_plan
+from agent.guest_model.firmware import has_uefi_or_tpm_state
+from agent.guests.images.store import read_storage_folders
+from agent.guests.importing import adaptation, domain, firmware
+from agent.guests.importing.bundle import Scratch
+from agent.guests.importing.container_creation import create_container
+from agent.guests.importing.container_source import ContainerSource
+from agent.guests.importing.image_source import Choices, ImageSource
+from agent.guests.importing.model import Drive
+from agent.guests.importing.request import ImportRequest, ImportResult
+from agent.guests.importing.sources import VmSource, derive_name, open_source
+from agent.guests.power import VIRSH
+from agent.guests.vms.definition import check_name_unused, plan_new_definition
+from agent.node.guest_lock import lock_guests
+from agent.storages.volumes.files import FileVolume
+from agent.storages.volumes.model import Volume
+from agent.storages.volumes.query import DEFAULT_STORAGE, read_storages
+
+FALLBACK_SCRATCH_FOLDER = Path("/var/tmp")
+
+
+def import_file(request: ImportRequest) -> ImportResult:
+    """Import the guest in a file. Raises SlipwayError or OSError."""
+    folders = read_storage_folders()
+    folder = folders.get(request.storage or "") or folders.get(DEFAULT_STORAGE)
+    with Scratch(folder or FALLBACK_SCRATCH_FOLDER) as scratch:
+        choices = Choices(request.system, request.disk_bus, request.firmware)
+        source = open_source(request.file, scratch, choices)
+        guest = source.container if isinstance(source, ContainerSource) else source.vm
+        guest.name = request.name or guest.name or derive_name(request.file)
+        adaptation.assign_identity(guest, is_copy=request.new_identity)
+        are_bridges = not isinstance(source, ImageSource)
+        adaptation.map_networks(guest, request.bridges, are_bridges=are_bridges)
+        if isinstance(source, ContainerSource):
+            plan = create_container(source, request.storage, dry_run=request.dry_run)
+        else:
+            plan = _create_vm(source, request.storage, dry_run=request.dry_run)
+    return ImportResult(
+        commands=plan.commands,
+        kind="container" if isinstance(source, ContainerSource) else "vm",
+        name=guest.name,
+        left_out=tuple(dict.fromkeys(guest.left_out)),
+        warnings=tuple(guest.warnings),
+    )
+
+
+def _create_vm(source: VmSource, storage: str | None, *, dry_run: bool) -> Plan:
+    """Create a stopped VM with its disks. Raises SlipwayError or OSError."""
+    vm = source.vm
+    # Two imports of one source under different names would share the directory of its TPM state.
+    with lock_guests({vm.name, vm.uuid}, "guest import", skip=dry_run):
+        check_name_unused(vm.name)
+        adaptation.check_identity_unused(vm)
+        has_kvm, storages = adaptation.adapt_to_hypervisor(vm), read_storages()
+        disks: list[tuple[Drive, Volume]] = []
+        for target, drive in domain.name_targets(vm):
+            if not drive.is_cdrom:
+                taken = [volume for _, volume in disks]
+                stem = f"{vm.name}-{target}"
+                volume = storages.name_volume(storage or DEFAULT_STORAGE, stem, taken=taken)
+                if volume.shared or not isinstance(volume, FileVolume):
+                    drive.driver.setdefault("cache", "none")
+                disks.append((drive, volume))
+        definition = domain.render_definition(vm, [x.source for _, x in disks], has_kvm=has_kvm)
+        definition = definition.with_variables_at(firmware.choose_variables_path(vm))
+        commands = list(source.plan_disks(disks))
+        if has_uefi_or_tpm_state(definition):
+            commands.append(firmware.plan_write_state(definition, source.read_state))
+        *define, publish = plan_new_definition(definition)
+        autostart = [Command((*VIRSH, "autostart", vm.uuid))] if vm.start_at_boot else []
+        return apply_plan((*commands, *define, *autostart, publish), dry_run=dry_run, undo=True)
