@@ -17,7 +17,7 @@ def add_parser(commands: Subcommands) -> None:
         commands,
         "migrate",
         "live-migrate a VM to another node",
-        "Live-migrate a VM to another node. Disks that the destination cannot access are copied.",
+        "Migrate a VM to another node. Disks that the destination cannot access are copied.",
         "slipway migrate web node2",
     )
     parser.add_argument("guest", metavar="GUEST", help="name of the guest")

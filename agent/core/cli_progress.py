@@ -31,16 +31,17 @@ def printing_messages() -> Iterator[None]:
 def format_progress(message: Message, bytes_per_second: float = 0) -> str:
     """Format a transfer's bar, bytes and remaining time, as far as they are known."""
     if not message.total:
-        return _format_bytes(message.done)
+        return format_bytes(message.done)
     done = min(message.done, message.total)
     bar = ("#" * (done * BAR_CHARACTERS // message.total)).ljust(BAR_CHARACTERS, "-")
-    text = f"[{bar}] {_format_bytes(done)} of {_format_bytes(message.total)}"
+    text = f"[{bar}] {format_bytes(done)} of {format_bytes(message.total)}"
     if bytes_per_second <= 0:
         return text
     return f"{text}, {timedelta(seconds=round((message.total - done) / bytes_per_second))} left"
 
 
-def _format_bytes(size: int) -> str:
+def format_bytes(size: int) -> str:
+    """Format a size in GiB or MiB."""
     return f"{size / 2**30:.1f} GiB" if size >= 2**30 else f"{size / 2**20:.1f} MiB"
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import dataclass
 from itertools import product
+from pathlib import Path
 from string import ascii_lowercase
 from typing import Literal
 from xml.etree.ElementTree import Element, SubElement
@@ -44,6 +45,11 @@ class Disk:
     layer: str = ""
     mirror: DeviceSource | None = None
 
+    @property
+    def is_own(self) -> bool:
+        """Whether the volume belongs to the VM. A read-only or shareable one is only used by it."""
+        return not self.read_only and not self.shareable
+
 
 def list_disks(vm: Vm) -> tuple[Disk, ...]:
     """Return the disks and LUNs that have a source."""
@@ -61,6 +67,7 @@ def _parse_disk(disk: Element, source: DeviceSource) -> Disk:
         for tag, text in SOURCE_LAYERS.items()
         if disk.find(tag) is not None or disk.find(f"source/{tag}") is not None
     )
+    is_nested = source.path.startswith("/dev/") and source.format not in ("", "raw")
     mirror = disk.find("mirror")
     return Disk(
         target=get_attribute(disk, "target", "dev"),
@@ -69,9 +76,21 @@ def _parse_disk(disk: Element, source: DeviceSource) -> Disk:
         alias=get_attribute(disk, "alias", "name"),
         read_only=disk.find("readonly") is not None,
         shareable=disk.find("shareable") is not None,
-        layer=next(layers, ""),
+        layer=next(layers, f"a {source.format} image on a device" if is_nested else ""),
         mirror=None if mirror is None else parse_source(mirror),
     )
+
+
+def is_mirror_ready(vm: Vm, target: str) -> bool:
+    """Return whether the block copy of a running VM's disk has all data."""
+    disks = _find(vm.copy_root(), target)
+    return any(get_attribute(disk, "mirror", "ready") == "yes" for disk in disks)
+
+
+def has_connected_agent(vm: Vm) -> bool:
+    """Return whether a running VM has started its guest agent."""
+    path = "devices/channel/target[@name='org.qemu.guest_agent.0'][@state='connected']"
+    return vm.copy_root().find(path) is not None
 
 
 def list_targets(vm: Vm) -> frozenset[str]:
@@ -135,8 +154,9 @@ def with_moved_disk(vm: Vm, target: str, source: DeviceSource) -> Vm:
 def without_disk(vm: Vm, target: str) -> Vm:
     """Remove the drive with this target, if there is one."""
     root = vm.copy_root()
+    gone = _find(root, target)
     for devices in root.findall("devices"):
-        devices[:] = [each for each in devices if each not in _find(root, target)]
+        devices[:] = [each for each in devices if each not in gone]
     return Vm(serialize(root))
 
 
@@ -151,6 +171,16 @@ def format_copy_destination(source: DeviceSource) -> str:
     (disk,) = _find(holder.with_source("copy", source).copy_root(), "copy")
     del disk[0]
     return serialize(disk)
+
+
+def format_memory_snapshot(running: Vm, path: Path) -> str:
+    """Return the XML that requests a snapshot of the VM's memory, and of none of its drives."""
+    request = Element("domainsnapshot")
+    SubElement(request, "memory", snapshot="external", file=str(path))
+    drives = SubElement(request, "disks")
+    for target in sorted(list_targets(running)):
+        SubElement(drives, "disk", name=target, snapshot="no")
+    return serialize(request)
 
 
 def _find(domain: Element, target: str) -> list[Element]:

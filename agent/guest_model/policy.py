@@ -45,7 +45,7 @@ _Row = tuple[DeviceAction, DeviceAction, DeviceAction, DeviceAction, DeviceActio
 POLICY_TABLE: dict[DeviceKind, _Row] = {
     #                              backup  restore   clone     migration replication failover
     DeviceKind.DISK:              (CARRY,  CARRY,    CARRY,    CARRY,    CARRY,      CARRY),
-    DeviceKind.NETWORK_DISK:      (REFUSE, OMIT,     REFUSE,   CARRY,    CARRY,      CARRY),
+    DeviceKind.NETWORK_DISK:      (REFUSE, OMIT,     CARRY,    CARRY,    CARRY,      CARRY),
     DeviceKind.BACKING_FILE:      (CARRY,  CARRY,    CARRY,    SHARED,   SHARED,     SHARED),
     DeviceKind.LUN:               (CARRY,  CARRY,    CARRY,    SHARED,   SHARED,     SHARED),
     DeviceKind.MEDIA:             (CARRY,  CARRY,    CARRY,    SHARED,   OMIT,       SHARED),

@@ -15,6 +15,7 @@ from agent.node.storage import MOUNTS, Directory, GuestStorage, pool_xml
 SYSTEM_URI = "qemu:///system"
 # While this file exists, slipway-resume.service starts the autostart guests, in their order.
 ORDERED_START = Path("/run/slipway/ordered-start")
+SAVED_MEMORY = "its memory is saved"
 
 
 def verify_hypervisor(uri: str) -> None:
@@ -250,7 +251,7 @@ def list_vm_snapshots_and_saved_state(name: str, uri: str = SYSTEM_URI) -> tuple
         domain = connection.lookupByName(name)
         said = [f"it has the snapshot {each}" for each in domain.snapshotListNames()]
         said += [f"it has the checkpoint {each.getName()}" for each in domain.listAllCheckpoints()]
-        said += ["its memory is saved"] if domain.hasManagedSaveImage() else []
+        said += [SAVED_MEMORY] if domain.hasManagedSaveImage() else []
         return tuple(said)
 
 

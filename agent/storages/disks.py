@@ -38,17 +38,20 @@ class VmDisk:
 
 def list_vm_disks(xml: str, storages: Mapping[str, StorageKind]) -> tuple[VmDisk, ...]:
     """Return a VM's disks that have a source. `storages` are the node's, by pool name."""
+    written = (DeviceKind.DISK, DeviceKind.NETWORK_DISK)
     return tuple(
-        VmDisk(
-            target=part.name,
-            place=str(part.source),
-            shared=is_shared(part.source, storages),
-            dataset=_dataset(part.source, storages),
-            disk=part.kind in (DeviceKind.DISK, DeviceKind.NETWORK_DISK),
-        )
+        make_vm_disk(part.name, part.source, storages, disk=part.kind in written)
         for part in Vm(xml).parts_of(*DRIVES)
         if part.source
     )
+
+
+def make_vm_disk(
+    target: str, source: DeviceSource, storages: Mapping[str, StorageKind], *, disk: bool = True
+) -> VmDisk:
+    """Locate one source. `disk` is false for a medium or LUN."""
+    shared, dataset = is_shared(source, storages), _dataset(source, storages)
+    return VmDisk(target, str(source), shared, dataset, disk)
 
 
 def is_shared(source: DeviceSource, storages: Mapping[str, StorageKind]) -> bool:

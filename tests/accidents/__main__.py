@@ -13,6 +13,7 @@ from tests.accidents.container_disks import ContainerDisks
 from tests.accidents.containers import Containers
 from tests.accidents.machines import Machines
 from tests.accidents.node import Node
+from tests.accidents.volumes import Volumes
 
 
 def main(seed: str, seconds: str, pool: str | None = None) -> None:
@@ -26,7 +27,10 @@ def main(seed: str, seconds: str, pool: str | None = None) -> None:
         both, own = list(node.parts), choose_storage(config.load(), pool)
         disks = ContainerDisks(node, own, Path(storages), pool or "local")
         node.parts.append(disks)
-        said = node.work(float(seconds))
+        with TemporaryDirectory(dir="/srv") as folder:
+            node.parts.append(volumes := Volumes(node, Path(folder)))
+            said = node.work(float(seconds))
+            volumes.end()
         disks.end()
         for guests in both:
             for name in guests.guests:

@@ -169,7 +169,7 @@ def test_a_guest_without_ha_moves_with_its_disk(members: Members) -> None:
     first.run(["qemu-io", "-c", "write -P 0x5a 1M 64k", image])
     define(first, domain("mail", FILE))
     wait_for_owner(second, "mail", "node1")
-    assert "these disks are local" in refused(first, "migrate", "mail", "node2")
+    assert "vol-upload" in first.run(["slipway", "migrate", "mail", "node2", "--dry-run"]).stdout
     first.run(["virsh", "start", "mail"])
     second.run(["pcs", "node", "standby", "node3"])
     assert "node3 is in standby" in refused(first, "migrate", "mail", "node3")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from agent.commands.parsers import Subcommands, add_command_group
-from agent.commands.vm import lifecycle, nics, power, show
+from agent.commands.vm import copies, disks, lifecycle, nics, power, show, snapshots
 
 
 def add_parser(commands: Subcommands) -> None:
@@ -19,3 +19,6 @@ def add_parser(commands: Subcommands) -> None:
     show.add_parsers(actions)
     power.add_parsers(actions)
     nics.add_parsers(actions)
+    disks.add_parsers(actions)
+    snapshots.add_parsers(actions)
+    copies.add_parsers(actions)

@@ -16,6 +16,7 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.metadata import read_metadata
 from agent.guest_model.policy import GuestOperation
+from agent.guest_model.vm import Vm
 from agent.guests.containers.volumes import make_volume_backend
 from agent.guests.definitions import query as definitions
 from agent.guests.definitions.ha_containers import read_owned_container
@@ -170,12 +171,13 @@ def read_ha_candidate(name: str) -> HaCandidate:
     ties = describe_node_dependencies(
         read_vm_devices_and_settings(both), GuestOperation.FAILOVER, known_storages
     )
+    template = ["it is a template"] if read_metadata(Vm(texts[found])).template else []
     return HaCandidate(
         key=found,
         claim=claim,
         local=tuple(map(str, disks)),
         copied=tuple(dict.fromkeys(disk.target for disk in disks)),
-        ties=(*ties, *hypervisor.list_vm_snapshots_and_saved_state(plain)),
+        ties=(*ties, *hypervisor.list_vm_snapshots_and_saved_state(plain), *template),
         datasets={str(disk): disk.dataset for disk in disks},
     )
 

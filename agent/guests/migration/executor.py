@@ -60,10 +60,14 @@ def _run_migration(move: MigrationPlan, what: MigratingGuest, node: str) -> None
     name = parse_guest_key(what.key)[1]
     raise_if_cancelled()
     with ExitStack() as committed:
-        if what.resource or not what.runs:
-            # Pacemaker restarts a VM whose migration is aborted. An offline migration is brief.
+        if what.resource:
+            # Pacemaker restarts a VM whose migration is aborted.
             committed.enter_context(uninterruptible())
             _begin(move, name, node)
+        elif not what.runs:
+            # The plan's last step defers a cancellation.
+            run_plan(move.begin, _report_and_run, undo=lambda: _is_absent_from(name, node))
+            committed.enter_context(uninterruptible())
         else:
             try:
                 with _cancelled_after(compute_migration_timeout(what), name):
@@ -146,6 +150,14 @@ def _is_active_on(name: str, node: str) -> bool | None:
         return name in hypervisor.list_active_vms(libvirt.member_uri(node))
     except TransientError:
         return None
+
+
+def _is_absent_from(name: str, node: str) -> bool:
+    """If the node is unreachable, it may have the definition."""
+    try:
+        return hypervisor.read_definition(name, libvirt.member_uri(node)) is None
+    except TransientError:
+        return False
 
 
 def _report_and_run(argv: Sequence[Argument], **options: object) -> ProcessResult:

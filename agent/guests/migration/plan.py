@@ -2,23 +2,32 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 
 from agent.cluster.network.libvirt import member_uri
 from agent.cluster.pacemaker.crm_mon import NodeState
-from agent.core.cancellation import uninterruptible
-from agent.core.command_plan import Command, command, plan_call, plan_create_with_undo
+from agent.core.command_plan import (
+    Command,
+    command,
+    destructive_command,
+    plan_call,
+    plan_create_with_undo,
+)
 from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.preconditions import Precondition
 from agent.guests.definitions.model import OwnershipClaim, format_guest_key, parse_guest_key
 from agent.guests.definitions.start_guard import transfer_claim
 from agent.guests.ha.model import HaGroup, HaResource
 from agent.guests.ha.node_dependencies import HINT as TIES_HINT
 from agent.guests.ha.plan import MIGRATION_URI, build_migrate_options
 from agent.guests.migration.firmware import send_firmware
+from agent.guests.migration.offline import LocalVolume, plan_upload
+from agent.guests.replication.jobs import replicate_guest
 from agent.node.hypervisor import Volume
 from agent.storages.disks import VmDisk
+from agent.storages.volumes.model import run_to_completion
 
 # This equals Pacemaker's timeout for migrate_to.
 MIGRATION_TIMEOUT_SECONDS = 3600
@@ -41,6 +50,8 @@ class MigratingGuest:
         state: Pacemaker's name for the state of that resource.
         keeps: The members that keep a replica of its disks.
         firmware: Whether it has UEFI variables or an emulated TPM.
+        uploads: For a stopped VM, the files and devices of `volumes`.
+        unchanged: For a stopped VM with local disks, the check that it has not started since.
     """
 
     key: str
@@ -55,6 +66,8 @@ class MigratingGuest:
     state: str = ""
     keeps: frozenset[str] = frozenset()
     firmware: bool = False
+    uploads: tuple[LocalVolume, ...] = ()
+    unchanged: tuple[Precondition, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -122,13 +135,6 @@ def check_migration(moving: MigratingGuest, node: str, cluster: MigrationMembers
             f"{format_guest_key(moving.key)} is on {node} already", code=ErrorCode.CONFLICT
         )
     check_no_node_dependencies(moving)
-    local = _local(moving)
-    if local and not moving.runs:
-        raise SlipwayError(
-            f"{name} is stopped, and these disks are local: {', '.join(map(str, local))}",
-            hint=f"only live migration copies disks: virsh start {name}",
-            code=ErrorCode.CONFLICT,
-        )
 
 
 def check_no_node_dependencies(moving: MigratingGuest) -> None:
@@ -222,14 +228,14 @@ def plan_migration(
     name = parse_guest_key(moving.key)[1]
     _check_target(moving, node, target)
     local = _local(moving)
-    new = [moving.volumes[d.target] for d in local if _label(moving, d) not in target.volumes]
-    how = _migrate_arguments(moving, node)
+    how = (*_migrate_arguments(moving, node), "--persistent", name, member_uri(node))
+    migrate = replace(command("virsh", "migrate", *how), proofs=moving.unchanged)
     firmware = plan_call(partial(send_firmware, name, node), "guest", "send-firmware", name, node)
     return MigrationPlan(
         begin=(
-            *(_create(volume, node) for volume in new),
+            *_prepare_disks(moving, node, target),
             *((firmware,) if moving.firmware and not moving.runs else ()),
-            command("virsh", "migrate", *how, "--persistent", name, member_uri(node)),
+            migrate if moving.runs else run_to_completion(migrate),
         ),
         finish=(
             plan_call(partial(transfer_claim, "vm", name, node), "guest", "give", "vm", name, node),
@@ -306,6 +312,19 @@ def _label(moving: MigratingGuest, disk: VmDisk) -> str:
     return f"{volume.pool}/{volume.name}"
 
 
+def _prepare_disks(moving: MigratingGuest, node: str, target: MigrationTarget) -> Iterator[Command]:
+    """A live migration fills the new volumes itself. A replica needs only the latest changes."""
+    name, local = parse_guest_key(moving.key)[1], _local(moving)
+    if moving.runs:
+        missing = (disk for disk in local if _label(moving, disk) not in target.volumes)
+        yield from (_create(moving.volumes[disk.target], node) for disk in missing)
+    elif local and node in moving.keeps:
+        yield plan_call(partial(replicate_guest, name), "replicate", "run", name)
+    else:
+        yield from (_create(volume.as_raw, node) for volume in moving.uploads)
+        yield from (step for volume in moving.uploads for step in plan_upload(volume, node))
+
+
 def _create(volume: Volume, node: str) -> Command:
     there = ("virsh", "--connect", member_uri(node))
     form = ("--format", volume.format) if volume.format == "qcow2" else ()
@@ -314,13 +333,7 @@ def _create(volume: Volume, node: str) -> Command:
         *("--capacity", str(volume.size), "--allocation", "0", *form),
         undo=(*there, "vol-delete", "--pool", volume.pool, volume.name),
     )
-    return replace(create, guard=_run_to_completion)
-
-
-def _run_to_completion(step: Callable[[], object]) -> object:
-    """A volume is deleted again only if its creation is known to have succeeded."""
-    with uninterruptible():
-        return step()
+    return run_to_completion(create)
 
 
 def _delete_local_disks(
@@ -330,4 +343,9 @@ def _delete_local_disks(
     if own in moving.keeps:
         return ()
     volumes = [moving.volumes[disk.target] for disk in local]
-    return tuple(command("virsh", "vol-delete", "--pool", v.pool, v.name) for v in volumes)
+    return tuple(
+        destructive_command(
+            "virsh", "vol-delete", "--pool", v.pool, v.name, proofs=moving.unchanged
+        )
+        for v in volumes
+    )

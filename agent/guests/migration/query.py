@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -14,9 +15,12 @@ from agent.core.errors import ErrorCode, SlipwayError, TransientError
 from agent.core.process import run
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.firmware import has_uefi_or_tpm_state
+from agent.guest_model.images import read_backing_chain
 from agent.guest_model.policy import GuestOperation
 from agent.guest_model.vm import Vm
+from agent.guest_model.volume_record import list_recorded_sources, read_volume_record
 from agent.guests.definitions import query as definitions
+from agent.guests.definitions.disk_dependencies import resolve_disk_path
 from agent.guests.definitions.model import definition_copy_path, parse_guest_key
 from agent.guests.definitions.replication_records import parse_replication_jobs
 from agent.guests.ha import query as ha
@@ -25,9 +29,11 @@ from agent.guests.ha.node_dependencies import (
     describe_node_dependencies,
     read_vm_devices_and_settings,
 )
+from agent.guests.migration.offline import read_local_volume, require_not_started
 from agent.guests.migration.plan import MigratingGuest, MigrationMembers, MigrationTarget
 from agent.node import hypervisor
-from agent.storages.disks import VmDisk, list_vm_disks
+from agent.node.storage import StorageKind
+from agent.storages.disks import VmDisk, is_shared, list_vm_disks, make_vm_disk
 
 JOB_QUERY_SECONDS = 10.0
 
@@ -63,27 +69,62 @@ def read_migrating_guest(name: str) -> MigratingGuest:
     left = [
         d for d in list_vm_disks(stored, storages) if d.disk and not d.shared and d not in disks
     ]
+    # This comes first, so that no start goes unnoticed.
+    unchanged, runs = require_not_started(name), name in hypervisor.list_active_vms()
+    kept = _list_local_recorded(Vm(stored), storages, replicated=bool(keeps))
+    # Only a stopped VM's volumes are copied as they are, and replication sends only its disks.
+    if not runs and not keeps and not any(map(_has_base, kept)):
+        disks, kept = (*disks, *kept), ()
+    volumes = {
+        d.target: v for d in disks if not d.shared and (v := hypervisor.find_volume(_path(d)))
+    }
     return MigratingGuest(
         key=key,
         claim=claim,
-        runs=name in hypervisor.list_active_vms(),
+        runs=runs,
         autostart=key in definitions.list_autostart_guests(),
         disks=disks,
-        volumes={
-            d.target: v for d in disks if not d.shared and (v := hypervisor.find_volume(_path(d)))
-        },
+        volumes=volumes,
         ties=(
             *describe_node_dependencies(
                 read_vm_devices_and_settings((stored, current)), GuestOperation.MIGRATION, storages
             ),
             *(f"its disk {disk} is attached only from its next start" for disk in left),
             *hypervisor.list_vm_snapshots_and_saved_state(name),
+            *(f"its detached disk or snapshot has the local volume {disk.place}" for disk in kept),
+            *(_image_snapshots(Vm(stored), storages) if runs else ()),
             # A replica stays on this node; any other volume is deleted, which snapshots prevent.
             *(() if claim.node in keeps else _zfs_snapshots(disks)),
         ),
         keeps=keeps,
         firmware=has_uefi_or_tpm_state(Vm(current)),
+        uploads=() if runs else tuple(map(read_local_volume, volumes.values())),
+        unchanged=(unchanged,) if volumes and not runs else (),
     )
+
+
+def _list_local_recorded(
+    vm: Vm, storages: Mapping[str, StorageKind], *, replicated: bool
+) -> tuple[VmDisk, ...]:
+    """Return the local volumes that no drive names. A replicated VM's snapshot files stay here."""
+    detached = read_volume_record(vm).detached
+    found = (
+        make_vm_disk(str(source), source, storages)
+        for source in list_recorded_sources(vm)
+        if source in detached or not replicated
+    )
+    return tuple(x for x in found if not x.shared and os.path.exists(resolve_disk_path(x.place)))
+
+
+def _has_base(disk: VmDisk) -> bool:
+    return any(read_backing_chain(resolve_disk_path(disk.place), "qcow2"))
+
+
+def _image_snapshots(vm: Vm, storages: Mapping[str, StorageKind]) -> Iterator[str]:
+    """A live migration copies only what the guest sees of a disk."""
+    for snapshot in read_volume_record(vm).snapshots:
+        if any(x.format == "qcow2" and not is_shared(x, storages) for x in snapshot.disks):
+            yield f"its snapshot {snapshot.name} is local, and moves only while it is stopped"
 
 
 def _managed_ties(key: str, node: str) -> tuple[str, ...]:

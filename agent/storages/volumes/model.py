@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
@@ -99,6 +100,15 @@ class Volume(ABC):
     def image(self) -> Image:
         """The volume for qemu-img."""
         return Image(self.source.path, self.format)
+
+    def is_at(self, source: DeviceSource) -> bool:
+        """Return whether a source in a definition names this volume."""
+        own = self.source
+        if source.pool:
+            return (source.pool, source.name) == (self.storage, self.name)
+        if source.protocol:
+            return (source.protocol, source.name) == (own.protocol, own.name)
+        return os.path.normpath(source.path) == own.path
 
     @abstractmethod
     def inspect(self) -> VolumeInfo | None:

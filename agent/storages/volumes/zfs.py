@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
 from agent.core.command_plan import (
@@ -98,7 +99,7 @@ class ZfsVolume(Volume):
 
     def plan_rollback(self, seen: VolumeInfo, label: str) -> Commands:
         newer = seen.snapshots[seen.snapshots.index(label) + 1 :]
-        if kept := [each for each in newer if not each.startswith(REPLICATION_PREFIX)]:
+        if kept := exclude_replication(newer):
             raise SlipwayError(
                 f"ZFS can roll back only to the newest snapshot; newer are: {', '.join(kept)}",
                 where=self.dataset,
@@ -124,6 +125,11 @@ class ZfsVolume(Volume):
 
     def _prove(self, seen: VolumeInfo) -> Precondition:
         return require_output(*_get_argv("guid", self.dataset), says=seen.identity)
+
+
+def exclude_replication(snapshots: Iterable[str]) -> list[str]:
+    """Return the snapshots that were not taken for replication."""
+    return [each for each in snapshots if not each.startswith(REPLICATION_PREFIX)]
 
 
 def plan_create_dataset(verb: str, made: str, *options: str, origin: str = "") -> Command:

@@ -13,6 +13,7 @@ from agent.guest_model.parts import DeviceSource
 from agent.guest_model.volume_record import list_recorded_sources
 from agent.guests.definitions.disk_dependencies import DiskUsers
 from agent.guests.vms.definition import VmState
+from agent.guests.vms.snapshots.files import get_work_directory, plan_delete_work_directory
 from agent.storages.volumes.devices import ExternalVolume
 from agent.storages.volumes.model import Volume
 from agent.storages.volumes.query import read_storages
@@ -27,11 +28,8 @@ def list_attached_disks(vm: VmState) -> tuple[Disk, ...]:
 
 
 def list_owned_sources(vm: VmState) -> tuple[DeviceSource, ...]:
-    """Return the VM's disks, attached or not, and its snapshots' files.
-
-    A read-only or shareable disk is only used by the VM.
-    """
-    disks = (x.source for x in list_attached_disks(vm) if not x.read_only and not x.shareable)
+    """Return the VM's disks, attached or not, and its snapshots' files."""
+    disks = (disk.source for disk in list_attached_disks(vm) if disk.is_own)
     return (*disks, *list_recorded_sources(vm.stored))
 
 
@@ -54,10 +52,20 @@ def plan_delete_volumes(vm: VmState) -> tuple[Command, ...]:
     Run the commands when the definition is gone. Raises SlipwayError if the VM has linked clones,
     or if one of its storages is not available.
     """
-    users, commands = DiskUsers(), list[Command]()
+    users = DiskUsers()
     volumes = dict.fromkeys(map(read_storages().find_volume, list_owned_sources(vm)))
     if read_metadata(vm.stored).template:
         check_exclusive(vm, volumes, users)
+    # A power loss during a snapshot may have left its work directory.
+    left = [plan_delete_work_directory(vm.stored)] if get_work_directory(vm.stored).exists() else []
+    return *plan_delete_or_keep(vm, volumes, users), *left
+
+
+def plan_delete_or_keep(
+    vm: VmState, volumes: Iterable[Volume], users: DiskUsers | None = None
+) -> tuple[Command, ...]:
+    """Plan to delete volumes that a VM gives up, and warn about those that stay."""
+    users, commands = users or DiskUsers(), list[Command]()
     for volume in volumes:
         if not is_managed(volume):
             warn(f"{volume} is kept, because it is not a volume that Slipway can create")

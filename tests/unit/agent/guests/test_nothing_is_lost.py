@@ -21,6 +21,7 @@ from tests.accidents.containers import Containers
 from tests.accidents.disks import Disks, mirror
 from tests.accidents.machines import Machines
 from tests.accidents.node import Node
+from tests.accidents.volumes import Volumes
 from tests.unit.agent.own_node import libvirt, own_folders, stand_in
 
 SECONDS = seconds(60 if os.environ.get("CI") else 4)
@@ -51,11 +52,12 @@ def node(tmp_path_factory, monkeypatch):
             yield node
 
 
-def test_nothing_is_lost(node, tmp_path):
+def test_nothing_is_lost(node, tmp_path, tmp_path_factory):
     print(f"SLIPWAY_RANDOM_SEED={SEED}")
     with libvirt():
         hypervisor.register_pool("local", Directory(path=DISKS))
         node.parts += [Containers(node, Directory(path=DISKS)), Machines(node, tmp_path, DISKS)]
+        node.parts.append(Volumes(node, tmp_path_factory.mktemp("volumes")))
         print(node.work(SECONDS))
 
 

@@ -6,8 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from agent.core.lock import file_lock
 from agent.core.process import run
 from agent.core.template import TEMPLATES
+from agent.guests.vms.snapshots.power import RESUME_DIR, RESUMED
 from tests.unit.agent.own_node import own_folders, stand_in
 
 AGENT = TEMPLATES / "package/usr/lib/slipway/guest-agent"
@@ -61,6 +63,17 @@ def test_a_copy_that_no_claim_names_is_refreshed_before_the_start(status, first)
     digest = hashlib.sha256((ROOT / "vm-web.xml").read_bytes()).hexdigest()
     stand_in("cibadmin", f'case "$*" in *guest-vm-web*{digest}*) exit {status} ;; esac; exit 1')
     assert ask("start")[1][0].startswith(first)
+
+
+def test_memory_is_restored_only_while_its_rollback_waits():
+    request = RESUME_DIR / "vm-web"
+    stand_in("virsh", f'echo "$*" >>{SAID}')
+    with file_lock(request):
+        request.write_text("/var/tmp/memory\n")
+        assert ask("start")[1] == ["restore --running --file /var/tmp/memory", "start --p2p"]
+        assert request.read_text().strip() == RESUMED
+    request.write_text("/var/tmp/memory\n")
+    assert ask("start")[1] == ["start --p2p"]
 
 
 def test_a_backup_is_aborted_before_a_migration():

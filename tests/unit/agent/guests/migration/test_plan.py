@@ -104,7 +104,13 @@ def test_replicas_are_written_over_and_stay_behind() -> None:
 def test_a_machine_that_is_off_moves_without_local_disks() -> None:
     move = plan_migration(replace(WEB, runs=False), "node2", HERE, MigrationTarget())
     assert "virsh migrate --offline --persistent web" in format_plan(move.begin)
-    assert "web is stopped, and these disks" in refusal(replace(BOTH, runs=False))
+
+
+def test_a_stopped_vm_moves_to_its_replica_by_replication() -> None:
+    stopped = replace(BOTH, runs=False, keeps=frozenset({"node1", "node2"}))
+    there = MigrationTarget(frozenset({"local"}), frozenset({"local/data.qcow2"}))
+    move = plan_migration(stopped, "node2", HERE, there)
+    assert str(move.begin[0]) == "slipway replicate run web" and move.forget == ()
 
 
 @pytest.mark.parametrize(

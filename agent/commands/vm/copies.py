@@ -1,0 +1,83 @@
+"""`slipway vm clone`, `slipway vm template` and `slipway vm migrate`."""
+
+from __future__ import annotations
+
+import argparse
+
+from agent.commands.calls import add_no_wait_option, call_change
+from agent.commands.parsers import Subcommands
+from agent.commands.vm.common import add_vm_arguments, select_vm
+from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
+from agent.guests.migration.operations import MigrateRequest, migrate_vm
+from agent.guests.vms.clones import operations
+
+
+def add_parsers(actions: Subcommands) -> None:
+    """Add the subcommands."""
+    parser = add_command(
+        actions,
+        "clone",
+        "copy a VM or a template",
+        "Create a stopped copy of a VM, with a new UUID and new MAC addresses, on the original's "
+        "node. The original may be running.",
+        "slipway vm clone web web2 --storage nas",
+        "slipway vm clone debian web3 --linked",
+    )
+    add_vm_arguments(parser)
+    parser.add_argument("new_name", metavar="NEW", help="name of the clone")
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument("--linked", action="store_true", help="share a template's unchanged data")
+    choice.add_argument("--storage", help="storage for the disks; default: that of the original")
+    add_no_wait_option(parser)
+    set_handler(parser, clone_vm, report="Cloned VM {name} as {new_name}.")
+
+    parser = add_command(
+        actions,
+        "template",
+        "make a VM a template",
+        "Make a stopped VM a template. A template cannot start, and can have linked clones.",
+        "slipway vm template debian",
+    )
+    add_vm_arguments(parser)
+    parser.add_argument("--undo", action="store_true", help="make it an ordinary VM again")
+    set_handler(parser, set_template, report=_choose_report)
+
+    parser = add_command(
+        actions,
+        "migrate",
+        "migrate a VM to another node",
+        "Migrate a running or stopped VM to another node, with its local disks.",
+        "slipway vm migrate web node2",
+    )
+    add_vm_arguments(parser)
+    parser.add_argument("node", metavar="NODE", help="the destination node")
+    add_no_wait_option(parser)
+    set_handler(parser, migrate, report="Migrated VM {name} to {node}.")
+
+
+def _choose_report(options: argparse.Namespace) -> str:
+    return "VM {name} is no longer a template." if options.undo else "VM {name} is now a template."
+
+
+def clone_vm(options: argparse.Namespace) -> int:
+    """Clone a VM."""
+    request = operations.CloneRequest(
+        **select_vm(options),
+        new_name=options.new_name,
+        linked=options.linked,
+        storage=options.storage,
+    )
+    return call_change(options, operations.clone_vm, request)
+
+
+def set_template(options: argparse.Namespace) -> int:
+    """Make a VM a template, or an ordinary VM again."""
+    request = operations.TemplateRequest(**select_vm(options), template=not options.undo)
+    return call_change(options, operations.set_template, request)
+
+
+def migrate(options: argparse.Namespace) -> int:
+    """Migrate a VM to another node."""
+    request = MigrateRequest(guest=options.name, node=options.node, dry_run=options.explain)
+    return call_change(options, migrate_vm, request)

@@ -1,0 +1,209 @@
+"""`slipway vm disk`."""
+
+from __future__ import annotations
+
+import argparse
+import json
+from typing import get_args
+
+from agent.commands.calls import add_no_wait_option, call_change, call_operation
+from agent.commands.parsers import Subcommands, add_command_group, add_json_option
+from agent.commands.vm.common import add_vm_arguments, select_vm
+from agent.core.cli_help import add_command
+from agent.core.cli_progress import format_bytes
+from agent.core.cli_terminal import set_handler
+from agent.guest_model.disks import Bus
+from agent.guests.containers.model import parse_size
+from agent.guests.vms.disks import model, operations
+from agent.guests.vms.model import VmQuery
+from agent.storages.volumes.model import MIB, QCOW2, RAW
+
+
+def add_parsers(commands: Subcommands) -> None:
+    """Add `disk` and its subcommands."""
+    actions = add_command_group(
+        commands,
+        "disk",
+        "manage the disks of a VM",
+        "Manage the disks of a running, stopped or HA-managed VM.",
+        "slipway vm disk list web",
+    )
+    parser = add_command(
+        actions,
+        "list",
+        "list the disks of a VM",
+        "List the disks of a VM, including detached ones.",
+        "slipway vm disk list web",
+    )
+    parser.add_argument("name", metavar="NAME", help="name of the VM")
+    add_json_option(parser)
+    set_handler(parser, list_disks)
+    _add_attaching(actions)
+    _add_changing(actions)
+    _add_removing(actions)
+
+
+def _add_attaching(actions: Subcommands) -> None:
+    parser = add_command(
+        actions,
+        "add",
+        "add an empty disk",
+        "Create an empty disk and attach it, also while the VM runs.",
+        "slipway vm disk add web 50G --storage nas",
+    )
+    add_vm_arguments(parser)
+    parser.add_argument("size", metavar="SIZE", help="size, such as 50G")
+    parser.add_argument("--storage", help="default: the storage of the VM's first disk")
+    _add_bus_option(parser)
+    add_no_wait_option(parser)
+    set_handler(parser, add_disk, report="Added a disk to VM {name}.")
+
+    parser = add_command(
+        actions,
+        "attach",
+        "attach an existing volume or LUN",
+        "Attach a detached disk, or a volume or LUN that no guest uses.",
+        "slipway vm disk attach web local/web-vdb.qcow2",
+        "slipway vm disk attach web san/unit:0:0:1",
+    )
+    add_vm_arguments(parser)
+    parser.add_argument("volume", metavar="VOLUME", help="STORAGE/NAME; see virsh vol-list STORAGE")
+    _add_bus_option(parser)
+    parser.add_argument(
+        "--format", choices=(RAW, QCOW2), help="default: qcow2 if the name ends so, otherwise raw"
+    )
+    set_handler(parser, attach_disk, report="Attached {volume} to VM {name}.")
+
+
+def _add_changing(actions: Subcommands) -> None:
+    parser = add_command(
+        actions,
+        "resize",
+        "enlarge a disk",
+        "Enlarge a disk, also while the VM runs. The guest must then enlarge its file system.",
+        "slipway vm disk resize web vda +10G",
+    )
+    _add_disk_arguments(parser)
+    parser.add_argument("size", metavar="SIZE", help="new size, such as 50G; or +10G to add")
+    set_handler(parser, resize_disk, report="Resized {disk} of VM {name}.")
+
+    parser = add_command(
+        actions,
+        "move",
+        "move a disk to another storage",
+        "Copy a disk to another storage, also while the VM runs, and delete the old volume.",
+        "slipway vm disk move web vda nas",
+    )
+    _add_disk_arguments(parser)
+    parser.add_argument("storage", metavar="STORAGE", help="the new storage")
+    parser.add_argument(
+        "--keep-source", action="store_true", help="keep the old volume as a detached disk"
+    )
+    set_handler(parser, move_disk, report="Moved {disk} of VM {name} to {storage}.")
+
+
+def _add_removing(actions: Subcommands) -> None:
+    parser = add_command(
+        actions,
+        "detach",
+        "detach a disk, and keep its data",
+        "Detach a disk, also while the VM runs. Its volume stays with the VM.",
+        "slipway vm disk detach web vdb",
+    )
+    _add_disk_arguments(parser)
+    set_handler(parser, detach_disk, report="Detached {disk} from VM {name}.")
+
+    parser = add_command(
+        actions,
+        "delete",
+        "delete a detached disk",
+        "Delete a detached disk with all its data.",
+        "slipway vm disk delete web local/web-vdb.qcow2",
+    )
+    add_vm_arguments(parser)
+    parser.add_argument("volume", metavar="VOLUME", help="the volume, as the list shows it")
+    add_no_wait_option(parser)
+    set_handler(
+        parser,
+        delete_disk,
+        question="Delete {volume} with all its data?",
+        report="Removed {volume} from VM {name}.",
+    )
+
+
+def _add_disk_arguments(parser: argparse.ArgumentParser) -> None:
+    add_vm_arguments(parser)
+    parser.add_argument("disk", metavar="DISK", help="the disk's target, such as vda")
+    add_no_wait_option(parser)
+
+
+def _add_bus_option(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--bus", choices=get_args(Bus), help="default: that of the first disk")
+
+
+def list_disks(options: argparse.Namespace) -> int:
+    """Print the disks of a VM."""
+    rows = call_operation(options, operations.list_vm_disks, VmQuery(name=options.name))
+    if options.json:
+        print(json.dumps([row.model_dump(mode="json") for row in rows], indent=2))
+        return 0
+    print(f"{'DISK':<6} {'BUS':<7} {'SIZE':>11}  {'STATE':<10} VOLUME")
+    for row in rows:
+        size = "unknown" if row.size_bytes is None else format_bytes(row.size_bytes)
+        print(
+            f"{row.target or '-':<6} {row.bus or '-':<7} {size:>11}  {row.state:<10} {row.volume}"
+        )
+    return 0
+
+
+def add_disk(options: argparse.Namespace) -> int:
+    """Add an empty disk."""
+    request = model.AddRequest(
+        **select_vm(options),
+        size_bytes=parse_size(options.size, MIB),
+        storage=options.storage,
+        bus=options.bus,
+    )
+    return call_change(options, operations.add_disk, request)
+
+
+def attach_disk(options: argparse.Namespace) -> int:
+    """Attach an existing volume."""
+    request = model.AttachRequest(
+        **select_vm(options), volume=options.volume, bus=options.bus, format=options.format
+    )
+    return call_change(options, operations.attach_disk, request)
+
+
+def resize_disk(options: argparse.Namespace) -> int:
+    """Enlarge a disk."""
+    request = model.ResizeRequest(
+        **select_vm(options),
+        disk=options.disk,
+        size_bytes=parse_size(options.size.removeprefix("+"), MIB),
+        relative=options.size.startswith("+"),
+    )
+    return call_change(options, operations.resize_disk, request)
+
+
+def move_disk(options: argparse.Namespace) -> int:
+    """Move a disk to another storage."""
+    request = model.MoveRequest(
+        **select_vm(options),
+        disk=options.disk,
+        storage=options.storage,
+        keep_source=options.keep_source,
+    )
+    return call_change(options, operations.move_vm_disk, request)
+
+
+def detach_disk(options: argparse.Namespace) -> int:
+    """Detach a disk."""
+    request = model.DiskRequest(**select_vm(options), disk=options.disk)
+    return call_change(options, operations.detach_disk, request)
+
+
+def delete_disk(options: argparse.Namespace) -> int:
+    """Delete a detached disk."""
+    request = model.VolumeRequest(**select_vm(options), volume=options.volume)
+    return call_change(options, operations.delete_disk, request)

@@ -1,0 +1,119 @@
+"""`slipway vm snapshot` and `slipway vm rollback`."""
+
+from __future__ import annotations
+
+import argparse
+import json
+import time
+
+from agent.commands.calls import add_no_wait_option, call_change, call_operation
+from agent.commands.parsers import Subcommands, add_json_option
+from agent.commands.vm.common import add_vm_arguments, select_vm
+from agent.core.cli_help import add_command
+from agent.core.cli_terminal import set_handler
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.guests.vms.model import VmQuery
+from agent.guests.vms.snapshots import model, operations
+
+
+def add_parsers(actions: Subcommands) -> None:
+    """Add the subcommands."""
+    parser = add_command(
+        actions,
+        "snapshot",
+        "take, list or delete snapshots of a VM",
+        "Take a snapshot of a VM's disks, definition, UEFI variables and TPM state. Without "
+        "SNAPSHOT, list the VM's snapshots.",
+        "slipway vm snapshot web before-upgrade --memory",
+        "slipway vm snapshot web before-upgrade --remove",
+    )
+    add_vm_arguments(parser)
+    parser.add_argument("snapshot", metavar="SNAPSHOT", nargs="?", help="name of the snapshot")
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument("--memory", action="store_true", help="also save a running VM's memory")
+    choice.add_argument("--remove", action="store_true", help="delete the snapshot")
+    parser.add_argument("--description", default="", metavar="TEXT", help="what it is for")
+    parser.add_argument(
+        "--state-storage",
+        metavar="STORAGE",
+        help="storage for the memory, definition and firmware state; default: that of the disks",
+    )
+    add_json_option(parser)
+    add_no_wait_option(parser)
+    set_handler(parser, run_snapshot, question=_choose_question, report=_choose_report)
+
+    parser = add_command(
+        actions,
+        "rollback",
+        "roll a VM back to a snapshot",
+        "Power off a VM, and discard all changes since a snapshot. If the snapshot has the VM's "
+        "memory, the VM continues from there.",
+        "slipway vm rollback web before-upgrade --start",
+    )
+    add_vm_arguments(parser)
+    parser.add_argument("snapshot", metavar="SNAPSHOT", help="name of the snapshot")
+    parser.add_argument("--start", action="store_true", help="start the VM afterwards")
+    parser.add_argument(
+        "--disks-only",
+        action="store_true",
+        help="keep the current definition and firmware state, and restore no memory",
+    )
+    add_no_wait_option(parser)
+    set_handler(
+        parser,
+        roll_back,
+        question="Discard everything that VM {name} has written since snapshot {snapshot}?",
+        report="Rolled VM {name} back to snapshot {snapshot}.",
+    )
+
+
+def _choose_question(options: argparse.Namespace) -> str:
+    return "Delete snapshot {snapshot} of VM {name}?" if options.snapshot and options.remove else ""
+
+
+def _choose_report(options: argparse.Namespace) -> str:
+    verb = "Deleted" if options.remove else "Created"
+    return f"{verb} snapshot {{snapshot}} of VM {{name}}." if options.snapshot else ""
+
+
+def run_snapshot(options: argparse.Namespace) -> int:
+    """Take, list or delete snapshots."""
+    if options.snapshot is None:
+        if options.remove or options.memory or options.description or options.state_storage:
+            raise SlipwayError("these options need the name of a snapshot", code=ErrorCode.INVALID)
+        return _list_snapshots(options)
+    named = {**select_vm(options), "snapshot": options.snapshot}
+    if options.remove:
+        return call_change(options, operations.remove_snapshot, model.SnapshotRequest(**named))
+    request = model.CreateRequest(
+        **named,
+        memory=options.memory,
+        description=options.description,
+        state_storage=options.state_storage,
+    )
+    return call_change(options, operations.take_snapshot, request)
+
+
+def _list_snapshots(options: argparse.Namespace) -> int:
+    rows = call_operation(options, operations.list_snapshots, VmQuery(name=options.name))
+    if options.json:
+        print(json.dumps([row.model_dump(mode="json") for row in rows], indent=2))
+        return 0
+    print(f"{'SNAPSHOT':<24} {'CREATED':<19}  {'CONTENTS':<13} DESCRIPTION")
+    for row in rows:
+        created = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(row.created))
+        contents = "incomplete" if not row.complete else "disks, memory" if row.memory else "disks"
+        description = " ".join(row.description.split())
+        print(f"{row.name:<24} {created}  {contents:<13} {description}".rstrip())
+    return 0
+
+
+def roll_back(options: argparse.Namespace) -> int:
+    """Roll a VM back to a snapshot."""
+    request = model.RollbackRequest(
+        **select_vm(options),
+        snapshot=options.snapshot,
+        start=options.start,
+        disks_only=options.disks_only,
+    )
+    return call_change(options, operations.roll_back_vm, request)

@@ -1,0 +1,81 @@
+"""Copies the local volumes of a stopped VM to another member.
+
+The bytes pass unchanged through libvirt's TLS connection, so a qcow2 image keeps its snapshots.
+"""
+
+from __future__ import annotations
+
+import os
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+
+from agent.cluster.network.libvirt import member_uri
+from agent.core.command_plan import Command, command, plan_call
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.preconditions import Precondition, require_absent, require_output
+from agent.dispatch import router
+from agent.node import hypervisor
+from agent.node.hypervisor import Volume
+from agent.storages.volumes.meters import meter_reading
+from agent.storages.volumes.operations import FlushRequest, flush_volume
+
+LIBVIRT_LOGS = Path("/var/log/libvirt/qemu")
+
+
+@dataclass(frozen=True)
+class LocalVolume:
+    """A volume to copy. `size` is the length of its file or device, whatever its format is."""
+
+    pool: str
+    name: str
+    path: Path
+    size: int
+    is_file: bool
+
+    @property
+    def as_raw(self) -> Volume:
+        """The volume to create on the target node."""
+        return Volume(self.pool, self.name, self.size, "raw")
+
+
+def read_local_volume(volume: Volume) -> LocalVolume:
+    """Measure a volume of this node. Raises OSError, SlipwayError."""
+    path = Path(hypervisor.find_volume_path(volume.pool, volume.name))
+    with path.open("rb") as file:
+        return LocalVolume(
+            volume.pool, volume.name, path, file.seek(0, os.SEEK_END), path.is_file()
+        )
+
+
+def require_not_started(name: str) -> Precondition:
+    """Require that a VM does not start from now on, however briefly. libvirt logs every start."""
+    log, otherwise = LIBVIRT_LOGS / f"{name}.log", f"{name} has started during its migration"
+    query = ("stat", "--format=log of %s bytes", log)
+    if not log.exists():
+        return require_absent(*query, otherwise=otherwise)
+    return require_output(*query, says=f"log of {log.stat().st_size} bytes", otherwise=otherwise)
+
+
+def plan_upload(volume: LocalVolume, node: str) -> tuple[Command, ...]:
+    """Plan to fill a new volume on a member, and to flush it there."""
+    place = ("--pool", volume.pool, "--vol", volume.name, "--file", volume.path)
+    sparse = ("--sparse",) if volume.is_file else ()
+    upload = command("virsh", "--connect", member_uri(node), "vol-upload", *place, *sparse)
+    flush = replace(
+        plan_call(partial(_flush, volume, node)), argv=("ssh", node, "sync", str(volume.path))
+    )
+    # The first call finds another path, or a member with an older release, before the long copy.
+    return flush, meter_reading(upload, f"Copying {volume.name} to {node}", volume.path), flush
+
+
+def _flush(volume: LocalVolume, node: str) -> None:
+    there = router.call(flush_volume, FlushRequest(storage=volume.pool, name=volume.name), node)
+    if there.path != volume.path:
+        raise SlipwayError(
+            f"the storage {volume.pool} has another location on {node}: {there.path}",
+            hint="a VM's disks need the same paths on both nodes",
+            code=ErrorCode.CONFLICT,
+        )
+    if there.size < volume.size:
+        raise SlipwayError(f"{volume.name} has only {there.size} of {volume.size} bytes on {node}")

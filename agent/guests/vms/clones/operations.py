@@ -1,0 +1,110 @@
+"""The operations that clone a VM, and that make it a template."""
+
+from __future__ import annotations
+
+from agent.core.caller import Role
+from agent.core.command_plan import Command
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.operation import Plan, apply_plan, operation
+from agent.guest_model.metadata import read_metadata, with_metadata
+from agent.guest_model.vm import Vm
+from agent.guest_model.volume_record import read_volume_record
+from agent.guests.vms.clones import plan
+from agent.guests.vms.definition import VmState, check_name_unused, lock_vm, plan_definition_change
+from agent.guests.vms.disks import checks
+from agent.guests.vms.disks.changes import apply_with_new_volumes
+from agent.guests.vms.disks.live import virsh_argv
+from agent.guests.vms.disks.model import StorageName
+from agent.guests.vms.disks.ownership import check_exclusive, list_owned_sources
+from agent.guests.vms.model import NewName, VmRequest, locate_vm
+from agent.node.guest_lock import lock_guests
+from agent.storages.volumes.query import read_storages
+
+
+class CloneRequest(VmRequest):
+    """A clone of a VM.
+
+    Attributes:
+        linked: The clone of a template stores only its own changes.
+        storage: The storage of a full clone's disks; by default, that of each original disk.
+    """
+
+    new_name: NewName
+    linked: bool = False
+    storage: StorageName | None = None
+
+
+class TemplateRequest(VmRequest):
+    """Whether the VM is to be a template, or an ordinary VM again."""
+
+    template: bool = True
+
+
+@operation("vm.clone", role=Role.ADMINISTRATOR, changes=True, task=True, locate=locate_vm)
+def clone_vm(request: CloneRequest) -> Plan:
+    """Create a stopped copy of a VM, with a new identity, on the original's node."""
+    name, linked, dry_run = request.new_name, request.linked, request.dry_run
+    with (
+        lock_guests((request.name, name), "vm clone", skip=dry_run),
+        lock_vm(request.name, "vm clone", skip=dry_run) as vm,
+    ):
+        check_name_unused(name)
+        _check_original(vm, request)
+        copies = plan.choose_volumes(vm, name, request.storage, read_storages())
+        create = tuple(plan.plan_volumes(vm, copies, linked=linked))
+        define = plan.plan_definition(vm, name, copies, linked=linked)
+        steps = (*plan.plan_live_copy(vm, copies), *define)
+        volumes = [each.new for each in copies.values()]
+        return apply_with_new_volumes((vm.name, name), volumes, create, steps, dry_run=dry_run)
+
+
+def _check_original(vm: VmState, request: CloneRequest) -> None:
+    checks.check_stays_stopped(vm)
+    checks.check_rollback_finished(vm)
+    if request.linked and request.storage:
+        raise SlipwayError(
+            "a linked clone is on the storage of its template",
+            hint="Omit --storage or --linked.",
+            code=ErrorCode.INVALID,
+        )
+    if request.linked and (vm.running or not read_metadata(vm.stored).template):
+        raise SlipwayError(
+            f"a linked clone needs a template, because a change of {vm.name} would corrupt it",
+            hint=f"To make it a template, run: slipway vm template {vm.name}",
+            code=ErrorCode.CONFLICT,
+        )
+
+
+@operation("vm.template", role=Role.ADMINISTRATOR, changes=True, locate=locate_vm)
+def set_template(request: TemplateRequest) -> Plan:
+    """Make a stopped VM a template, which cannot start; or make it an ordinary VM again."""
+
+    def edit(stored: Vm) -> Vm:
+        changed = read_metadata(stored).model_copy(update={"template": request.template})
+        return with_metadata(stored, changed)
+
+    with lock_vm(request.name, "vm template", skip=request.dry_run) as vm:
+        before: tuple[Command, ...] = ()
+        if request.template:
+            _check_can_be_template(vm)
+            before = (Command(virsh_argv("autostart", vm.name, "--disable")),)
+        elif read_metadata(vm.stored).template:
+            check_exclusive(vm, map(read_storages().find_volume, list_owned_sources(vm)))
+        steps = (*before, *plan_definition_change(vm, edit))
+        return apply_plan(steps, dry_run=request.dry_run, undo=True)
+
+
+def _check_can_be_template(vm: VmState) -> None:
+    reasons = (
+        (vm.resource, "it is HA-managed", "ha remove"),
+        (vm.running, "it is running", "vm stop"),
+        (read_volume_record(vm.stored).snapshots, "it has snapshots", "vm snapshot"),
+    )
+    for applies, reason, words in reasons:
+        if applies:
+            raise SlipwayError(
+                f"the VM {vm.name} cannot be a template, because {reason}",
+                hint=f"See: slipway {words} {vm.name}",
+                code=ErrorCode.CONFLICT,
+            )
+    checks.check_settled(vm)

@@ -1,0 +1,78 @@
+"""The requests and results of the operations on a VM's disks."""
+
+from __future__ import annotations
+
+from typing import Annotated, Literal
+
+from pydantic import Field
+
+from agent.core.model import LenientModel
+from agent.guest_model.disks import Bus
+from agent.guests.vms.model import VmRequest
+from agent.storages.volumes.model import MIB
+
+# ZFS, Ceph and qcow2 all support a volume of this size.
+MAX_DISK_BYTES = 1 << 50
+DiskBytes = Annotated[int, Field(ge=MIB, le=MAX_DISK_BYTES)]
+StorageName = Annotated[str, Field(pattern=r"^[^-/][^/]*$", max_length=255)]
+VolumeName = Annotated[str, Field(min_length=1, max_length=4096)]
+
+
+class AddRequest(VmRequest):
+    """A new disk. By default it has the storage and bus of the VM's first disk."""
+
+    size_bytes: DiskBytes
+    storage: StorageName | None = None
+    bus: Bus | None = None
+
+
+class VolumeRequest(VmRequest):
+    """A volume: STORAGE/NAME, or a detached disk as the list of disks shows it."""
+
+    volume: VolumeName
+
+
+class AttachRequest(VolumeRequest):
+    """An existing volume. Unless it is a detached disk, its name's ending implies its format."""
+
+    bus: Bus | None = None
+    format: Literal["raw", "qcow2"] | None = None
+
+
+class DiskRequest(VmRequest):
+    """A disk, by its target, such as "vda"."""
+
+    disk: Annotated[str, Field(pattern=r"^[a-z]+[0-9]*$", max_length=32)]
+
+
+class ResizeRequest(DiskRequest):
+    """The disk's new size; or, with `relative`, the bytes to add."""
+
+    size_bytes: DiskBytes
+    relative: bool = False
+
+
+class MoveRequest(DiskRequest):
+    """The disk's new storage. With `keep_source`, the old volume stays as a detached disk."""
+
+    storage: StorageName
+    keep_source: bool = False
+
+
+class DiskRow(LenientModel):
+    """A disk of a VM.
+
+    Attributes:
+        target: Empty for a detached disk.
+        size_bytes: None if the volume is missing or cannot be read.
+        state: "attaching" and "detaching" take effect at the VM's next start.
+    """
+
+    target: str
+    bus: str
+    volume: str
+    storage: str
+    format: str
+    size_bytes: int | None
+    shared: bool
+    state: Literal["attached", "attaching", "detaching", "detached"]

@@ -1,0 +1,93 @@
+"""Moves a disk of a running or stopped VM to another storage."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+
+from agent.core.command_plan import Command, run_plan
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.operation import Plan
+from agent.core.progress import report_note
+from agent.guest_model.disks import Disk, with_moved_disk
+from agent.guest_model.vm import Vm
+from agent.guest_model.volume_record import with_detached
+from agent.guests.vms.definition import VmState, plan_definition_change
+from agent.guests.vms.disks import checks, live
+from agent.guests.vms.disks.changes import apply_with_new_volumes, plan_later_change
+from agent.guests.vms.disks.model import MoveRequest
+from agent.guests.vms.disks.ownership import check_exclusive, is_managed
+from agent.guests.vms.disks.query import find_disk, is_open
+from agent.storages.volumes.model import Commands, Volume
+from agent.storages.volumes.query import inspect_existing, read_storages
+from agent.storages.volumes.zfs import exclude_replication
+
+
+def move_disk(vm: VmState, request: MoveRequest) -> Plan:
+    """Copy the disk, switch the VM to the copy, and only then delete the old volume."""
+    storages, disk = read_storages(), find_disk(vm, request.disk)
+    old = storages.find_volume(disk.source)
+    new = storages.name_volume(request.storage, f"{vm.name}-{disk.target}")
+    seen = inspect_existing(old)
+    _check_movable(vm, disk, old, new)
+    keeps = request.keep_source or not is_managed(old)
+    if not keeps and (names := exclude_replication(seen.snapshots)):
+        raise SlipwayError(
+            f"{old} has snapshots, which the copy would lack: {', '.join(names)}",
+            hint="Delete them first, or add --keep-source.",
+            code=ErrorCode.CONFLICT,
+        )
+
+    def switch(stored: Vm) -> Vm:
+        moved = with_moved_disk(stored, disk.target, new.source)
+        return with_detached(moved, lambda _: True, disk.source)
+
+    def forget(stored: Vm) -> Vm:
+        return with_detached(stored, lambda source: source != disk.source)
+
+    steps: Sequence[Command] = plan_definition_change(vm, switch)
+    if is_open(vm, disk):
+        live.check_same_size(vm.name, disk.target, new, seen.size)
+        create, steps = new.plan_allocate(seen.size), _plan_live(vm, disk.target, new, steps)
+    else:
+        create = new.plan_fill(old.image, seen.size, f"Copying {disk.target} of {vm.name}")
+    if keeps:
+        report_note(f"The old volume {old} is kept.")
+    else:
+        steps = (*steps, *old.plan_delete(seen), *plan_later_change(vm, switch, forget))
+    return apply_with_new_volumes([vm.name], [new], create, steps, dry_run=request.dry_run)
+
+
+def _check_movable(vm: VmState, disk: Disk, old: Volume, new: Volume) -> None:
+    if not disk.is_own:
+        raise SlipwayError(
+            f"the disk {disk.target} is read-only or shareable, so other VMs may use it",
+            code=ErrorCode.CONFLICT,
+        )
+    checks.check_settled(vm)
+    checks.check_plain(disk)
+    checks.check_shared_under_ha(vm, [old, new])
+    checks.check_in_no_snapshot(vm, old)
+    check_exclusive(vm, [old])
+
+
+def _plan_live(vm: VmState, target: str, new: Volume, record: Sequence[Command]) -> Commands:
+    # Until the other members have the new definition, a failover would start from the old volume.
+    pause, resume = live.plan_pause(vm, freeze=False) if vm.resource else ((), ())
+    switch = replace(live.plan_end_mirror(vm.name, target, new, switch=True), final=True)
+    clean_up = (live.plan_abort_mirror(vm.name, target), *resume)
+    steps = (_with_clean_up(step, clean_up) for step in (switch, *record))
+    return live.plan_mirror(vm.name, target, new), *pause, *steps, *resume
+
+
+def _with_clean_up(step: Command, clean_up: Commands) -> Command:
+    """Nothing is undone after the switch has begun, but the VM must not stay paused."""
+
+    def guard(call: Callable[[], object]) -> object:
+        try:
+            return step.guard(call) if step.guard else call()
+        except BaseException:
+            run_plan(replace(each, may_fail=True) for each in clean_up)
+            raise
+
+    return replace(step, guard=guard)

@@ -1,0 +1,149 @@
+"""The operations on a VM's disks."""
+
+from __future__ import annotations
+
+from agent.core.caller import Role
+from agent.core.command_plan import Command
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.operation import Plan, apply_plan, operation
+from agent.guest_model.vm import Vm
+from agent.guest_model.volume_record import with_detached
+from agent.guests.metadata import check_unprotected
+from agent.guests.vms.definition import VmState, lock_vm, plan_definition_change, read_vm
+from agent.guests.vms.disks import checks, model, query
+from agent.guests.vms.disks.attachment import choose_drive, plan_attach, plan_detach
+from agent.guests.vms.disks.changes import apply_with_new_volumes
+from agent.guests.vms.disks.live import virsh_argv
+from agent.guests.vms.disks.move import move_disk
+from agent.guests.vms.disks.ownership import (
+    check_exclusive,
+    is_managed,
+    list_attached_disks,
+    list_owned_sources,
+    plan_delete_or_keep,
+)
+from agent.guests.vms.model import VmQuery, locate_vm
+from agent.storages.volumes.images import ImageVolume
+from agent.storages.volumes.model import QCOW2, RAW, Volume
+from agent.storages.volumes.query import (
+    DEFAULT_STORAGE,
+    NodeStorages,
+    inspect_existing,
+    read_storages,
+)
+
+ADMINISTRATOR = Role.ADMINISTRATOR
+
+
+@operation("vm.disk.list", role=Role.VIEWER, changes=False, locate=locate_vm)
+def list_vm_disks(request: VmQuery) -> tuple[model.DiskRow, ...]:
+    """List a VM's disks, including detached ones."""
+    return query.list_disk_rows(read_vm(request.name), read_storages())
+
+
+@operation("vm.disk.add", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm)
+def add_disk(request: model.AddRequest) -> Plan:
+    """Give a VM a new, empty disk."""
+    with lock_vm(request.name, "vm disk add", skip=request.dry_run) as vm:
+        checks.check_settled(vm, libvirt_snapshots=True)
+        storages, (bus, target) = read_storages(), choose_drive(vm, request.bus)
+        storage = request.storage or _choose_storage(vm, storages)
+        volume = storages.name_volume(storage, f"{vm.name}-{target}")
+        create = volume.plan_allocate(request.size_bytes)
+        attach = plan_attach(vm, volume, bus, target)
+        return apply_with_new_volumes([vm.name], [volume], create, attach, dry_run=request.dry_run)
+
+
+def _choose_storage(vm: VmState, storages: NodeStorages) -> str:
+    volumes = (storages.find_volume(disk.source) for disk in list_attached_disks(vm))
+    return next((each.storage for each in volumes if is_managed(each)), DEFAULT_STORAGE)
+
+
+@operation("vm.disk.attach", role=ADMINISTRATOR, changes=True, locate=locate_vm)
+def attach_disk(request: model.AttachRequest) -> Plan:
+    """Give a VM an existing volume or LUN as a disk."""
+    with lock_vm(request.name, "vm disk attach", skip=request.dry_run) as vm:
+        checks.check_settled(vm, libvirt_snapshots=True)
+        storages = read_storages()
+        volume = _find_free_volume(vm, request, storages)
+        inspect_existing(volume)
+        check_exclusive(vm, [volume])
+        plan = plan_attach(vm, volume, *choose_drive(vm, request.bus))
+        return apply_plan(plan, dry_run=request.dry_run, undo=True)
+
+
+def _find_free_volume(vm: VmState, request: model.AttachRequest, storages: NodeStorages) -> Volume:
+    if source := query.find_detached(vm, request.volume, storages):
+        return storages.find_volume(source)
+    storage, _, name = request.volume.partition("/")
+    form = request.format or (QCOW2 if name.endswith(f".{QCOW2}") else RAW)
+    volume = storages.get_volume(storage, name, form)
+    sources = (*list_owned_sources(vm), *(disk.source for disk in list_attached_disks(vm)))
+    if any(volume.is_at(source) for source in sources):
+        raise SlipwayError(f"the VM {vm.name} already uses {volume}", code=ErrorCode.CONFLICT)
+    return volume
+
+
+@operation("vm.disk.resize", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm)
+def resize_disk(request: model.ResizeRequest) -> Plan:
+    """Enlarge a disk. A running guest sees the new size at once."""
+    with lock_vm(request.name, "vm disk resize", skip=request.dry_run) as vm:
+        disk = query.find_disk(vm, request.disk)
+        checks.check_settled(vm, libvirt_snapshots=True)
+        checks.check_plain(disk)
+        volume = read_storages().find_volume(disk.source)
+        seen = inspect_existing(volume)
+        size = volume.round_size(request.size_bytes + (seen.size if request.relative else 0))
+        if size < seen.size:
+            raise SlipwayError(
+                f"{disk.target} has {seen.size} bytes, and shrinking it would erase data",
+                hint="To add space, give a larger size, or one such as +10G.",
+                code=ErrorCode.INVALID,
+            )
+        check_exclusive(vm, [volume])
+        grow = volume.plan_grow(seen, size) if size > seen.size else ()
+        if query.is_open(vm, disk):
+            # QEMU enlarges an image itself. For a device, this tells the guest.
+            notify = virsh_argv("blockresize", vm.name, "--path", disk.target, "--size", f"{size}B")
+            grow = (*(() if isinstance(volume, ImageVolume) else grow), Command(notify))
+        return apply_plan(grow, dry_run=request.dry_run)
+
+
+@operation("vm.disk.move", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm)
+def move_vm_disk(request: model.MoveRequest) -> Plan:
+    """Move a disk to another storage, also while the VM runs."""
+    with lock_vm(request.name, "vm disk move", skip=request.dry_run) as vm:
+        return move_disk(vm, request)
+
+
+@operation("vm.disk.detach", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm)
+def detach_disk(request: model.DiskRequest) -> Plan:
+    """Remove a disk from a VM, which keeps its volume."""
+    with lock_vm(request.name, "vm disk detach", skip=request.dry_run) as vm:
+        checks.check_settled(vm, libvirt_snapshots=True)
+        plan = plan_detach(vm, query.find_disk(vm, request.disk), read_storages())
+        return apply_plan(plan, dry_run=request.dry_run, undo=True)
+
+
+@operation("vm.disk.delete", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm)
+def delete_disk(request: model.VolumeRequest) -> Plan:
+    """Delete a detached disk. A LUN, or a file outside the storages, is only forgotten."""
+    with lock_vm(request.name, "vm disk delete", skip=request.dry_run) as vm:
+        storages = read_storages()
+        source = query.find_detached(vm, request.volume, storages)
+        if source is None:
+            raise SlipwayError(
+                f"the VM {vm.name} has no detached disk {request.volume}",
+                hint=f"To list its disks, run: slipway vm disk list {vm.name}",
+                code=ErrorCode.NOT_FOUND,
+            )
+        volume = storages.find_volume(source)
+        check_unprotected(vm.name, vm.stored)
+        checks.check_settled(vm)
+        checks.check_in_no_snapshot(vm, volume)
+
+        def forget(stored: Vm) -> Vm:
+            return with_detached(stored, lambda each: each != source)
+
+        plan = (*plan_delete_or_keep(vm, [volume]), *plan_definition_change(vm, forget))
+        return apply_plan(plan, dry_run=request.dry_run)

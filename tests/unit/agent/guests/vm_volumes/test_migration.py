@@ -1,0 +1,101 @@
+"""A stopped VM migrates with its local volumes, between two real libvirt daemons."""
+
+import subprocess
+import sys
+from pathlib import Path
+from xml.etree.ElementTree import Element
+
+import pytest
+
+from agent.cluster.network import libvirt
+from agent.cluster.pacemaker.crm_mon import NodeState
+from agent.core.process import run
+from agent.guests.definitions.model import OwnershipClaim
+from agent.guests.migration import executor, offline, plan, query
+from agent.node import hypervisor
+from agent.storages.images import POOL_PATH
+from agent.storages.volumes.operations import FlushedVolume
+from tests.places import TOP
+from tests.unit.agent.guests.vm_volumes import machines
+from tests.unit.agent.guests.vm_volumes.machines import list_files, make, read, write
+
+NODES = {name: NodeState(name, True, False, False, False) for name in ("node1", "node2")}
+SERVE = """import pathlib, sys
+from agent.storages.volumes.operations import FlushRequest, flush_volume
+from tests.unit.agent.guests.vm_volumes.machines import open_node
+with open_node(pathlib.Path(sys.argv[1]), "node2"):
+    print(flush=True)
+    for line in sys.stdin:
+        print(flush_volume(FlushRequest.model_validate_json(line)).model_dump_json(), flush=True)
+"""
+
+
+@pytest.fixture(scope="module")
+def second(tmp_path_factory):
+    argv = [sys.executable, "-c", SERVE, tmp_path_factory.mktemp("node2")]
+    pipe = subprocess.PIPE
+    with subprocess.Popen(argv, cwd=TOP, stdin=pipe, stdout=pipe, text=True) as process:
+        assert process.stdout.readline() == "\n"
+        yield process
+
+
+@pytest.fixture(scope="module")
+def node(second, tmp_path_factory):
+    with machines.open_node(tmp_path_factory.mktemp("node")):
+        yield
+
+
+@pytest.fixture
+def there(second, vm, monkeypatch):
+    """Replaces the cluster, and returns the URI and the root directory of node2."""
+    root = Path(f"/proc/{second.pid}/root")
+    uri = f"qemu+unix:///system?socket={root}/run/libvirt/libvirt-sock"
+
+    def call(_operation, request, _node):
+        print(request.model_dump_json(), file=second.stdin, flush=True)
+        return FlushedVolume.model_validate_json(second.stdout.readline())
+
+    for module in (libvirt, offline, plan):
+        monkeypatch.setattr(module, "member_uri", lambda _node: uri)
+    members = plan.MigrationMembers("node1", frozenset(NODES), NODES)
+    claim = OwnershipClaim("node1", ("1" * 64,))
+    monkeypatch.setattr(offline, "router", type("Router", (), {"call": staticmethod(call)}))
+    monkeypatch.setattr(executor, "read_migration_members", lambda _own: members)
+    monkeypatch.setattr(query.ha, "find_guest_claim", lambda name: (f"vm-{name}", claim))
+    monkeypatch.setattr(query.ha, "read_cib", lambda: Element("cib"))
+    monkeypatch.setattr(query.Cib, "texts", lambda _self: {})
+    monkeypatch.setattr(plan, "transfer_claim", lambda *_words: None)
+    return uri, root
+
+
+def test_snapshots_and_detached_disks_move_too(vm, there):
+    uri, root = there
+    make("db", start=True)
+    vm("snapshot db one")
+    write("db", 2)
+    assert "moves only while it is stopped" in vm("migrate db node2", 1)
+    run(["virsh", "destroy", "db"])
+    vm("disk add db 64M")
+    vm("disk detach db vdb")
+    before = {name: Path(name).read_bytes() for name in list_files()}
+    assert "vol-upload" in vm("migrate db node2 --dry-run")
+    vm("migrate db node2")
+    assert len(before) == 3 and list_files() == [] and hypervisor.read_definition("db") is None
+    assert {name: Path(f"{root}{name}").read_bytes() for name in before} == before
+    assert "urn:slipway:volumes" in hypervisor.read_definition("db", uri)
+
+
+def test_a_vm_that_has_run_during_the_copy_stays(vm, there, monkeypatch):
+    uri, root = there
+    make()
+    flush = offline._flush
+
+    def flush_and_run(*arguments):
+        flush(*arguments)
+        run(["virsh", "start", "--paused", "web"])
+        run(["virsh", "destroy", "web"])
+
+    monkeypatch.setattr(offline, "_flush", flush_and_run)
+    assert "web has started during its migration" in vm("migrate web node2", 1)
+    assert read("web") == 1 and hypervisor.read_definition("web", uri) is None
+    assert not Path(f"{root}{POOL_PATH}/web.qcow2").exists()
