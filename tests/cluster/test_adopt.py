@@ -83,7 +83,7 @@ def installed(host, uplink):
             ports.update(list_open_ports(host))
             return process.poll() is not None or None
 
-        wait_until(watch, 3600, "apt", interval=2)
+        wait_until(watch, 3600, "apt", where=host.name, interval=5)
     assert process.returncode == 0, log.read_text()[-5000:]
     return ports
 
@@ -148,12 +148,13 @@ def test_it_joins_a_cluster_and_runs_a_container_after_a_reboot(lab, host, uplin
     host.run(["slipway", "container", "create", "web", "--template", "debian/13"])
     host.run(["slipway", "guest", "start", "web"])
     wait_until(
-        lambda: "10.42.0." in host.run(["lxc-info", "-iH", "web"]).stdout or None, 300, "DHCP"
+        lambda: "10.42.0." in host.run(["lxc-info", "-iH", "web"]).stdout or None, 300, "DHCP", where="web"
     )
     wait_until(
         lambda: "web" in first.run(["slipway", "guest", "list", "--cluster"]).stdout or None,
         300,
         "the other member to know the container",
+        where=first.name,
     )
     check_untouched(host, uplink)
 

@@ -110,7 +110,7 @@ def filer(netboot, key):
 
 def test_another_host_reads_a_file_from_zfs_over_nfs(filer):
     port = filer.spec.forwarded(NFS_PORT)
-    read = wait_until(lambda: nfs_client.read_file(port, "/srv/share/greeting"), 300, "NFS")
+    read = wait_until(lambda: nfs_client.read_file(port, "/srv/share/greeting"), 300, "NFS", where="filer")
     assert read.decode() == site_stack.GREETING
     assert filer.ssh.output("findmnt", "--noheadings", "--output", "FSTYPE", "/srv/share") == "zfs"
 
@@ -132,7 +132,7 @@ def test_missing_roles_are_no_problems_and_their_commands_say_so(filer):
         overview = json.loads(filer.ssh.output("slipway", "overview", "--json"))
         return overview if overview["nodes"]["node1"]["parts"]["health"]["value"] else None
 
-    overview = wait_until(read_report, 600, "the first health check", interval=10)
+    overview = wait_until(read_report, 600, "the first health check", where="filer", interval=10)
     parts = overview["cluster"]["parts"] | overview["nodes"]["node1"]["parts"]
     errors = {name: part["error"] for name, part in parts.items() if part["error"]}
     assert overview["alone"] and list(errors) == ["cluster"], errors
