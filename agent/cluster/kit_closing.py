@@ -16,10 +16,12 @@ from agent.cluster.store import registry
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.records import Transaction
 from agent.core.errors import TransientError
+from agent.core.process import run
 from agent.node import clock
 
 # Replacing the key needs pcsd on every member, so the last node gets this long to start.
 SETTLE_SECONDS = 120
+SECONDS = 120
 log = logging.getLogger(__name__)
 
 
@@ -39,6 +41,8 @@ def close_kit(shared: RecordStore, pcsd: Pcsd) -> tuple[str, ...]:
     if listed := [node for node in state.absent if node in configured]:
         log.warning("the kit is closed; these nodes now need a join token: %s", ", ".join(listed))
         pcsd.remove_nodes(listed)
+    elif state.absent:
+        _purge_nodes(state.absent)
     if state.absent:
         pcsd.forget_hosts(state.absent)
     change = Transaction()
@@ -46,6 +50,13 @@ def close_kit(shared: RecordStore, pcsd: Pcsd) -> tuple[str, ...]:
     change.write(registry.COROSYNC_KEY_PENDING, True)
     change.commit(shared)
     return state.absent
+
+
+def _purge_nodes(names: tuple[str, ...]) -> None:
+    """Complete a removal that was interrupted after pcs had changed corosync.conf."""
+    run(["corosync-cfgtool", "-R"], timeout=SECONDS)
+    for name in names:
+        run(["crm_node", "--force", "--remove", name], timeout=SECONDS)
 
 
 def is_closing_due(state: KitState, now: float, *, clock_trusted: bool) -> bool:

@@ -70,13 +70,14 @@ def test_when_a_kit_is_closed(change, now, trusted, due):
     assert kit_closing.is_closing_due(state, now, clock_trusted=trusted) == due
 
 
-def test_an_interrupted_closing_resumes_and_the_grants_outlast_the_key(cluster):
+def test_an_interrupted_closing_resumes_and_the_grants_outlast_the_key(cluster, monkeypatch):
     def remove_nodes(names):
         for name in names:
             del cluster.nodes[name]
         raise PcsError("the power has failed")
 
-    shared, forgotten = cluster.shared, []
+    shared, forgotten, commands = cluster.shared, [], []
+    monkeypatch.setattr(kit_closing, "run", lambda argv, timeout: commands.append(" ".join(argv)))
     pcsd = SimpleNamespace(remove_nodes=remove_nodes, forget_hosts=forgotten.extend)
     KIT_GRANTS["node1"].write(shared, "grant")
     with pytest.raises(PcsError):
@@ -84,6 +85,8 @@ def test_an_interrupted_closing_resumes_and_the_grants_outlast_the_key(cluster):
     assert not KIT.read(shared.texts()).admits("node4", 0)
     assert kit_closing.close_kit(shared, pcsd) == tuple(forgotten) == ("node4", "node5")
     assert kit_closing.close_kit(shared, pcsd) == ()
+    purged = [f"crm_node --force --remove {name}" for name in forgotten]
+    assert commands == ["corosync-cfgtool -R", *purged]
     kit_closing.delete_kit_records("node1", shared)
     assert sorted(shared.texts()) == ["grant-node1", "kit", "rotation-corosync"]
     COROSYNC_KEY_PENDING.delete(shared)
