@@ -84,6 +84,12 @@ def read_hardware(vm: Vm) -> Hardware:
     )
 
 
+def read_display_port(running: Vm) -> int:
+    """Return the TCP port of a running VM's VNC or SPICE server; 0 if it has none."""
+    port = get_attribute(running.copy_root(), "devices/graphics", "port")
+    return int(port) if port.isdigit() else 0
+
+
 def read_bytes(element: Element | None) -> int:
     """Return the size in an element with libvirt's `unit` attribute; 0 if there is no element."""
     if element is None:

@@ -50,7 +50,7 @@ def unmap_image(pool: str, image: str) -> bool:
 
 def find_device(pool: str, image: str) -> Path | None:
     """Return the block device of a mapped image."""
-    for folder in BUS.glob("devices/*"):
+    for folder in (BUS / "devices").glob("*"):
         # Another container's image may be unmapped at any time.
         with suppress(OSError):
             found = [(folder / x).read_text().strip() for x in ("pool", "name", "current_snap")]

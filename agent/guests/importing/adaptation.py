@@ -6,10 +6,10 @@ import re
 import shlex
 from collections.abc import Mapping
 from uuid import uuid4
-from xml.etree import ElementTree
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
+from agent.guest_model.capabilities import parse_machine_types
 from agent.guests.containers import query as containers
 from agent.guests.definitions import query as definitions
 from agent.guests.definitions.model import definition_copy_path, format_guest_key
@@ -83,9 +83,8 @@ def map_networks(guest: ForeignGuest, mapping: Mapping[str, str], *, are_bridges
 
 def adapt_to_hypervisor(vm: ForeignVm) -> bool:
     """Replace a machine version or CPU model that QEMU lacks. Returns whether the node has KVM."""
-    capabilities = ElementTree.fromstring(run([*VIRSH, "capabilities"]).stdout)
-    architecture = "guest/arch[@name='x86_64']"
-    names = " ".join(each.text or "" for each in capabilities.findall(f"{architecture}/machine"))
+    machines, has_kvm = parse_machine_types(run([*VIRSH, "capabilities"]).stdout)
+    names = " ".join(machines)
     known = [(int(a), int(b)) for a, b in re.findall(rf"pc-{vm.chipset}-(\d+)\.(\d+)", names)]
     if (old := vm.machine_version) and known and old not in known:
         new = vm.machine_version = max((each for each in known if each < old), default=min(known))
@@ -96,4 +95,4 @@ def adapt_to_hypervisor(vm: ForeignVm) -> bool:
         if vm.cpu_model not in run([*VIRSH, "cpu-models", "x86_64"]).stdout.split():
             vm.left_out.append(f"the CPU type {vm.cpu_model}")
             vm.cpu_model = ""
-    return capabilities.find(f"{architecture}/domain[@type='kvm']") is not None
+    return has_kvm

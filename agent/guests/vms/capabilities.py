@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from pathlib import Path
-from xml.etree import ElementTree
 
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
@@ -11,6 +10,7 @@ from agent.cluster.pacemaker import crm_mon
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.process import run
 from agent.core.progress import warn
+from agent.guest_model.capabilities import Capabilities, parse_capabilities
 from agent.guest_model.document import serialize
 from agent.guest_model.hardware import HOST_CPU_MODES
 from agent.guest_model.hardware_change import PORTABLE_CPU, HardwareChange, make_cpu
@@ -25,27 +25,24 @@ NESTING = {
 }
 
 
-def read_domain_capabilities(kind: str = "") -> ElementTree.Element:
+def read_capabilities(kind: str = "") -> Capabilities:
     """Return what libvirt offers to VMs of a type, "kvm" or "qemu"; by default, of the best one."""
     argv = (*VIRSH, "domcapabilities", *(("--virttype", kind) if kind else ()))
-    return ElementTree.fromstring(run(argv, timeout=cpu_model.TIMEOUT_SECONDS).stdout)
+    return parse_capabilities(run(argv, timeout=cpu_model.TIMEOUT_SECONDS).stdout)
 
 
 def check_hardware(change: HardwareChange, kind: str) -> None:
     """Raise SlipwayError for what libvirt would accept now, and refuse when the VM starts."""
     is_model = change.cpu not in (None, CLUSTER_CPU, PORTABLE_CPU, *HOST_CPU_MODES)
     if is_model or change.display == "spice":
-        offers = read_domain_capabilities(kind)
-        models = {x.text: x.get("usable") for x in offers.findall("cpu/mode[@name='custom']/model")}
-        if is_model and models.get(change.cpu, "no") == "no":
-            usable = sorted(str(name) for name in models if models[name] != "no")
+        offers = read_capabilities(kind)
+        if is_model and change.cpu not in offers.cpu_models:
             raise SlipwayError(
                 f"this node cannot provide the CPU model {change.cpu}",
-                hint=f"It has: {', '.join(name for name in usable if '-v' not in name)}",
+                hint=f"It has: {', '.join(x for x in offers.cpu_models if '-v' not in x)}",
                 code=ErrorCode.INVALID,
             )
-        displays = [each.text for each in offers.findall("devices/graphics/enum/value")]
-        if change.display == "spice" and "spice" not in displays:
+        if change.display == "spice" and "spice" not in offers.displays:
             raise SlipwayError(
                 "SPICE is not installed on this node",
                 hint="On every node that may run the VM: apt install qemu-system-modules-spice",

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, cast
-from xml.etree.ElementTree import Element, SubElement
 
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
@@ -14,8 +13,8 @@ from agent.core.command_plan import Command
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
 from agent.guest_model.disks import Bus, find_free_target, with_new_disk
-from agent.guest_model.document import ensure_child, get_attribute, remove_children, serialize
-from agent.guest_model.firmware import get_default_nvram_path
+from agent.guest_model.hardware import read_hardware
+from agent.guest_model.new_vm import get_recommended_bus, make_diskless_vm, recommends_uefi
 from agent.guest_model.vm import Vm
 from agent.guests import power
 from agent.guests.ha.query import require_quorate_cluster
@@ -67,15 +66,8 @@ def create_vm(request: CreateRequest) -> Plan:
     if request.image:
         reference = request.image.get_secret_value()
         image = obtain_cloud_image(reference, request.checksum, dry_run=request.dry_run)
-    root = base.copy_root()
-    bus = request.bus or cast(Bus, get_attribute(root, "devices/disk/target", "bus"))
-    remove_children(root, "devices", "disk")
-    if not request.hardware.nested:
-        # virt-install enables this on Intel CPUs, but QEMU needs nested virtualization for it.
-        remove_children(root, "features/hyperv", "evmcs")
-    _set_firmware(root, request, os, image)
-    # libvirt's default file is named after the VM, and a VM of the same name may have left one.
-    vm = Vm(serialize(root)).with_variables_at(get_default_nvram_path(base.uuid))
+    bus = request.bus or cast(Bus, get_recommended_bus(base))
+    vm = _choose_firmware(base, request, os, image)
     storages, volumes, commands = read_storages(), list[Volume](), list[Command]()
     for size in _list_disk_sizes(request, os, image):
         target = find_free_target(vm, bus)
@@ -103,7 +95,7 @@ def _check_node(request: CreateRequest, bridge: str) -> None:
         raise SlipwayError("Secure Boot needs UEFI", code=ErrorCode.INVALID)
     if request.checksum and not request.image:
         raise SlipwayError("a checksum needs an image", code=ErrorCode.INVALID)
-    if request.kvm and capabilities.read_domain_capabilities().findtext("domain") != "kvm":
+    if request.kvm and capabilities.read_capabilities().kind != "kvm":
         raise SlipwayError(
             "KVM is not available on this node",
             hint="Enable VT-x or AMD-V in the firmware, or emulate the CPU with --no-kvm.",
@@ -127,23 +119,18 @@ def _with_defaults(request: CreateRequest, os: str) -> CreateRequest:
     return request.model_copy(update=update)
 
 
-def _set_firmware(root: Element, request: CreateRequest, os: str, image: DiskImage | None) -> None:
-    boot, devices = ensure_child(root, "os"), ensure_child(root, "devices")
+def _choose_firmware(base: Vm, request: CreateRequest, os: str, image: DiskImage | None) -> Vm:
     is_windows = osinfo.is_modern_windows(os)
-    prefers_uefi = boot.attrib.pop("firmware", "") == "efi" or is_windows or request.secure_boot
+    prefers_uefi = recommends_uefi(base) or is_windows or bool(request.secure_boot)
     prefers_uefi = prefers_uefi or bool(image and image.size_bytes and needs_uefi(image))
-    if request.firmware == "uefi" or (request.firmware is None and prefers_uefi):
-        boot.set("firmware", "efi")
+    return make_diskless_vm(
+        base,
+        uefi=prefers_uefi if request.firmware is None else request.firmware == "uefi",
         # Not every Linux image has a signed boot loader.
-        is_secure = is_windows if request.secure_boot is None else request.secure_boot
-        features = ensure_child(boot, "firmware")
-        for name in ("secure-boot", "enrolled-keys"):
-            SubElement(features, "feature", name=name, enabled="yes" if is_secure else "no")
-    has_tpm = is_windows or devices.find("tpm") is not None if request.tpm is None else request.tpm
-    remove_children(devices, ".", "tpm")
-    if has_tpm:
-        tpm = SubElement(devices, "tpm", model="tpm-crb")
-        SubElement(tpm, "backend", type="emulator", version="2.0")
+        secure_boot=is_windows if request.secure_boot is None else request.secure_boot,
+        tpm=(is_windows or read_hardware(base).tpm) if request.tpm is None else request.tpm,
+        nested=bool(request.hardware.nested),
+    )
 
 
 def _list_disk_sizes(request: CreateRequest, os: str, image: DiskImage | None) -> Iterator[int]:

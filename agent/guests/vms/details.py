@@ -11,8 +11,8 @@ from agent.core.errors import CommandTimeout
 from agent.core.model import LenientModel
 from agent.core.process import run
 from agent.guest_model.cloud_init import CloudInit, read_cloud_init
-from agent.guest_model.document import get_attribute
-from agent.guest_model.hardware import Hardware, read_hardware
+from agent.guest_model.disks import has_connected_agent
+from agent.guest_model.hardware import Hardware, read_display_port, read_hardware
 from agent.guest_model.metadata import GuestMetadata, read_metadata
 from agent.guest_model.nics import Nic, list_nics
 from agent.guest_model.parts import DeviceKind
@@ -64,7 +64,6 @@ class VmDetails(LenientModel):
 def describe_vm(vm: VmState) -> VmDetails:
     """Read everything that `slipway vm show` prints."""
     status = next((each for each in hypervisor.list_vms() if each.name == vm.name), None)
-    port = get_attribute(vm.running.copy_root(), "devices/graphics", "port") if vm.running else ""
     if config := read_cloud_init(vm.stored):
         hidden = {key: HIDDEN for key in ("password_hash", "user_data") if getattr(config, key)}
         config = config.model_copy(update=hidden)
@@ -81,7 +80,7 @@ def describe_vm(vm: VmState) -> VmDetails:
         nics=list_nics(vm.stored),
         cloud_init=config,
         addresses=_read_addresses(vm.running) if vm.running else (),
-        display_port=int(port) if port.isdigit() else 0,
+        display_port=read_display_port(vm.running) if vm.running else 0,
         pending=list_pending_changes(vm),
     )
 
@@ -142,8 +141,7 @@ def _list_disks(vm: Vm) -> dict[str, str]:
 
 def _read_addresses(running: Vm) -> tuple[str, ...]:
     """The guest chooses the agent's answer, so only what looks like an address is returned."""
-    channel = "devices/channel/target[@name='org.qemu.guest_agent.0']"
-    if get_attribute(running.copy_root(), channel, "state") != "connected":
+    if not has_connected_agent(running):
         return ()
     argv = (*VIRSH, "domifaddr", "--domain", running.name, "--source", "agent")
     with suppress(CommandTimeout):

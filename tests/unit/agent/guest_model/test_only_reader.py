@@ -16,11 +16,13 @@ XML_READERS = {
     },
     "pools and volumes": {"guests/backup/executor.py", "node/hypervisor.py"},
     "a CPU baseline": {"guests/migration/cpu_model.py"},
+    "an OVF descriptor": {"guests/importing/ovf.py"},
 }
 PARSERS = {"fromstring", "XML", "iterparse", "XMLParser", "ParserCreate", "parseString"}
 # An XPath into a domain, a regular expression over its XML, or one over a line of LXC's.
 PATTERN = re.compile(
-    r"^(\.//)?(devices/|os/|disk(/\w|\[))|<(uuid|name|source|disk|nvram)\b.*\(|lxc\\?\..*\\s\*="
+    r"^(\.//)?(devices/|os/|disk(/\w|\[(?!\d-\d)))"
+    r"|<(uuid|name|source|disk|nvram)\b.*\(|lxc\\?\..*\\s\*="
 )
 MODULES = {
     name: ast.parse(path.read_text())

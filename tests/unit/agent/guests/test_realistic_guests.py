@@ -8,6 +8,7 @@ import pytest
 from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.core.command_plan import format_plan
 from agent.core.errors import SlipwayError
+from agent.guests.containers.model import ContainerMetadata
 from agent.guests.definitions import query as definitions
 from agent.guests.definitions.model import OwnershipClaim
 from agent.guests.ha import plan as ha_plan
@@ -58,7 +59,11 @@ def node(monkeypatch):
     def volume(place):
         return hypervisor.Volume("local-zfs", str(place).rpartition("/")[2], 10**12, "raw")
 
-    record = SimpleNamespace(record=SimpleNamespace(storage=STORAGES["local-zfs"]))
+    record = SimpleNamespace(
+        record=ContainerMetadata(
+            storage=STORAGES["local-zfs"], disk_bytes=1 << 30, template="debian/13"
+        )
+    )
     started = SimpleNamespace(node="node1", state="started")
     cib = SimpleNamespace(texts=lambda: here.cib)
     for module, name, value in (
@@ -66,7 +71,7 @@ def node(monkeypatch):
         (ha, "read_storage_kinds", lambda: STORAGES),
         (ha, "read_cib", lambda: Element("cib")),
         (ha, "read_crm_mon", lambda: None),
-        (ha.containers, "read_container", lambda _name: record),
+        (ha, "read_owned_container", lambda _name, managed: record),
         (definitions, "read_local_definitions", lambda: here.texts),
         (definitions, "list_autostart_guests", frozenset),
         (
