@@ -113,14 +113,22 @@ def _facts(wanted: Match | None, number: int) -> MachineFacts:
     mac = f"02:00:{number.to_bytes(4).hex(':')}"
     serial, uuid = f"SERIAL{number}", f"5c0de000-0000-4000-8000-{number:012x}"
     if wanted:
-        if wanted.mac and MAC.fullmatch(wanted.mac.lower()):
-            mac = wanted.mac.lower()
+        mac = _complete_mac(wanted.mac or "*", mac)
         serial = _fitting(wanted.serial) or serial
         uuid = _fitting(wanted.uuid).lower() or uuid
     posted = json.loads(json.dumps(build_answer_request_body(_inventory(mac, serial, uuid))))
     for pointer, pattern in (wanted.identity if wanted else {}).items():
         _put(posted, pointer.split("/")[1:], _fitting(pattern))
     return MachineFacts((mac,), serial, uuid, posted)
+
+
+def _complete_mac(pattern: str, default: str) -> str:
+    """Fill the pattern's first `*` from `default`. Return `default` if that is no MAC address."""
+    head, star, tail = pattern.lower().partition("*")
+    head, tail = _fitting(head), _fitting(tail)
+    middle = default[len(head) : len(default) - len(tail)] if star else ""
+    mac = head + middle + tail
+    return mac if MAC.fullmatch(mac) else default
 
 
 def _fitting(pattern: str | None) -> str:

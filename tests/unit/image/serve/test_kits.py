@@ -133,6 +133,14 @@ def test_lists_of_different_lengths_are_reported(make):
         server.install(1)
 
 
+@pytest.mark.parametrize("mac", ["52:54:00:*", "52:*:A?", "52:54:00:00:01:[0-9]?"])
+def test_validation_checks_a_group_that_matches_a_range_of_mac_addresses(make, mac):
+    rack = RACK.replace('"*"', f'"{mac}"')
+    assert find_site_problems(make(rack).loaded) == ()
+    (problem,) = find_site_problems(make(rack.replace("10.0.0.11", "10.0.0.12")).loaded)
+    assert problem.message == "node2 and node3 have the same address, 10.0.0.12"
+
+
 def test_a_pool_gives_each_node_its_listed_address_in_any_boot_order(make):
     names = (machine_table(n, f'answer.global.fqdn = "node{n}.example.org"') for n in (1, 2, 3))
     server = make(RACK + "".join(names))
