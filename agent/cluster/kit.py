@@ -109,10 +109,8 @@ def _check_membership(name: str, nodes: Mapping[str, Sequence[str]]) -> dict[str
         )
     _check_names(list(nodes))
     checked = {node: check_addresses(addresses) for node, addresses in nodes.items()}
-    everyone = [address for addresses in checked.values() for address in addresses]
-    if len(set(everyone)) != len(everyone):
-        raise SlipwayError("two nodes of the kit have the same address")
-    if any("%" in address for address in everyone):
+    _check_distinct(checked)
+    if any("%" in address for addresses in checked.values() for address in addresses):
         raise SlipwayError("an address of the kit has a zone, which Corosync does not support")
     layouts = {tuple(ipaddress.ip_address(x).version for x in own) for own in checked.values()}
     if len(layouts) > 1:
@@ -121,6 +119,14 @@ def _check_membership(name: str, nodes: Mapping[str, Sequence[str]]) -> dict[str
             hint="give every node one address for each link, with the same IP version on a link",
         )
     return checked
+
+
+def _check_distinct(nodes: Mapping[str, Sequence[str]]) -> None:
+    owners: dict[str, str] = {}
+    for node, addresses in nodes.items():
+        for address in addresses:
+            if (owner := owners.setdefault(address, node)) != node:
+                raise SlipwayError(f"{owner} and {node} have the same address, {address}")
 
 
 def _check_names(nodes: Sequence[str]) -> None:
@@ -182,7 +188,7 @@ def create_answer_cluster_sections(
     Raises SlipwayError for an invalid or duplicate name or address.
     """
     _check_names(nodes)
-    _check_each(addresses)
+    _check_distinct({node: check_addresses([address]) for node, address in addresses.items()})
     authority = CertificateAuthority.create(name, now)
     expires = int((now + lifetime).timestamp())
     members = [format_endpoint(addresses.get(node, node)) for node in nodes]
@@ -214,10 +220,3 @@ def parse_ca_and_token_records(text: str) -> tuple[str, tuple[token.TokenRecord,
             hint="Copy the first node's whole [cluster] table from the kit.",
         ) from None
     return content["authority"], tuple(map(token.TokenRecord.parse, content["tokens"]))
-
-
-def _check_each(addresses: Mapping[str, str]) -> None:
-    for address in addresses.values():
-        check_addresses([address])
-    if len(set(addresses.values())) != len(addresses):
-        raise SlipwayError("two nodes of the kit have the same address")

@@ -6,6 +6,7 @@ import argparse
 import datetime
 import re
 import sys
+from collections import Counter
 from pathlib import Path
 
 from agent.cluster import kit, kit_tables
@@ -104,13 +105,14 @@ def create_answer_cluster_sections(options: argparse.Namespace) -> int:
 def _assign_addresses(
     nodes: tuple[str, ...], links: list[tuple[str, ...]]
 ) -> kit_tables.NodeAddresses:
-    if len(set(nodes)) != len(nodes):
-        raise SlipwayError("a kit needs the names of its nodes, each once")
+    if repeated := [node for node, count in Counter(nodes).items() if count > 1]:
+        raise SlipwayError(f"--nodes lists {repeated[0]} more than once")
     for addresses in links:
         if len(addresses) != len(nodes):
             raise SlipwayError(
                 f"{len(nodes)} nodes and {len(addresses)} addresses do not match",
-                hint="give one address for each node, in the same order",
+                hint="give one address for each node, in the same order and separated by commas; "
+                "each further --addresses is another cluster link",
             )
     return {node: [link[index] for link in links] for index, node in enumerate(nodes)}
 

@@ -44,7 +44,9 @@ def add_parser(commands: argparse._SubParsersAction[argparse.ArgumentParser]) ->
         "slipway serve render db1 --site site.toml",
     )
     render.add_argument(
-        "machine", metavar="SERVER", help="a MAC address, an FQDN, or a name from [[machines]]"
+        "machine",
+        metavar="SERVER",
+        help="a MAC address, a name from [[machines]], or an FQDN that was already served",
     )
     render.set_defaults(function=_render)
     # argparse cannot require an option that may come before or after the action.

@@ -67,7 +67,8 @@ def _find(db: sqlite3.Connection, loaded: LoadedSite, name: str) -> tuple[Machin
     raise SlipwayError(
         "there is no such machine",
         where=name,
-        hint="Give a hardware address, a node's full name, or a name from [[machines]].",
+        hint="Give a MAC address or a name from [[machines]]. An FQDN is known only after its "
+        "machine has received an answer file.",
     )
 
 

@@ -55,8 +55,12 @@ def plan_cluster(cluster: Cluster, network: NetworkPlan) -> config.ClusterConfig
     _check_links(cluster.links, network)
     if cluster.mode == "form":
         name = network.fqdn.partition(".")[0]
+        static = _static_addresses(network)
+        if not _dynamic_interfaces(network):
+            own = [str(interface.ip) for link in static.values() for interface in link]
+            require_kit_addresses(cluster, name, own)
         _check_links(list_kit_addresses(cluster, name), network)
-        check_links_match_kit(cluster, name, _static_addresses(network))
+        check_links_match_kit(cluster, name, static)
         return config.ClusterConfig(mode="form")
     places = cluster.links or (network.management_interface,)
     return config.ClusterConfig(

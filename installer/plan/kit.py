@@ -62,14 +62,27 @@ def list_kit_addresses(cluster: Cluster, node: str) -> tuple[str, ...]:
     return kit.nodes[node] if kit else ()
 
 
+def summarize_kit(cluster: Cluster) -> tuple[str, ...]:
+    """Return the plan's line on the cluster that the node forms; nothing without a kit."""
+    kit = decode_kit(cluster)
+    if kit is None:
+        return ()
+    size = len(kit.nodes)
+    return (
+        f"cluster {kit.name}, {'with' if kit.ha else 'without'} HA: forms once "
+        f"{size // 2 + 1} of {size} nodes have booted",
+    )
+
+
 def require_kit_addresses(cluster: Cluster, node: str, own: Collection[str]) -> None:
     """Raise KitAddressError unless `own`, all addresses of the node, has those of the kit."""
-    for address in list_kit_addresses(cluster, node):
+    for link, address in enumerate(list_kit_addresses(cluster, node), 1):
         if address not in own:
             raise KitAddressError(
                 f"the kit lists {address} for {node}, but the node has {', '.join(own)}",
                 where=KIT_KEY,
-                hint="Correct the node's address in [network], or its address in the kit.",
+                hint=f"Give the node its address on cluster link {link} in [network]. If the kit "
+                "is wrong, create a new one for all nodes.",
             )
 
 

@@ -24,6 +24,7 @@ from installer.plan.cluster import (
 from installer.plan.consoles import inherit_console_parameters
 from installer.plan.files import plan_hardware_independent_files, plan_node_files
 from installer.plan.install_marker import derive_installation_id, plan_marker_removal
+from installer.plan.kit import summarize_kit
 from installer.plan.model import (
     AddUser,
     CopyKernel,
@@ -86,7 +87,7 @@ def make_plan(answer: Answer, inventory: Inventory) -> InstallationPlan:
         check_agent_can_parse(file.path, file.content)
     return InstallationPlan(
         fqdn=network.fqdn,
-        summary=f"{storage.summary}\n{network.summary}",
+        summary="\n".join((storage.summary, network.summary, *summarize_kit(answer.cluster))),
         warnings=(
             *storage.warnings,
             *network.warnings,

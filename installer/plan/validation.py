@@ -16,8 +16,9 @@ EXPIRY_WARNING_PERIOD = timedelta(hours=1)
 RENEWAL_HINTS = {
     "join": "Create a new token on a member (slipway token create), or a new kit (slipway kit).",
     "create": "Create a new kit (slipway kit), or remove cluster.tokens and create tokens later.",
-    "form": "If the cluster exists, create a token on a member (slipway token create). Otherwise "
-    "create a new kit (slipway kit), and install all nodes with it.",
+    "form": "If the cluster exists, create a token on a member (slipway token create --node NAME "
+    '--replace), and replace the kit with mode = "join" and that token. Otherwise create a new kit '
+    "(slipway kit), and install all nodes with it.",
 }
 
 

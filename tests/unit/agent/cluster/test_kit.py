@@ -195,7 +195,7 @@ def test_a_kit_keeps_its_order_through_its_text_and_hides_its_key():
         ("rack", {"Node 1": ["192.0.2.1"]}, "not the name of a node"),
         ("rack", {"a": ["node1"]}, "does not appear to be"),
         ("rack", {"a": ["fe80::1%eth0\n}"]}, "has a zone"),
-        ("rack", {"a": ["192.0.2.1"], "b": ["192.0.2.1"]}, "same address"),
+        ("rack", {"a": ["192.0.2.1"], "b": ["192.0.2.1"]}, "a and b have the same address"),
         ("rack", {"a": ["192.0.2.1"], "b": ["2001:db8::1"]}, "different links"),
         ("rack", {"a": ["192.0.2.1"], "b": ["192.0.2.2", "192.0.2.3"]}, "different links"),
         ("rack", {f"n{n}": [f"192.0.2.{n}"] for n in range(1, 35)}, "at most 33"),
@@ -207,6 +207,11 @@ def test_an_invalid_membership_is_rejected_when_created_and_when_read(name, node
     fields = kit.create_kit("rack", LINKS, NOW).model_dump() | {"name": name, "nodes": nodes}
     with pytest.raises(SlipwayError, match=message):
         kit.ClusterKit.decode(kit.ClusterKit(**fields).encode())
+
+
+def test_the_command_names_a_repeated_node(capsys):
+    assert main(["kit", "rack", "--nodes", "a,b,b"]) == 1
+    assert "--nodes lists b more than once" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("length", [0, 100, -3])

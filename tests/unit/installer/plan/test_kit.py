@@ -9,6 +9,7 @@ import pytest
 from agent.cluster.kit import ClusterKit, create_kit
 from agent.core.errors import SlipwayError
 from agent.node import config
+from installer.inventory.model import DhcpLease
 from installer.plan.formatting import format_installation_plan
 from installer.plan.model import WriteSecret
 from installer.plan.planner import collect_secrets, make_plan
@@ -59,6 +60,7 @@ def test_links_and_ha_that_agree_with_the_kit_are_accepted(links):
         ({"node": "node3"}, "does not list this node, node3"),
         ({"node": "node2"}, "lists 192.0.2.11 for node2, but the node has 192.0.2.10, 10.9.0.1"),
         ({"network": STATIC}, "lists 10.9.0.1 for node1"),
+        ({"network": STATIC}, "its address on cluster link 2"),
         ({"ha": True}, "the kit was created without HA"),
         ({"links": ["vmbr0"]}, "links is 1 here, but 2 in the kit"),
         ({"mode": "create", "name": "lab"}, 'kit has no meaning with mode "create"'),
@@ -83,6 +85,20 @@ def test_validation_rejects_an_answer_that_does_not_fit_its_kit(changes, message
 def test_the_plan_rejects_other_links_than_the_kits(links, message):
     with pytest.raises(SlipwayError, match=message):
         make_plan(load_with_kit(links=links), INVENTORY)
+
+
+def test_the_plan_says_which_cluster_the_node_forms():
+    plan = make_plan(load_with_kit(create_kit("lab", NODES, NOW, ha=True)), INVENTORY)
+    assert "cluster lab, with HA: forms once 2 of 2 nodes have booted" in plan.summary
+
+
+def test_the_plan_names_the_kit_if_the_lease_has_another_address():
+    lease = DhcpLease(
+        interface="eno1", address="192.0.2.99/24", gateway="192.0.2.1", dns=("192.0.2.1",)
+    )
+    inventory = INVENTORY.model_copy(update={"leases": (lease,)})
+    with pytest.raises(SlipwayError, match="the kit lists 192.0.2.10 for node1.* 192.0.2.99"):
+        make_plan(load_with_kit(network={"source": "from-dhcp"}), inventory)
 
 
 def test_an_address_from_dhcp_and_a_single_link_are_warnings():
