@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fnmatch
 import os
 import shutil
 from collections.abc import Iterator
@@ -37,6 +38,8 @@ LEFT = {
         "usr/lib/firmware/ctefx.bin",
     }
 }
+# Images omit the documentation, and since 0.3.0 these fonts. An upgraded node may have both.
+OMITTED = ("usr/share/doc/*", "usr/share/consolefonts/*-DejaVu*")
 
 
 @pytest.fixture(scope="module")
@@ -91,5 +94,5 @@ def test_an_upgraded_node_equals_a_fresh_one(old: str, built: Path) -> None:
             run_in_chroot(upgraded, ["dpkg", "--install", *(f"/tmp/{name}" for name in debs)])
         names = list_files(before, changed, built / "layer") - STATE - EDITED
         different = {x for x in names if describe(upgraded / x) != describe(fresh / x)}
-        # Images are built without documentation.
-        assert {x for x in different if not x.startswith("usr/share/doc/")} == LEFT.get(old, set())
+        omitted = {x for pattern in OMITTED for x in fnmatch.filter(different, pattern)}
+        assert different - omitted == LEFT.get(old, set())
