@@ -223,6 +223,8 @@ def simulate(name: str, source: str, *, zfs: bool) -> UpgradeDryRunResult:
         options = [f"--option={each}" for each in (*own, f"Dir::Cache={folder}")]
         _update([*APT, *options])
         offered = _read_offered(options)
+        if zfs:
+            _require_zfs(name, options)
         said = run([*APT, *options, *DIST_UPGRADE_ARGUMENTS, "--simulate", *_wanted(zfs)]).stdout
         debian = [x for path in lists.glob("*InRelease") for x in SUITE.findall(path.read_text())]
     return UpgradeDryRunResult(
@@ -299,6 +301,16 @@ def _update(apt: Sequence[str]) -> None:
             "the release is from the future, by this node's clock",
             hint="set the clock that is wrong, here or on the computer that built it",
         ) from error
+
+
+def _require_zfs(name: str, options: Sequence[str]) -> None:
+    """Refuse a release without OpenZFS. apt would install its kernel, and keep the old modules."""
+    available = run(["apt-cache", *APT[1:], *options, "dumpavail"]).stdout
+    if not re.search(rf"^(?:Package|Provides): {ZFS}$", available, re.MULTILINE):
+        raise SlipwayError(
+            f"the release {name} was built without ZFS, which this node uses",
+            hint="Build it again without --without-zfs.",
+        )
 
 
 def _read_offered(options: Sequence[str] = ()) -> str:

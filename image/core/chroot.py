@@ -193,4 +193,6 @@ def make_mksquashfs_command(source: Path, output: Path, excluded: Sequence[str] 
     """
     arguments = ["mksquashfs", str(source), str(output), "-noappend", "-comp", "zstd"]
     arguments += ["-Xcompression-level", "9", "-b", "256K", "-no-progress", "-wildcards"]
+    # In the files of a layer, overlayfs records inode numbers of the build host.
+    arguments += ["-xattrs-exclude", r"^trusted\.overlay\."]
     return [*arguments, "-e", *excluded] if excluded else arguments

@@ -8,11 +8,12 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from email.utils import format_datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from threading import Lock
 from urllib.parse import quote
 
 from agent.core.errors import SlipwayError
@@ -43,6 +44,9 @@ class PackagePool:
     folder: Path
     apt: Path
     kept: Path | None = None
+    _verified: set[str] = field(default_factory=set, init=False)
+    # Steps that need the same file must not both download it.
+    _busy: Lock = field(default_factory=Lock, init=False)
 
     def link(self, packages: Sequence[LockedPackage], target: Path, hear: OutputListener) -> None:
         """Link the packages' files into `target`, under their usual names.
@@ -96,6 +100,10 @@ class PackagePool:
                 path.unlink(missing_ok=True)
 
     def _obtain(self, packages: Sequence[LockedPackage], hear: OutputListener) -> None:
+        with self._busy:
+            self._fetch_missing(packages, hear)
+
+    def _fetch_missing(self, packages: Sequence[LockedPackage], hear: OutputListener) -> None:
         if self.kept and (missing := self._list_missing(packages)):
             files = {path.name: path for path in self.kept.glob("*/*.deb")}
             with self._make_scratch() as scratch:
@@ -106,7 +114,7 @@ class PackagePool:
         # A point release moves security updates to the main archive.
         for moved in (False, True):
             if missing := self._list_missing(packages):
-                errors = errors + self._download(missing, hear, moved=moved)
+                errors += self._download(missing, hear, moved=moved)
         if missing := self._list_missing(packages):
             raise SlipwayError(
                 f"{len(missing)} locked packages are not available with their recorded SHA-256; "
@@ -117,7 +125,11 @@ class PackagePool:
             )
 
     def _list_missing(self, packages: Sequence[LockedPackage]) -> list[LockedPackage]:
-        return [each for each in packages if not (self.folder / each.sha256).exists()]
+        """Return the packages without an intact file. Published releases share the files."""
+        for name in {each.sha256 for each in packages} - self._verified:
+            if (self.folder / name).exists() and hash_file(self.folder / name) == name:
+                self._verified.add(name)
+        return [each for each in packages if each.sha256 not in self._verified]
 
     def _download(
         self, packages: Sequence[LockedPackage], hear: OutputListener, *, moved: bool
@@ -148,6 +160,7 @@ class PackagePool:
         for path in scratch.iterdir():
             if not path.is_symlink() and hash_file(path) == path.name:
                 path.rename(self.folder / path.name)
+                self._verified.add(path.name)
 
     @contextmanager
     def _make_scratch(self) -> Iterator[Path]:

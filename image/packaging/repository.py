@@ -23,7 +23,7 @@ from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.process import run
 from agent.core.template import render_tree
-from agent.upgrade.releases import DEBIAN_SUITE, INDEX, NODE, REPOSITORY, SOURCES
+from agent.upgrade.releases import DEBIAN_SUITE, INDEX, NODE, REPOSITORY, SOURCES, ZFS
 from image.core.cache import hash_file, hash_inputs
 from image.core.hard_links import link_or_copy
 from image.core.site_keys import SiteKeys
@@ -75,6 +75,7 @@ def build_release(
     plain.unlink()
     build = int(match[1]) if (match := BUILD_NUMBER_PATTERN.search(index.read_text())) else 0
     about = {"name": name, "version": __version__, "build": build, "date": date.isoformat()}
+    about["zfs"] = any(deb.name.startswith(f"{ZFS}_") for deb in debs)
     (release / RELEASE_METADATA_FILE).write_text(json.dumps(about) + "\n")
     render_tree("repository", release, release=name, key=keys.packages.read_text())
     write_release_index(repository)
@@ -93,9 +94,12 @@ def write_release_index(repository: Path) -> None:
 
 
 def _rank_release(about: dict[str, Any]) -> tuple[object, ...]:
-    """Order releases as apt orders their packages. Those of 0.2.0 have no build number."""
+    """Order releases as apt orders their packages. Those of 0.2.0 have no build number.
+
+    Of two releases with the same packages otherwise, the one with ZFS serves every node.
+    """
     version = [int(number) for number in about["version"].split(".")]
-    return version, about.get("build", 0), about["date"], about["name"]
+    return version, about.get("build", 0), about.get("zfs", True), about["date"], about["name"]
 
 
 def publish_release(made: Path, repository: Path) -> Path:

@@ -67,6 +67,23 @@ def test_the_bill_of_materials_is_valid_and_complete(out: Path) -> None:
     assert any("CDDL" in name for x in licenses if "slipway-zfs-" in x for name in licenses[x])
 
 
+@pytest.mark.parametrize("image", ["live/20-installer", "layers/zfs"])
+def test_a_layer_has_no_attributes_of_overlayfs(out: Path, image: str, scratch: Path) -> None:
+    """They differ in every build, and the quick steps alone would not show that."""
+    run(
+        [
+            "unsquashfs",
+            "-quiet",
+            "-dest",
+            scratch / "root",
+            out / f"netboot/{image}.squashfs",
+            "etc",
+        ]
+    )
+    listed = run(["getfattr", "--recursive", "--no-dereference", "--match=-", scratch / "root"])
+    assert "trusted.overlay" not in listed.stdout
+
+
 def test_the_quick_steps_are_reproducible(out: Path, scratch: Path) -> None:
     again = rebuild.build_again(out, scratch, SLOW_STEPS)
     assert not rebuild.describe_differences(out, again, rebuild.find_release(out).name)

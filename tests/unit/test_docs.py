@@ -69,7 +69,7 @@ def understand(words, whole):
 
 
 def build(words, whole):
-    command, *rest = ["build", *words] if words[0] == "--refresh" else words
+    command, *rest = ["build", *words] if words[0].startswith("--") else words
     if rest[:1] == ["--out"]:
         rest = rest[2:]
     usage = (TOP / "build.sh").read_text().partition("<<USAGE\n")[2].partition("\nUSAGE")[0]

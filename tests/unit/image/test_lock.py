@@ -165,6 +165,15 @@ def test_a_kept_release_replaces_the_mirror_and_a_changed_file_is_refused(mirror
         third.link(lock.packages, tmp_path / "b", print)
 
 
+def test_a_damaged_file_in_the_pool_is_downloaded_again(mirror, tmp_path):
+    packages = mirror.lock().select("source")
+    PackagePool(tmp_path / "pool", mirror.folder).link(packages, tmp_path / "a", print)
+    whole = (tmp_path / "a/game_1_all.deb").read_bytes()
+    (tmp_path / "a/game_1_all.deb").write_bytes(whole[:100])
+    PackagePool(tmp_path / "pool", mirror.folder).link(packages, tmp_path / "b", print)
+    assert (tmp_path / "b/game_1_all.deb").read_bytes() == whole
+
+
 def test_debians_kernel_is_no_candidate_on_a_node_with_zfs(mirror):
     mirror.add("linux-image-amd64", "2")
     pins = f"--option=Dir::Etc::PreferencesParts={TEMPLATES}/zfs/etc/apt/preferences.d"

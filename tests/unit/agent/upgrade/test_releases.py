@@ -128,6 +128,23 @@ def test_a_medium_is_shared_with_the_others(node: Path, keys: SiteKeys) -> None:
     releases.download_release("1.0", "http://192.0.2.1:2227/.releases/1.0", zfs=False)
 
 
+@pytest.mark.lab
+def test_a_release_without_zfs_ranks_lower_and_is_refused_by_a_node_with_it(node, keys):
+    small = publish(node, keys, "1.0")
+    made = node.parent / "full"
+    names = (releases.NODE, releases.ZFS)
+    debs = [build_metapackage(Metapackage(x, "1.0", "a"), ["libc6"], TOP, made) for x in names]
+    for deb in debs:
+        os.utime(deb, (1_600_000_000,) * 2)
+    build_release("0.9", debs, keys, made)
+    full = publish_release(made, node)
+    assert [each.name for each in releases.read_medium_releases(node)] == ["1.0", "0.9"]
+    run(["dpkg", "--install", debs[1]])
+    assert releases.simulate("0.9", f"file:{full}", zfs=True).offered == "1.0"
+    with pytest.raises(SlipwayError, match="built without ZFS"):
+        releases.simulate("1.0", f"file:{small}", zfs=True)
+
+
 def test_what_a_node_needs_is_not_removed() -> None:
     """Said by apt 3.0.4."""
     said = "Remv zfs-dkms [2.3.9-0+deb13u1]\nRemv dkms [3.2.1-1]\nInst slipway-zfs (1 now [all])\n"
