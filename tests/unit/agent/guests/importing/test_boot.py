@@ -27,6 +27,7 @@ serial0: socket
 
 
 @pytest.mark.lab
+@pytest.mark.matrix
 def test_imported_vm_boots_and_its_nic_keeps_its_name(node, tmp_path):
     raw, backup = tmp_path / "raw", tmp_path / "backup.vma"
     run(["qemu-img", "convert", "-fqcow2", "-Oraw", build_guest_image(), raw])
