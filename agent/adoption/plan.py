@@ -32,6 +32,7 @@ APT_PINS = Path("/etc/apt/preferences.d/slipway-adopted")
 # The package's file of this name is diverted, because it would replace the host's key files.
 SSHD_CONF = Path("/etc/ssh/sshd_config.d/80-slipway-replication.conf")
 REPLICATION_KEYS = "/etc/slipway/replication/authorized_keys"
+SESSION_KEYS = "/run/slipway/sessions/authorized_keys"
 CLUSTER_UNITS = ("corosync.service", "pacemaker.service", "pcsd.service", "sbd.service")
 AGENT_UNIT, WATCH_UNIT = "slipway-agent.service", "slipway-watch.service"
 
@@ -222,6 +223,7 @@ def _plan_services(host: Host, stack: SoftwareStack) -> Iterator[Command]:
     unwanted = [name for name in profiles if f"libpam-{name}" not in host.manual_packages]
     if unwanted and "sssd.service" not in host.used_units:
         yield command("pam-auth-update", "--disable", *unwanted)
-    files = dict.fromkeys(x for x in (*host.key_files, REPLICATION_KEYS) if x != "none")
+    wanted = (*host.key_files, REPLICATION_KEYS, SESSION_KEYS)
+    files = dict.fromkeys(x for x in wanted if x != "none")
     yield _plan_file(SSHD_CONF, render("agent/adoption/sshd.conf", files=files))
     yield command("systemctl", "try-reload-or-restart", "ssh.service")

@@ -15,6 +15,7 @@ from agent.core.errors import SlipwayError
 from agent.core.operation import Request
 from agent.core.progress import listening
 from agent.disk_replacement.preparation import prepare_replacement_plan
+from agent.dispatch import ssh_sessions
 from agent.first_boot.steps import build_steps
 from agent.first_boot.steps.network import HostNetworkStep
 from agent.node import config
@@ -77,7 +78,8 @@ def test_a_host_that_uses_network_manager_keeps_its_settings():
 @pytest.mark.parametrize("files", [[], [plan.REPLICATION_KEYS]])
 def test_root_keeps_its_key_files(files):
     text = list_files(make_plan(key_files=["/etc/ssh/keys/%u", *files]))[plan.SSHD_CONF]
-    assert text.endswith(f"AuthorizedKeysFile /etc/ssh/keys/%u {plan.REPLICATION_KEYS}\n")
+    own = f"{plan.REPLICATION_KEYS} {ssh_sessions.AUTHORIZED_KEYS}"
+    assert text.endswith(f"AuthorizedKeysFile /etc/ssh/keys/%u {own}\n")
 
 
 @pytest.mark.parametrize(
