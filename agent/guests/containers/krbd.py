@@ -18,8 +18,9 @@ from agent.storages.model import Rbd, needs_secret
 
 BUS = Path("/sys/bus/rbd")
 DEVICES = Path("/dev")
-# The kernel's options for messenger version 2 on port 3300, and for version 1 on port 6789.
-PROTOCOLS = ("ms_mode=prefer-crc", "ms_mode=legacy")
+# The option and port of messenger version 2, and of version 1. The kernel's default port is always
+# the latter.
+PROTOCOLS = (("ms_mode=prefer-crc", 3300), ("ms_mode=legacy", 6789))
 TIMEOUT_SECONDS = 30
 
 
@@ -63,8 +64,9 @@ def _add(storage: str, server: Rbd, image: str) -> None:
     options = f"name={server.username}"
     if needs_secret(server):
         options += f",secret={registry.secret_path(storage).read_text().strip()}"
-    monitors, reason = ",".join(_resolve_monitors(server)), ""
-    for protocol in PROTOCOLS:
+    addresses, reason = _resolve_monitors(server), ""
+    for protocol, port in PROTOCOLS:
+        monitors = ",".join(f"{address}:{port}" for address in addresses)
         try:
             _write("add", f"{monitors} {options},{protocol} {server.pool} {image} -")
         except OSError as error:

@@ -42,7 +42,7 @@ def test_an_image_is_mapped_once_and_unmapped(bus, monkeypatch):
         assert krbd.map_image("ceph", SERVER, "container-web") == bus / "rbd2"
     assert krbd.unmap_image("guests", "container-web")
     options = f"name=slipway,secret={KEY},ms_mode=prefer-crc"
-    added = f"192.0.2.1,[2001:db8::1] {options} guests container-web -"
+    added = f"192.0.2.1:3300,[2001:db8::1]:3300 {options} guests container-web -"
     assert written == [("add", added), ("remove", "2")]
 
 
