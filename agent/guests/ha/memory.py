@@ -12,6 +12,7 @@ from collections.abc import Collection, Mapping
 from contextlib import suppress
 from xml.etree.ElementTree import Element, SubElement
 
+from agent.cluster import floating_ip
 from agent.cluster.pacemaker.cib import parse_nvpairs, read_configuration
 from agent.cluster.pacemaker.guard import (
     QUORATE_CIB,
@@ -103,7 +104,14 @@ def _is_strategy_harmless(cib: Element) -> bool:
     """Return whether no strategy is set, and setting one neither stops nor moves a resource."""
     if STRATEGY in parse_cluster_properties(cib):
         return False
+    # While its own node is in standby, a guest that fails back runs on one of several equal nodes.
+    if cib.find("configuration/nodes//nvpair[@name='standby'][@value='on']") is not None:
+        return False
+    known = {floating_ip.RESOURCE, *(guest.id for guest in parse_ha_resources(cib).values())}
     for primitive in cib.iterfind("configuration/resources//primitive"):
+        # The administrator's own resources may have no stickiness.
+        if primitive.get("id") not in known and primitive.get("class") != "stonith":
+            return False
         options = parse_nvpairs(primitive, "instance_attributes")
         is_vm = primitive.get("type") == "VirtualDomain"
         if parse_nvpairs(primitive, "utilization").keys() - {ATTRIBUTE} or (

@@ -17,6 +17,8 @@ num_updates="0" have-quorum="1">
 <nvpair id="fencing" name="stonith-enabled" value="false"/></cluster_property_set></crm_config>
 <nodes>{nodes}</nodes><resources>{resources}</resources><constraints/>
 </configuration><status>{states}</status></cib>"""
+STANDBY = """<node id="3"><instance_attributes id="nodes-3">
+<nvpair id="nodes-3-standby" name="standby" value="on"/></instance_attributes></node>"""
 
 
 def get_agent(key):
@@ -110,6 +112,22 @@ def test_the_strategy_is_not_set_where_it_could_move_or_stop_a_guest(tmp_path, s
     cluster = Cluster(tmp_path, (4, 16, 128), {"vm-web": ("node1", 2)}, **settings)
     cluster.upgrade()
     assert STRATEGY not in cluster.path.read_text()
+
+
+@pytest.mark.parametrize(
+    ("scope", "xml", "is_set"),
+    [
+        ("resources", '<primitive id="own" class="ocf" provider="pacemaker" type="Dummy"/>', False),
+        ("resources", '<primitive id="ipmi" class="stonith" type="fence_ipmilan"/>', True),
+        ("nodes", STANDBY, False),
+    ],
+)
+def test_other_resources_and_standby_nodes_defer_the_strategy(tmp_path, scope, xml, is_set):
+    cluster = Cluster(tmp_path, (4, 16, 128), {"vm-web": ("node1", 2)})
+    cluster.cibadmin("--modify", "--xml-text", f"<{scope}>{xml}</{scope}>")
+    for node in cluster.ram:
+        cluster.apply(cluster.plan(node))
+    assert (STRATEGY in cluster.path.read_text()) == is_set
 
 
 def test_a_deleted_resource_is_not_created_again(tmp_path):
