@@ -55,6 +55,7 @@ from agent.guests.definitions.replication_records import (
 )
 from agent.guests.definitions.unavailable_nodes import parse_unavailable_nodes
 from agent.guests.ha import query as ha
+from agent.guests.ha.model import parse_ha_resources
 from agent.guests.ha.plan import select_allowed_nodes
 from agent.guests.replication import diverged_disks, plan, snapshots
 from agent.guests.replication.plan import GuestDisks, ReplicationClusterState
@@ -146,9 +147,11 @@ def read_guest_disks(name: str) -> GuestDisks:
         vm = Vm(text or definition_copy_path(key).read_text())
         what = plan.classify_vm_disks(key, claim, list_vm_disks(vm.xml, storages))
         return plan.add_unreplicated_devices(what, vm.parts, storages)
-    text = text or (
-        definition_copy_path(key).read_text() if definition_copy_path(key).exists() else ""
-    )
+    # An HA-managed container's own file lacks the volumes that it got on another node.
+    copy = definition_copy_path(key)
+    if copy.exists() and (not text or key in parse_ha_resources(ha.read_cib())):
+        text = copy.read_text()
+    text = text or ""
     return plan.add_unreplicated_devices(
         _container_disks(key, claim, text), ContainerConfig(text).parts, storages
     )

@@ -18,7 +18,10 @@ from agent.cluster.pacemaker import corosync_conf, sbd
 from agent.cluster.pacemaker.cib import Cib
 from agent.core import process
 from agent.core.errors import SlipwayError
+from agent.core.files import write_atomically
 from agent.core.template import TEMPLATES
+from agent.guests.containers.model import ContainerDisk, ContainerMetadata
+from agent.guests.containers.record import with_disks
 from agent.guests.definitions.model import definition_copy_path
 from agent.guests.definitions.replication_records import (
     Divergence,
@@ -321,6 +324,19 @@ def test_a_container_that_runs_from_a_replica_in_an_extra_pool_is_replicated(cib
     cib.replace("guest-container-mail__2", "node1:" + "1" * 64)
     cib.replace("disks-container-mail", "node2:extra/container-mail")
     assert jobs.read_guest_disks("mail").datasets == ("extra/container-mail",)
+
+
+def test_a_volume_that_an_ha_container_got_on_another_node_is_replicated(cib, monkeypatch):
+    cib.replace("guest-container-mail__1", "node1:" + "1" * 64)
+    storage, copy = config.load().storage, definition_copy_path("container-mail")
+    volume = ContainerDisk(id="disk1", path="/srv", storage=storage, size_bytes=1)
+    record = ContainerMetadata(storage=storage, disk_bytes=1, template="", volumes=(volume,))
+    old = "lxc.uts.name = mail\n"
+    write_atomically(Path("/var/lib/lxc/mail/config"), old)
+    write_atomically(copy, with_disks(old, "mail", record))
+    monkeypatch.setattr(jobs, "parse_ha_resources", lambda _: {"container-mail"})
+    datasets = ("tank/container-mail", "tank/container-mail_disk1")
+    assert jobs.read_guest_disks("mail").datasets == datasets
 
 
 def cut() -> None:
