@@ -28,7 +28,7 @@ PROVEN = {
     "agent/first_boot/steps/secrets.py": "the folder is Slipway's own",
     "agent/guests/backup/schedule.py": "units with Slipway's name",
     "agent/guests/containers/btrfs.py": "`_delete` is the words alone",
-    "agent/guests/container_lifecycle/migration/leftovers.py": "the script of an SSH session",
+    "agent/guests/container_lifecycle/migration/leftovers.py": "the files of an SSH session",
     "agent/guests/containers/copying.py": "the marker of a copy, which is Slipway's own",
     "agent/guests/containers/images.py": "mkfs formats an image that was just created",
     "agent/guests/containers/lvm.py": "a volume that was just made; a snapshot that a person names",

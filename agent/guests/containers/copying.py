@@ -21,10 +21,14 @@ from agent.guests.containers.volumes import VolumeBackend
 # while it is read. The source is therefore read through a mount that follows no links.
 # A file can change without a new size or time, through a memory map or within one clock tick. The
 # first pass therefore leaves a marker, and the final pass compares the contents of newer files.
+# A disk is a mount point, or a btrfs subvolume, whose inode is 256.
 COPY_SCRIPT = """pass=$1 source=$2 target=$3 marker=$4
+mountpoint --quiet "$source" || [ "$(stat --format=%i "$source")" = 256 ] ||
+    { echo "the disk at $source is not mounted" >&2; exit 1; }
 mount --bind --options ro,nosymfollow "$source" "$source" && cd "$source" || exit
 copy() {
-    rsync --archive --acls --xattrs --numeric-ids --filter='-x system.*' --filter='-x btrfs.*' "$@"
+    rsync --archive --acls --xattrs --numeric-ids --filter='-x system.*' --filter='-x btrfs.*' \\
+        ${RSYNC_RSH:+"--rsh=$RSYNC_RSH"} "$@"
 }
 if [ "$pass" = first ]; then
     mkdir -p "${marker%/*}" && touch --date='2 seconds ago' "$marker" || exit

@@ -35,6 +35,7 @@ from agent.guests.container_lifecycle.definition import Container, lock_containe
 from agent.guests.container_lifecycle.disks.operations import check_can_lose_snapshots
 from agent.guests.container_lifecycle.migration import leftovers
 from agent.guests.container_lifecycle.migration.target import operations as target
+from agent.guests.container_lifecycle.migration.target.arrival import RSYNC_MODULE
 from agent.guests.container_lifecycle.model import ContainerRequest
 from agent.guests.container_lifecycle.operations import boot_container
 from agent.guests.container_lifecycle.renaming import check_not_renaming, plan_forget
@@ -226,7 +227,8 @@ class _Move:
         for disk in disks:
             shell = {"RSYNC_RSH": shlex.join(self.keys[disk.disk.id].ssh)}
             yield from disk.plan_open()
-            yield replace(plan_file_copy(disk, f"{self.node}:.", final=final), env=shell)
+            copy = plan_file_copy(disk, f"{self.node}::{RSYNC_MODULE}", final=final)
+            yield replace(copy, env=shell)
             yield from disk.plan_close()
 
     def _plan_remote(self, function: Callable[[], object], step: str) -> Command:

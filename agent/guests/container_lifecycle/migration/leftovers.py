@@ -12,7 +12,7 @@ from pathlib import Path
 from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
-from agent.core.command_plan import Command
+from agent.core.command_plan import Command, command
 from agent.core.errors import ErrorCode
 from agent.core.model import Model
 from agent.dispatch.ssh_sessions import FOLDER, end_offer
@@ -48,6 +48,11 @@ def make_session_name(name: str, disk: ContainerDisk) -> str:
     return f"migration-{disk.name_for(name)}"
 
 
+def rsync_config_path(session: str) -> Path:
+    """Return the configuration of the rsync that receives a disk in this session."""
+    return FOLDER / f"{session}.conf"
+
+
 def plan_discard(name: str) -> list[Command]:
     """Plan to delete a leftover. The plan is empty if there is none, or this node is the owner."""
     if not marker_path(name).exists() or not local_daemons.is_cluster_configured():
@@ -71,4 +76,5 @@ def plan_close_arrived(name: str, state: DiskState) -> list[Command]:
     """Plan to end the transfer into a disk, and to close the disk if it is open."""
     session = make_session_name(name, state.disk)
     end = Command(("rm", "--force", f"{FOLDER / session}.sh"), call=partial(end_offer, session))
-    return [end, *(state.volumes.close(state.name) if state.path.is_mount() else ())]
+    forget = command("rm", "--force", rsync_config_path(session))
+    return [end, forget, *(state.volumes.close(state.name) if state.path.is_mount() else ())]

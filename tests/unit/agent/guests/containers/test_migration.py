@@ -2,6 +2,7 @@
 
 import mmap
 import os
+import stat
 import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -140,6 +141,8 @@ def test_local_disks_are_copied_and_shared_ones_released(cluster, monkeypatch):
     root = DISKS / f"container-{WEB}"
     (root / "link").symlink_to("/etc")
     (root / "hard").hardlink_to(root / "data")
+    os.mkfifo(root / "pipe")
+    os.mknod(root / "whiteout", stat.S_IFCHR)
     plan_stop = departure.lxc.plan_lxc_stop
     with (root / "data").open("r+b") as file, mmap.mmap(file.fileno(), 0) as mapped:
 
@@ -162,6 +165,8 @@ def test_local_disks_are_copied_and_shared_ones_released(cluster, monkeypatch):
     said = cluster.there(inside, WEB, "cat /data /hard /srv/data /var/db/late")
     assert said.split() == ["ONE", "ONE", "two", "three"]
     assert cluster.there((root / "link").readlink) == Path("/etc")
+    assert cluster.there((root / "pipe").is_fifo)
+    assert cluster.there((root / "whiteout").is_char_device)
     assert cluster.there(ssh_sessions.AUTHORIZED_KEYS.read_text) == ""
 
 
