@@ -15,6 +15,7 @@ from agent.core.command_plan import (
     plan_create_directory,
     plan_write_file,
 )
+from agent.core.preconditions import require_output
 from agent.guest_model.container import ContainerConfig
 from agent.guest_model.metadata import read_metadata, with_metadata
 from agent.guests.backup import plan
@@ -102,6 +103,10 @@ def plan_container_backup(
 def _plan_archive(container: str, disk: DiskState, folder: Path) -> Iterator[Command]:
     files = ("--file", folder / get_archive_name(disk.disk), "--directory", disk.path, ".")
     archive = command("tar", "--create", *plan.TAR_OPTIONS, plan.TAR_IGNORE_SOCKETS, *files)
+    if disk.is_open:
+        stopped = f"the container {container} has stopped during its backup"
+        mounted = require_output("mountpoint", disk.path, says="", otherwise=stopped)
+        archive = replace(archive, proofs=(mounted,))
     yield from disk.plan_open()
     yield meter_archiving(
         replace(archive, warnings=EVERY_LINE), f"backing up {container}", disk.path

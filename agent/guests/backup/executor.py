@@ -31,6 +31,7 @@ from agent.guests.backup.model import (
     select_expired_backups,
 )
 from agent.guests.containers import query as containers_query
+from agent.guests.containers.attachment import plan_release
 from agent.guests.containers.model import CONFIG_FILE, ImageStorage, RbdStorage
 from agent.guests.containers.model import container_dir as container_folder
 from agent.guests.containers.volumes import make_volume_backend
@@ -152,7 +153,7 @@ def _plan(name: str, kind: BackupKind, place: Path) -> tuple[Command, ...]:
     )
     if kind == "vm":
         return vms.plan_backup(name, place, time)
-    seen = read_owned_container(name)
+    seen, release = plan_release(read_owned_container(name))
     if not seen.configuration:
         raise SlipwayError("its configuration is missing", where=str(container_folder(name)))
     for part in group_devices_by_action(
@@ -171,9 +172,8 @@ def _plan(name: str, kind: BackupKind, place: Path) -> tuple[Command, ...]:
             leftovers += containers.plan_delete_clone(copy, make_volume_backend(holder))
     volumes = containers_query.read_volume_backend(seen.record.storage)
     staging = make_volume_backend(own)
-    return *leftovers, *containers.plan_container_backup(
-        place, seen, volumes, time, staging=staging
-    )
+    backup = containers.plan_container_backup(place, seen, volumes, time, staging=staging)
+    return *release, *leftovers, *backup
 
 
 def restore_guest(

@@ -16,7 +16,7 @@ from agent.guest_model.policy import GuestOperation, group_devices_by_action
 from agent.guests.container_lifecycle import networks
 from agent.guests.container_lifecycle.definition import Container, read_container
 from agent.guests.container_lifecycle.model import CloneRequest, CreateRequest, VolumeSettings
-from agent.guests.containers import model, nics, plan, query, rootfs
+from agent.guests.containers import attachment, model, nics, plan, query, rootfs
 from agent.guests.containers.model import (
     ContainerDisk,
     ContainerError,
@@ -135,8 +135,9 @@ def clone_container(request: CloneRequest) -> Plan:
         check_can_add(new)
         storage = query.choose_storage(config.load(), request.storage) if request.storage else None
         target = (storage, query.read_volume_backend(storage)) if storage else None
-        commands = plan.plan_clone(
-            source.seen, container, source.volumes, linked=request.linked, target=target
+        seen, release = attachment.plan_release(source.seen)
+        commands = release + plan.plan_clone(
+            seen, container, source.volumes, linked=request.linked, target=target
         )
         _warn_about_uncopied_parts(source, new)
         return apply_plan(recheck_name(new, commands), dry_run=request.dry_run, undo=True)

@@ -6,23 +6,28 @@ after the next start, or during an operation, so it releases only what its own s
 
 from __future__ import annotations
 
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from agent.core.command_plan import run_plan
+from agent.core.command_plan import Command, plan_call, run_plan
 from agent.core.files import write_atomically
 from agent.core.lock import file_lock
 from agent.core.model import Model
 from agent.core.wait import wait_until
 from agent.guests.containers import query
 from agent.guests.containers.model import (
+    MAX_VOLUMES,
     RUNTIME_DIR,
     ContainerDisk,
     ContainerMetadata,
     ImageStorage,
     container_dir,
 )
+from agent.guests.containers.plan import require_stopped
+from agent.guests.containers.state import ContainerState
 from agent.guests.containers.volumes import make_volume_backend
 from agent.node.storage import LvmThin
 
@@ -42,13 +47,32 @@ def attach_disks(name: str, record: ContainerMetadata, monitor: int) -> None:
     disks = tuple(disk for disk in record.disks if disk.is_mounted_by_hook)
     with _lock(name):
         write_atomically(_marker(name), _Attachment(monitor=monitor, disks=disks).model_dump_json())
-        for disk in disks:
-            if isinstance(disk.storage, ImageStorage):
-                is_ready = partial(query.is_available, disk.storage)
-                wait_until(is_ready, STORAGE_SECONDS, f"the storage {disk.storage}", pause=1)
-            volumes = make_volume_backend(disk.storage)
-            if not volumes.path(disk.name_for(name)).is_mount():
-                run_plan(volumes.open(disk.name_for(name)))
+        # After a crash, ext4 takes up to a minute to mount each shared disk. In sequence, a few of
+        # them would exceed Pacemaker's timeout on every node.
+        with ThreadPoolExecutor(MAX_VOLUMES + 1) as pool:
+            list(pool.map(partial(_attach_disk, name), disks))
+
+
+def _attach_disk(name: str, disk: ContainerDisk) -> None:
+    if isinstance(disk.storage, ImageStorage):
+        is_ready = partial(query.is_available, disk.storage)
+        wait_until(is_ready, STORAGE_SECONDS, f"the storage {disk.storage}", pause=1)
+    volumes = make_volume_backend(disk.storage)
+    if not volumes.path(disk.name_for(name)).is_mount():
+        run_plan(volumes.open(disk.name_for(name)))
+
+
+def plan_release(seen: ContainerState) -> tuple[ContainerState, tuple[Command, ...]]:
+    """Plan to release a stopped container's disks, and return its state after that.
+
+    A plan that reads the disks needs this first, or the post-stop hook could unmount them under it.
+    """
+    if seen.is_active or not any(disk.is_mounted_by_hook for disk in seen.record.disks):
+        return seen, ()
+    name, extras = seen.name, tuple(replace(disk, is_open=False) for disk in seen.extras)
+    release = plan_call(partial(release_disks, name, seen.record), "container", "release", name)
+    proven = replace(release, proofs=require_stopped(seen))
+    return replace(seen, is_open=False, extras=extras), (proven,)
 
 
 def release_disks(name: str, record: ContainerMetadata | None = None, monitor: int = 0) -> None:

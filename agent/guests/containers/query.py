@@ -38,7 +38,7 @@ from agent.guests.containers.volumes import VolumeBackend, make_volume_backend
 from agent.node.config import ZFS_POOL, NodeConfig
 from agent.node.storage import MOUNTS, Directory, LvmThin, Zfs
 from agent.storages import registry
-from agent.storages.model import Lvm, Rbd, RemoteStorage, ThinPool
+from agent.storages.model import Lvm, Rbd, RemoteStorage, Storage, ThinPool
 from agent.storages.mounts import is_mounted
 
 SYSFS_NET_DIR = Path("/sys/class/net")
@@ -194,7 +194,20 @@ def choose_storage(config: NodeConfig, pool: str | None) -> ContainerStorage:
             hint=f"available pools: {', '.join((*config.data_pools, *configured)) or 'none'}",
             code=ErrorCode.NOT_FOUND,
         )
-    match storage := configured[pool]:
+    if (chosen := describe_storage(pool, configured[pool])) is None:
+        raise ContainerError(
+            f"the storage {pool} cannot hold container disks: the node does not mount a storage "
+            f"of the type {configured[pool].kind}, and cannot create block devices on it",
+            hint="Use NFS, SMB, RBD, LVM, ZFS or a directory.",
+        )
+    if isinstance(chosen, ImageStorage):
+        check_mounted(chosen)
+    return chosen
+
+
+def describe_storage(name: str, storage: Storage) -> ContainerStorage | None:
+    """Return a configured storage as disks record it, or None if it cannot hold them. Pure."""
+    match storage:
         case Zfs():
             return storage
         case ThinPool():
@@ -202,16 +215,10 @@ def choose_storage(config: NodeConfig, pool: str | None) -> ContainerStorage:
         case Lvm():
             return LvmThin(volume_group=storage.volume_group)
         case Rbd():
-            return RbdStorage(name=pool, pool=storage.pool)
-    if (folder := storage.folder(pool)) is None:
-        raise ContainerError(
-            f"the storage {pool} cannot hold container disks: the node does not mount a storage "
-            f"of the type {storage.kind}, and cannot create block devices on it",
-            hint="Use NFS, SMB, RBD, LVM, ZFS or a directory.",
-        )
-    chosen = ImageStorage(name=pool, path=folder, shared=isinstance(storage, RemoteStorage))
-    check_mounted(chosen)
-    return chosen
+            return RbdStorage(name=name, pool=storage.pool)
+    if (folder := storage.folder(name)) is None:
+        return None
+    return ImageStorage(name=name, path=folder, shared=isinstance(storage, RemoteStorage))
 
 
 def is_configured(config: NodeConfig, storage: ContainerStorage) -> bool:

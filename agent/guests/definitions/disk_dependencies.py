@@ -18,12 +18,14 @@ from agent.guest_model.parts import DeviceSource
 from agent.guest_model.vm import DRIVES, Vm
 from agent.guest_model.volume_record import list_recorded_sources, read_volume_record
 from agent.guests.containers import query as containers_query
+from agent.guests.containers.model import ContainerDisk
 from agent.guests.containers.record import parse_metadata
 from agent.guests.containers.volumes import make_volume_backend
 from agent.guests.definitions import query as definitions
 from agent.guests.definitions.model import definition_copy_path, format_guest_key, parse_guest_key
 from agent.node import hypervisor
 from agent.node.disk.block_stack import BlockStack, canonical_name
+from agent.storages.model import Storage
 
 
 def check_unused_by_guests(place: str | Path, *, but: str = "") -> None:
@@ -103,18 +105,25 @@ def _disks() -> Iterator[tuple[str, str]]:
     for key, place in places:
         if path := resolve_disk_path(place):
             yield key, path
-    records = {
-        parse_guest_key(key)[1]: parse_metadata(definition_copy_path(key).read_text())
-        for key in definitions.list_ha_markers()
-        if parse_guest_key(key)[0] == "container" and definition_copy_path(key).exists()
-    }
+    for name, each in _list_container_disks():
+        yield f"container-{name}", make_volume_backend(each.storage).disk(each.name_for(name))
+
+
+def _list_container_disks() -> Iterator[tuple[str, ContainerDisk]]:
+    """Yield the disks of this node's containers. An HA-managed one's copy may name more."""
     for name in containers_query.list_containers():
-        records[name] = containers_query.find_metadata(
-            name, containers_query.read_configuration(name)
-        )
-    for name, record in records.items():
-        for each in record.disks if record else ():
-            yield f"container-{name}", make_volume_backend(each.storage).disk(each.name_for(name))
+        own = containers_query.find_metadata(name, containers_query.read_configuration(name))
+        yield from ((name, disk) for disk in own.disks)
+    for key in definitions.list_ha_markers():
+        (kind, name), copy = parse_guest_key(key), definition_copy_path(key)
+        if kind == "container" and copy.exists() and (record := parse_metadata(copy.read_text())):
+            yield from ((name, disk) for disk in record.disks)
+
+
+def list_containers_on_storage(name: str, storage: Storage) -> list[str]:
+    """Return this node's containers with a disk on a configured storage, even an inactive one."""
+    wanted = containers_query.describe_storage(name, storage)
+    return sorted({owner for owner, disk in _list_container_disks() if disk.storage == wanted})
 
 
 def resolve_disk_path(place: str) -> str:

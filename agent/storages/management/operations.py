@@ -16,7 +16,10 @@ from agent.core.field_types import PLAIN_NAME
 from agent.core.lock import file_lock
 from agent.core.operation import ChangeRequest, Plan, Request, Secret, operation
 from agent.core.progress import report_note
-from agent.guests.definitions.disk_dependencies import check_unused_by_guests
+from agent.guests.definitions.disk_dependencies import (
+    check_unused_by_guests,
+    list_containers_on_storage,
+)
 from agent.node import hypervisor
 from agent.node.systemd import Systemd
 from agent.storages import connection, registry, usage
@@ -143,6 +146,13 @@ def unregister_storage(request: RemoveStorageRequest) -> Plan:
             )
         for place in connection.list_backing_paths(name, registered[name]):
             check_unused_by_guests(place)
+        if users := list_containers_on_storage(name, registered[name]):
+            raise SlipwayError(
+                f"these containers have disks on it: {', '.join(users)}",
+                where=f"storage {name}",
+                hint="move their disks, or delete the containers, first",
+                code=ErrorCode.CONFLICT,
+            )
         plan = connection.disconnect_storage(name, registered[name], dry_run=request.dry_run)
         if not request.dry_run:
             registry.delete_storage_config(name)

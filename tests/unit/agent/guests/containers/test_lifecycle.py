@@ -7,9 +7,12 @@ from pathlib import Path
 import pytest
 
 from agent.__main__ import main
+from agent.core.command_plan import run_plan
+from agent.core.errors import CommandFailed
 from agent.core.process import run
 from agent.guests.backup import local_guests
-from agent.guests.containers import query
+from agent.guests.containers import attachment, query
+from agent.guests.containers.copying import plan_file_copy
 from agent.guests.containers.model import container_dir
 from agent.guests.containers.rootfs import FIRST_ID
 from agent.node import hypervisor
@@ -162,6 +165,40 @@ def test_a_container_is_not_deleted_while_its_storage_is_missing(capsys):
     container(f"delete {WEB}", 1)
     assert "the storage nas is not mounted" in capsys.readouterr().err
     assert query.list_containers() == (WEB,)
+
+
+def test_a_late_post_stop_hook_does_not_empty_a_backup(tmp_path, monkeypatch):
+    container(f"{CREATE} --storage nas")
+    attachment.attach_disks(WEB, query.read_container(WEB).record, monitor=1)
+    read = query.read_container
+
+    def read_before_the_hook(*arguments):
+        seen = read(*arguments)
+        attachment.release_disks(WEB, monitor=1)
+        return seen
+
+    monkeypatch.setattr(query, "read_container", read_before_the_hook)
+    assert main(["backup", "run", WEB, "--to", str(tmp_path)]) == 0
+    (archive,) = tmp_path.rglob("*.tar.zst")
+    assert "./srv/shipped" in run(["tar", "--list", "--file", archive]).stdout
+
+
+def test_a_disk_that_is_not_mounted_is_not_copied():
+    """Of a ZFS dataset, for example, only the empty mount point would be copied."""
+    container(CREATE)
+    (source,) = query.list_disks(query.read_container(WEB))
+    source.path.rename(DISKS / "elsewhere")
+    source.path.mkdir()
+    with pytest.raises(CommandFailed, match="is not mounted"):
+        run_plan([plan_file_copy(source, DISKS / "elsewhere", final=True)])
+    assert (DISKS / "elsewhere/srv/shipped").exists()
+
+
+def test_a_storage_with_the_disk_of_a_stopped_container_is_not_removed(capsys):
+    container(f"{CREATE} --volume /srv:64M:nas")
+    run(["umount", MOUNTS / "nas"])
+    assert main(["storage", "remove", "nas"]) == 1
+    assert f"have disks on it: {WEB}" in capsys.readouterr().err
 
 
 def test_bad_input_leaves_nothing(capsys):
