@@ -11,10 +11,13 @@ from functools import partial
 from pathlib import Path
 
 from agent.cluster.network.libvirt import member_uri
+from agent.cluster.pacemaker.cib import Cib
 from agent.core.command_plan import Command, command, plan_call
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.preconditions import Precondition, require_absent, require_output
 from agent.dispatch import router
+from agent.guests.definitions.model import make_guest_key
+from agent.guests.replication.jobs import has_replicated, replicate_guest
 from agent.node import hypervisor
 from agent.node.hypervisor import Volume
 from agent.storages.volumes.meters import meter_reading
@@ -55,6 +58,22 @@ def require_not_started(name: str) -> Precondition:
     if not log.exists():
         return require_absent(*query, otherwise=otherwise)
     return require_output(*query, says=f"log of {log.stat().st_size} bytes", otherwise=otherwise)
+
+
+def plan_replication(name: str, node: str) -> Command:
+    """Plan to update a member's replica. A run skips a member that is shutting down."""
+
+    def replicate() -> None:
+        if not has_replicated(
+            make_guest_key("vm", name), node, Cib(), partial(replicate_guest, name)
+        ):
+            raise SlipwayError(
+                f"the replica of {name} on {node} could not be brought up to date",
+                hint="see: slipway replicate list",
+                code=ErrorCode.UNAVAILABLE,
+            )
+
+    return plan_call(replicate, "replicate", "run", name)
 
 
 def plan_upload(volume: LocalVolume, node: str) -> tuple[Command, ...]:

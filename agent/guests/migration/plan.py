@@ -23,8 +23,7 @@ from agent.guests.ha.model import HaGroup, HaResource
 from agent.guests.ha.node_dependencies import HINT as TIES_HINT
 from agent.guests.ha.plan import MIGRATION_URI, build_migrate_options
 from agent.guests.migration.firmware import send_firmware
-from agent.guests.migration.offline import LocalVolume, plan_upload
-from agent.guests.replication.jobs import replicate_guest
+from agent.guests.migration.offline import LocalVolume, plan_replication, plan_upload
 from agent.node.hypervisor import Volume
 from agent.storages.disks import VmDisk
 from agent.storages.volumes.model import run_to_completion
@@ -319,7 +318,7 @@ def _prepare_disks(moving: MigratingGuest, node: str, target: MigrationTarget) -
         missing = (disk for disk in local if _label(moving, disk) not in target.volumes)
         yield from (_create(moving.volumes[disk.target], node) for disk in missing)
     elif local and node in moving.keeps:
-        yield plan_call(partial(replicate_guest, name), "replicate", "run", name)
+        yield plan_replication(name, node)
     else:
         yield from (_create(volume.as_raw, node) for volume in moving.uploads)
         yield from (step for volume in moving.uploads for step in plan_upload(volume, node))

@@ -32,6 +32,9 @@ def flush_volume(request: FlushRequest) -> FlushedVolume:
     """Make a volume survive a power loss. libvirt does not flush an upload."""
     volume = read_storages().get_volume(request.storage, request.name)
     path = Path(volume.source.path)
+    if path.is_relative_to("/dev"):
+        # libvirt does not wait for the link to a ZFS volume that it has created.
+        run(["udevadm", "wait", "--timeout=60", path], check=False)
     if not path.is_file() and not path.is_block_device():
         raise SlipwayError(f"{volume} has no file or device", code=ErrorCode.NOT_FOUND)
     run(["sync", path, *([path.parent] if path.is_file() else [])])

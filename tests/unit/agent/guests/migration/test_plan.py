@@ -11,6 +11,7 @@ from agent.core.command_plan import format_plan
 from agent.core.errors import SlipwayError
 from agent.guests.definitions.model import OwnershipClaim
 from agent.guests.ha.model import HaGroup, HaResource
+from agent.guests.migration import offline
 from agent.guests.migration.plan import (
     MigratingGuest,
     MigrationMembers,
@@ -106,11 +107,16 @@ def test_a_machine_that_is_off_moves_without_local_disks() -> None:
     assert "virsh migrate --offline --persistent web" in format_plan(move.begin)
 
 
-def test_a_stopped_vm_moves_to_its_replica_by_replication() -> None:
+def test_a_stopped_vm_moves_to_its_replica_by_replication(monkeypatch) -> None:
     stopped = replace(BOTH, runs=False, keeps=frozenset({"node1", "node2"}))
     there = MigrationTarget(frozenset({"local"}), frozenset({"local/data.qcow2"}))
     move = plan_migration(stopped, "node2", HERE, there)
     assert str(move.begin[0]) == "slipway replicate run web" and move.forget == ()
+    # A run succeeds without sending anything to a member that is shutting down.
+    monkeypatch.setattr(offline, "replicate_guest", lambda _name: None)
+    monkeypatch.setattr(offline.Cib, "texts", lambda _self: {})
+    with pytest.raises(SlipwayError, match="on node2 could not be brought up to date"):
+        move.begin[0].call()
 
 
 @pytest.mark.parametrize(
