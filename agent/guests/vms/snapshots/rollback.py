@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from agent.core.command_plan import Command
+from agent.core.command_plan import Command, plan_call
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan, apply_plan
 from agent.core.preconditions import require_output
@@ -19,6 +19,7 @@ from agent.guest_model.rollback import make_rolled_back_definition
 from agent.guest_model.vm import Vm
 from agent.guest_model.volume_record import SavedFile, Snapshot, update_volume_record
 from agent.guests.ha.node_dependencies import read_vm_devices_and_settings
+from agent.guests.replication.jobs import run_final_replication
 from agent.guests.vms.definition import VmState, plan_definition_change
 from agent.guests.vms.disks import checks
 from agent.guests.vms.disks.changes import plan_later_change
@@ -52,6 +53,8 @@ def roll_back(vm: VmState, request: RollbackRequest) -> Plan:
     if memory and saved.name != vm.name:
         warn(f"the snapshot's memory is not restored, because the VM was named {saved.name}")
         memory, starts = None, True
+    if vm.resource and not all(volume.shared for volume in disks):
+        revert += (_plan_replicate(vm),)
     plan = (*power.plan_power_off(vm), *_plan_revert(vm, snapshot, saved, state, revert))
     if memory is None:
         start = (power.plan_start(vm),) if starts else ()
@@ -99,6 +102,18 @@ def _plan_disk(volume: Volume, snapshot: Snapshot) -> tuple[Command, ...]:
             code=ErrorCode.NOT_FOUND,
         )
     return volume.plan_rollback(seen, snapshot.label)
+
+
+def _plan_replicate(vm: VmState) -> Command:
+    """Pacemaker may start the VM from a replica, which has the data from before the rollback."""
+
+    def replicate() -> None:
+        try:
+            run_final_replication(vm.key)
+        except SlipwayError as error:
+            warn(f"a start of {vm.name} on another node would undo the rollback: {error}")
+
+    return plan_call(replicate, "replicate", "run", vm.name)
 
 
 def _plan_fetch(saved: SavedFile, path: Path, storages: NodeStorages) -> Command:

@@ -18,8 +18,9 @@ from agent.guests.vms import definition
 from agent.guests.vms.definition import read_vm
 from agent.guests.vms.disks import checks
 from agent.guests.vms.disks.ownership import plan_delete_volumes
-from agent.guests.vms.snapshots import power
+from agent.guests.vms.snapshots import power, rollback
 from agent.node import hypervisor
+from agent.storages import registry
 from tests.accidents.tools import Accident, slipway
 from tests.unit.agent.guests.vm_volumes.machines import (
     NAS,
@@ -236,3 +237,17 @@ def test_an_ha_managed_vm_keeps_everything_on_shared_storage(vm, managed):
     assert (remember("web"), read("web")) == (7, 1)
     assert [x["state"] for x in vm("disk list web --json")] == ["attached", "detached", "detached"]
     assert "web" not in hypervisor.list_persistent_vms()
+
+
+def test_a_rollback_reaches_the_replicas_before_ha_starts_the_vm(vm, managed, monkeypatch):
+    seen = []
+
+    def replicate(key):
+        seen.append((key, read("web"), state("web")))
+
+    monkeypatch.setattr(registry, "load", dict)
+    monkeypatch.setattr(rollback, "run_final_replication", replicate)
+    vm("snapshot web one")
+    write("web", 2)
+    vm("rollback web one --start")
+    assert seen == [("vm-web", 1, "")] and state("web") == "paused"
