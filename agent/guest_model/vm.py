@@ -67,7 +67,8 @@ class Vm:
     @cached_property
     def parts(self) -> tuple[DeviceOrSetting, ...]:
         """Every part that the XML names. images.all_parts adds what only disk images name."""
-        seed = str(get_seed_path(self.uuid))
+        # The UUID in a backup could lead to any other ISO of the node.
+        seed = None if "/" in self.uuid else str(get_seed_path(self.uuid))
         return tuple(
             part
             for part in list_devices_and_settings(self._root)

@@ -130,3 +130,9 @@ def test_later_guests_wait_for_an_earlier_one_but_not_forever(monkeypatch):
     assert sequence.start(orders, start) == {"vm-db": "no storage"}
     events.clear()
     assert sequence.start(orders, events.append) == {} and events == ["vm-db", 30, "vm-app"]
+
+
+def test_a_uuid_does_not_pass_off_a_file_of_the_node_as_the_seed():
+    drive = "<disk type='block' device='cdrom'><source dev='/srv/x.iso'/><target dev='sda'/></disk>"
+    vm = Vm(f"<domain><uuid>/srv/x</uuid><devices>{drive}</devices></domain>")
+    assert [str(part.source) for part in vm.parts] == ["/srv/x.iso"]
