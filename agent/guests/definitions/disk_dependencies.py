@@ -75,6 +75,11 @@ class DiskUsers:
         return users
 
 
+def list_vm_sources() -> list[DeviceSource]:
+    """Return the sources that the VMs of all members name, whether this node has them or not."""
+    return [source for _, vm in _read_vms() for source in _list_sources(vm)]
+
+
 def _list_sources(vm: Vm) -> list[DeviceSource]:
     sources = [part.source for part in vm.parts_of(*DRIVES) if part.source]
     # One VM's damaged record must not block the changes of all others.

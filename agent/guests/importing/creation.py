@@ -18,6 +18,7 @@ from agent.guests.importing.request import ImportRequest, ImportResult
 from agent.guests.importing.sources import VmSource, derive_name, open_source
 from agent.guests.power import VIRSH
 from agent.guests.vms.definition import check_name_unused, plan_new_definition
+from agent.guests.vms.disks.ownership import name_disk
 from agent.node.guest_lock import lock_guests
 from agent.storages.volumes.files import FileVolume
 from agent.storages.volumes.model import Volume
@@ -62,9 +63,8 @@ def _create_vm(source: VmSource, storage: str | None, *, dry_run: bool) -> Plan:
         disks: list[tuple[Drive, Volume]] = []
         for target, drive in domain.name_targets(vm):
             if not drive.is_cdrom:
-                taken = [volume for _, volume in disks]
-                stem = f"{vm.name}-{target}"
-                volume = storages.name_volume(storage or DEFAULT_STORAGE, stem, taken=taken)
+                planned = (volume for _, volume in disks)
+                volume = name_disk(storages, storage or DEFAULT_STORAGE, vm.name, target, planned)
                 if volume.shared or not isinstance(volume, FileVolume):
                     drive.driver.setdefault("cache", "none")
                 disks.append((drive, volume))

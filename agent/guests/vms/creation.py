@@ -26,6 +26,7 @@ from agent.guests.placement.choice import choose_node
 from agent.guests.placement.operations import GuestNeeds
 from agent.guests.vms import capabilities, osinfo
 from agent.guests.vms.definition import check_name_unused, plan_new_definition
+from agent.guests.vms.disks.ownership import name_disk
 from agent.guests.vms.model import CreateRequest
 from agent.guests.vms.settings import DEFAULT_BRIDGE, plan_autostart, prepare_edit
 from agent.storages.volumes.model import Image, Volume
@@ -71,7 +72,7 @@ def create_vm(request: CreateRequest) -> Plan:
     storages, volumes, commands = read_storages(), list[Volume](), list[Command]()
     for size in _list_disk_sizes(request, os, image):
         target = find_free_target(vm, bus)
-        volume = storages.name_volume(request.storage, f"{request.name}-{target}", taken=volumes)
+        volume = name_disk(storages, request.storage, request.name, target, volumes)
         if image and not volumes:
             commands += volume.plan_fill(
                 Image(image.source, ""), size, f"Copying {image.path.name}"

@@ -39,11 +39,12 @@ class NodeStorages:
     configured: Mapping[str, Storage]
 
     def name_volume(
-        self, storage: str, stem: str, *, raw: bool = False, taken: Collection[Volume] = ()
+        self, storage: str, stem: str, *, raw: bool = False, taken: Collection[DeviceSource] = ()
     ) -> Volume:
         """Return a volume that does not exist yet, named after a stem such as "web-vda".
 
-        A file is a qcow2 image unless `raw` is set. `taken` are volumes that are planned already.
+        A file is a qcow2 image unless `raw` is set. `taken` are volumes that are planned already,
+        or that a VM has on another node.
         """
         safe = re.sub(r"^[.-]|[^A-Za-z0-9_.-]", "_", stem)[-MAX_STEM:].lstrip(".-")
         volume = self.get_volume(storage, safe)
@@ -58,7 +59,7 @@ class NodeStorages:
             name = (safe if number == 1 else f"{safe}-{number}") + (f".{form}" if is_file else "")
             volume = replace(volume, name=name, format=form)
             # Any file can be inspected as a raw one.
-            if volume not in taken and replace(volume, format=RAW).inspect() is None:
+            if not any(map(volume.is_at, taken)) and replace(volume, format=RAW).inspect() is None:
                 return volume
         raise SlipwayError(f"{storage} has too many volumes named {safe}", code=ErrorCode.CONFLICT)
 

@@ -19,7 +19,7 @@ from agent.guest_model.volume_record import Link, update_volume_record, without_
 from agent.guests.backup.extras import plan_restore_non_disk_data
 from agent.guests.vms.definition import VmState, plan_new_definition
 from agent.guests.vms.disks import checks, live
-from agent.guests.vms.disks.ownership import is_managed
+from agent.guests.vms.disks.ownership import is_managed, name_disk
 from agent.guests.vms.firmware import read_firmware_state
 from agent.storages.volumes.model import UnsupportedError, Volume
 from agent.storages.volumes.query import DEFAULT_STORAGE, NodeStorages, inspect_existing
@@ -44,8 +44,7 @@ def choose_volumes(
             checks.check_plain(disk)
             old = storages.find_volume(disk.source)
             place = storage or (old.storage if is_managed(old) else DEFAULT_STORAGE)
-            taken = [each.new for each in copies.values()]
-            new = storages.name_volume(place, f"{name}-{disk.target}", taken=taken)
+            new = name_disk(storages, place, name, disk.target, (x.new for x in copies.values()))
             copies[disk.target] = DiskCopy(old, new, inspect_existing(old).size)
     return copies
 

@@ -72,10 +72,14 @@ def check_same_size(name: str, target: str, volume: Volume, size: int) -> None:
 
 
 def plan_mirror(name: str, target: str, volume: Volume) -> Command:
-    """Copy a disk into a new volume, which then receives the VM's writes too."""
-    options = ("--xml", "/dev/stdin", "--reuse-external", "--transient-job", "--wait")
+    """Copy a disk into a new volume, which then receives the VM's writes too.
+
+    The writes are synchronous, so a busy guest cannot outrun the copy, and a pause leaves nothing
+    to write. AppArmor would deny that: the end of one copy revokes the access to the others.
+    """
+    options = ("--xml", "/dev/stdin", "--reuse-external", "--transient-job", "--synchronous-writes")
     return Command(
-        virsh_argv("blockcopy", name, "--path", target, *options),
+        virsh_argv("blockcopy", name, "--path", target, *options, "--wait"),
         undo=plan_abort_mirror(name, target).argv,
         input=disks.format_copy_destination(volume.source),
         meter=Meter(f"Copying {target} of {name}", lambda: _read_progress(name, target)),

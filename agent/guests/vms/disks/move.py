@@ -9,14 +9,14 @@ from agent.core.command_plan import Command, run_plan
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.operation import Plan
 from agent.core.progress import report_note
-from agent.guest_model.disks import Disk, with_moved_disk
+from agent.guest_model.disks import Disk, list_disks, with_moved_disk
 from agent.guest_model.vm import Vm
 from agent.guest_model.volume_record import with_detached
-from agent.guests.vms.definition import VmState, plan_definition_change
+from agent.guests.vms.definition import VmState, plan_definition_change, read_vm
 from agent.guests.vms.disks import checks, live
 from agent.guests.vms.disks.changes import apply_with_new_volumes, plan_later_change
 from agent.guests.vms.disks.model import MoveRequest
-from agent.guests.vms.disks.ownership import check_exclusive, is_managed
+from agent.guests.vms.disks.ownership import check_exclusive, is_managed, name_disk
 from agent.guests.vms.disks.query import find_disk, is_open
 from agent.storages.volumes.model import Commands, Volume
 from agent.storages.volumes.query import inspect_existing, read_storages
@@ -27,7 +27,7 @@ def move_disk(vm: VmState, request: MoveRequest) -> Plan:
     """Copy the disk, switch the VM to the copy, and only then delete the old volume."""
     storages, disk = read_storages(), find_disk(vm, request.disk)
     old = storages.find_volume(disk.source)
-    new = storages.name_volume(request.storage, f"{vm.name}-{disk.target}")
+    new = name_disk(storages, request.storage, vm.name, disk.target)
     seen = inspect_existing(old)
     _check_movable(vm, disk, old, new)
     keeps = request.keep_source or not is_managed(old)
@@ -51,6 +51,8 @@ def move_disk(vm: VmState, request: MoveRequest) -> Plan:
         create, steps = new.plan_allocate(seen.size), _plan_live(vm, disk.target, new, steps)
     else:
         create = new.plan_fill(old.image, seen.size, f"Copying {disk.target} of {vm.name}")
+        verify = _plan_verify_closed(vm.name, old)
+        steps = (verify, *steps, verify)
     if keeps:
         report_note(f"The old volume {old} is kept.")
     else:
@@ -69,6 +71,22 @@ def _check_movable(vm: VmState, disk: Disk, old: Volume, new: Volume) -> None:
     checks.check_shared_under_ha(vm, [old, new])
     checks.check_in_no_snapshot(vm, old)
     check_exclusive(vm, [old])
+
+
+def _plan_verify_closed(name: str, old: Volume) -> Command:
+    """Cockpit, virsh and pcs start a VM without its lock. The copy then lacks its new data."""
+
+    def verify() -> None:
+        vm = read_vm(name)
+        checks.check_stays_stopped(vm)
+        if vm.running and any(old.is_at(disk.source) for disk in list_disks(vm.running)):
+            raise SlipwayError(
+                f"the VM {name} has started during the move, so its data is in {old}",
+                hint=f"To see which volume it has at its next start: slipway vm disk list {name}",
+                code=ErrorCode.CONFLICT,
+            )
+
+    return Command((":", f"verify that {name} has not started"), call=verify)
 
 
 def _plan_live(vm: VmState, target: str, new: Volume, record: Sequence[Command]) -> Commands:

@@ -20,6 +20,7 @@ from agent.guests.vms.disks.ownership import (
     is_managed,
     list_attached_disks,
     list_owned_sources,
+    name_disk,
     plan_delete_or_keep,
 )
 from agent.guests.vms.model import VmQuery, locate_vm
@@ -48,7 +49,7 @@ def add_disk(request: model.AddRequest) -> Plan:
         checks.check_settled(vm, libvirt_snapshots=True)
         storages, (bus, target) = read_storages(), choose_drive(vm, request.bus)
         storage = request.storage or _choose_storage(vm, storages)
-        volume = storages.name_volume(storage, f"{vm.name}-{target}")
+        volume = name_disk(storages, storage, vm.name, target)
         create = volume.plan_allocate(request.size_bytes)
         attach = plan_attach(vm, volume, bus, target)
         return apply_with_new_volumes([vm.name], [volume], create, attach, dry_run=request.dry_run)

@@ -11,12 +11,12 @@ from agent.guest_model.disks import Disk, list_disks
 from agent.guest_model.metadata import read_metadata
 from agent.guest_model.parts import DeviceSource
 from agent.guest_model.volume_record import list_recorded_sources
-from agent.guests.definitions.disk_dependencies import DiskUsers
+from agent.guests.definitions.disk_dependencies import DiskUsers, list_vm_sources
 from agent.guests.vms.definition import VmState
 from agent.guests.vms.snapshots.files import get_work_directory, plan_delete_work_directory
 from agent.storages.volumes.devices import ExternalVolume
 from agent.storages.volumes.model import Volume
-from agent.storages.volumes.query import read_storages
+from agent.storages.volumes.query import NodeStorages, read_storages
 from agent.storages.volumes.zfs import ZfsVolume
 
 
@@ -31,6 +31,18 @@ def list_owned_sources(vm: VmState) -> tuple[DeviceSource, ...]:
     """Return the VM's disks, attached or not, and its snapshots' files."""
     disks = (disk.source for disk in list_attached_disks(vm) if disk.is_own)
     return (*disks, *list_recorded_sources(vm.stored))
+
+
+def name_disk(
+    storages: NodeStorages, storage: str, vm: str, target: str, planned: Iterable[Volume] = ()
+) -> Volume:
+    """Return a volume for a new disk, with a name that no VM of the cluster uses.
+
+    A renamed VM keeps its volumes' names. If a VM on another node got the same, each would seem to
+    depend on the other's disk, and neither could migrate to the other's node.
+    """
+    taken = (*(volume.source for volume in planned), *list_vm_sources())
+    return storages.name_volume(storage, f"{vm}-{target}", taken=taken)
 
 
 def check_exclusive(vm: VmState, volumes: Iterable[Volume], users: DiskUsers | None = None) -> None:

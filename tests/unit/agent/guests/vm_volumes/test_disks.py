@@ -2,10 +2,12 @@
 
 import pytest
 
-from agent.core.command_plan import run_plan
+from agent.core.command_plan import command, run_plan
 from agent.core.process import run
+from agent.guests.definitions.copies import write_copy
+from agent.guests.definitions.model import definition_copy_path
 from agent.guests.vms.definition import read_vm
-from agent.guests.vms.disks import live
+from agent.guests.vms.disks import live, move
 from agent.guests.vms.disks.ownership import plan_delete_volumes
 from agent.storages.images import POOL_PATH
 from tests.unit.agent.guests.vm_volumes.machines import (
@@ -83,6 +85,29 @@ def test_a_running_vm_keeps_its_data_if_a_move_fails(vm, step, works, storage):
     assert "<mirror" not in read_vm("web").running.xml and read("web") == 2
     assert rows(vm)[0][1] == "attached" and rows(vm)[0][2].startswith(storage)
     assert len(list_files()) == (1 if storage == "local" else 2)
+
+
+def test_a_vm_that_starts_after_the_copy_keeps_its_volume(vm, monkeypatch):
+    disk, apply = make(), move.apply_with_new_volumes
+
+    def start_after_copy(names, volumes, create, *rest, **options):
+        start = command("virsh", "start", "--paused", "web")
+        return apply(names, volumes, (*create, start), *rest, **options)
+
+    monkeypatch.setattr(move, "apply_with_new_volumes", start_after_copy)
+    assert "has started during the move" in vm("disk move web vda nas", 1)
+    assert list_files() == [str(disk)] and len(rows(vm)) == 1
+
+
+def test_a_new_disk_avoids_the_name_that_a_vm_has_on_another_node(vm):
+    make()
+    renamed = read_vm("web").stored.xml.replace("web.qcow2", "web-vdb.qcow2")
+    write_copy(copy := definition_copy_path("vm-old"), renamed.replace(">web<", ">old<"))
+    try:
+        vm("disk add web 1M")
+        vm("disk resize web vdb 2M")
+    finally:
+        copy.unlink()
 
 
 def test_a_disk_that_the_guest_does_not_release_stays(vm, monkeypatch):
