@@ -21,6 +21,8 @@ from agent.node import clock
 
 # Replacing the key needs pcsd on every member, so the last node gets this long to start.
 SETTLE_SECONDS = 120
+# Without a time server, the clock may be ahead by a time zone.
+UNTRUSTED_CLOCK_SECONDS = 24 * 3600
 SECONDS = 120
 log = logging.getLogger(__name__)
 
@@ -64,7 +66,7 @@ def is_closing_due(state: KitState, now: float, *, clock_trusted: bool) -> bool:
     if state.stage != "open":
         return state.stage == "closing"
     if state.absent:
-        return clock_trusted and now >= state.expires
+        return now >= state.expires + (0 if clock_trusted else UNTRUSTED_CLOCK_SECONDS)
     return abs(now - state.last_arrival) >= SETTLE_SECONDS
 
 

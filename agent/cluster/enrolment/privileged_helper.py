@@ -33,7 +33,7 @@ from agent.cluster.enrolment_protocol import (
 )
 from agent.cluster.forming import grants
 from agent.cluster.membership_lock import FILE, lock_membership
-from agent.cluster.pacemaker import corosync_conf
+from agent.cluster.pacemaker import corosync_conf, crm_mon
 from agent.cluster.pacemaker.pcs import Pcsd, PcsError
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.trust import authority, records, renewal
@@ -129,6 +129,9 @@ class PrivilegedHelper:
         known = TrustRecords(self.shared.texts())
         if not admission.is_admitted_by_kit(known, inquiry, time.time()):
             return EnrolmentResponse(status=409, error=f"{inquiry.node} needs a join token")
+        if crm_mon.is_being_fenced(inquiry.node):
+            # Its Pacemaker would learn of its own fencing, and stop permanently.
+            return EnrolmentResponse(status=503, error=f"{inquiry.node} is being fenced")
         if not renewal.has_current_ca_key(self.folder, known):
             return EnrolmentResponse(status=421, error="another member signs")
         # Only requests that came through Corosync are granted, so the inquiry needs no trust.

@@ -71,6 +71,14 @@ def form_cluster(
     _Forming(kit, node, systemd, folder, say).run()
 
 
+def is_grant_current(node: str, grant: Grant) -> bool:
+    """Return whether a partition with quorum has this grant. Raises CommandFailed.
+
+    After a power loss, a grant may be only on this node's disk, from a CA unknown to all others.
+    """
+    return local_daemons.is_online(node) and GRANTS[node].read(Cib().texts()) == grant
+
+
 @dataclass(frozen=True)
 class _Forming:
     kit: ClusterKit
@@ -171,13 +179,16 @@ class _Forming:
         end = time.monotonic() + ATTEMPT_SECONDS
         while time.monotonic() < end:
             self._check_still_wanted()
+            next_round = time.monotonic() + ROUND_SECONDS
             try:
                 self._advance(request)
+                grant = poll_until(bool, self._read_grant, ROUND_SECONDS)
+                if grant and is_grant_current(self.node, grant):
+                    return grant
             except (CommandFailed, CommandTimeout) as error:
                 # Pacemaker may still be starting.
                 log.debug("%s", error)
-            if grant := poll_until(bool, self._read_grant, ROUND_SECONDS):
-                return grant
+            time.sleep(max(0.0, next_round - time.monotonic()))
         view = crm_mon.read_pacemaker()
         missing = [name for name in self.kit.nodes if not view or name not in view.online]
         raise TransientError(
@@ -195,12 +206,10 @@ class _Forming:
         attrd.write_private_attribute(grants.ATTRIBUTE, self.node, request)
         saved = cib.read_saved_properties()
         records = cib.extract_records(saved)
-        if GRANTS[self.node].exists(records):
-            return
         if registry.AUTHORITY.exists(records):
             stop_waiting_for_absent_nodes(Cib())
             # The inquiry makes a signer grant the request.
-            if self._inquire() == "refused":
+            if not GRANTS[self.node].exists(records) and self._inquire() == "refused":
                 with self.folder.alone():
                     raise self._give_up()
         elif "dc-version" in saved:

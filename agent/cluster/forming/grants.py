@@ -30,6 +30,8 @@ from agent.core.errors import SlipwayError
 from agent.core.model import LenientModel
 
 ATTRIBUTE = "slipway-kit-request"
+# The nodes have not compared their clocks yet, and a hardware clock may show local time.
+CLOCK_MARGIN = datetime.timedelta(days=1)
 log = logging.getLogger(__name__)
 
 
@@ -143,7 +145,7 @@ def _add_grants(
     arrived = [node for node in nodes if node in requests and state.admits(node, now.timestamp())]
     missing_signers = records.SIGNERS - len(registry.SIGNERS.list_keys(texts))
     for number, node in enumerate(arrived):
-        own = issuer.sign(requests[node].node, node, nodes[node], now)
+        own = issuer.sign(requests[node].node, node, nodes[node], now - CLOCK_MARGIN)
         server = issuer.sign_server(requests[node].server, own)
         records.add_issued(change, own)
         records.add_issued(change, server, own)

@@ -54,6 +54,8 @@ def configure_corosync(kit: ClusterKit, node: str) -> None:
         write_atomically(sbd.SETTINGS, render_sbd_settings(kit, node))
         # systemd reloads when Corosync is enabled.
         run(["systemctl", "enable", "--no-reload", sbd.UNIT], timeout=SECONDS)
+        # systemctl does not flush its links, and corosync.conf marks this step as done.
+        run(["sync", "--file-system", "/etc"], timeout=SECONDS)
     corosync_conf.write_corosync_conf(*render_corosync_conf(kit))
 
 

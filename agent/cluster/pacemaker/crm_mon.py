@@ -114,6 +114,13 @@ def find_recently_fenced(view: PacemakerView, now: datetime) -> tuple[str, ...]:
     )
 
 
+def is_being_fenced(node: str) -> bool:
+    """Return whether a fencing action for this node is pending."""
+    view = read_pacemaker()
+    events = view.fenced if view else ()
+    return any(event.target == node and event.status == "pending" for event in events)
+
+
 def read_status_xml() -> str:
     """crm_mon's XML, stopped resources included. Raises CommandFailed, CommandTimeout."""
     return run_query("crm_mon", "--one-shot", "--output-as=xml", "--inactive")

@@ -59,6 +59,7 @@ def test_quorum_waits_for_every_node_that_has_been_a_member(
         ({}, 999, True, False),
         ({}, 1000, True, True),
         ({}, 1000, False, False),
+        ({}, 1000 + 24 * 3600, False, True),
         ({"absent": ()}, 219, True, False),
         ({"absent": ()}, 220, False, True),
         ({"stage": "closing"}, 0, False, True),
