@@ -148,7 +148,10 @@ def test_it_joins_a_cluster_and_runs_a_container_after_a_reboot(lab, host, uplin
     host.run(["slipway", "container", "create", "web", "--template", "debian/13"])
     host.run(["slipway", "guest", "start", "web"])
     wait_until(
-        lambda: "10.42.0." in host.run(["lxc-info", "-iH", "web"]).stdout or None, 300, "DHCP", where="web"
+        lambda: "10.42.0." in host.run(["lxc-info", "-iH", "web"]).stdout or None,
+        300,
+        "DHCP",
+        where="web",
     )
     wait_until(
         lambda: "web" in first.run(["slipway", "guest", "list", "--cluster"]).stdout or None,

@@ -15,7 +15,7 @@ from tests.cluster import kits
 from tests.cluster.laboratory import configuration, node_ids, record, wait_online
 from tests.cluster.watchdog import watchdog
 
-pytestmark = [pytest.mark.lab, pytest.mark.matrix]
+pytestmark = pytest.mark.lab
 
 
 @pytest.fixture(scope="module")
@@ -69,12 +69,14 @@ def test_corosync_conf_is_what_pcs_would_write(lab, pair, kit):
     assert configuration(pair[0]).replace(uuid, "") == by_pcs
 
 
+@pytest.mark.matrix
 def test_a_resource_starts_after_node_1_is_fenced(pair):
     pair[0].run(["pcs", "resource", "create", "probe", "ocf:pacemaker:Dummy"])
     wait_for_resource(pair[0])
     assert kits.read_status(pair[0])["fenced"] == ["node1"]
 
 
+@pytest.mark.matrix
 def test_a_cold_start_does_not_wait_for_node_1(lab, pair):
     kits.cycle_power(pair)
     lab.form(pair)
@@ -82,6 +84,7 @@ def test_a_cold_start_does_not_wait_for_node_1(lab, pair):
     wait_for_resource(pair[0])
 
 
+@pytest.mark.matrix
 def test_node_1_boots_later_and_is_a_member(lab, pair, kit):
     late = lab.machine(1)
     begin = time.monotonic()
@@ -92,12 +95,14 @@ def test_node_1_boots_later_and_is_a_member(lab, pair, kit):
     assert "creating the cluster" not in kits.read_log(late)
 
 
+@pytest.mark.matrix
 def test_the_kit_is_closed_after_all_have_arrived(lab, pair, kit):
     nodes = [lab.nodes[1], *pair]
     kits.wait_until_kit_is_closed(nodes, kit)
     kits.check_one_cluster(nodes)
 
 
+@pytest.mark.matrix
 def test_a_reinstalled_node_needs_a_token_after_the_key_was_replaced(lab, pair, kit):
     node = kits.reinstall(lab, 1)
     kits.check_needs_token(lab, node, kit)
@@ -108,6 +113,7 @@ def test_a_reinstalled_node_needs_a_token_after_the_key_was_replaced(lab, pair, 
     assert kits.read_status(node)["ha"]
 
 
+@pytest.mark.matrix
 def test_a_removed_node_that_is_reinstalled_needs_a_token(lab, pair, kit):
     pair[0].run(["slipway", "cluster", "remove", "node1"])
     assert node_ids(pair[1]) == [2, 3]
@@ -118,6 +124,7 @@ def test_a_removed_node_that_is_reinstalled_needs_a_token(lab, pair, kit):
     assert not (node.root / "etc/corosync/corosync.conf").exists()
 
 
+@pytest.mark.matrix
 def test_a_node_can_abandon_a_join_whose_first_node_is_dead(lab):
     node = lab.machine(5)
     token = issue_token([f"{lab.switch.address(9, 0)}:2226"], "a" * 64, int(time.time()) + 3600)

@@ -110,7 +110,9 @@ def filer(netboot, key):
 
 def test_another_host_reads_a_file_from_zfs_over_nfs(filer):
     port = filer.spec.forwarded(NFS_PORT)
-    read = wait_until(lambda: nfs_client.read_file(port, "/srv/share/greeting"), 300, "NFS", where="filer")
+    read = wait_until(
+        lambda: nfs_client.read_file(port, "/srv/share/greeting"), 300, "NFS", where="filer"
+    )
     assert read.decode() == site_stack.GREETING
     assert filer.ssh.output("findmnt", "--noheadings", "--output", "FSTYPE", "/srv/share") == "zfs"
 
