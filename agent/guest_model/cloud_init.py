@@ -69,16 +69,18 @@ def read_cloud_init(vm: Vm) -> CloudInit | None:
 
 def with_cloud_init(vm: Vm, settings: CloudInit | None) -> Vm:
     """Store the settings and add the seed's drive, or remove both. The VM needs a UUID."""
-    if settings == read_cloud_init(vm) is None:
-        return vm
-    if settings and len(json.dumps(settings.model_dump())) > MAX_RECORD_BYTES:
+    if settings is None:
+        if read_cloud_init(vm) is None:
+            return vm
+        return with_seed_drive(with_record(vm, RECORD, None), present=False)
+    if len(json.dumps(settings.model_dump())) > MAX_RECORD_BYTES:
         raise SlipwayError(
             f"the cloud-init settings exceed {MAX_RECORD_BYTES // 1024} KiB",
             hint="Let the user-data load its content from a server with #include.",
             code=ErrorCode.INVALID,
         )
-    record = settings and settings.model_copy(update={"enabled": True})
-    return with_seed_drive(with_record(vm, RECORD, record), present=record is not None)
+    record = settings.model_copy(update={"enabled": True})
+    return with_seed_drive(with_record(vm, RECORD, record), present=True)
 
 
 def render_seed(vm: Vm, settings: CloudInit) -> dict[str, str]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import dataclass
-from itertools import product
 from pathlib import Path
 from string import ascii_lowercase
 from typing import Literal
@@ -102,7 +101,8 @@ def find_free_target(vm: Vm, bus: Bus, taken: Collection[str] = ()) -> str:
     """Return the first unused target on a bus. Raises SlipwayError if there is none."""
     # An IDE controller has four ports.
     letters = "abcd" if bus == "ide" else ascii_lowercase
-    suffixes = (*letters, *map("".join, product(letters, repeat=2) if bus != "ide" else ()))
+    pairs = [] if bus == "ide" else [first + second for first in letters for second in letters]
+    suffixes = [*letters, *pairs]
     used = {*list_targets(vm), *taken}
     for suffix in suffixes:
         if (target := TARGET_PREFIXES[bus] + suffix) not in used:

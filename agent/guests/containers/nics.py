@@ -69,7 +69,7 @@ def without_nic(config: ContainerConfig, index: int) -> ContainerConfig:
 
 
 def _list_values(nic: ContainerNetwork) -> dict[str, tuple[str, ...]]:
-    values = {
+    values: dict[str, tuple[str, ...]] = {
         "link": (nic.bridge,) if nic.bridge else (),
         "hwaddr": (nic.mac,) if nic.mac else (),
         "veth.vlan.id": (str(nic.vlan),) if nic.vlan else (),

@@ -39,7 +39,7 @@ def read_drives(
 ) -> dict[str, Drive]:
     """Add the drives and their controllers to the VM, and return the drives by key."""
     scsi = settings.take_choice("scsihw", {name: name for name in SCSI_MODELS}, "lsi")
-    drives = {}
+    drives: dict[str, Drive] = {}
     for bus, count in DRIVES_PER_BUS.items():
         for number, key in settings.list_numbered(bus, count):
             options = settings.take_options(key, "file")

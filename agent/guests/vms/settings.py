@@ -59,7 +59,7 @@ def prepare_nic_edit(vm: Vm, name: str, settings: NicSettings) -> Edit:
     vlan = before.vlan if settings.vlan is None else settings.vlan
     if settings.bridge or (settings.vlan and before.bridge in list_bridges()):
         check_bridge(settings.bridge or before.bridge, vlan)
-    if settings.mac in (nic.mac for nic in list_nics(vm) if nic.name != name):
+    if any(nic.mac == settings.mac and nic.name != name for nic in list_nics(vm)):
         raise SlipwayError(
             f"another NIC of the VM has the MAC address {settings.mac}", code=ErrorCode.CONFLICT
         )

@@ -83,7 +83,8 @@ def migrate_container(request: MigrateRequest, stopped: Path | None = None) -> P
         members, texts = read_migration_members(own), Cib().texts()
         check_target_node(request.node, members)
         job = parse_replication_jobs(texts).get(container.key)
-        _check_movable(container, request, own, parse_unavailable_nodes(texts), job and job.nodes)
+        replicas = job.nodes if job else None
+        _check_movable(container, request, own, parse_unavailable_nodes(texts), replicas)
         # An operator may migrate a container, but may not send the target any configuration.
         stack.enter_context(acting_as(replace(caller, role=max(caller.role, Role.ADMINISTRATOR))))
         local = [disk for disk in container.disks if not disk.disk.is_shared]
@@ -217,7 +218,9 @@ class _Move:
 
     def _replicate(self, final: bool) -> None:
         key, name = self.container.key, self.container.name
-        replicate = partial(run_final_replication, key) if final else partial(replicate_guest, name)
+        replicate: Callable[[], object] = partial(replicate_guest, name)
+        if final:
+            replicate = partial(run_final_replication, key)
         if not has_replicated(key, self.node, Cib(), replicate):
             # The container still runs after the first replication, so that may be tried again.
             error = SlipwayError if final else TransientError

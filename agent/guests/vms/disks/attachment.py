@@ -21,10 +21,10 @@ from agent.storages.volumes.query import NodeStorages
 
 def choose_drive(vm: VmState, bus: Bus | None) -> tuple[Bus, str]:
     """Return the bus and target of a new disk. The guest has a driver for its first disk's bus."""
-    used = (
+    used = [
         each for disk in list_attached_disks(vm) for each in TARGET_PREFIXES if each == disk.bus
-    )
-    chosen: Bus = bus or next(used, "virtio")
+    ]
+    chosen: Bus = bus or (used[0] if used else "virtio")
     taken = disks.list_targets(vm.running) if vm.running else ()
     return chosen, disks.find_free_target(vm.stored, chosen, taken)
 
