@@ -105,7 +105,8 @@ def find_free_target(vm: Vm, bus: Bus, taken: Collection[str] = ()) -> str:
     suffixes = [*letters, *pairs]
     used = {*list_targets(vm), *taken}
     for suffix in suffixes:
-        if (target := TARGET_PREFIXES[bus] + suffix) not in used:
+        target = f"{TARGET_PREFIXES[bus]}{suffix}"
+        if target not in used:
             return target
     raise SlipwayError(f"the {bus} bus of {vm.name} is full", code=ErrorCode.CONFLICT)
 

@@ -6,7 +6,7 @@ import shlex
 import pytest
 
 from agent.__main__ import make_parser
-from agent.commands import disk
+from agent.commands import adopt, disk
 
 TOP = make_parser()
 
@@ -45,6 +45,7 @@ def test_help_has_a_description_examples_and_every_argument(name):
 @pytest.mark.parametrize("name", PARSERS)
 def test_examples_parse_and_fill_the_messages(name, monkeypatch):
     monkeypatch.setattr(disk, "_read_plan", lambda _: argparse.Namespace(steps=["a step"]))
+    monkeypatch.setattr(adopt, "call_change", lambda *_: None)
     for words in examples(PARSERS[name]):
         assert words[: len(name.split())] == name.split()
         if "--help" in words:
