@@ -5,8 +5,8 @@ from __future__ import annotations
 import hashlib
 import json
 import socket
-from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from ipaddress import IPv4Network
 from pathlib import Path
 
@@ -16,6 +16,7 @@ from agent.core.process import run
 from agent.first_boot.steps.pools import backing_store_exists
 from agent.first_boot.steps.storage import LXC_CONFIGURATION
 from agent.node.address import read_interface_address
+from agent.node.hypervisor import read_directory_pools
 from agent.node.stack import SoftwareStack
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 from agent.storages import images
@@ -24,6 +25,8 @@ from agent.upgrade.installed import read_versions
 BRIDGE = "vmbr0"
 BRIDGE_PROFILE = Path(f"/etc/NetworkManager/system-connections/slipway-{BRIDGE}.nmconnection")
 NETWORK_MANAGER = "NetworkManager.service"
+WEB_UNIT, WEB_PORT = "cockpit.socket", 9090
+SSH_LISTENER = "0.0.0.0:22"
 CIB = Path("/var/lib/pacemaker/cib/cib.xml")
 
 
@@ -34,11 +37,28 @@ class HostStorage:
     Attributes:
         filesystem: Of a directory, or of its nearest parent that exists.
         taken: The volumes that have a name which the agent needs.
+        occupied: The directory on which the volume for VM disks would be mounted has files.
     """
 
     exists: bool = True
     filesystem: str = "btrfs"
     taken: tuple[str, ...] = ()
+    occupied: bool = False
+
+
+@dataclass(frozen=True)
+class HostSsh:
+    """The settings of the host's SSH server for root.
+
+    Attributes:
+        key_files: The files in which it looks for root's keys.
+        listeners: Its addresses with their ports.
+        restrictions: The settings that may keep root from logging in.
+    """
+
+    key_files: Sequence[str] = ()
+    listeners: Sequence[str] = (SSH_LISTENER,)
+    restrictions: Sequence[str] = ()
 
 
 @dataclass(frozen=True)
@@ -66,7 +86,8 @@ class Host:
         used_units: Those of NetworkManager and the stack's disabled units that the host uses.
         init_scripts: The stack's disabled units that are SysV scripts, which no preset disables.
         manual_packages: The packages that were not installed as a dependency.
-        key_files: The files in which sshd looks for root's keys.
+        pools: The directories of libvirt's pools, by name.
+        web_port_taken: Another program than Cockpit listens on the web UI's port.
         example_cluster: Debian's unmodified example of corosync.conf exists.
         own_files: The configuration files of the host that a node would overwrite.
     """
@@ -80,7 +101,9 @@ class Host:
     manual_packages: Collection[str] = ()
     used_units: Collection[str] = ()
     init_scripts: Sequence[str] = ()
-    key_files: Sequence[str] = ()
+    ssh: HostSsh = HostSsh()
+    pools: Mapping[str, Path] = field(default_factory=dict)
+    web_port_taken: bool = False
     example_cluster: bool = False
     own_files: Sequence[Path] = ()
 
@@ -103,7 +126,10 @@ def read_host(stack: SoftwareStack, interface: str, storage: GuestStorage) -> Ho
         manual_packages=run(["apt-mark", "showmanual"]).stdout.split(),
         used_units=[x for x in units if x not in scripts and _is_used(states[x])],
         init_scripts=scripts,
-        key_files=_read_key_files(),
+        # -C needs -T, and with -G that needs neither host keys nor a running server.
+        ssh=parse_sshd_settings(run(["sshd", "-G", "-T", "-C", "user=root"]).stdout),
+        pools=read_directory_pools(),
+        web_port_taken=_is_web_port_taken(),
         example_cluster=example,
         own_files=[path for path in foreign if path.exists()],
     )
@@ -127,10 +153,21 @@ def _is_debians_example(path: Path) -> bool:
     return f" {path} {digest}" in run(query, check=False).stdout
 
 
-def _read_key_files() -> list[str]:
-    # -C needs -T, and with -G that needs neither host keys nor a running server.
-    lines = run(["sshd", "-G", "-T", "-C", "user=root"]).stdout.splitlines()
-    return next(x.split()[1:] for x in lines if x.startswith("authorizedkeysfile "))
+def parse_sshd_settings(text: str) -> HostSsh:
+    """Parse the effective configuration that sshd prints."""
+    values: dict[str, list[str]] = {}
+    for line in text.splitlines():
+        name, _, value = line.partition(" ")
+        values.setdefault(name, []).extend(value.split())
+    restrictions = ["PermitRootLogin"] if values["permitrootlogin"] == ["no"] else []
+    lists = ("AllowUsers", "AllowGroups", "DenyUsers", "DenyGroups")
+    restrictions += [name for name in lists if name.lower() in values]
+    return HostSsh(values["authorizedkeysfile"], values["listenaddress"], restrictions)
+
+
+def _is_web_port_taken() -> bool:
+    listeners = run(["ss", "--no-header", "--listening", "--tcp", f"sport = :{WEB_PORT}"]).stdout
+    return bool(listeners) and next(_read_unit_states([WEB_UNIT]))["ActiveState"] != "active"
 
 
 def _read_network(interface: str) -> HostNetwork:
@@ -151,7 +188,11 @@ def _read_storage(storage: GuestStorage) -> HostStorage:
         nearest = next(path for path in (storage.path, *storage.path.parents) if path.exists())
         kind = run(["stat", "--file-system", "--format=%T", nearest]).stdout.strip()
         return HostStorage(exists=nearest.is_dir(), filesystem=kind)
-    return HostStorage(exists=backing_store_exists(storage), taken=_list_taken_volumes(storage))
+    return HostStorage(
+        exists=backing_store_exists(storage),
+        taken=_list_taken_volumes(storage),
+        occupied=not images.POOL_PATH.is_mount() and any(images.POOL_PATH.glob("*")),
+    )
 
 
 def _list_taken_volumes(storage: LvmThin | Zfs) -> tuple[str, ...]:

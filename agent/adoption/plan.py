@@ -13,7 +13,15 @@ from functools import partial
 from ipaddress import IPv4Interface, ip_address
 from pathlib import Path
 
-from agent.adoption.host import BRIDGE, BRIDGE_PROFILE, NETWORK_MANAGER, Host
+from agent.adoption.host import (
+    BRIDGE,
+    BRIDGE_PROFILE,
+    NETWORK_MANAGER,
+    SSH_LISTENER,
+    WEB_PORT,
+    WEB_UNIT,
+    Host,
+)
 from agent.cluster.network import hosts
 from agent.cluster.pacemaker import corosync_conf
 from agent.core.command_plan import Command, command, plan_write_file
@@ -21,10 +29,12 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.field_types import NODE_NAME
 from agent.core.files import write_atomically
 from agent.core.template import render
+from agent.first_boot.steps.storage import LOCAL_POOL
 from agent.guests.containers.rootfs import FIRST_ID, ID_COUNT
 from agent.node import config
 from agent.node.stack import HYPERVISOR, SoftwareStack
 from agent.node.storage import Directory, GuestStorage, Zfs
+from agent.storages.images import POOL_PATH
 from agent.upgrade.releases import NODE
 
 NETWORK_MANAGER_CONF = Path("/etc/NetworkManager/conf.d/slipway-adopted.conf")
@@ -53,7 +63,10 @@ def plan_adoption(
     fqdn = fqdn or host.fqdn.lower()
     _check_software(host)
     _check_network(host, fqdn, nat)
+    _check_ports(host, stack)
     _check_storage(host, stack, storage)
+    if stack.has_role(HYPERVISOR):
+        _check_vm_directory(host, storage.path if isinstance(storage, Directory) else POOL_PATH)
     bridge = stack.has_role(HYPERVISOR) and not host.network.own_bridge
     settings = render(
         "agent/adoption/node.toml",
@@ -88,10 +101,24 @@ def list_consequences(host: Host, stack: SoftwareStack, nat: IPv4Interface | Non
     yield "SSH and the web UI (port 9090) listen on all addresses, also on a public one."
     yield "The boot loader stays Debian's, so an upgrade of this node cannot be rolled back."
     yield "Security updates are installed nightly, except for the kernel and the hypervisor."
+    yield "The kernel stays Debian's: install its updates with apt upgrade."
+    # cloud-init names this setting in the header of the file that it writes.
+    if "manage_etc_hosts" in host.hosts:
+        yield (
+            "cloud-init rewrites /etc/hosts at each boot, which breaks migration. "
+            "Remove the module update_etc_hosts from /etc/cloud/cloud.cfg."
+        )
     if kept := [unit for unit in host.used_units if unit != NETWORK_MANAGER]:
         yield f"A node does not run these units, but the host keeps them: {', '.join(kept)}."
     if not stack.has_role(HYPERVISOR):
         return
+    if host.ssh.restrictions:
+        yield (
+            "Replication logs in as root over SSH. Make sure that sshd allows it: "
+            f"{', '.join(host.ssh.restrictions)}."
+        )
+    if SSH_LISTENER not in host.ssh.listeners:
+        yield "Replication needs sshd on port 22 of the cluster's link; see ListenAddress."
     if nat:
         yield "NAT enables IPv4 forwarding between all interfaces of this host."
     elif not host.network.own_bridge:
@@ -145,6 +172,33 @@ def _check_network(host: Host, fqdn: str, nat: IPv4Interface | None) -> None:
         if nat.network.overlaps(IPv4Interface(route).network):
             hint = "Choose another network with --nat; see: ip route"
             raise _refuse(f"{nat.network} overlaps {route}, which this host uses", hint)
+
+
+def _check_ports(host: Host, stack: SoftwareStack) -> None:
+    if not {SSH_LISTENER, "127.0.0.1:22"}.intersection(host.ssh.listeners):
+        raise _refuse(
+            f"a node needs SSH on 127.0.0.1:22, and sshd uses {', '.join(host.ssh.listeners)}",
+            'Add "Port 22" to /etc/ssh/sshd_config, or "ListenAddress 127.0.0.1:22" if it names '
+            "addresses. Keep your own port there, and restrict port 22 with a firewall.",
+        )
+    if host.web_port_taken and any(WEB_UNIT in role.units for role in stack.roles):
+        hint = f"Move that program to another port; see: ss -ltnp sport = :{WEB_PORT}"
+        raise _refuse(f"another program uses port {WEB_PORT}, which the web UI needs", hint)
+
+
+def _check_vm_directory(host: Host, directory: Path) -> None:
+    for name, path in host.pools.items():
+        # libvirt allows only one pool for each name, and one for each directory.
+        if (name == LOCAL_POOL) != (path == directory):
+            raise _refuse(
+                f"libvirt's pool {name} at {path} conflicts with a node's pool {LOCAL_POOL} "
+                f"at {directory}",
+                "Choose another --directory. Or remove the pool, which keeps its files, unless a "
+                f"VM refers to it by name: virsh pool-destroy {name}; virsh pool-undefine {name}",
+            )
+    if host.storage.occupied:
+        hint = "Move them away until the host is adopted."
+        raise _refuse("the volume for VM disks would hide this directory's files", hint, directory)
 
 
 def _check_storage(host: Host, stack: SoftwareStack, storage: GuestStorage) -> None:
@@ -223,7 +277,7 @@ def _plan_services(host: Host, stack: SoftwareStack) -> Iterator[Command]:
     unwanted = [name for name in profiles if f"libpam-{name}" not in host.manual_packages]
     if unwanted and "sssd.service" not in host.used_units:
         yield command("pam-auth-update", "--disable", *unwanted)
-    wanted = (*host.key_files, REPLICATION_KEYS, SESSION_KEYS)
+    wanted = (*host.ssh.key_files, REPLICATION_KEYS, SESSION_KEYS)
     files = dict.fromkeys(x for x in wanted if x != "none")
     yield _plan_file(SSHD_CONF, render("agent/adoption/sshd.conf", files=files))
     yield command("systemctl", "try-reload-or-restart", "ssh.service")

@@ -12,6 +12,7 @@ from xml.etree import ElementTree
 from agent.core.errors import OperatorRequiredError, TransientError
 from agent.node.storage import MOUNTS, Directory, GuestStorage, pool_xml
 
+POOL_DEFINITIONS = Path("/etc/libvirt/storage")
 SYSTEM_URI = "qemu:///system"
 # While this file exists, slipway-resume.service starts the autostart guests, in their order.
 ORDERED_START = Path("/run/slipway/ordered-start")
@@ -277,6 +278,16 @@ def register_pool(name: str, storage: GuestStorage, uri: str = SYSTEM_URI) -> No
             pool.create(0)
         if not pool.autostart():
             pool.setAutostart(1)
+
+
+def read_directory_pools() -> dict[str, Path]:
+    """Return the directory of each pool that has one, by name. libvirt need not be running."""
+    roots = (ElementTree.fromstring(x.read_bytes()) for x in sorted(POOL_DEFINITIONS.glob("*.xml")))
+    return {
+        root.findtext("name", ""): Path(root.findtext("target/path", ""))
+        for root in roots
+        if root.get("type") in ("dir", "fs", "netfs")
+    }
 
 
 def _check_place(pool: Any, storage: GuestStorage) -> None:

@@ -21,6 +21,7 @@ from agent.core.lock import file_lock
 from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.core.progress import report_output
+from agent.node import config
 from agent.upgrade import checks, order, query, releases, rollback, steps, trigger
 from agent.upgrade.checks import CheckName, FailedCheck
 from agent.upgrade.model import (
@@ -180,7 +181,8 @@ def read_installation(_request: Request) -> NodeVersionAndKey:
 @operation("upgrade.tonight", role=Role.VIEWER, changes=False)
 def is_security_update_turn(_request: Request) -> bool:
     """Return whether this node installs security updates tonight; one node does per night."""
-    cluster = corosync_conf.read_corosync_conf()
+    # A host that is not adopted yet has Debian's example of corosync.conf.
+    cluster = corosync_conf.read_corosync_conf() if config.PATH.exists() else None
     members = [node.name for node in cluster.nodes] if cluster else [local_node_name()]
     return order.select_security_update_node(date.today(), members) == local_node_name()
 

@@ -9,7 +9,14 @@ from pathlib import Path
 import pytest
 
 from agent.adoption import plan
-from agent.adoption.host import BRIDGE_PROFILE, NETWORK_MANAGER, Host, HostNetwork, HostStorage
+from agent.adoption.host import (
+    BRIDGE_PROFILE,
+    NETWORK_MANAGER,
+    Host,
+    HostNetwork,
+    HostSsh,
+    HostStorage,
+)
 from agent.adoption.operations import AdoptRequest
 from agent.core.errors import SlipwayError
 from agent.core.operation import Request
@@ -35,7 +42,7 @@ HOST = Host(
     network=NETWORK,
     packages=["slipway-node"],
     init_scripts=["stunnel4.service"],
-    key_files=["/etc/ssh/keys/%u"],
+    ssh=HostSsh(["/etc/ssh/keys/%u"]),
     example_cluster=True,
 )
 
@@ -77,7 +84,7 @@ def test_a_host_that_uses_network_manager_keeps_its_settings():
 
 @pytest.mark.parametrize("files", [[], [plan.REPLICATION_KEYS]])
 def test_root_keeps_its_key_files(files):
-    text = list_files(make_plan(key_files=["/etc/ssh/keys/%u", *files]))[plan.SSHD_CONF]
+    text = list_files(make_plan(ssh=HostSsh(["/etc/ssh/keys/%u", *files])))[plan.SSHD_CONF]
     own = f"{plan.REPLICATION_KEYS} {ssh_sessions.AUTHORIZED_KEYS}"
     assert text.endswith(f"AuthorizedKeysFile /etc/ssh/keys/%u {own}\n")
 
@@ -117,6 +124,9 @@ def test_the_name_leaves_the_loopback_addresses():
         ({"nat": IPv4Interface("192.0.2.1/24")}, "overlaps 192.0.2.10"),
         ({"nat": IPv4Interface("10.42.0.0/24")}, "not a host's address"),
         ({"nat": NAT, "network": replace(NETWORK, own_bridge=True)}, "bridge vmbr0 already"),
+        ({"web_port_taken": True}, "another program uses port 9090"),
+        ({"pools": {"default": DIRECTORY.path}}, "pool-undefine default"),
+        ({"pools": {"local": Path("/srv/other")}}, "pool local at /srv/other conflicts"),
         ({"storage": Zfs(dataset="tank")}, "libvirt-daemon-driver-storage-zfs"),
     ],
 )
@@ -143,6 +153,25 @@ def test_invalid_requests(values):
 def test_a_directory_without_btrfs_is_pointed_out():
     host = replace(HOST, storage=HostStorage(filesystem="ext2/ext3"))
     assert "no containers" in " ".join(plan.list_consequences(host, STACK, None))
+
+
+def test_files_that_a_new_volume_would_hide_are_refused():
+    host = replace(HOST, storage=HostStorage(occupied=True))
+    with pytest.raises(SlipwayError, match="would hide"):
+        plan.plan_adoption(host, STACK, LvmThin(volume_group="vg", thin_pool="guests"))
+
+
+def test_pools_that_do_not_conflict_stay():
+    assert make_plan(pools={"local": DIRECTORY.path, "default": Path("/srv/other")}) == make_plan()
+
+
+def test_cloud_inits_hosts_file_is_pointed_out():
+    host = replace(HOST, hosts="# Your system has configured 'manage_etc_hosts' as True.\n")
+    assert "update_etc_hosts" in " ".join(plan.list_consequences(host, STACK, None))
+
+
+def test_a_release_changes_neither_boot_loader_nor_kernel():
+    assert "\nPackage: grub* shim* linux-image-*\n" in list_files(make_plan())[plan.APT_PINS]
 
 
 @pytest.fixture

@@ -122,6 +122,8 @@ def test_replicas_of_a_guest_that_has_left_come_at_once(disks: None) -> None:
     """One node restarts after the other: its last copy must not be taken for an accident."""
     mount("overlay", "/usr/lib", "overlay", options=f"lowerdir={PACKAGE}/usr/lib:/usr/lib")
     Path("/etc/corosync/corosync.conf").touch()
+    Path("/etc/slipway").mkdir(exist_ok=True)
+    Path("/etc/slipway/node.toml").touch()
     run([GUARD.with_name("end-receiving"), "web", "container-mail"])
     machine = "<source dev='/dev/zvol/rpool/guests/web'/>\n"
     run([PACKAGE / "etc/libvirt/hooks/qemu.d/slipway", "web", "release", "end"], input=machine)
