@@ -95,12 +95,16 @@ def check_pool_and_replica_health(found: Overview) -> Iterator[FailedCheck]:
 
 
 def check_release(own: str, release: UpgradeDryRunResult, *, repeat: bool) -> Iterator[FailedCheck]:
-    """Check that the release changes something and removes no package. With `repeat`, it may
-    already be installed.
+    """Check that the release changes something and removes no package or role. With `repeat`, it
+    may already be installed.
     """
     if not release.changed and not repeat:
         what = f"the release ({release.offered}) is already installed"
         yield FailedCheck(name="release", what=what, todo="build a newer one: ./build.sh --refresh")
+    if release.lost_roles:
+        what = f"{own}: the release's stack lacks the roles {', '.join(release.lost_roles)}"
+        todo = "name the repository of this node's stack with --from"
+        yield FailedCheck(name="release", what=what, todo=todo, node=own)
     if release.removed:
         what = f"{own}: the release would remove {', '.join(release.removed)}"
         todo = "packages from elsewhere may be in the way: apt list --installed '?obsolete'"

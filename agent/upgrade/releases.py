@@ -6,6 +6,7 @@ A release comes from a web server, or from a medium that one member shares with 
 from __future__ import annotations
 
 import hashlib
+import json
 import platform
 import re
 import shutil
@@ -26,7 +27,7 @@ from agent.core.model import LenientModel
 from agent.core.process import run
 from agent.core.progress import Meter, metering
 from agent.core.template import render
-from agent.node import config
+from agent.node import config, stack
 from agent.upgrade.installed import is_older, read_versions, run_after_dpkg_lock_wait
 
 INDEX, REPOSITORY = "releases.json", "repository"
@@ -37,6 +38,8 @@ SHARED = Path("/var/lib/slipway/templates/.releases")
 TIMEOUT = 30.0
 # The field of a release's InRelease file that names the Debian release of its packages.
 DEBIAN_SUITE = "Debian-Suite"
+# The field that lists the roles of its stack, in JSON. Releases of 0.2.0 have none.
+STACK_ROLES = "Slipway-Roles"
 # The metapackage of a node, and the package with the ZFS modules for nodes that use ZFS.
 NODE, ZFS = "slipway-node", "slipway-zfs"
 APT = (
@@ -55,6 +58,7 @@ ADDRESS = re.compile(r"^URIs: (\S+)$", re.MULTILINE)
 REMOVED = re.compile(r"^Remv (\S+)", re.MULTILINE)
 INSTALLED = re.compile(r"^Inst (\S+)", re.MULTILINE)
 SUITE = re.compile(rf"^{DEBIAN_SUITE}: (\S+)$", re.MULTILINE)
+ROLES = re.compile(rf"^{STACK_ROLES}: (.+)$", re.MULTILINE)
 DISABLED = "Enabled: no\n"
 UNKNOWN_KEY = re.compile("Missing key|NO_PUBKEY")
 KEY_HINT = 'See "Replacing the site\'s keys" in docs/upgrade.md.'
@@ -85,7 +89,8 @@ class UpgradeDryRunResult:
     """What installing a release would do on this node.
 
     offered, present: the versions of slipway-node in the release and on the node, or empty;
-    debian: the Debian release of its packages, or empty; changed, removed: package names.
+    debian: the Debian release of its packages, or empty; changed, removed: package names;
+    lost_roles: the node's roles that the release's stack lacks.
     """
 
     offered: str
@@ -93,6 +98,7 @@ class UpgradeDryRunResult:
     debian: str
     changed: Sequence[str]
     removed: Sequence[str]
+    lost_roles: Sequence[str] = ()
 
 
 class NodeVersionAndKey(LenientModel):
@@ -226,14 +232,22 @@ def simulate(name: str, source: str, *, zfs: bool) -> UpgradeDryRunResult:
         if zfs:
             _require_zfs(name, options)
         said = run([*APT, *options, *DIST_UPGRADE_ARGUMENTS, "--simulate", *_wanted(zfs)]).stdout
-        debian = [x for path in lists.glob("*InRelease") for x in SUITE.findall(path.read_text())]
+        signed = "".join(path.read_text() for path in lists.glob("*InRelease"))
     return UpgradeDryRunResult(
         offered=offered,
         present=read_node_version_and_key().version,
-        debian="".join(debian),
+        debian="".join(SUITE.findall(signed)),
         changed=INSTALLED.findall(said),
         removed=_list_lost_packages(said),
+        lost_roles=_list_lost_roles(signed),
     )
+
+
+def _list_lost_roles(signed: str) -> list[str]:
+    offered, installed = ROLES.search(signed), stack.load_installed()
+    if not (offered and installed):
+        return []
+    return [role.name for role in installed.roles if role.name not in json.loads(offered[1])]
 
 
 def _list_lost_packages(simulated: str) -> list[str]:

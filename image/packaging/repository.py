@@ -23,7 +23,7 @@ from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.process import run
 from agent.core.template import render_tree
-from agent.upgrade.releases import DEBIAN_SUITE, INDEX, NODE, REPOSITORY, SOURCES, ZFS
+from agent.upgrade.releases import DEBIAN_SUITE, INDEX, NODE, REPOSITORY, SOURCES, STACK_ROLES, ZFS
 from image.core.cache import hash_file, hash_inputs
 from image.core.hard_links import link_or_copy
 from image.core.site_keys import SiteKeys
@@ -41,13 +41,20 @@ def derive_release_name(debs: Sequence[Path]) -> str:
 
 
 def build_release(
-    name: str, debs: Sequence[Path], keys: SiteKeys, folder: Path, debian: str = "", epoch: int = 0
+    name: str,
+    debs: Sequence[Path],
+    keys: SiteKeys,
+    folder: Path,
+    debian: str = "",
+    epoch: int = 0,
+    roles: Sequence[str] = (),
 ) -> None:
     """Create `folder`/repository with this one release in it.
 
     Args:
         debian: The Debian suite that the packages come from, such as trixie.
         epoch: The date of the release and its signature. The default is the newest file's.
+        roles: The names of the stack's roles.
     """
     repository = folder / REPOSITORY
     release = repository / name
@@ -66,6 +73,7 @@ def build_release(
     fields = {"Origin": "Slipway", "Suite": name, "Codename": name, "Components": "main"}
     fields |= {"Architectures": "amd64", "Date": format_datetime(date, usegmt=True)}
     fields |= {DEBIAN_SUITE: debian} if debian else {}
+    fields |= {STACK_ROLES: json.dumps(roles)} if roles else {}
     lines = "".join(f"{key}: {value}\n" for key, value in fields.items())
     sums = run(["apt-ftparchive", "release", "."], cwd=suite).stdout.partition("\nSHA256:")[2]
     plain = folder / "Release"

@@ -272,8 +272,9 @@ class BuildSteps:
             debian = folder / "debian"
             self.pool.link(self.lock.select(*groups), debian, hear)
             debs = sorted(x for at in (debian, *(x.folder for x in own)) for x in at.glob("*.deb"))
+            roles = [role.name for role in self.stack.roles]
             name = repository.derive_release_name(debs)
-            repository.build_release(name, debs, self.keys, folder, self.stack.suite, date)
+            repository.build_release(name, debs, self.keys, folder, self.stack.suite, date, roles)
             shutil.rmtree(debian)
 
         return BuildStep("release", inputs, make)

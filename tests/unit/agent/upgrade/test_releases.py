@@ -15,10 +15,12 @@ import pytest
 
 from agent.core.errors import CommandFailed, SlipwayError
 from agent.core.process import run
+from agent.node import stack
 from agent.upgrade import checks
 from agent.upgrade import installed as packages
 from agent.upgrade import query, releases
 from image.core.site_keys import SiteKeys
+from image.core.stack_source import find_stack_file, read_stack_source
 from image.packaging.metapackage import Metapackage, build_metapackage
 from image.packaging.repository import build_release, publish_release
 from tests.lab.web_server import served
@@ -58,13 +60,14 @@ def publish(
     *depends: str,
     date: int = 1_700_000_000,
     debian: str = "",
+    roles: tuple[str, ...] = (),
 ) -> Path:
     """A release whose slipway-node needs these packages."""
     made = repository.parent / f"made-{name}-{len(depends)}"
     about = Metapackage(releases.NODE, name, "all of it")
     deb = build_metapackage(about, depends or ("libc6",), TOP, made)
     os.utime(deb, (date + len(depends),) * 2)
-    build_release(name, [deb], keys, made, debian)
+    build_release(name, [deb], keys, made, debian, roles=roles)
     publish_release(made, repository)
     return repository / name
 
@@ -198,6 +201,13 @@ def test_only_a_newer_release_is_installed(node: Path, keys: SiteKeys) -> None:
 def test_another_debian_release_is_refused(node: Path, keys: SiteKeys) -> None:
     with pytest.raises(SlipwayError, match="built on Debian forky, and node1 runs trixie"):
         check(publish(node, keys, "1.0", debian="forky"))
+
+
+def test_a_stack_that_lacks_a_role_fails_the_check(node: Path, keys: SiteKeys, monkeypatch) -> None:
+    own = read_stack_source(find_stack_file("storage")).stack
+    monkeypatch.setattr(stack, "load_installed", lambda: own)
+    release = publish(node, keys, "1.0", roles=("base", "web", "sign-in", "smb", "our own"))
+    assert check(release) == ["node1: the release's stack lacks the roles nfs, iscsi"]
 
 
 def test_the_site_key_is_replaced_as_the_manual_says(node: Path, tmp_path: Path) -> None:
