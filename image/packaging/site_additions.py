@@ -14,6 +14,30 @@ from agent.core.process import run
 FORBIDDEN_DIRS = ("DEBIAN", "bin", "dev", "lib", "lib64", "proc", "run", "sbin", "sys", "tmp")
 
 
+def check_site_additions(files: Path | None, debs: Sequence[Path]) -> None:
+    """Raise SlipwayError for the mistakes that can be found before anything is built."""
+    for name in _list_files(files) if files else ():
+        if name.parts[0] in FORBIDDEN_DIRS:
+            raise SlipwayError(
+                f"a stack cannot have files in /{name.parts[0]}",
+                where=f"{files}/{name}",
+                hint="Programs and units belong below /usr, and their configuration below /etc.",
+            )
+    for deb in debs:
+        shown = run(["dpkg-deb", "--show", "--showformat=${Architecture}", deb], check=False)
+        if shown.stdout not in ("all", "amd64"):
+            raise SlipwayError(
+                "the file is no Debian package for amd64",
+                where=str(deb),
+                hint=f"See: dpkg-deb --info {deb}",
+            )
+
+
+def _list_files(files: Path) -> list[Path]:
+    found = (x for x in files.rglob("*") if x.is_symlink() or not x.is_dir())
+    return sorted(x.relative_to(files) for x in found)
+
+
 def copy_site_files(files: Path, tree: Path, debian: Path | None) -> None:
     """Copy a stack's files into a package's tree. Only their executable bits are kept.
 
@@ -24,15 +48,8 @@ def copy_site_files(files: Path, tree: Path, debian: Path | None) -> None:
         SlipwayError: A file belongs to Slipway or to one of Debian's packages.
     """
     owners = dict(_list_owned_paths(debian)) if debian else {}
-    for source in sorted(x for x in files.rglob("*") if x.is_symlink() or not x.is_dir()):
-        name = source.relative_to(files)
-        target = tree / name
-        if name.parts[0] in FORBIDDEN_DIRS:
-            raise SlipwayError(
-                f"a stack cannot have files in /{name.parts[0]}",
-                where=str(source),
-                hint="Programs and units belong below /usr, and their configuration below /etc.",
-            )
+    for name in _list_files(files):
+        source, target = files / name, tree / name
         if owner := "slipway" if os.path.lexists(target) else owners.get(f"/{name}"):
             raise SlipwayError(
                 f"/{name} belongs to the package {owner}",

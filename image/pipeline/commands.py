@@ -15,6 +15,7 @@ from image.core.package_pool import PackagePool
 from image.core.progress import BuildProgress
 from image.core.site_keys import SiteKeys
 from image.core.stack_source import DEFAULT_STACK, StackSource, find_stack_file, read_stack_source
+from image.packaging.site_additions import check_site_additions
 from image.pipeline import locking, outdated, why_big
 from image.pipeline.build import Build, read_release_epoch
 from image.pipeline.steps import ISO_NAME, USED_LOCK_NAME, BuildSteps
@@ -75,6 +76,7 @@ class Workspace:
 def build(options: argparse.Namespace) -> None:
     """Build the ISO images, the netboot files and the packages."""
     space = Workspace.open(options.stack)
+    check_site_additions(space.source.files, space.source.debs)
     progress = BuildProgress(space.out / "logs", options.verbose)
     default = space.out / locking.LOCK_NAME
     locked = None if options.locked is None else Path(options.locked or default)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import argparse
 import os
 import re
 
@@ -13,7 +14,8 @@ from agent.node import stack
 from image.core.cache import BuildStep, StepCache
 from image.core.debian_archive import list_stack_packages
 from image.core.stack_source import find_stack_file, list_shipped_stacks, read_stack_source
-from image.packaging.site_additions import copy_site_debs, copy_site_files
+from image.packaging.site_additions import check_site_additions, copy_site_debs, copy_site_files
+from image.pipeline import commands
 from image.rootfs.zfs import list_zfs_packages
 from tests import site_stack
 from tests.places import TOP
@@ -116,8 +118,6 @@ def test_files_keep_only_their_executable_bit_and_links_stay_links(site, tmp_pat
     [
         ("etc/nanorc", "belongs to the package nano"),
         ("usr/bin/slipway", "belongs to the package slipway"),
-        ("DEBIAN/postinst", "cannot have files in /DEBIAN"),
-        ("lib/systemd/system/a.service", "cannot have files in /lib"),
     ],
 )
 def test_files_of_other_packages_are_refused(tmp_path, name, message):
@@ -129,7 +129,23 @@ def test_files_of_other_packages_are_refused(tmp_path, name, message):
         copy_site_files(tmp_path / "files", tmp_path / "tree", tmp_path / "debian")
 
 
+@pytest.mark.parametrize(
+    ("name", "message"),
+    [
+        ("files/DEBIAN/postinst", "cannot have files in /DEBIAN"),
+        ("files/lib/systemd/system/a.service", "cannot have files in /lib"),
+        ("debs/greeting.deb", "no Debian package for amd64"),
+    ],
+)
+def test_unusable_additions_are_refused_before_the_build_begins(site, name, message):
+    (site.parent / name).parent.mkdir(parents=True, exist_ok=True)
+    (site.parent / name).write_text("text")
+    with pytest.raises(SlipwayError, match=message):
+        commands.build(argparse.Namespace(stack=str(site)))
+
+
 def test_the_node_depends_on_the_sites_packages(site, tmp_path):
+    check_site_additions(site.parent / "files", read_stack_source(site).debs)
     assert copy_site_debs(read_stack_source(site).debs, tmp_path) == ["site-greeting (>= 1:2.0)"]
     assert run(["dpkg-deb", "--field", tmp_path / "site-greeting_2.0_all.deb", "Package"]).stdout
 
