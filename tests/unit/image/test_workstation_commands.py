@@ -59,7 +59,7 @@ def script(tmp_path):
 
 
 def test_the_overview_lists_exactly_the_commands():
-    assert set(re.findall(r"^  ([a-z]+) ", USAGE, re.MULTILINE)) == set(PARSERS)
+    assert set(re.findall(r"^  ([a-z-]+) ", USAGE, re.MULTILINE)) == set(PARSERS)
 
 
 @pytest.mark.parametrize("name", PARSERS)
@@ -99,7 +99,7 @@ def test_the_help_of_the_script_needs_no_root_and_matches_the_parser(name, scrip
     if name in PARSERS:
         PARSERS[name].parse_args(words)
         options = {x for action in PARSERS[name]._actions for x in action.option_strings}
-        assert set(re.findall(r"--[a-z]+", shown)) == options - {"-h", "--help"}
+        assert set(re.findall(r"--[a-z][a-z-]*", shown)) == options - {"-h", "--help"}
 
 
 def test_the_script_lists_every_layout(script):
