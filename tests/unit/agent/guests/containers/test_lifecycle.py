@@ -51,6 +51,7 @@ def list_files(name):
     return sorted(x.name for folder in (IMAGES, DISKS) for x in folder.glob(f"container-{name}*"))
 
 
+@pytest.mark.matrix
 def test_a_container_on_shared_storage(tmp_path, capsys):
     (tmp_path / "password").write_text("a secret\n")
     (tmp_path / "key").write_text(KEY)

@@ -136,6 +136,7 @@ def has_nothing():
     return not container_dir(WEB).exists() and not list(DISKS.glob("container-*"))
 
 
+@pytest.mark.matrix
 def test_local_disks_are_copied_and_shared_ones_released(cluster, monkeypatch):
     cluster.create("--volume /srv:64M:nas --volume /var/db:64M:files")
     root = DISKS / f"container-{WEB}"
