@@ -70,6 +70,7 @@ UNLOCKED = {
         "ha group add",
         "ha group remove",
     ),
+    "it takes the lock once it has read the guest's name from the file": ("guest import",),
     "it runs a program of the user in the guest": ("container console", "container exec"),
     "the node's shutdown and boot cannot wait": (
         "guest defer-autostart",
