@@ -124,15 +124,25 @@ def reconcile_credentials(
         if renewal.has_current_ca_key(folder, known):
             renewal.answer_renewal_requests(folder, shared)
             server_certificate.answer_certificate_requests(folder, shared, known.texts)
-        kit_closing.close_kit_when_due(own, shared, pcsd)
-        _catch_up(shared, own)
-        kit_closing.delete_kit_records(own, shared)
+        _finish_membership_changes(known, own, shared, pcsd)
         if known.rotation():
             pcsd_token_rotation.request_missing_tokens(shared)
         _fetch_ca_key(folder, shared, pcsd, certificate, systemd)
         if not leave.remove_leaving_members(own, shared):
             return
     raise TransientError("the cluster's records keep changing")
+
+
+def _finish_membership_changes(
+    known: TrustRecords, own: str, shared: RecordStore, pcsd: Pcsd
+) -> None:
+    """Close the kit, and complete a removal. The kit's steps each read the CIB again."""
+    has_kit = registry.KIT.exists(known.texts)
+    if has_kit:
+        kit_closing.close_kit_when_due(own, shared, pcsd)
+    _catch_up(shared, own)
+    if has_kit:
+        kit_closing.delete_kit_records(own, shared)
 
 
 def _catch_up(shared: RecordStore, own: str) -> None:
