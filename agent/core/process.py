@@ -143,7 +143,7 @@ def run(
 def stream_output(argv: Sequence[str], source: BufferedReader) -> Iterator[BufferedIOBase]:
     """Run a filter on an open file, and yield its output as a pipe. sh would copy it in a thread.
 
-    The program is killed if the block stops reading early. If the program has failed by itself,
+    The program is killed if the block stops reading early. If it has exited with an error,
     CommandFailed is raised, also instead of an error of the block. Raises ToolMissing.
     """
     with TemporaryFile() as errors:

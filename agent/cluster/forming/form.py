@@ -134,7 +134,7 @@ class _Forming:
         self.say(f"asking whether the cluster {self.kit.name} exists")
         verdict = self._inquire()
         if verdict == "refused":
-            raise self._give_up()
+            raise self._abort_forming()
         # A node that has started before carries on, because the members may need its vote.
         if verdict == "undecided" and not is_forming(self.folder):
             raise TransientError(
@@ -144,7 +144,7 @@ class _Forming:
         if verdict == "no cluster" and not GRANTS[self.node].exists(cib.read_saved_records()):
             self._check_not_expired()
 
-    def _give_up(self) -> OperatorRequiredError:
+    def _abort_forming(self) -> OperatorRequiredError:
         if is_forming(self.folder):
             pcs.destroy_local_cluster()
             leave.remove_member_services(self.folder)
@@ -211,7 +211,7 @@ class _Forming:
             # The inquiry makes a signer grant the request.
             if not GRANTS[self.node].exists(records) and self._inquire() == "refused":
                 with self.folder.alone():
-                    raise self._give_up()
+                    raise self._abort_forming()
         elif "dc-version" in saved:
             self._write_first_configuration()
 
@@ -240,7 +240,7 @@ class _Forming:
 
     def _install(self, grant: Grant) -> None:
         if authority.load_certificate(grant.node).public_key() != self._key:
-            raise self._give_up()
+            raise self._abort_forming()
         self.say("storing the certificates")
         given = grants.open_grant(grant, self.folder)
         member_files.write_pacemaker_key(given.pacemaker_key)

@@ -15,7 +15,7 @@ from agent.storages.volumes.model import UnsupportedError, Volume
 
 
 def check_settled(vm: VmState, *, libvirt_snapshots: bool = False) -> None:
-    """Refuse a VM that may start by itself, or whose disks must match state that libvirt keeps.
+    """Refuse a VM that may start automatically, or whose disks must match libvirt's state.
 
     libvirt_snapshots: accept a VM with snapshots or checkpoints from virsh or Cockpit.
     """

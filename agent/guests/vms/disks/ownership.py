@@ -76,7 +76,7 @@ def plan_delete_volumes(vm: VmState) -> tuple[Command, ...]:
 def plan_delete_or_keep(
     vm: VmState, volumes: Iterable[Volume], users: DiskUsers | None = None
 ) -> tuple[Command, ...]:
-    """Plan to delete volumes that a VM gives up, and warn about those that stay."""
+    """Plan to delete volumes that a VM releases, and warn about those that stay."""
     users, commands = users or DiskUsers(), list[Command]()
     for volume in volumes:
         if not is_managed(volume):

@@ -61,7 +61,7 @@ def _resume_under_ha(vm: VmState, memory: Path) -> None:
     """Only Pacemaker may start the VM. If it chooses another node, the VM boots there."""
     own, request = local_node_name(), RESUME_DIR / vm.key
     clear = ("resource", "clear", vm.resource, own)
-    # The constraint expires by itself if this process is killed.
+    # The constraint expires automatically if this process is killed.
     prefer = ("resource", "move-with-constraint", vm.resource, own, f"lifetime=PT{START_SECONDS}S")
 
     def has_started() -> bool:
