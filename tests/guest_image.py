@@ -35,7 +35,7 @@ ESP_START, ROOT_START, DISK_BYTES = 1 * MIB, 9 * MIB, 1024 * MIB
 PARTITIONS = "start=1MiB, size=8MiB, type=ef\nstart=9MiB, type=83, bootable\n"
 # An emulated guest on a busy host misses timer interrupts and systemd's timeouts.
 KERNEL_OPTIONS = (
-    "loglevel=4 mitigations=off no_timer_check nowatchdog "
+    "loglevel=4 mitigations=off init_on_alloc=0 no_timer_check nowatchdog "
     "systemd.default_timeout_start_sec=900 systemd.default_device_timeout_sec=900"
 )
 BOOT_SCRIPT = f"""\
@@ -89,7 +89,8 @@ def _make(folder: Path, _listener: object) -> None:
 
 def _configure(root: Path) -> None:
     kernel = read_kernel_version(root)
-    modules = "--include-modules=virtio_blk,virtio_scsi,sd_mod"
+    # cloud-init looks for its seed in the CD drive without waiting for udev.
+    modules = "--include-modules=virtio_blk,virtio_scsi,sd_mod,sr_mod"
     initrd = f"/boot/initrd.img-{kernel}"
     run_in_chroot(root, ["mktirfs", "-o", initrd, "-m", "no", "-M", "no", modules, kernel])
     (root / "initrd.img").symlink_to(initrd.lstrip("/"))

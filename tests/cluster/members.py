@@ -42,9 +42,9 @@ def three_hosts(lab: Laboratory) -> Members:
     return made
 
 
-def boot_with_share(lab: Laboratory, number: int, nas: Path) -> Node:
-    """Boot a blank node whose shared storage `nas` is a folder of this host."""
-    node = lab.blank(number)
+def boot_with_share(lab: Laboratory, number: int, nas: Path, *, guests: bool = False) -> Node:
+    """Boot a blank node whose shared storage `nas` is a folder of this host. guests: see Node."""
+    node = lab.blank(number, guests=guests)
     (node.root / NAS.lstrip("/")).mkdir(parents=True)
     run(["mount", "--bind", nas, node.root / NAS.lstrip("/")])
     (node.root / "etc/slipway/storages").mkdir()

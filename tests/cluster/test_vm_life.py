@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 def test_the_life_of_a_vm(lab: Laboratory) -> None:
     share = lab.folder / "nas"
     share.mkdir()
-    members = [boot_with_share(lab, number, share) for number in (1, 2, 3)]
+    members = [boot_with_share(lab, number, share, guests=True) for number in (1, 2, 3)]
     lab.form(members, lab.kit([1, 2, 3], ha=True))
     start_hosts(members)
     for node in members:

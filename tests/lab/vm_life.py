@@ -59,16 +59,8 @@ class VmLife:
         self.clone(host_key)
         if len(self.nodes) > 1:
             self.change_and_migrate_under_ha()
-        self.slipway("vm", "stop", "web", "--force")
-        self.slipway("vm", "rename", "web", "shop")
-        assert self.show("shop")["ha_managed"] == (len(self.nodes) > 1)
-        assert self.show("shop")["state"] == "stopped"
-        self.slipway("vm", "delete", "shop")
+        self.rename_and_delete()
         assert self.list_volumes() == before
-        for node in self.nodes.values():
-            assert not {"web", "shop"} & set(
-                node.output("virsh", "list", "--all", "--name").split()
-            )
 
     def create(self) -> None:
         (name, first), *others = self.nodes.items()
@@ -79,16 +71,8 @@ class VmLife:
             node.run(["install", "--mode=0600", "/dev/stdin", KEY], input=key)
         self.slipway(
             *("vm", "create", "web", "--image", IMAGE, "--storage", self.storage, "--disk", "2G"),
-            *(
-                "--memory",
-                "512M",
-                "--cores",
-                "1",
-                "--user",
-                "ann",
-                "--ip",
-                f"{ADDRESSES['web']}/24",
-            ),
+            *("--memory", "512M", "--cores", "1"),
+            *("--user", "ann", "--ip", f"{ADDRESSES['web']}/24"),
             *("--ssh-key", first.output("cat", f"{KEY}.pub"), *self.options),
             *(("--node", name) if others else ()),
         )
@@ -131,7 +115,8 @@ class VmLife:
         boot = self.ssh("cat /proc/sys/kernel/random/boot_id")
         self.slipway("vm", "set", "web", "--tags", "prod", "--memory", "640M")
         self.slipway("vm", "nic", "add", "web")
-        target = next(name for name in self.nodes if name != self.show()["node"])
+        source = self.show()["node"]
+        target = next(name for name in self.nodes if name != source)
         self.slipway("vm", "migrate", "web", target)
         shown = self.show()
         assert (shown["node"], shown["metadata"]["tags"], len(shown["nics"])) == (
@@ -144,3 +129,13 @@ class VmLife:
             boot,
             "precious",
         ]
+
+    def rename_and_delete(self) -> None:
+        self.slipway("vm", "stop", "web", "--force")
+        self.slipway("vm", "rename", "web", "shop")
+        shown = self.show("shop")
+        assert (shown["ha_managed"], shown["state"]) == (len(self.nodes) > 1, "stopped")
+        self.slipway("vm", "delete", "shop")
+        for node in self.nodes.values():
+            defined = node.output("virsh", "list", "--all", "--name").split()
+            assert not {"web", "shop"} & set(defined)
