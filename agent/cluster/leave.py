@@ -135,8 +135,7 @@ def become_standalone(folder: ClusterStateDir = ClusterStateDir()) -> None:
 
 def remove_member_services(folder: ClusterStateDir) -> None:
     """Stop a member's services, and delete its credentials. Raises SlipwayError, OSError."""
-    on_demand = (units.ENDPOINT, units.PCSD)
-    for unit in (*reversed(units.SERVICES), *reversed(units.TRANSPORT), *on_demand):
+    for unit in (*reversed(units.SERVICES), *reversed(units.TRANSPORT), *units.ON_DEMAND):
         run(["systemctl", "disable", "--now", unit], timeout=STOP_SECONDS)
     run(["nft", "destroy", "table", "inet", "slipway_tunnel"])
     libvirt.stop_listening(Systemd())

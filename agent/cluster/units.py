@@ -10,6 +10,9 @@ from agent.node.systemd import Systemd
 PCSD = "pcsd.service"
 PCSD_SOCKETS = ("slipway-pcsd.socket", "slipway-pcsd-local.socket")
 ENDPOINT = "slipway-enrolment.service"
+TEMPLATE_SERVER = "slipway-template-server.service"
+# Their sockets start these, and they stop when they are idle.
+ON_DEMAND = (ENDPOINT, TEMPLATE_SERVER, PCSD)
 # pcs needs these on a node before it can add the node.
 TRANSPORT = (tunnel.UNIT, *PCSD_SOCKETS)
 STOP_SECONDS = 120
@@ -21,7 +24,7 @@ SERVICES = (
     "slipway-signer.socket",
     "slipway-enrolment.socket",
     "slipway-api.service",
-    "slipway-template-server.service",
+    "slipway-template-server.socket",
     "slipway-records.path",
     "slipway-certificates.path",
     "slipway-certificates.timer",

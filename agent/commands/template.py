@@ -7,13 +7,16 @@ import json
 import sys
 from datetime import datetime
 
+from agent.cluster.units import TEMPLATE_SERVER
 from agent.commands.calls import add_no_wait_option, add_node_option, call_operation
-from agent.commands.parsers import Subcommands, add_command_group, add_json_option
+from agent.commands.parsers import INTERNAL, Subcommands, add_command_group, add_json_option
 from agent.core.cli_help import add_command
 from agent.core.cli_terminal import set_handler
 from agent.core.operation import Request
-from agent.guests.templates import operations
+from agent.core.socket_activation import take_sockets
+from agent.guests.templates import operations, server
 from agent.guests.templates.node_fetcher import format_megabytes
+from agent.guests.templates.store import STORE_DIR
 from agent.node import config
 
 
@@ -75,6 +78,10 @@ def add_parser(commands: Subcommands) -> None:
         report="Deleted template {name}.",
     )
 
+    description = f"Offer this node's templates to other members. {TEMPLATE_SERVER} runs this."
+    parser = add_command(actions, "serve", INTERNAL, description, "slipway template serve")
+    set_handler(parser, serve_templates)
+
 
 def show_templates(options: argparse.Namespace) -> int:
     """Print the templates. Returns the exit status."""
@@ -110,6 +117,12 @@ def delete_template(options: argparse.Namespace) -> int:
     """Delete a template."""
     request = operations.TemplateRequest(name=options.name)
     call_operation(options, operations.remove_template, request)
+    return 0
+
+
+def serve_templates(_options: argparse.Namespace) -> int:
+    """Serve until the process is terminated or idle."""
+    server.serve_until_idle(take_sockets(TEMPLATE_SERVER)[0], STORE_DIR)
     return 0
 
 

@@ -129,7 +129,7 @@ def measure_idle(lab: Laboratory, word: str, available_mib: float) -> None:
     wait_until_kit_is_closed(nodes, word)
 
     def has_stopped() -> bool | None:
-        argv = ["systemctl", "is-active", units.PCSD, units.ENDPOINT]
+        argv = ["systemctl", "is-active", *units.ON_DEMAND]
         states = (node.run(argv, check=False).stdout.split() for node in nodes)
         return all(set(state) == {"inactive"} for state in states) or None
 

@@ -42,6 +42,7 @@ WITHOUT_OPERATION = {
         "api serve",
         "enrolment member",
         "enrolment serve",
+        "template serve",
         "enrolment sign",
         "overview serve",
         "task run",

@@ -129,13 +129,7 @@ def test_what_it_had_of_the_cluster_is_gone(
             leave.become_standalone(folder)
         corosync_conf.PATH.unlink()
         ACTIVE.mkdir()
-        for unit in (
-            *units.SERVICES,
-            *units.TRANSPORT,
-            units.ENDPOINT,
-            units.PCSD,
-            "other.service",
-        ):
+        for unit in (*units.SERVICES, *units.TRANSPORT, *units.ON_DEMAND, "other.service"):
             (ACTIVE / unit).touch()
         run(["nft", "add table inet slipway_tunnel; add table inet other"])
         for _ in range(2):

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import select
+import socket
 import threading
-from functools import partial
-from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from pathlib import Path
 
 from agent.cluster.pacemaker.corosync_conf import CorosyncConf, CorosyncNode, LinkAddress
 from agent.guests.templates.fetch import TemplateFetcher
 from agent.guests.templates.peer_source import list_peer_sources
+from agent.guests.templates.server import serve_until_idle
 from agent.guests.templates.store import TemplateStore
 from agent.node.config import TemplateSource
 from tests.unit.agent.guests.templates.conftest import QUICK, Offer
@@ -32,28 +35,47 @@ def test_every_other_member() -> None:
     assert list_peer_sources(lambda: None, "a") == ()
 
 
-def test_a_member_gives_what_it_has(tmp_path: Path, fetcher: TemplateFetcher, offer: Offer) -> None:
-    """The server is the one that the unit slipway-template-server runs."""
+@contextmanager
+def serve_on_demand(folder):
+    """Start the server for each waiting connection, as its socket unit does. Yields its URL."""
+    stop = threading.Event()
+
+    def activate():
+        while not stop.is_set():
+            if select.select([listener], [], [], 0.01)[0]:
+                serve_until_idle(listener, folder, 0.01)
+
+    with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor() as pool:
+        pool.submit(activate)
+        try:
+            yield f"http://127.0.0.1:{listener.getsockname()[1]}"
+        finally:
+            stop.set()
+
+
+def test_a_member_serves_its_templates(
+    tmp_path: Path, fetcher: TemplateFetcher, offer: Offer
+) -> None:
     content = offer(NAME, b"")
     fetcher.fetch(NAME)
-    handler = partial(Quiet, directory=str(fetcher.store.folder))
-    server = ThreadingHTTPServer(("127.0.0.1", 0), handler)
-    thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.01})
-    thread.start()
-    try:
-        url = f"http://127.0.0.1:{server.server_address[1]}"
+    with serve_on_demand(fetcher.store.folder) as url:
         off = TemplateSource(name="off", kind="member", url="http://127.0.0.1:1")
         peer = TemplateSource(name="peer", kind="member", url=url)
         other = TemplateFetcher(TemplateStore(tmp_path / "other"), [off, peer], patience=QUICK)
         assert other.fetch(NAME).path.read_bytes() == content
-    finally:
-        server.shutdown()
-        server.server_close()
-        thread.join()
 
 
-class Quiet(SimpleHTTPRequestHandler):
-    """Says nothing about requests."""
-
-    def log_message(self, format: str, *arguments: object) -> None:
-        pass
+def test_the_server_stops_only_after_its_last_transfer(tmp_path):
+    (tmp_path / "file").write_text("content")
+    with (
+        socket.create_server(("127.0.0.1", 0)) as listener,
+        socket.create_connection(listener.getsockname(), timeout=60) as client,
+    ):
+        server = threading.Thread(target=serve_until_idle, args=(listener, tmp_path, 0.01))
+        server.start()
+        server.join(0.3)
+        assert server.is_alive()
+        client.sendall(b"GET /file HTTP/1.0\r\n\r\n")
+        assert client.makefile().read().endswith("content")
+        server.join(60)
+        assert not server.is_alive()
