@@ -48,6 +48,7 @@ class MigratingGuest:
         group: The HA group of that resource.
         state: Pacemaker's name for the state of that resource.
         keeps: The members that keep a replica of its disks.
+        zfs_snapshots: The names of its snapshots on ZFS volumes, which only replication copies.
         firmware: Whether it has UEFI variables or an emulated TPM.
         uploads: For a stopped VM, the files and devices of `volumes`.
         unchanged: For a stopped VM with local disks, the check that it has not started since.
@@ -67,6 +68,7 @@ class MigratingGuest:
     firmware: bool = False
     uploads: tuple[LocalVolume, ...] = ()
     unchanged: tuple[Precondition, ...] = ()
+    zfs_snapshots: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -134,6 +136,14 @@ def check_migration(moving: MigratingGuest, node: str, cluster: MigrationMembers
             f"{format_guest_key(moving.key)} is on {node} already", code=ErrorCode.CONFLICT
         )
     check_no_node_dependencies(moving)
+    if moving.zfs_snapshots and node not in moving.keeps:
+        raise SlipwayError(
+            f"{node} has no replica of {format_guest_key(moving.key)}, so the VM would lose its "
+            f"snapshots on ZFS: {', '.join(moving.zfs_snapshots)}",
+            hint="Delete the snapshots, or run: slipway replicate add "
+            + " ".join((name, *sorted({node, *moving.keeps} - {cluster.own}))),
+            code=ErrorCode.CONFLICT,
+        )
 
 
 def check_no_node_dependencies(moving: MigratingGuest) -> None:
@@ -222,9 +232,11 @@ def plan_migration(
 ) -> MigrationPlan:
     """Plan a migration. Raises SlipwayError if the target node cannot accept the guest."""
     check_migration(moving, node, cluster)
-    if moving.resource is not None:
-        return MigrationPlan((plan_ha_move(moving, moving.resource, node, cluster),))
     name = parse_guest_key(moving.key)[1]
+    # A live migration copies no snapshots, and the replication back would then delete them here.
+    snapshots = (plan_replication(name, node),) if moving.zfs_snapshots and moving.runs else ()
+    if moving.resource is not None:
+        return MigrationPlan((*snapshots, plan_ha_move(moving, moving.resource, node, cluster)))
     _check_target(moving, node, target)
     local = _local(moving)
     how = (*_migrate_arguments(moving, node), "--persistent", name, member_uri(node))
@@ -232,6 +244,7 @@ def plan_migration(
     firmware = plan_call(partial(send_firmware, name, node), "guest", "send-firmware", name, node)
     return MigrationPlan(
         begin=(
+            *snapshots,
             *_prepare_disks(moving, node, target),
             *((firmware,) if moving.firmware and not moving.runs else ()),
             migrate if moving.runs else run_to_completion(migrate),

@@ -33,7 +33,7 @@ from agent.guests.migration.offline import read_local_volume, require_not_starte
 from agent.guests.migration.plan import MigratingGuest, MigrationMembers, MigrationTarget
 from agent.node import hypervisor
 from agent.node.storage import StorageKind
-from agent.storages.disks import VmDisk, is_shared, list_vm_disks, make_vm_disk
+from agent.storages.disks import ZVOLS, VmDisk, is_shared, list_vm_disks, make_vm_disk
 
 JOB_QUERY_SECONDS = 10.0
 
@@ -57,8 +57,17 @@ def read_migrating_guest(name: str) -> MigratingGuest:
         # After a move, Pacemaker's status is updated earlier than the claim.
         claim = replace(claim, node=seen.node or claim.node)
         ties = _managed_ties(key, seen.node) if seen.state == "started" and seen.node else ()
+        copy = definition_copy_path(key)
+        is_replicated_vm = keeps and copy.exists() and parse_guest_key(key)[0] == "vm"
         return MigratingGuest(
-            key, claim, ties=ties, resource=resource, group=group, state=seen.state, keeps=keeps
+            key,
+            claim,
+            ties=ties,
+            resource=resource,
+            group=group,
+            state=seen.state,
+            keeps=keeps,
+            zfs_snapshots=list_zfs_snapshots(Vm(copy.read_text())) if is_replicated_vm else (),
         )
     stored = definitions.read_local_definitions().get(key)
     if parse_guest_key(key)[0] == "container" or stored is None:
@@ -100,6 +109,16 @@ def read_migrating_guest(name: str) -> MigratingGuest:
         firmware=has_uefi_or_tpm_state(Vm(current)),
         uploads=() if runs else tuple(map(read_local_volume, volumes.values())),
         unchanged=(unchanged,) if volumes and not runs else (),
+        zfs_snapshots=list_zfs_snapshots(Vm(stored)),
+    )
+
+
+def list_zfs_snapshots(vm: Vm) -> tuple[str, ...]:
+    """Return the names of the VM's snapshots that include a ZFS volume of its node. Pure."""
+    return tuple(
+        snapshot.name
+        for snapshot in read_volume_record(vm).snapshots
+        if snapshot.complete and any(Path(x.path).is_relative_to(ZVOLS) for x in snapshot.disks)
     )
 
 

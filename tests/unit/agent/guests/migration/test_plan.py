@@ -9,6 +9,9 @@ import pytest
 from agent.cluster.pacemaker.crm_mon import NodeState
 from agent.core.command_plan import format_plan
 from agent.core.errors import SlipwayError
+from agent.guest_model.parts import DeviceSource
+from agent.guest_model.vm import Vm
+from agent.guest_model.volume_record import SavedFile, Snapshot, with_snapshot
 from agent.guests.definitions.model import OwnershipClaim
 from agent.guests.ha.model import HaGroup, HaResource
 from agent.guests.migration import offline
@@ -19,6 +22,7 @@ from agent.guests.migration.plan import (
     check_migration,
     plan_migration,
 )
+from agent.guests.migration.query import list_zfs_snapshots
 from agent.node.hypervisor import Volume
 from agent.storages.disks import VmDisk
 
@@ -100,6 +104,25 @@ def test_replicas_are_written_over_and_stay_behind() -> None:
     )
     assert len(move.begin) == 1
     assert move.forget == ()
+
+
+def test_zfs_snapshots_move_only_with_a_current_replica() -> None:
+    kept = replace(BOTH, keeps=frozenset({"node1", "node3"}), zfs_snapshots=("one", "two"))
+    assert "would lose its snapshots on ZFS: one, two" in refusal(kept)
+    assert "slipway replicate add web node2 node3" in refusal(replace(kept, runs=False))
+    for moving in (kept, replace(UNDER_HA, zfs_snapshots=("one",))):
+        moving = replace(moving, keeps=frozenset({"node1", "node2"}))
+        begin = plan_migration(moving, "node2", HERE, READY).begin
+        assert str(begin[0]) == "slipway replicate run web" and len(begin) > 1
+
+
+def test_only_snapshots_with_a_zfs_volume_need_a_replica() -> None:
+    vm = Vm("<domain><name>web</name></domain>")
+    for name, path in (("zfs", "/dev/zvol/tank/web-vda"), ("nas", SHARED.place)):
+        disks, state = (DeviceSource(path),), SavedFile(volume=DeviceSource(SHARED.place))
+        parts = {"disks": disks, "state": state, "complete": True}
+        vm = with_snapshot(vm, Snapshot(name=name, label=f"slipway-{name}", created=1, **parts))
+    assert list_zfs_snapshots(vm) == ("zfs",)
 
 
 def test_a_machine_that_is_off_moves_without_local_disks() -> None:
