@@ -11,7 +11,7 @@ from agent.guests.backup import executor as backup
 from agent.node import guest_lock
 from tests.unit.agent.guests.disks_in_memory import STORAGES, new_node
 
-GROUPS = ("backup", "container", "guest", "ha", "migrate", "replicate")
+GROUPS = ("backup", "container", "guest", "ha", "migrate", "replicate", "vm")
 # The arguments that make each command change the guest "web".
 CHANGING = {
     "backup restore": "web --from /tmp",
@@ -49,6 +49,29 @@ CHANGING = {
     "replicate add": "web node2",
     "replicate remove": "web",
     "replicate run": "web",
+    "vm clone": "other web",
+    "vm create": "web",
+    "vm delete": "web",
+    "vm disk add": "web 1G",
+    "vm disk attach": "web local/disk",
+    "vm disk delete": "web local/disk",
+    "vm disk detach": "web vda",
+    "vm disk move": "web vda nas",
+    "vm disk resize": "web vda 2G",
+    "vm migrate": "web node2",
+    "vm nic add": "web",
+    "vm nic remove": "web net0",
+    "vm nic set": "web net0",
+    "vm reboot": "web",
+    "vm rename": "other web",
+    "vm resume": "web",
+    "vm rollback": "web before",
+    "vm set": "web --cores 2",
+    "vm snapshot": "web before",
+    "vm start": "web",
+    "vm stop": "web",
+    "vm suspend": "web",
+    "vm template": "web",
 }
 UNLOCKED = {
     "it only reads": (
@@ -60,6 +83,8 @@ UNLOCKED = {
         "ha group list",
         "ha list",
         "replicate list",
+        "vm disk list",
+        "vm show",
     ),
     "it changes no single guest": (
         "backup key",
@@ -71,7 +96,11 @@ UNLOCKED = {
         "ha group remove",
     ),
     "it takes the lock once it has read the guest's name from the file": ("guest import",),
-    "it runs a program of the user in the guest": ("container console", "container exec"),
+    "it runs a program of the user in the guest": (
+        "container console",
+        "container exec",
+        "vm console",
+    ),
     "the node's shutdown and boot cannot wait": (
         "guest defer-autostart",
         "guest resume",
