@@ -125,17 +125,18 @@ def plan_definition_change(vm: VmState, edit: Edit) -> tuple[Command, ...]:
         return ()
     if len(new.xml) > len(vm.stored.xml):
         _check_size(new)
-    replaced: list[Vm] = []
+    replaced: list[VmState] = []
 
     def store() -> None:
-        before = read_vm(vm.name).stored
-        _store(vm, before, edit(before))
-        replaced.append(before)
+        # The VM may have left HA for this change.
+        current = read_vm(vm.name)
+        _store(current, edit(current.stored))
+        replaced.append(current)
 
     def restore() -> None:
         try:
             for before in replaced:
-                _store(vm, before, before)
+                _store(before, before.stored)
         except (SlipwayError, OSError) as error:
             warn(f"the previous definition of {vm.name} was not restored: {error}")
 
@@ -155,7 +156,7 @@ def _check_size(definition: Vm) -> None:
         )
 
 
-def _store(vm: VmState, before: Vm, new: Vm) -> None:
+def _store(vm: VmState, new: Vm) -> None:
     if not vm.resource:
         archive_definition(LIBVIRT_DEFINITIONS_DIR / f"{vm.name}.xml")
         _define(new)
@@ -163,7 +164,7 @@ def _store(vm: VmState, before: Vm, new: Vm) -> None:
     owner.check_owned_locally("vm", vm.name)
     # libvirt would read the copy only at the next start, which may be a failover. The check needs
     # more of the node than a definition does, so it counts only if the old definition passes.
-    if (problem := _find_problem(new)) and not _find_problem(before):
+    if (problem := _find_problem(new)) and not _find_problem(vm.stored):
         raise SlipwayError(f"libvirt rejects the change: {problem}", code=ErrorCode.INVALID)
     with file_lock(running.WATCH_LIST_DIR / f"{vm.key}.lock"):
         write_copy(definition_copy_path(vm.key), new.with_persistent_tpm().xml)

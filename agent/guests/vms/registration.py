@@ -22,7 +22,7 @@ from agent.guests.vms.definition import VmState
 
 @dataclass(frozen=True)
 class Registration:
-    """A stopped VM's HA resource and replication job, if it has them."""
+    """A VM's HA resource and replication job, if it has them."""
 
     resource: HaResource | None = None
     job: ReplicationJob | None = None
@@ -68,8 +68,9 @@ class Registration:
     def _join_ha(self, name: str) -> None:
         if self.resource:
             group, failback = self.resource.group, self.resource.failback
+            stopped = self.resource.wanted == "stopped"
             ha.add_ha_guest(
-                ha.AddGuestRequest(guest=name, group=group, failback=failback, stopped=True)
+                ha.AddGuestRequest(guest=name, group=group, failback=failback, stopped=stopped)
             )
 
 

@@ -12,11 +12,9 @@ from agent.guest_model.volume_record import with_detached
 from agent.guests.vms.definition import VmState, plan_definition_change
 from agent.guests.vms.disks import live
 from agent.guests.vms.disks.changes import plan_later_change
-from agent.guests.vms.disks.checks import check_shared_under_ha
 from agent.guests.vms.disks.ownership import list_attached_disks
 from agent.guests.vms.disks.query import is_open
 from agent.storages.volumes.model import Volume
-from agent.storages.volumes.query import NodeStorages
 
 
 def choose_drive(vm: VmState, bus: Bus | None) -> tuple[Bus, str]:
@@ -31,7 +29,6 @@ def choose_drive(vm: VmState, bus: Bus | None) -> tuple[Bus, str]:
 
 def plan_attach(vm: VmState, volume: Volume, bus: Bus, target: str) -> tuple[Command, ...]:
     """Plan to attach a volume, live if the bus allows it. Raises SlipwayError."""
-    check_shared_under_ha(vm, [volume])
 
     def attach(stored: Vm) -> Vm:
         new = disks.with_new_disk(stored, volume.source, bus, target, shared=volume.shared)
@@ -42,10 +39,8 @@ def plan_attach(vm: VmState, volume: Volume, bus: Bus, target: str) -> tuple[Com
     return *plug, *plan_definition_change(vm, attach)
 
 
-def plan_detach(vm: VmState, disk: Disk, storages: NodeStorages) -> tuple[Command, ...]:
+def plan_detach(vm: VmState, disk: Disk) -> tuple[Command, ...]:
     """Plan to detach a disk, live if its bus allows it. Raises SlipwayError."""
-    if vm.resource:
-        check_shared_under_ha(vm, [storages.find_volume(disk.source)])
 
     def keep(stored: Vm) -> Vm:
         return with_detached(stored, lambda _: True, disk.source) if disk.is_own else stored

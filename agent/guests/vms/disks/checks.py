@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guest_model.disks import Disk
 from agent.guest_model.volume_record import read_volume_record
@@ -49,21 +47,6 @@ def check_stays_stopped(vm: VmState) -> None:
             hint=f"Wait until it runs, or stop it: slipway vm stop {vm.name}",
             code=ErrorCode.CONFLICT,
         )
-
-
-def check_shared_under_ha(vm: VmState, volumes: Iterable[Volume]) -> None:
-    """Refuse to change which local disks an HA-managed VM has.
-
-    Its replicas would lack a new disk, and its resource lists the disks that a migration copies.
-    """
-    for volume in volumes:
-        if vm.resource and not volume.shared:
-            raise SlipwayError(
-                f"the VM {vm.name} is HA-managed, and {volume} is not on shared storage",
-                hint=f"Use shared storage. Or run `slipway ha remove {vm.name}`, make the change, "
-                "replicate the VM, and add it to HA again.",
-                code=ErrorCode.CONFLICT,
-            )
 
 
 def check_in_no_snapshot(vm: VmState, volume: Volume) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from functools import partial
 
 from agent.core.command_plan import Command, run_plan
 from agent.core.errors import ErrorCode, SlipwayError
@@ -15,6 +16,7 @@ from agent.guest_model.volume_record import with_detached
 from agent.guests.vms.definition import VmState, plan_definition_change, read_vm
 from agent.guests.vms.disks import checks, live
 from agent.guests.vms.disks.changes import apply_with_new_volumes, plan_later_change
+from agent.guests.vms.disks.ha import apply_disk_change
 from agent.guests.vms.disks.model import MoveRequest
 from agent.guests.vms.disks.ownership import check_exclusive, is_managed, name_disk
 from agent.guests.vms.disks.query import find_disk, is_open
@@ -29,7 +31,7 @@ def move_disk(vm: VmState, request: MoveRequest) -> Plan:
     old = storages.find_volume(disk.source)
     new = name_disk(storages, request.storage, vm.name, disk.target)
     seen = inspect_existing(old)
-    _check_movable(vm, disk, old, new)
+    _check_movable(vm, disk, old)
     keeps = request.keep_source or not is_managed(old)
     if not keeps and (names := exclude_replication(seen.snapshots)):
         raise SlipwayError(
@@ -57,10 +59,11 @@ def move_disk(vm: VmState, request: MoveRequest) -> Plan:
         report_note(f"The old volume {old} is kept.")
     else:
         steps = (*steps, *old.plan_delete(seen), *plan_later_change(vm, switch, forget))
-    return apply_with_new_volumes([vm.name], [new], create, steps, dry_run=request.dry_run)
+    move = partial(apply_with_new_volumes, [vm.name], [new], create, steps, dry_run=request.dry_run)
+    return apply_disk_change(vm, move, gained=[new], lost=[old], dry_run=request.dry_run)
 
 
-def _check_movable(vm: VmState, disk: Disk, old: Volume, new: Volume) -> None:
+def _check_movable(vm: VmState, disk: Disk, old: Volume) -> None:
     if not disk.is_own:
         raise SlipwayError(
             f"the disk {disk.target} is read-only or shareable, so other VMs may use it",
@@ -68,7 +71,6 @@ def _check_movable(vm: VmState, disk: Disk, old: Volume, new: Volume) -> None:
         )
     checks.check_settled(vm)
     checks.check_plain(disk)
-    checks.check_shared_under_ha(vm, [old, new])
     checks.check_in_no_snapshot(vm, old)
     check_exclusive(vm, [old])
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from agent.core.caller import Role
 from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode, SlipwayError
@@ -13,6 +15,7 @@ from agent.guests.vms.definition import VmState, lock_vm, plan_definition_change
 from agent.guests.vms.disks import checks, model, query
 from agent.guests.vms.disks.attachment import choose_drive, plan_attach, plan_detach
 from agent.guests.vms.disks.changes import apply_with_new_volumes
+from agent.guests.vms.disks.ha import apply_disk_change
 from agent.guests.vms.disks.live import virsh_argv
 from agent.guests.vms.disks.move import move_disk
 from agent.guests.vms.disks.ownership import (
@@ -51,8 +54,9 @@ def add_disk(request: model.AddRequest) -> Plan:
         storage = request.storage or _choose_storage(vm, storages)
         volume = name_disk(storages, storage, vm.name, target)
         create = volume.plan_allocate(request.size_bytes)
-        attach = plan_attach(vm, volume, bus, target)
-        return apply_with_new_volumes([vm.name], [volume], create, attach, dry_run=request.dry_run)
+        attach, dry_run = plan_attach(vm, volume, bus, target), request.dry_run
+        add = partial(apply_with_new_volumes, [vm.name], [volume], create, attach, dry_run=dry_run)
+        return apply_disk_change(vm, add, gained=[volume], dry_run=dry_run)
 
 
 def _choose_storage(vm: VmState, storages: NodeStorages) -> str:
@@ -70,7 +74,8 @@ def attach_disk(request: model.AttachRequest) -> Plan:
         inspect_existing(volume)
         check_exclusive(vm, [volume])
         plan = plan_attach(vm, volume, *choose_drive(vm, request.bus))
-        return apply_plan(plan, dry_run=request.dry_run, undo=True)
+        attach = partial(apply_plan, plan, dry_run=request.dry_run, undo=True)
+        return apply_disk_change(vm, attach, gained=[volume], dry_run=request.dry_run)
 
 
 def _find_free_volume(vm: VmState, request: model.AttachRequest, storages: NodeStorages) -> Volume:
@@ -122,8 +127,11 @@ def detach_disk(request: model.DiskRequest) -> Plan:
     """Remove a disk from a VM, which keeps its volume."""
     with lock_vm(request.name, "vm disk detach", skip=request.dry_run) as vm:
         checks.check_settled(vm, libvirt_snapshots=True)
-        plan = plan_detach(vm, query.find_disk(vm, request.disk), read_storages())
-        return apply_plan(plan, dry_run=request.dry_run, undo=True)
+        disk = query.find_disk(vm, request.disk)
+        # Outside HA, a disk can be detached while its storage is not available.
+        lost = [read_storages().find_volume(disk.source)] if vm.resource else []
+        detach = partial(apply_plan, plan_detach(vm, disk), dry_run=request.dry_run, undo=True)
+        return apply_disk_change(vm, detach, lost=lost, dry_run=request.dry_run)
 
 
 @operation("vm.disk.delete", role=ADMINISTRATOR, changes=True, task=True, locate=locate_vm)

@@ -88,9 +88,16 @@ def _check_not_a_base(vm: VmState, disks: Sequence[Volume]) -> None:
 
 
 def _check_local_disks(vm: VmState, saved: Vm, storages: NodeStorages) -> None:
-    if vm.resource:
-        now, then = ({(x.target, x.source) for x in list_disks(y)} for y in (vm.stored, saved))
-        checks.check_shared_under_ha(vm, (storages.find_volume(each) for _, each in now ^ then))
+    """An HA-managed VM's resource and replicas depend on which local disks it has."""
+    now, then = ({(x.target, x.source) for x in list_disks(y)} for y in (vm.stored, saved))
+    for _, source in now ^ then if vm.resource else ():
+        if not (volume := storages.find_volume(source)).shared:
+            raise SlipwayError(
+                f"the VM {vm.name} is HA-managed, and the rollback would attach or detach "
+                f"{volume}, which is not on shared storage",
+                hint=f"Add --disks-only, or run first: slipway ha remove {vm.name}",
+                code=ErrorCode.CONFLICT,
+            )
 
 
 def _plan_disk(volume: Volume, snapshot: Snapshot) -> tuple[Command, ...]:
