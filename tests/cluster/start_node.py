@@ -5,9 +5,12 @@ without the checkout.
 """
 
 import os
+import stat
 import subprocess
 import sys
 from pathlib import Path
+
+LOOP_DEVICES = 256
 
 
 def mount(*arguments: str) -> None:
@@ -30,6 +33,13 @@ def add_watchdog(root: str) -> None:
     (watchdog / "identity").write_text("laboratory\n")
 
 
+def add_loop_devices(root: str) -> None:
+    """Containers on raw files need them, and no udev creates them."""
+    os.mknod(f"{root}/dev/loop-control", stat.S_IFCHR | 0o600, os.makedev(10, 237))
+    for number in range(LOOP_DEVICES):
+        os.mknod(f"{root}/dev/loop{number}", stat.S_IFBLK | 0o600, os.makedev(7, number))
+
+
 def main(root: str, name: str, role: str = "") -> None:
     subprocess.run(["hostname", name], check=True)
     mount("--make-rprivate", "/")
@@ -50,6 +60,8 @@ def main(root: str, name: str, role: str = "") -> None:
     for device in (*devices, "net/tun") if guests else devices:
         Path(root, "dev", device).touch()
         mount("--bind", f"/dev/{device}", f"{root}/dev/{device}")
+    if guests:
+        add_loop_devices(root)
     for link, target in (("fd", "/proc/self/fd"), ("stdin", "fd/0"), ("stdout", "fd/1")):
         Path(root, "dev", link).symlink_to(target)
     for folder in ("dev/shm", "dev/pts", "dev/mqueue"):

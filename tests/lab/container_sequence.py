@@ -13,10 +13,23 @@ from tests.lab.containers import COMMAND_LIMIT, TEMPLATE
 from tests.lab.login import Login
 
 NAME, CLONE, PROBE = "shop", "shop-copy", "/srv/orders"
-KEY_FILE, BACKUPS = "/root/shop-key", "/var/tmp"
+KEY_FILE, ADDRESS, FILES = "/root/shop-key", "10.0.2.90", "shop-files"
+CAP_SYS_RESOURCE = 24
+# The template has no SSH server, and the tests have no archive of packages. The node's server fits.
+COPY_SSH_SERVER = f"""set -e
+programs="/usr/sbin/sshd /usr/lib/openssh/sshd-* /usr/bin/ssh-keygen"
+{{ ls $programs; ldd $programs | grep -o '/lib/[^ :]* '; }} | tr -d ' ' | sort -u |
+    tar --create --dereference --files-from - |
+    slipway container exec {NAME} -- tar --extract --skip-old-files --directory /"""
+START_SSH_SERVER = """set -e
+useradd --system sshd
+mkdir -p /etc/ssh
+ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key
+until systemd-run -p RuntimeDirectory=sshd /usr/sbin/sshd -D -f /dev/null; do sleep 1; done"""
 FIND_DISKS = (
-    "{ find /var/lib/slipway/storages /var/lib/libvirt/images -maxdepth 3; zfs list -Ht all; "
-    f"lvs; losetup; }} 2>/dev/null | grep container-{NAME}; ls -d /var/lib/lxc/{NAME}* 2>/dev/null"
+    "{ find /var/lib/slipway/storages /var/lib/libvirt/images /var/lib/shop-files -maxdepth 3; "
+    f"zfs list -Ht all; lvs; losetup; }} 2>/dev/null | grep container-{NAME}; "
+    f"ls -d /var/lib/lxc/{NAME}* 2>/dev/null"
 )
 
 
@@ -43,57 +56,77 @@ class Sequence:
 
     def run(self) -> None:
         self.create()
-        self.resize()
-        self.break_and_restore()
+        self.log_in()
+        self.resize(NAME)
+        self.change_limits()
+        self.break_and_roll_back(NAME)
         self.clone()
         if self.storage:
+            self.migrate(CLONE)
             self.migrate_and_manage()
+        else:
+            # Its volume is a raw file, which a hook mounts under the AppArmor profile of LXC.
+            self.resize(CLONE)
+            self.break_and_roll_back(CLONE)
         self.delete()
 
-    def create(self) -> None:
-        first, login = next(iter(self.nodes.items()))
-        login.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", KEY_FILE])
-        key = login.run(["cat", f"{KEY_FILE}.pub"]).stdout.strip()
-        place = f"--storage {self.storage} --node {first}" if self.storage else ""
-        create = f"container create {NAME} --template {TEMPLATE} --disk 1G --volume /srv:128M"
-        self.slipway(f"{create} {place} --start --ssh-key", key)
-        assert self.inside("cat /root/.ssh/authorized_keys") == key
-        self.inside(f"echo 42 >{PROBE}; sync")
+    @property
+    def first(self) -> Login:
+        return next(iter(self.nodes.values()))
 
-    def resize(self) -> None:
-        self.slipway(f"container disk resize {NAME} /srv +128M")
-        assert [disk["size_bytes"] >> 20 for disk in self.show()["disks"]] == [1024, 256]
-        assert int(self.inside("df --output=size -BM /srv").split()[-1][:-1]) > 200
+    def create(self) -> None:
+        self.first.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", KEY_FILE])
+        key = self.first.output("cat", f"{KEY_FILE}.pub")
+        place = f"--storage {self.storage} --node {next(iter(self.nodes))}" if self.storage else ""
+        create = f"container create {NAME} --template {TEMPLATE} --disk 1G --volume /srv:128M"
+        self.slipway(f"{create} {place} --ip {ADDRESS}/24 --start --ssh-key", key)
+
+    def log_in(self) -> None:
+        self.first.run(["sh", "-c", COPY_SSH_SERVER], limit=COMMAND_LIMIT)
+        self.inside(START_SSH_SERVER)
+        options = ("BatchMode=yes", "StrictHostKeyChecking=no", "UserKnownHostsFile=/dev/null")
+        ssh = ["ssh", "-i", KEY_FILE, *(f"-o{option}" for option in options), f"root@{ADDRESS}"]
+
+        def write_probe() -> str | None:
+            script = f"echo 42 >{PROBE} && cat /etc/hostname"
+            return self.first.run([*ssh, script], check=False).stdout.strip() or None
+
+        assert wait_until(write_probe, COMMAND_LIMIT, "SSH", where=NAME, interval=2) == NAME
+
+    def resize(self, name: str) -> None:
+        """The kernel grows a mounted ext4 only for a process with CAP_SYS_RESOURCE."""
+        capabilities = self.first.output("grep", "CapEff", "/proc/self/status").split()[1]
+        is_online = int(capabilities, 16) >> CAP_SYS_RESOURCE & 1
+        before = self.show(name)["disks"][1]["size_bytes"] >> 20
+        if not is_online:
+            self.slipway(f"container stop {name}")
+        self.slipway(f"container disk resize {name} /srv +128M")
+        if not is_online:
+            self.slipway(f"container start {name}")
+        assert [x["size_bytes"] >> 20 for x in self.show(name)["disks"]] == [1024, before + 128]
+        assert int(self.inside("df --output=size -BM /srv", name).split()[-1][:-1]) > before + 64
+
+    def change_limits(self) -> None:
         if self.limits:
             self.slipway(f"container set {NAME} --memory 300M --cores 2")
             assert self.inside("grep MemTotal /proc/meminfo").split()[1] == str(300 << 10)
         assert self.show()["pending"] == []
 
-    def break_and_restore(self) -> None:
-        """Raw files have no snapshots, so a backup takes their place."""
-        taken = self.slipway(f"container snapshot {NAME} before", check=False)
-        if taken.status:
-            assert self.storage and "cannot make snapshots" in taken.stderr, taken
-            self.slipway(f"backup run {NAME} --to {BACKUPS}")
-        node = self.show()["node"]
-        self.inside(f"rm {PROBE} /etc/hostname")
-        self.slipway(f"container stop {NAME}")
-        if taken.status:
-            self.slipway(f"container delete {NAME}")
-            self.slipway(f"backup restore {NAME} --from {BACKUPS} --node {node}")
-        else:
-            self.slipway(f"container rollback {NAME} before")
-        self.slipway(f"container start {NAME}")
-        assert self.inside(f"cat {PROBE} /etc/hostname").split() == ["42", NAME]
+    def break_and_roll_back(self, name: str) -> None:
+        self.slipway(f"container snapshot {name} before")
+        self.inside(f"rm {PROBE} /etc/hostname /usr/bin/cat", name)
+        self.slipway(f"container stop {name}")
+        self.slipway(f"container rollback {name} before")
+        self.slipway(f"container start {name}")
+        assert self.inside(f"cat {PROBE} /etc/hostname", name).split() == ["42", name]
 
     def clone(self) -> None:
         self.slipway(f"container clone {NAME} {CLONE}0")
         self.slipway(f"container rename {CLONE}0 {CLONE}")
-        if self.storage:
-            self.slipway(f"container disk move {CLONE} /srv local")
+        if not self.storage:
+            self.slipway(f"storage add directory {FILES} --path /var/lib/{FILES}")
+        self.slipway(f"container disk move {CLONE} /srv {'local' if self.storage else FILES}")
         self.slipway(f"container start {CLONE}")
-        if self.storage:
-            self.migrate(CLONE)
         assert self.inside(f"cat {PROBE} /etc/hostname", CLONE).split() == ["42", CLONE]
 
     def migrate(self, name: str) -> None:
@@ -116,9 +149,11 @@ class Sequence:
         self.slipway(f"container set {NAME} --tags managed")
         self.slipway(f"container disk add {NAME} /var/more 64M")
         assert self.show()["pending"] == ["disk /var/more"]
+        self.slipway(f"container snapshot {NAME} managed")
         self.migrate(NAME)
         found = self.show()
         assert (found["ha"], found["pending"], found["metadata"]["tags"]) == (True, [], ["managed"])
+        assert found["snapshots"] == ["before", "managed"]
         self.inside("mountpoint /var/more")
 
     def delete(self) -> None:
@@ -127,3 +162,5 @@ class Sequence:
             self.slipway(f"container delete {name}")
         for login in self.nodes.values():
             assert login.run(["sh", "-c", FIND_DISKS], check=False).stdout == ""
+        if not self.storage:
+            self.slipway(f"storage remove {FILES}")

@@ -32,6 +32,7 @@ PROVEN = {
     "agent/guests/containers/copying.py": "the marker of a copy, which is Slipway's own",
     "agent/guests/containers/images.py": "mkfs formats an image that was just created",
     "agent/guests/containers/lvm.py": "a volume that was just made; a snapshot that a person names",
+    "agent/guests/containers/raw_files.py": "an unfinished copy; a snapshot that a person names",
     "agent/guests/containers/zfs.py": "a snapshot that a person names; `rollback` adds the proofs",
     "agent/guests/ha/plan.py": "every member has the definition",
     "agent/guests/ha/transaction.py": "temporary files with the name of this run",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 
-from agent.commands.calls import call_change, call_operation
+from agent.commands.calls import add_no_wait_option, call_change, call_operation
 from agent.commands.container.common import add_container_command, select_container
 from agent.commands.parsers import Subcommands
 from agent.core.cli_terminal import set_handler
@@ -23,6 +23,7 @@ def add_parsers(actions: Subcommands) -> None:
     )
     parser.add_argument("snapshot", nargs="?", metavar="SNAPSHOT", help="name of the snapshot")
     parser.add_argument("--remove", action="store_true", help="delete the snapshot")
+    add_no_wait_option(parser)
     set_handler(parser, manage_snapshots, question=_snapshot_question, report=_snapshot_report)
 
     parser = add_container_command(
@@ -34,6 +35,7 @@ def add_parsers(actions: Subcommands) -> None:
         "rollback web before-upgrade",
     )
     parser.add_argument("snapshot", metavar="SNAPSHOT", help="name of the snapshot")
+    add_no_wait_option(parser)
     set_handler(
         parser,
         roll_back_container,

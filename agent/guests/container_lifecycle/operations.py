@@ -263,12 +263,19 @@ def list_container_snapshots(request: ContainerQuery) -> tuple[str, ...]:
 
 
 @operation(
-    "container.snapshot.create", role=Role.ADMINISTRATOR, changes=True, locate=locate_container
+    "container.snapshot.create",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    task=True,
+    locate=locate_container,
 )
 def create_snapshot(request: SnapshotRequest) -> Plan:
     """Take a snapshot of a container's attached disks."""
     with lock_guest(request.name, "container snapshot", skip=request.dry_run):
         container, label = read_container(request.name), model.check_snapshot_name(request.snapshot)
+        if not container.seen.is_active and any(x.disk.is_shared for x in container.disks):
+            # Pacemaker must not start it on another node while its disks are copied.
+            container = prepare_offline_change(container, dry_run=request.dry_run)
         return _apply(request, plan.plan_snapshot(container.seen, label, container.volumes))
 
 
@@ -284,7 +291,11 @@ def delete_snapshot(request: SnapshotRequest) -> Plan:
 
 
 @operation(
-    "container.rollback", role=Role.ADMINISTRATOR, changes=True, locate=locate_unless_replica
+    "container.rollback",
+    role=Role.ADMINISTRATOR,
+    changes=True,
+    task=True,
+    locate=locate_unless_replica,
 )
 def roll_back_to_snapshot(request: SnapshotRequest) -> Plan:
     """Roll a stopped container's disks back to a snapshot. Its settings stay as they are."""

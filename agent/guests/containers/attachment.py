@@ -7,7 +7,7 @@ after the next start, or during an operation, so it releases only what its own s
 from __future__ import annotations
 
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import AbstractContextManager, suppress
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -25,6 +25,7 @@ from agent.guests.containers.model import (
     ContainerMetadata,
     ImageStorage,
     container_dir,
+    mount_lock_path,
 )
 from agent.guests.containers.plan import require_stopped
 from agent.guests.containers.state import ContainerState
@@ -45,7 +46,7 @@ class _Attachment(Model):
 def attach_disks(name: str, record: ContainerMetadata, monitor: int) -> None:
     """Mount the disks of a container that is about to start. Raises SlipwayError."""
     disks = tuple(disk for disk in record.disks if disk.is_mounted_by_hook)
-    with _lock(name):
+    with file_lock(mount_lock_path(name)):
         write_atomically(_marker(name), _Attachment(monitor=monitor, disks=disks).model_dump_json())
         # After a crash, ext4 takes up to a minute to mount each shared disk. In sequence, a few of
         # them would exceed Pacemaker's timeout on every node.
@@ -85,7 +86,7 @@ def release_disks(name: str, record: ContainerMetadata | None = None, monitor: i
     disks = [disk for disk in record.disks if disk.is_mounted_by_hook] if record else []
     if not disks and not _marker(name).exists():
         return
-    with _lock(name):
+    with file_lock(mount_lock_path(name)):
         with suppress(FileNotFoundError):
             attachment = _Attachment.model_validate_json(_marker(name).read_text())
             if monitor and monitor != attachment.monitor:
@@ -111,7 +112,3 @@ def _remove_if_unused(folder: Path) -> None:
 def _marker(name: str) -> Path:
     """usr/lib/slipway/guest-agent looks for this file too."""
     return RUNTIME_DIR / f"{name}.disks"
-
-
-def _lock(name: str) -> AbstractContextManager[object]:
-    return file_lock(RUNTIME_DIR / f"{name}.lock")

@@ -1,4 +1,4 @@
-"""Container disks as images with ext4: raw files, and RBD images.
+"""Container disks as images with ext4: what all have in common, and RBD images.
 
 The node mounts such a disk only while the container runs. On shared storage, ext4's multiple-mount
 protection keeps a second node from mounting it.
@@ -11,16 +11,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import NoReturn
 
-from agent.core.command_plan import Command, command, destructive_command, plan_create_with_undo
+from agent.core.command_plan import Command, command
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.preconditions import Precondition
 from agent.core.process import run
 from agent.core.progress import warn
 from agent.core.wait import wait_until
 from agent.guests.containers import krbd
-from agent.guests.containers.model import ContainerError, ImageStorage, RbdStorage, rootfs_dir
+from agent.guests.containers.model import ContainerError, RbdStorage, rootfs_dir
 from agent.storages import registry
 from agent.storages.model import Rbd
 from agent.storages.volumes.network import RbdVolume
@@ -28,8 +27,6 @@ from agent.storages.volumes.query import inspect_existing
 
 # A stopped container's mount namespace keeps its disks busy for a moment.
 RELEASE_SECONDS = 30
-# Below the storage's directory. libvirt does not list its files as unused volumes.
-IMAGES_DIR = "containers"
 # The kernel would otherwise write all inode tables in the background, and so fill a thin image.
 MKFS = ("mkfs.ext4", "-q", "-E", "assume_storage_prezeroed=1")
 MULTIPLE_MOUNT_PROTECTION = ("-O", "mmp")
@@ -51,10 +48,6 @@ class ImageVolumes(ABC):
     @abstractmethod
     def _detach(self, name: str) -> bool:
         """Release the block device of an unmounted image. Return False while it is in use."""
-
-    @abstractmethod
-    def _refuse(self, what: str) -> NoReturn:
-        """Raise the error for something that this storage cannot do."""
 
     def rootfs(self, name: str) -> str:
         """Return the value for lxc.rootfs.path. A hook mounts the image."""
@@ -79,13 +72,16 @@ class ImageVolumes(ABC):
         """Unmount the image if it is mounted, and verify that this node no longer uses it."""
         return (Command(("umount", str(self.path(name))), call=partial(self._close, name)),)
 
-    def linked_clone(self, _source: str, _name: str, _size: int) -> tuple[Command, ...]:
+    def linked_clone(self, source: str, _name: str, _size: int) -> tuple[Command, ...]:
         """Raise ContainerError."""
-        self._refuse("linked clones of containers")
+        raise ContainerError(
+            f"{self.disk(source)} is an image, which cannot have linked clones",
+            hint="Make a full clone instead.",
+        )
 
-    def full_clone(self, _source: str, _name: str, _size: int) -> tuple[Command, ...]:
+    def full_clone(self, source: str, _name: str, _size: int) -> tuple[Command, ...]:
         """Raise ContainerError. Such a disk is copied file by file."""
-        self._refuse("copies of whole images")
+        raise ContainerError(f"{self.disk(source)} is an image, which is not copied as a whole")
 
     def bring_back(self, _name: str) -> tuple[Command, ...]:
         """Do nothing: no rollback renames an image."""
@@ -120,89 +116,6 @@ class ImageVolumes(ABC):
             self._close(name)
         except (SlipwayError, OSError) as error:
             warn(f"{self.disk(name)} is still in use: {error}")
-
-
-@dataclass(frozen=True)
-class FileVolumes(ImageVolumes):
-    """The files containers/container-NAME.raw on a storage."""
-
-    storage: ImageStorage
-
-    def disk(self, name: str) -> str:
-        """Return the file's path."""
-        return str(self.storage.path / IMAGES_DIR / f"container-{name}.raw")
-
-    def create(self, name: str, size: int) -> tuple[Command, ...]:
-        """Create a sparse file with ext4, and mount it."""
-        file = self.disk(name)
-        return (
-            command("mkdir", "--parents", "--mode=0700", Path(file).parent),
-            plan_create_with_undo(
-                *("dd", "if=/dev/null", f"of={file}", "bs=1", f"seek={size}", "conv=excl"),
-                undo=("rm", "--force", file),
-            ),
-            command(*MKFS, *(MULTIPLE_MOUNT_PROTECTION if self.storage.shared else ()), file),
-            *self.open(name),
-        )
-
-    def grow(self, name: str, size: int) -> tuple[Command, ...]:
-        """Extend the file. It never shrinks."""
-        return (command("truncate", "--no-create", f"--size=>{size}", self.disk(name)),)
-
-    def grow_filesystem(self, name: str) -> tuple[Command, ...]:
-        """Update the loop device's size, and grow the mounted ext4."""
-        script = (
-            'device=$(findmnt --noheadings --output SOURCE --mountpoint "$1") && '
-            'losetup --set-capacity "$device" && resize2fs "$device"'
-        )
-        return (command("sh", "-c", script, "sh", self.path(name)),)
-
-    def rename(self, name: str, new: str, _snapshots: Sequence[str]) -> tuple[Command, ...]:
-        """Rename the file."""
-        move, old, renamed = ("mv", "--update=none-fail"), self.disk(name), self.disk(new)
-        return (plan_create_with_undo(*move, old, renamed, undo=(*move, renamed, old)),)
-
-    def snapshot(self, _name: str, _label: str) -> tuple[Command, ...]:
-        """Raise ContainerError."""
-        self._refuse("snapshots of containers")
-
-    remove_snapshot = snapshot
-
-    def rollback(
-        self, _name: str, _label: str, _newer: tuple[str, ...], _size: int
-    ) -> tuple[Command, ...]:
-        """Raise ContainerError."""
-        self._refuse("snapshots of containers")
-
-    def question(self, name: str) -> tuple[str, ...]:
-        """Return the command line that prints the file's inode."""
-        return ("stat", "--format=inode %i.", self.disk(name))
-
-    def remove(
-        self, name: str, _snapshots: tuple[str, ...], proofs: Sequence[Precondition]
-    ) -> tuple[Command, ...]:
-        """Delete the file. `proofs` verify that it is the right disk."""
-        return *self.close(name), destructive_command("rm", self.disk(name), proofs=proofs)
-
-    def _mount(self, name: str) -> None:
-        # mount reuses the file's loop device if it has one, and frees the device with the mount.
-        run(["mount", "--types", "ext4", "--options", "loop", self.disk(name), self.path(name)])
-        # Without the page cache, another node sees every write. Not every file system allows that.
-        for device in self._list_loop_devices(name):
-            run(["losetup", "--direct-io=on", device], check=False)
-
-    def _detach(self, name: str) -> bool:
-        return not self._list_loop_devices(name)
-
-    def _list_loop_devices(self, name: str) -> list[str]:
-        query = ["losetup", "--noheadings", "--output", "NAME", "--associated", self.disk(name)]
-        return run(query).stdout.split()
-
-    def _refuse(self, what: str) -> NoReturn:
-        raise ContainerError(
-            f"the storage {self.storage} cannot make {what}, because their disks are raw files",
-            hint="Use a backup or a full clone, or move the disk: slipway container disk move",
-        )
 
 
 @dataclass(frozen=True)
@@ -295,9 +208,3 @@ class RbdVolumes(ImageVolumes):
 
     def _detach(self, name: str) -> bool:
         return krbd.unmap_image(self.storage.pool, f"container-{name}")
-
-    def _refuse(self, what: str) -> NoReturn:
-        raise ContainerError(
-            f"the storage {self.storage} cannot make {what}, because their disks are RBD images",
-            hint="Make a full clone instead.",
-        )

@@ -235,6 +235,11 @@ def rootfs_dir(name: str) -> Path:
     return LXC_DIR / match[1] / match[2] if match else LXC_DIR / name / "rootfs"
 
 
+def mount_lock_path(name: str) -> Path:
+    """Return the file that is locked while the container's disks are mounted or released."""
+    return RUNTIME_DIR / f"{name}.lock"
+
+
 def temporary_snapshot_name(source: str, name: str) -> str:
     """Return the name of the temporary snapshot that a full clone is copied from.
 

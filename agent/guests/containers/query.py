@@ -32,6 +32,7 @@ from agent.guests.containers.model import (
     container_dir,
 )
 from agent.guests.containers.plan import METADATA_FILE
+from agent.guests.containers.raw_files import FileVolumes
 from agent.guests.containers.record import RECORD_COMMENT, parse_metadata
 from agent.guests.containers.state import INCOMPLETE, ContainerState, DiskState
 from agent.guests.containers.volumes import VolumeBackend, make_volume_backend
@@ -266,7 +267,7 @@ def list_snapshots(name: str, storage: ContainerStorage) -> tuple[str, ...]:
         case Directory(path=path):
             return _strip_prefix(f"container-{name}.", _btrfs_snapshots(path, name))
         case ImageStorage():
-            return ()
+            return _strip_prefix(f"{name}.", FileVolumes(storage).list_snapshots(name))
         case RbdStorage():
             found = RbdVolumes(storage).find_volume(name).inspect()
             return found.snapshots if found else ()
@@ -285,6 +286,8 @@ def group_snapshots_by_container(storage: ContainerStorage) -> dict[str, list[st
         case Directory(path=path):
             names = _strip_prefix("container-", _btrfs_snapshots(path, "*"))
             found = [x.partition(".") for x in names]
+        case ImageStorage(shared=False):
+            found = [x.partition(".") for x in FileVolumes(storage).list_snapshots("*")]
         case ImageStorage() | RbdStorage():
             # A list must not wait for a server, which may be down.
             return {}
@@ -345,7 +348,8 @@ def generate_mac() -> str:
 
 def list_name_servers() -> tuple[str, ...]:
     """Return the node's DNS servers, except loopback addresses, which a container cannot reach."""
-    words = [line.split() for line in RESOLV_CONF.read_text().splitlines()]
+    lines = RESOLV_CONF.read_text().splitlines() if RESOLV_CONF.exists() else []
+    words = [line.split() for line in lines]
     servers = [word[1] for word in words if len(word) > 1 and word[0] == "nameserver"]
     return tuple(server for server in servers if not server.startswith(("127.", "::1")))
 

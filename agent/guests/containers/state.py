@@ -8,6 +8,7 @@ from pathlib import Path
 from agent.core.command_plan import Command
 from agent.core.preconditions import Precondition, require_output
 from agent.guests.containers.model import ContainerDisk, ContainerMetadata
+from agent.guests.containers.raw_files import FileVolumes
 from agent.guests.containers.volumes import VolumeBackend
 
 RUNNING, STOPPED, FROZEN = "RUNNING", "STOPPED", "FROZEN"
@@ -47,6 +48,14 @@ class DiskState:
     def plan_close(self) -> tuple[Command, ...]:
         """Plan to revert `plan_open`."""
         return () if self.is_open else self.volumes.close(self.name)
+
+    def plan_grow(self, size: int) -> tuple[Command, ...]:
+        """Plan to enlarge the disk and its file system."""
+        grow = self.volumes.grow(self.name, size)
+        if isinstance(self.volumes, FileVolumes) and not self.is_open:
+            return *grow, *self.volumes.grow_closed_filesystem(self.name)
+        filesystem = self.volumes.grow_filesystem(self.name)
+        return *grow, *self.plan_open(), *filesystem, *self.plan_close()
 
     def plan_bring_back(self) -> tuple[Command, ...]:
         """Plan to restore the old disk if a rollback was interrupted before the new one existed."""

@@ -9,9 +9,10 @@ from typing import Protocol, assert_never
 from agent.core.command_plan import Command
 from agent.core.preconditions import Precondition
 from agent.guests.containers.btrfs import BtrfsVolumes
-from agent.guests.containers.images import FileVolumes, RbdVolumes
+from agent.guests.containers.images import RbdVolumes
 from agent.guests.containers.lvm import LvmVolumes
 from agent.guests.containers.model import ContainerStorage, ImageStorage, RbdStorage
+from agent.guests.containers.raw_files import FileVolumes
 from agent.guests.containers.zfs import ZfsVolumes
 from agent.node.storage import Directory, LvmThin, Zfs
 

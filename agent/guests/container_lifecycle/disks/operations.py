@@ -103,10 +103,7 @@ def resize_disk(request: ResizeRequest) -> Plan:
         disks = _replace(container, state, size_bytes=size)
         commands = (
             *state.plan_bring_back(),
-            *state.volumes.grow(state.name, size),
-            *state.plan_open(),
-            *state.volumes.grow_filesystem(state.name),
-            *state.plan_close(),
+            *state.plan_grow(size),
             *plan_change(container, container.config, container.seen.record.with_disks(disks)),
         )
         return _apply(request, commands)

@@ -25,6 +25,7 @@ from tests.unit.agent.guests.containers.real_node import (
     omit_host_features,
     real_node,
 )
+from tests.unit.agent.own_node import stand_in
 
 WEB, COPY = make_name("web"), make_name("copy")
 CREATE = f"create {WEB} --template tiny --disk 64M"
@@ -71,8 +72,6 @@ def test_a_container_on_shared_storage(tmp_path, capsys):
     inside(WEB, "echo one >/srv/data; echo two >/data")
     assert (container_dir(WEB) / "disk1/data").read_text() == "one\n"
 
-    container(f"snapshot {WEB} before", 1)
-    assert "the storage nas cannot make snapshots" in capsys.readouterr().err
     container(f"clone {WEB} {COPY}")
     assert main(["backup", "run", WEB, "--to", str(tmp_path)]) == 0
     assert show(capsys)["state"] == "RUNNING" and not list_files(f"{WEB}_backup")
@@ -158,6 +157,69 @@ def test_an_image_grows_while_its_container_runs():
     container(f"disk resize {WEB} rootfs 200M")
     found = os.statvfs(container_dir(WEB) / "rootfs")
     assert found.f_blocks * found.f_frsize > 150 << 20
+
+
+@pytest.mark.matrix
+def test_a_snapshot_of_raw_files_has_what_the_container_has_not_flushed(capsys):
+    container(f"{CREATE} --storage nas --volume /srv:64M --start")
+    for label in ("second", "first"):
+        inside(WEB, f"echo {label} >/data; echo {label} >/srv/data")
+        container(f"snapshot {WEB} {label}")
+    container(f"snapshot {WEB} first", 1)
+    inside(WEB, "echo broken >/data; echo broken >/srv/data")
+    container(f"rollback {WEB} first", 1)
+    copy = IMAGES / f"container-{WEB}.second.raw"
+    assert copy.stat().st_blocks * 512 < copy.stat().st_size / 2
+    header = run(["dumpe2fs", "-h", copy]).stdout
+    assert "needs_recovery" not in header
+    # This sequence number says that no node has mounted the file system.
+    assert "sequence: ff4d4d50" in run(["debugfs", "-R", "dump_mmp", copy]).stdout
+    container(f"stop {WEB} --force")
+    container(f"rename {WEB} {COPY}")
+    container(f"rollback {COPY} second")
+    assert show(capsys, COPY)["snapshots"] == ["second", "first"]
+    container(f"snapshot {COPY} first --remove")
+    container(f"start {COPY}")
+    assert inside(COPY, "cat /data /srv/data").split() == ["second", "second"]
+    container(f"stop {COPY} --force")
+    (IMAGES / f"container-{COPY}+partial.raw").touch()
+    container(f"delete {COPY}")
+    assert not list_files("")
+
+
+def test_a_failed_copy_leaves_the_disk_writable_and_unchanged(capsys):
+    container(f"{CREATE} --storage nas --start")
+    container(f"snapshot {WEB} good")
+    for end in ("exit 1", "kill -KILL $PPID"):
+        stand_in("cp", f'echo half >"$3"; {end}')
+        container(f"snapshot {WEB} bad", 1)
+        assert run(["fsfreeze", "--unfreeze", container_dir(WEB) / "rootfs"], check=False).status
+    inside(WEB, "echo newest >/data")
+    container(f"stop {WEB} --force")
+    container(f"rollback {WEB} good", 1)
+    assert list_files("") == [f"container-{WEB}.good.raw", f"container-{WEB}.raw"]
+    container(f"start {WEB}")
+    assert inside(WEB, "cat /data") == "newest"
+
+
+def test_a_stopped_image_with_errors_grows_and_keeps_its_size_in_a_rollback(capsys):
+    container(f"{CREATE} --storage files")
+    image = query.list_disks(query.read_container(WEB))[0].volumes.disk(WEB)
+    run(["debugfs", "-w", "-R", "set_super_value state 3", image])
+    container(f"snapshot {WEB} small")
+    container(f"disk resize {WEB} rootfs 200M")
+    container(f"rollback {WEB} small")
+    container(f"start {WEB}")
+    found = os.statvfs(container_dir(WEB) / "rootfs")
+    assert found.f_blocks * found.f_frsize > 150 << 20
+    capsys.readouterr()
+    container("list --json")
+    assert json.loads(capsys.readouterr().out)[0]["snapshots"] == ["small"]
+
+
+def test_a_static_address_needs_no_name_servers(tmp_path, monkeypatch):
+    monkeypatch.setattr(query, "RESOLV_CONF", tmp_path / "missing")
+    container(f"{CREATE} --ip 192.0.2.9/24 --dry-run")
 
 
 def test_a_container_is_not_deleted_while_its_storage_is_missing(capsys):
