@@ -14,6 +14,7 @@ from urllib.parse import unquote
 from agent.core.process import run
 from agent.node.stack import SoftwareStack
 from image.core.lock import format_paragraphs, parse_paragraphs
+from image.core.progress import OutputListener
 
 DATE = re.compile(r"^Date: (.+)$", re.MULTILINE)
 DOWNLOAD_LINE = re.compile(r"^'.+' ([^_ ]+)_([^_ ]+)_\S+\.deb ", re.MULTILINE)
@@ -40,7 +41,7 @@ class PackageLists:
 
     def read_date(self) -> int:
         """Return when Debian signed the newest of the lists, in seconds since 1970."""
-        texts = (path.read_text() for path in self.folder.glob("*Release"))
+        texts = (path.read_text() for path in self.folder.glob("lists/*Release"))
         dates = (date for text in texts for date in DATE.findall(text))
         return max(int(parsedate_to_datetime(date).timestamp()) for date in dates)
 
@@ -54,36 +55,43 @@ class PackageLists:
         """Return the paragraphs that `apt-cache show` prints for these arguments."""
         return parse_paragraphs(self.run("apt-cache", "show", *words))
 
-    def run(self, program: str, *words: str) -> str:
-        """Run one of apt's programs on these lists, and return its output."""
+    def run(self, program: str, *words: str, hear: OutputListener | None = None) -> str:
+        """Run one of apt's programs on these lists. Its output goes to `hear`, or is returned."""
         options = {
             "Dir::Etc::SourceList": self.apt / "sources.list",
             "Dir::Etc::SourceParts": "-",
-            "Dir::State::Lists": self.folder,
+            "Dir::State::Lists": self.folder / "lists",
             "Dir::State::Status": self.folder / "state/status",
             "Dir::State::extended_states": self.folder / "state/extended",
             "Dir::Cache::archives": self.folder / "state",
             "Dir::Cache::pkgcache": self.folder / "state/cache",
             "Dir::Cache::srcpkgcache": "",
+            # AppStream's catalog would be a third of the download.
+            "Acquire::IndexTargets::deb::DEP-11::DefaultEnabled": "false",
         }
         settings = (f"--option={name}={value}" for name, value in options.items())
-        return run([program, f"--config-file={self.apt / 'apt.conf'}", *settings, *words]).stdout
+        command = [program, f"--config-file={self.apt / 'apt.conf'}", *settings, *words]
+        return run(command, on_line=hear).stdout
 
 
 @contextmanager
-def fetch_package_lists(apt: Path, provided: Collection[str] = ()) -> Iterator[PackageLists]:
+def fetch_package_lists(
+    apt: Path, provided: Collection[str] = (), hear: OutputListener | None = None
+) -> Iterator[PackageLists]:
     """Download the archive's current lists. Raises CommandFailed.
 
     Args:
         provided: The virtual packages that the build provides itself.
+        hear: Receives apt's progress.
     """
     with TemporaryDirectory() as name:
         lists = PackageLists(apt, Path(name))
         # apt downloads as another user.
         lists.folder.chmod(0o755)
-        (lists.folder / "state").mkdir()
+        for folder in ("lists", "state"):
+            (lists.folder / folder).mkdir()
         installed = {"Status": "install ok installed", "Version": "1", "Architecture": "all"}
         own = ({"Package": f"own-{x}", **installed, "Provides": x} for x in provided)
         (lists.folder / "state/status").write_text(format_paragraphs(own))
-        lists.run("apt-get", "update", "--error-on=any")
+        lists.run("apt-get", "update", "--error-on=any", hear=hear)
         yield lists

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import argparse
 import os
+import sys
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 
 from agent.core.errors import SlipwayError
@@ -127,7 +129,8 @@ def show_outdated(options: argparse.Namespace) -> None:
     space = Workspace.open(options.stack)
     used = space.out / USED_LOCK_NAME
     path = options.file or (used if used.exists() else space.out / locking.LOCK_NAME)
-    updates = outdated.find_updates(read_lock(locking.find_lock_file(path)), space.apt)
+    lock = read_lock(locking.find_lock_file(path))
+    updates = outdated.find_updates(lock, space.apt, partial(print, file=sys.stderr, flush=True))
     print(f"{path}:\n{outdated.format_updates(updates)}")
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 from agent.upgrade.installed import is_older
 from image.core.debian_archive import SECURITY_POOL, fetch_package_lists
 from image.core.lock import LockedPackage, PackageLock
+from image.core.progress import OutputListener
 from image.pipeline.locking import COMPILER
 
 
@@ -22,14 +23,17 @@ class Update:
     is_security: bool
 
 
-def find_updates(lock: PackageLock, apt: Path) -> list[Update]:
+def find_updates(lock: PackageLock, apt: Path, hear: OutputListener) -> list[Update]:
     """Return the updates of the packages on the ISO image. Raises CommandFailed."""
     packages = [each for each in lock.packages if each.groups != [COMPILER]]
     offered: dict[str, list[dict[str, str]]] = {}
-    with fetch_package_lists(apt) as lists:
-        # Unlike a name, a pattern may match nothing.
-        patterns = sorted({f"?exact-name({each.name})" for each in packages})
-        for fields in lists.describe(*patterns):
+    hear("Downloading Debian's package lists")
+    with fetch_package_lists(apt, hear=hear) as lists:
+        hear(f"Comparing {len(packages)} packages")
+        # apt would take the name of a dropped package as a regular expression.
+        known = set(lists.run("apt-cache", "pkgnames").split())
+        names = sorted(known.intersection(each.name for each in packages))
+        for fields in lists.describe(*names) if names else ():
             offered.setdefault(fields["Package"], []).append(fields)
     return [update for x in packages for update in _compare(x, offered.get(x.name, []))]
 

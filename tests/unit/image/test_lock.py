@@ -124,14 +124,25 @@ def test_a_refresh_takes_effect_only_for_packages_of_the_build(mirror, tmp_path)
 
 def test_outdated_tells_security_updates_from_others(mirror):
     lock = mirror.lock()
-    assert outdated.find_updates(lock, mirror.folder) == []
+    assert outdated.find_updates(lock, mirror.folder, print) == []
     (mirror.folder / "main/pool/game_1_all.deb").unlink()
     mirror.add("library", "2", security=True)
     mirror.add("server", "1:0.9", security=True)
     mirror.add("viewer", "3")
-    report = outdated.format_updates(outdated.find_updates(lock, mirror.folder))
+    report = outdated.format_updates(outdated.find_updates(lock, mirror.folder, print))
     expected = "Security updates: 1 library 1 -> 2 Other updates: 1 viewer 1 -> 3"
     assert report.split() == expected.split()
+
+
+def test_outdated_shows_progress_apart_from_its_report(mirror, tmp_path, monkeypatch, capsys):
+    (tmp_path / "lock").write_text(mirror.lock().format())
+    (tmp_path / "apt").symlink_to(mirror.folder)
+    monkeypatch.setenv("SLIPWAY_CACHE", str(tmp_path))
+    commands.show_outdated(argparse.Namespace(stack=None, file=tmp_path / "lock"))
+    shown = capsys.readouterr()
+    assert shown.out == f"{tmp_path}/lock:\nSecurity updates: none\nOther updates: none\n"
+    assert "\nGet:" in shown.err and shown.err.endswith("Comparing 4 packages\n")
+    assert "\nW:" not in shown.err
 
 
 def test_the_local_repository_offers_only_the_locked_versions(mirror, tmp_path):
