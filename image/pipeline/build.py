@@ -35,7 +35,9 @@ from image.pipeline.steps import (
     StepResult,
     collect_medium_files,
 )
+from image.rootfs.unit_names import check_unit_names
 from image.rootfs.zfs_modules import EXPORT_NAME
+from installer.core.medium import NODE_IMAGE, ZFS_IMAGE
 
 MANIFEST = "manifest.json"
 CHECKSUMS_FILE = "SHA256SUMS"
@@ -60,8 +62,10 @@ class Build:
             for step in planned:
                 reserved.enter_context(self.cache.reserve(step))
             run_steps(planned, self.cache, self.progress)
+            results = {step.name: self._predict(step) for step in planned}
+            self._check_units(results)
             with file_lock(self.progress.logs / "publishing"):
-                self._publish({step.name: self._predict(step) for step in planned})
+                self._publish(results)
 
     def plan(self) -> list[BuildStep]:
         """Return the steps of this build. Each comes after those that it needs."""
@@ -96,6 +100,11 @@ class Build:
 
     def _predict(self, step: BuildStep) -> StepResult:
         return StepResult(step.name, step.id, self.cache.locate(step))
+
+    def _check_units(self, results: dict[str, StepResult]) -> None:
+        images = [results["node"].folder / NODE_IMAGE]
+        images += [results["zfs"].folder / ZFS_IMAGE] if self.with_zfs else []
+        check_unit_names(self.steps.stack, images, results["packages"].folder / "root")
 
     def _publish(self, results: dict[str, StepResult]) -> None:
         steps = {name: result.id for name, result in results.items()}
