@@ -66,7 +66,7 @@ class VolumeRecord(LenientModel):
 
     Attributes:
         uuid: The VM that it is about. `virt-clone` copies a record to a VM that owns none of it.
-        detached: Disks that are kept after they were detached.
+        detached: Disks that are kept after they were detached, and the VM's own read-only disks.
         snapshots: Oldest first.
         rolling_back: The snapshot of an unfinished rollback. libvirt's hook then refuses a start.
     """

@@ -6,7 +6,9 @@ from pathlib import Path
 
 from agent.core.command_plan import Command
 from agent.core.operation import Plan, apply_plan
+from agent.guest_model.disks import list_disks
 from agent.guest_model.firmware import has_uefi_or_tpm_state
+from agent.guest_model.volume_record import update_volume_record
 from agent.guests.images.store import read_storage_folders
 from agent.guests.importing import adaptation, domain, firmware
 from agent.guests.importing.bundle import Scratch
@@ -70,6 +72,9 @@ def _create_vm(source: VmSource, storage: str | None, *, dry_run: bool) -> Plan:
                 disks.append((drive, volume))
         definition = domain.render_definition(vm, [x.source for _, x in disks], has_kvm=has_kvm)
         definition = definition.with_variables_at(firmware.choose_variables_path(vm))
+        # A VM only uses a read-only disk, unless its record names it.
+        read_only = (disk.source for disk in list_disks(definition) if disk.read_only)
+        definition = update_volume_record(definition, detached=tuple(read_only))
         commands = list(source.plan_disks(disks))
         if has_uefi_or_tpm_state(definition):
             commands.append(firmware.plan_write_state(definition, source.read_state))

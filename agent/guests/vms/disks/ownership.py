@@ -10,7 +10,7 @@ from agent.core.progress import warn
 from agent.guest_model.disks import Disk, list_disks
 from agent.guest_model.metadata import read_metadata
 from agent.guest_model.parts import DeviceSource
-from agent.guest_model.volume_record import list_recorded_sources
+from agent.guest_model.volume_record import list_recorded_sources, read_volume_record
 from agent.guests.definitions.disk_dependencies import DiskUsers, list_vm_sources
 from agent.guests.vms.definition import VmState
 from agent.guests.vms.snapshots.files import get_work_directory, plan_delete_work_directory
@@ -29,7 +29,8 @@ def list_attached_disks(vm: VmState) -> tuple[Disk, ...]:
 
 def list_owned_sources(vm: VmState) -> tuple[DeviceSource, ...]:
     """Return the VM's disks, attached or not, and its snapshots' files."""
-    disks = (disk.source for disk in list_attached_disks(vm) if disk.is_own)
+    recorded = read_volume_record(vm.stored).detached
+    disks = (x.source for x in list_attached_disks(vm) if x.is_own or x.source in recorded)
     return (*disks, *list_recorded_sources(vm.stored))
 
 

@@ -68,6 +68,14 @@ def test_backup_is_imported_only_if_it_is_complete(node, tmp_path, program):
     assert (vm.active, vm.autostart) == (False, True)
 
 
+def test_read_only_disk_is_deleted_with_its_vm(node, tmp_path):
+    backup = make_vma("name: web\nvirtio0: disk,ro=1", {"drive-virtio0": DISK})
+    import_file(tmp_path / "backup", backup)
+    assert len(list(node.iterdir())) == 1
+    assert main(["vm", "delete", "web"]) == 0
+    assert not list(node.iterdir())
+
+
 def test_damaged_data_fails_the_checksum_of_the_compression(node, tmp_path):
     packed = bytearray(compress(tmp_path / "a", "zstd", BACKUP))
     packed[200_000] ^= 1
