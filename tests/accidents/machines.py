@@ -68,7 +68,7 @@ class Machines(Guests):
             (folder / f"{name}-vda.qcow2").unlink(missing_ok=True)
 
     def steps(self) -> Sequence[Callable[[], object]]:
-        others = (self.add_storage, self.remove_storage, self.import_vm)
+        others = (self.add_storage, self.remove_storage, self.import_vm, self.change_nic)
         return (*super().steps(), *others, self.create, self.change, self.rename, self.delete)
 
     def list_names(self) -> set[str]:
@@ -89,6 +89,11 @@ class Machines(Guests):
         name = self.any()[0]
         if self.node.slipway("vm", "set", name, "--memory", f"{memory}M", "--tags", tag):
             assert f'"{tag}"' in hypervisor.read_definition(name)
+
+    def change_nic(self) -> None:
+        name = self.any()[0]
+        choices = (("add", name), ("set", name, "net0", "--rate", "5"), ("remove", name, "net0"))
+        self.node.slipway("vm", "nic", *self.node.chance.choice(choices))
 
     def rename(self) -> None:
         """The VM has exactly one of the two names afterwards. Restores would share its volume."""

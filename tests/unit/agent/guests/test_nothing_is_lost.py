@@ -64,7 +64,8 @@ def test_nothing_is_lost(node, tmp_path, tmp_path_factory):
 def test_no_disk_of_a_container_is_lost(node, tmp_path):
     print(f"SLIPWAY_RANDOM_SEED={SEED}")
     node.parts = [ContainerDisks(node, Directory(path=DISKS), tmp_path)]
-    print(node.work(SECONDS / 2))
+    with libvirt():
+        print(node.work(SECONDS / 2))
 
 
 def taken(containers, monkeypatch):
