@@ -33,9 +33,14 @@ LABORATORY_FILES = {
     "etc/systemd/system/lvm2-monitor.service": (
         "[Service]\nRemainAfterExit=yes\nExecStart=true\n[Install]\nWantedBy=sysinit.target\n"
     ),
+    # The node has no /dev/fuse.
+    "etc/systemd/system/lxcfs.service.d/laboratory.conf": (
+        "[Unit]\nConditionVirtualization=\n[Service]\nType=simple\nExecStart=\n"
+        "ExecStart=sleep infinity\n"
+    ),
     # A namespace has no clock of its own.
     "etc/systemd/system/chrony.service.d/laboratory.conf": (
-        "[Unit]\nConditionCapability=\n[Service]\nExecStart=\nExecStart=!/usr/sbin/chronyd -n -x\n"
+        "[Unit]\nConditionCapability=\n[Service]\nExecStart=\nExecStart=!/usr/sbin/chronyd -x\n"
     ),
 }
 

@@ -16,7 +16,7 @@ from image.tryout.wait import wait_until
 from tests.cluster import guests
 from tests.cluster.laboratory import wait_online
 from tests.cluster.plain_debian import HOSTNAME, OWN_FILES, install_plain_debian
-from tests.cluster.tree import template
+from tests.cluster.tree import disarm_fencing, template
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
 REPOSITORY = "/srv/repository"
@@ -110,6 +110,7 @@ def test_a_dry_run_changes_nothing(host, installed):
     shown = host.run([*ADOPT, "--dry-run"])
     assert "/etc/slipway/node.toml" in shown.stdout and "cannot be rolled back" in shown.stderr
     assert host.run(listing).stdout == before
+    assert "the host keeps them" not in shown.stderr
 
 
 def test_an_interrupted_adoption_is_repeated_and_the_node_becomes_ready(host, uplink, installed):
@@ -137,6 +138,8 @@ def test_the_boot_loader_stays_debians(host, installed):
 
 
 def test_it_joins_a_cluster_and_runs_a_container_after_a_reboot(lab, host, uplink, installed):
+    disarm_fencing(host.root)
+    host.run(["systemctl", "daemon-reload"])
     first = lab.create(1)
     joined = lab.join(host, lab.token(first, "--node", host.name))
     assert joined.status == 0, joined.stdout + joined.stderr

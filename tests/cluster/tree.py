@@ -123,8 +123,13 @@ def prepare(root: Path) -> None:
         (units / unit).symlink_to("/dev/null")
     (units / "default.target").unlink(missing_ok=True)
     (units / "default.target").symlink_to("/usr/lib/systemd/system/multi-user.target")
-    (units / "sbd.service.d").mkdir()
-    (units / "sbd.service.d/laboratory.conf").write_text(SBD_UNIT)
+    disarm_fencing(root)
+
+
+def disarm_fencing(root: Path) -> None:
+    """Keep sbd and Pacemaker from resetting the host that runs the laboratory."""
+    (drop_ins := root / "etc/systemd/system/sbd.service.d").mkdir()
+    (drop_ins / "laboratory.conf").write_text(SBD_UNIT)
     (root / "etc/default/sbd-laboratory").write_text(SBD_SETTINGS)
     # A laboratory has no real-time scheduling, and nothing of it may stop the machine.
     settings = root / "etc/default/pacemaker"
