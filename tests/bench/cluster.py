@@ -26,6 +26,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from agent.cluster import kit, units
+from agent.core.files import write_atomically
 from agent.node import config
 from image.tryout.errors import EmulationTimeoutError
 from image.tryout.wait import wait_until
@@ -42,6 +43,9 @@ INOTIFY = Path("/proc/sys/fs/inotify/max_user_instances")
 INOTIFY_PER_NODE = 16
 IDLE_SECONDS = 20.0
 PCSD_STOP_SECONDS = 600.0
+# On a real node, Corosync's real-time threads have CPUs of their own. Here, those of 16 nodes would
+# take turns in slices of 100 ms, miss their timeouts, and never agree on a membership.
+NO_REAL_TIME = Path("etc/systemd/system/corosync.service.d/bench.conf")
 
 
 @dataclass(frozen=True)
@@ -97,6 +101,8 @@ def allow_inotify_instances(needed: int) -> Iterator[None]:
 
 def start_nodes(lab: Laboratory, nodes: Sequence[Node], limit: float, word: str = "") -> Cost:
     """Power on nodes together, and wait until all are members. Raises EmulationTimeoutError."""
+    for node in nodes:
+        write_atomically(node.root / NO_REAL_TIME, "[Service]\nRestrictRealtime=yes\n")
     begin, used = time.monotonic(), read_nodes_cpu_seconds(lab)
     with ThreadPoolExecutor(len(nodes)) as pool:
         list(pool.map(Node.boot, nodes))
