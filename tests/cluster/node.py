@@ -154,7 +154,10 @@ class Node:
     def start(self, argv: Sequence[str], log: Path) -> subprocess.Popen[bytes]:
         """Start a program in the node, and go on."""
         with open(log, "ab") as stream:
-            return subprocess.Popen(self.enter(argv), stdout=stream, stderr=stream)
+            # Linux shares the CPUs between sessions, and each of a node's services has its own.
+            return subprocess.Popen(
+                self.enter(argv), stdout=stream, stderr=stream, start_new_session=True
+            )
 
     def enter(self, argv: Sequence[str]) -> list[str]:
         """The command line that runs a program in the node."""
