@@ -16,7 +16,7 @@ from agent.guests.importing.model import (
     SourceError,
     parse_mac,
 )
-from agent.guests.importing.settings import keep_printable
+from agent.guests.importing.settings import keep_one_line
 
 NIC_MODELS = {
     **{name: name for name in ("e1000", "e1000e", "vmxnet3", "rtl8139", "virtio")},
@@ -64,7 +64,7 @@ def add_nic(vm: ForeignVm, model: str, mac: str, network: str, *, is_connected: 
         vm.warnings.append(f"The model of {name} is not available, so it becomes e1000e.")
     if not mac:
         vm.warnings.append(f"The source has no MAC address for {name}, so it gets a new one.")
-    nic = Nic(name=name, network=keep_printable(network), model=same or "e1000e")
+    nic = Nic(name=name, network=keep_one_line(network), model=same or "e1000e")
     nic.mac, nic.is_connected = parse_mac(mac, name), is_connected
     vm.nics.append(nic)
 
@@ -105,7 +105,7 @@ def attach_drives(vm: ForeignVm, attachments: Sequence[Attachment], bus: str = "
             index, port = divmod(sum(other.bus == "sata" for other in vm.drives), SATA_PORTS)
             drive.bus, drive.address = "sata", {"controller": index, "unit": port}
             if kind != "sata" and not drive.is_cdrom:
-                changed.add(keep_printable(kind)[:40])
+                changed.add(keep_one_line(kind)[:40])
         vm.drives.append(drive)
     vm.warnings += (f"The disks on the {kind} controller move to SATA." for kind in sorted(changed))
     # The source's firmware tries its disks in turn, or knows the right one from its own variables.

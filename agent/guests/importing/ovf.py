@@ -22,7 +22,13 @@ from agent.guests.importing.model import (
     SourceError,
     make_guest_name,
 )
-from agent.guests.importing.settings import Settings, decode_text, keep_printable, parse_number
+from agent.guests.importing.settings import (
+    Settings,
+    decode_text,
+    keep_one_line,
+    keep_printable,
+    parse_number,
+)
 from agent.guests.metadata import MAX_DESCRIPTION_CHARACTERS
 
 MAX_DEPTH = 64
@@ -202,7 +208,7 @@ def _read_item(item: Settings, vm: ForeignVm, adapters: list[Element]) -> None:
         vm.left_out.append("the state of the TPM")
     elif kind not in (IDE, SCSI, OTHER_STORAGE, DISPLAY, USB, *CDROMS, *DISKS):
         name = item.take("ElementName") or item.take("Caption") or f"of type {kind}"
-        vm.left_out.append(f"the device {keep_printable(name)[:100]}")
+        vm.left_out.append(f"the device {keep_one_line(name)[:100]}")
 
 
 def _list_drives(
@@ -285,7 +291,7 @@ def _parse_size(amount: str, units: str) -> int:
 def _list_left_out(system: Element, vm: ForeignVm) -> None:
     for section in system:
         if section.tag == "ProductSection":
-            keys = (keep_printable(each.get("key", "")) for each in section.iter("Property"))
+            keys = (keep_one_line(each.get("key", "")) for each in section.iter("Property"))
             vm.left_out += (f"the property {key[:100]}" for key in keys)
         elif section.tag == "Machine":
             vm.left_out.append("VirtualBox's own settings")

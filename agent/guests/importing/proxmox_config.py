@@ -7,7 +7,13 @@ import re
 from urllib.parse import unquote
 
 from agent.guests.importing.model import ForeignGuest, Nic, SourceError, parse_mac
-from agent.guests.importing.settings import Settings, decode_text, keep_printable, split_lines
+from agent.guests.importing.settings import (
+    Settings,
+    decode_text,
+    keep_one_line,
+    keep_printable,
+    split_lines,
+)
 from agent.guests.metadata import MAX_DESCRIPTION_CHARACTERS, MAX_TAGS, TAG
 
 # vzdump's own comments.
@@ -24,7 +30,7 @@ def parse_config(data: bytes, guest: ForeignGuest) -> Settings:
     values, comments, sections = {}, [], []
     for line in split_lines(decode_text(data)):
         if line.startswith("["):
-            sections.append(keep_printable(line)[:100])
+            sections.append(keep_one_line(line)[:100])
         elif sections or line.startswith(BACKUP_COMMENTS):
             continue
         elif line.startswith("#"):

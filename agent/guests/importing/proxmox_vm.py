@@ -20,7 +20,7 @@ from agent.guests.importing.model import (
 from agent.guests.importing.proxmox_cloud_init import read_cloud_init
 from agent.guests.importing.proxmox_config import parse_config, read_nic
 from agent.guests.importing.proxmox_drives import map_devices, read_drives
-from agent.guests.importing.settings import Settings, keep_printable
+from agent.guests.importing.settings import Settings, keep_one_line, keep_printable
 
 WINDOWS_VERSIONS = {
     **dict.fromkeys(("wxp", "w2k", "w2k3"), 5),
@@ -123,13 +123,13 @@ def _read_cpu_and_memory(settings: Settings, vm: ForeignVm) -> None:
     vm.has_balloon = settings.take_choice("balloon", {"0": False, str(vm.memory_mib): True}, True)
     cpu = settings.take_options("cpu", "cputype")
     kind = cpu.take("cputype", "kvm64")
-    vm.cpu_model, features = CPU_TYPES.get(kind, (keep_printable(kind)[:100], ()))
+    vm.cpu_model, features = CPU_TYPES.get(kind, (keep_one_line(kind)[:100], ()))
     vm.cpu_features = dict.fromkeys(features, True)
     for flag in filter(None, cpu.take("flags").split(";")):
         if re.fullmatch(CPU_FLAG, flag):
             vm.cpu_features[flag[1:]] = flag[0] == "+"
         else:
-            vm.left_out.append(f"the CPU flag {keep_printable(flag)[:40]}")
+            vm.left_out.append(f"the CPU flag {keep_one_line(flag)[:40]}")
 
 
 def _read_identity(settings: Settings, vm: ForeignVm) -> None:

@@ -36,6 +36,11 @@ def keep_printable(text: str) -> str:
     return "".join(each for each in text if each.isprintable() or each in "\n\t")
 
 
+def keep_one_line(text: str) -> str:
+    """Remove what `keep_printable` removes, and also line breaks and tabs."""
+    return "".join(filter(str.isprintable, text))
+
+
 def parse_number(text: str, where: str, low: int, high: int) -> int:
     """Parse a decimal number within limits. Raises SourceError."""
     if not re.fullmatch("[0-9]{1,20}", text) or not low <= int(text) <= high:
@@ -105,5 +110,5 @@ class Settings:
 
     def list_left_out(self) -> list[str]:
         """Return the keys and options that were not taken."""
-        own = [keep_printable(self._prefix + key)[:100] for key in self._unread]
+        own = [keep_one_line(self._prefix + key)[:100] for key in self._unread]
         return own + [key for child in self._children for key in child.list_left_out()]

@@ -95,6 +95,11 @@ def test_legacy_boot_order():
     assert [each.boot for each in (*vm.nics, *vm.drives)] == [1, 2, 0, 3]
 
 
+def test_what_is_left_out_is_named_without_tabs():
+    vm = describe("cpu: host,flags=+a\tb,x\ty=1")
+    assert sorted(vm.left_out) == ["cpu.xy", "the CPU flag +ab"]
+
+
 def test_cloud_init_is_made_anew_and_its_password_is_not_shown():
     vm = describe(
         "ide2: a:vm-1-cloudinit,media=cdrom\nnet0: virtio=02:00:00:00:00:01\nciuser: me\n"
