@@ -89,8 +89,10 @@ def _check_not_a_base(vm: VmState, disks: Sequence[Volume]) -> None:
 
 def _check_local_disks(vm: VmState, saved: Vm, storages: NodeStorages) -> None:
     """An HA-managed VM's resource and replicas depend on which local disks it has."""
+    if not vm.resource:
+        return
     now, then = ({(x.target, x.source) for x in list_disks(y)} for y in (vm.stored, saved))
-    for _, source in now ^ then if vm.resource else ():
+    for _, source in now ^ then:
         if not (volume := storages.find_volume(source)).shared:
             raise SlipwayError(
                 f"the VM {vm.name} is HA-managed, and the rollback would attach or detach "
