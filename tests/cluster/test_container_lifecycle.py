@@ -6,7 +6,7 @@ import pytest
 
 from agent.core.process import run
 from tests.cluster.guests import Shell, blank_host, start_bridge
-from tests.cluster.members import ENABLE_SECONDS, three_hosts
+from tests.cluster.members import start_hosts
 from tests.lab.container_sequence import Sequence
 
 pytestmark = [pytest.mark.lab, pytest.mark.matrix]
@@ -26,10 +26,11 @@ def test_the_whole_lifecycle(lab):
         (node.root / "etc/slipway/storages").mkdir(exist_ok=True)
         (node.root / "etc/slipway/storages/nas.toml").write_text(DECLARED)
         node.boot()
-    members = three_hosts(lab)
+    members = list(lab.nodes.values())
+    lab.form(members, lab.kit(lab.nodes, ha=True))
+    start_hosts(members)
     for node in members:
         start_bridge(node)
         node.run(["ssh-keygen", "-A"])
         node.run(["systemctl", "enable", "--now", "lxc.service", "ssh.service"])
-    members[0].run(["slipway", "ha", "enable"], timeout=ENABLE_SECONDS)
     Sequence({node.name: Shell(node) for node in members}, "nas", limits=False).run()

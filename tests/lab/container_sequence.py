@@ -155,6 +155,10 @@ class Sequence:
         assert (found["ha"], found["pending"], found["metadata"]["tags"]) == (True, [], ["managed"])
         assert found["snapshots"] == ["before", "managed"]
         self.inside("mountpoint /var/more")
+        for action, state in (("suspend", "FROZEN"), ("resume", "RUNNING"), ("suspend", "FROZEN")):
+            self.slipway(f"container {action} {NAME}")
+            query = ("lxc-info", "--name", NAME, "--state", "--no-humanize")
+            assert self.nodes[found["node"]].output(*query) == state
 
     def delete(self) -> None:
         for name in (CLONE, NAME):

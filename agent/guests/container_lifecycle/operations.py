@@ -9,7 +9,7 @@ from agent.cluster import local_daemons
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib
 from agent.core.caller import Role
-from agent.core.command_plan import Command, command, plan_call
+from agent.core.command_plan import Command, plan_call
 from agent.core.errors import ErrorCode
 from agent.core.operation import Plan, Request, apply_plan, operation
 from agent.core.progress import warn
@@ -224,7 +224,7 @@ def suspend_container(request: ContainerRequest) -> Plan:
     """Freeze a container's processes. They keep their memory."""
     with lock_guest(request.name, "container suspend", skip=request.dry_run):
         power.check_state(read_container(request.name), RUNNING)
-        return _apply(request, (command("lxc-freeze", "--name", request.name),))
+        return _apply(request, (lxc.plan_lxc_freeze(request.name),))
 
 
 @operation("container.resume", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)
@@ -232,7 +232,7 @@ def resume_container(request: ContainerRequest) -> Plan:
     """Let a suspended container continue."""
     with lock_guest(request.name, "container resume", skip=request.dry_run):
         power.check_state(read_container(request.name), FROZEN)
-        return _apply(request, (command("lxc-unfreeze", "--name", request.name),))
+        return _apply(request, (lxc.plan_lxc_unfreeze(request.name),))
 
 
 @operation("container.remove", role=Role.ADMINISTRATOR, changes=True, locate=locate_unless_replica)

@@ -6,7 +6,7 @@ from dataclasses import replace
 from functools import partial
 
 from agent.cluster.pacemaker.guard import plan_pcs_cib_write
-from agent.core.command_plan import Command, command
+from agent.core.command_plan import Command
 from agent.core.errors import ErrorCode
 from agent.core.wait import wait_until
 from agent.guest_model.metadata import read_metadata
@@ -47,7 +47,7 @@ def plan_stop(name: str, *, force: bool = False) -> list[Command]:
     query.find_metadata(name, query.read_configuration(name))
     # A frozen container would ignore the request until the timeout.
     is_frozen = not force and query.read_configuration(name) and query.read_state(name) == FROZEN
-    return [*([command("lxc-unfreeze", "--name", name)] if is_frozen else []), stop]
+    return [*([lxc.plan_lxc_unfreeze(name)] if is_frozen else []), stop]
 
 
 def plan_reboot(container: Container) -> list[Command]:

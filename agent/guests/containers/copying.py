@@ -13,6 +13,7 @@ from typing import Literal
 
 from agent.core.command_plan import Command, command
 from agent.guests.containers.meters import plan_metered_copy
+from agent.guests.containers.lxc import plan_lxc_freeze, plan_lxc_unfreeze
 from agent.guests.containers.model import RUNTIME_DIR
 from agent.guests.containers.state import DiskState
 from agent.guests.containers.volumes import VolumeBackend
@@ -95,5 +96,5 @@ def plan_copies(container: str, copies: Sequence[DiskCopy], *, running: bool) ->
 
 def plan_while_frozen(container: str, commands: Sequence[Command]) -> list[Command]:
     """Plan to run commands while none of a running container's processes does."""
-    thaw = ("lxc-unfreeze", "--name", container)
-    return [command("lxc-freeze", "--name", container, undo=thaw), *commands, command(*thaw)]
+    thaw = plan_lxc_unfreeze(container)
+    return [replace(plan_lxc_freeze(container), undo=thaw.argv), *commands, thaw]

@@ -26,6 +26,9 @@ STOP_TIMEOUT_SECONDS = 60
 # The kernel's default period for a CPU limit, in microseconds.
 CPU_PERIOD = 100_000
 AUTOSTART_KEY = "lxc.start.auto"
+# LXC freezes only a container whose configuration it has loaded, but uses none of its values. An
+# HA-managed container has none in LXC's directory, except on the node that created it.
+ANY_CONFIG = ("--rcfile", "/dev/null")
 
 
 def render_config(container: ContainerSpec, rootfs: str) -> str:
@@ -134,6 +137,16 @@ def plan_lxc_stop(name: str, *, force: bool) -> Command:
     """Plan to shut down the container. It is killed after a timeout, or at once with `force`."""
     how = ("--kill",) if force else ("--timeout", str(STOP_TIMEOUT_SECONDS))
     return command("lxc-stop", "--name", name, *how)
+
+
+def plan_lxc_freeze(name: str) -> Command:
+    """Plan to freeze the container's processes."""
+    return command("lxc-freeze", "--name", name, *ANY_CONFIG)
+
+
+def plan_lxc_unfreeze(name: str) -> Command:
+    """Plan to let a frozen container's processes continue."""
+    return command("lxc-unfreeze", "--name", name, *ANY_CONFIG)
 
 
 def make_state_query(name: str, source: Path | None = None) -> tuple[str, ...]:
