@@ -47,6 +47,8 @@ def check_untouched(node, uplink):
 
 def restart(node):
     node.shut_down()
+    # The network namespace outlives the node, but no bridge survives a real reboot.
+    run(["ip", "-n", node.namespace, "link", "delete", guests.BRIDGE], check=False)
     node.boot()
 
 
