@@ -40,6 +40,6 @@ def start_transport(folder: ClusterStateDir, addresses: Sequence[str], systemd: 
         folder.write(folder.revoked, "", secret=False)
     if tunnel.configure(addresses, folder):
         systemd.restart(tunnel.UNIT)
-    units.start_transport(systemd)
+    units.start_transport_units(systemd)
     libvirt.link_certificates(folder)
     libvirt.reload_certificates(systemd)

@@ -40,7 +40,7 @@ def start_units(systemd: Systemd, names: tuple[str, ...]) -> None:
     systemd.prove(names)
 
 
-def start_transport(systemd: Systemd) -> None:
+def start_transport_units(systemd: Systemd) -> None:
     """Start the tunnel and the sockets that start pcsd on demand. Raises SlipwayError."""
     if systemd.enabled(PCSD) and systemd.missing(PCSD_SOCKETS):
         # Up to 0.2.0, pcsd started at boot and listened on the socket's port itself.

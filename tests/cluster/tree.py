@@ -131,6 +131,6 @@ def disarm_fencing(root: Path) -> None:
     (drop_ins := root / "etc/systemd/system/sbd.service.d").mkdir()
     (drop_ins / "laboratory.conf").write_text(SBD_UNIT)
     (root / "etc/default/sbd-laboratory").write_text(SBD_SETTINGS)
-    # A laboratory has no real-time scheduling, and nothing of it may stop the machine.
+    # A failed Pacemaker daemon must not reboot the host.
     settings = root / "etc/default/pacemaker"
     settings.write_text(settings.read_text() + "PCMK_panic_action=off\n")

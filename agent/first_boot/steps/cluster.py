@@ -81,7 +81,7 @@ class ClusterStep(Step):
         else:
             # A node that was upgraded from an older version lacks this certificate.
             server_certificate.fall_back_to_node_certificate(self.folder)
-            units.start_transport(self.systemd)
+            units.start_transport_units(self.systemd)
         peer_config.refresh_peer_config(self.systemd)
         self.systemd.bring_up((*local_daemons.UNITS, *units.SERVICES))
 

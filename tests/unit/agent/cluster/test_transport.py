@@ -22,7 +22,7 @@ def test_a_member_that_was_removed_serves_with_its_new_certificate(
     monkeypatch.setattr(libvirt, "reload_certificates", lambda _: None)
     monkeypatch.setattr(pcs, "add_pcsd_token", lambda _: None)
     ran: list[list[str]] = []
-    monkeypatch.setattr(units, "start_transport", lambda *_: ran.append(running()))
+    monkeypatch.setattr(units, "start_transport_units", lambda *_: ran.append(running()))
     with own_folders(tmp_path):
         install("systemctl")
         folder, addresses = ClusterStateDir(), ("192.0.2.2",)

@@ -173,7 +173,7 @@ def test_the_tunnel_starts_anew_with_other_addresses_and_pcsds_token_stays() -> 
 )
 def test_pcsd_is_disabled_only_when_the_sockets_replace_it(enabled, ran) -> None:
     systemd = Systemd(*enabled)
-    units.start_transport(systemd)
+    units.start_transport_units(systemd)
     assert RAN.read_text() == ran
     assert systemd.asked[0] == f"start {' '.join(units.TRANSPORT)}"
 
