@@ -72,8 +72,9 @@ class Volumes:
         return self.node.slipway("vm", *words.split())
 
     def steps(self) -> Sequence[Callable[[], object]]:
-        disks = (self.add, self.resize, self.move, self.detach, self.delete)
-        return (self.write, *disks, self.snapshot, self.rollback, self.forget, self.clone)
+        disks = (self.add, self.resize, self.move, self.detach, self.attach, self.delete)
+        vms = (self.clone, self.clone_linked, self.delete_vm)
+        return (self.write, *disks, self.snapshot, self.rollback, self.forget, *vms)
 
     def write(self) -> None:
         name, contents = self.any()
@@ -103,6 +104,11 @@ class Volumes:
         name, _ = self.any()
         if (target := self.any_disk(name)) != "vda":
             self.slipway(f"disk detach {name} {target}")
+
+    def attach(self) -> None:
+        name, _ = self.any()
+        for path in self.detached(name)[:1]:
+            self.slipway(f"disk attach {name} {Path(path).relative_to(self.folder)}")
 
     def delete(self) -> None:
         name, contents = self.any()
@@ -134,13 +140,41 @@ class Volumes:
             self.slipway(f"snapshot {name} {label} --remove")
 
     def clone(self) -> None:
-        """A clone that exists is complete, even if its command has failed."""
-        name, new = self.any()[0], self.node.name("clone")
         if len(self.guests) < MAX_VMS:
-            first, *others = map(read, self.disks(name).values())
-            self.slipway(f"clone {name} {new}")
-            if hypervisor.read_definition(new):
-                self.guests[new] = Contents({first}, set(others))
+            self.clone_from(self.any()[0])
+
+    def clone_from(self, name: str, options: str = "") -> str:
+        """Return the clone's name, or "". A clone that exists is complete, even after a failure."""
+        new = self.node.name("clone")
+        first, *others = map(read, self.disks(name).values())
+        self.slipway(f"clone {name} {new} {options}")
+        if not hypervisor.read_definition(new):
+            return ""
+        self.guests[new] = Contents({first}, set(others))
+        return new
+
+    def clone_linked(self) -> None:
+        """A template stays as it is until its clone has been made independent."""
+        name, _ = self.any()
+        if len(self.guests) >= MAX_VMS:
+            return
+        if self.slipway(f"template {name}") and (new := self.clone_from(name, "--linked")):
+            for words in (f"delete {name}", f"disk move {name} vda {STORAGES[1]}"):
+                assert not self.slipway(words), words
+            self.check()
+            for target in self.disks(new):
+                if not self.slipway(f"disk move {new} {target} {STORAGES[0]}"):
+                    self.check()
+                    self.node.surely("vm", "disk", "move", new, target, STORAGES[1])
+        self.node.surely("vm", "template", name, "--undo")
+
+    def delete_vm(self) -> None:
+        """A VM that is still defined afterwards has all its data, and the others keep theirs."""
+        name, _ = self.any()
+        if len(self.guests) > 1:
+            self.slipway(f"delete {name}")
+            if not hypervisor.read_definition(name):
+                del self.guests[name]
 
     def check(self) -> None:
         for name, contents in self.guests.items():
