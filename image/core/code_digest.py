@@ -19,17 +19,26 @@ def hash_reachable_code(function: Callable[..., object], top: Path) -> str:
     """Return the SHA-256 of a function and of all code that it reaches in the source at `top`."""
     todo, dumps = [(function.__module__, function.__name__)], dict[tuple[str, str], str]()
     while todo:
-        module, name = key = todo.pop()
-        source = _parse_module(module, top)
-        if key in dumps or source is None:
-            continue
-        statements = source.definitions[name]
-        dumps[key] = "\n".join(map(ast.dump, statements))
-        references = {
-            each for statement in statements for each in _list_referenced_names(statement)
-        }
-        todo += [definition for each in references if (definition := _resolve(module, each, top))]
+        key = todo.pop()
+        if key not in dumps and (definition := _read_definition(*key, top)):
+            dumps[key], references = definition
+            todo += references
     return hashlib.sha256("\n".join(sorted(dumps.values())).encode()).hexdigest()
+
+
+@cache
+def _read_definition(module: str, name: str, top: Path) -> tuple[str, set[tuple[str, str]]] | None:
+    """Return a definition's syntax tree as text, and the definitions that it refers to.
+
+    Most steps reach the same code, and no step can start until all are planned.
+    """
+    source = _parse_module(module, top)
+    if source is None:
+        return None
+    statements = source.definitions[name]
+    names = {each for statement in statements for each in _list_referenced_names(statement)}
+    references = {found for each in names if (found := _resolve(module, each, top))}
+    return "\n".join(map(ast.dump, statements)), references
 
 
 @dataclass(frozen=True)
