@@ -164,4 +164,6 @@ def _list_modules() -> list[str]:
 
 
 def _format_value(value: object) -> str:
-    return ",".join(map(str, value)) if isinstance(value, tuple | list) else str(value)
+    if isinstance(value, dict):
+        return ",".join(f"{key}={_format_value(each)}" for key, each in value.items())
+    return ",".join(map(_format_value, value)) if isinstance(value, tuple | list) else str(value)
