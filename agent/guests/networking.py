@@ -10,6 +10,7 @@ from pydantic import AfterValidator, Field
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guests.containers import query
 
+DEFAULT_BRIDGE = "vmbr0"
 MAX_SSH_KEYS = 32
 _SSH_KEY = re.compile(
     r"(ssh|ecdsa|sk)-[A-Za-z0-9@.-]+ AAAA[A-Za-z0-9+/]{40,3000}={0,2}( .{0,300})?"

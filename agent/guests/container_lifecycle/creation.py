@@ -28,6 +28,7 @@ from agent.guests.definitions import owner
 from agent.guests.definitions.limits import check_guest_limit
 from agent.guests.definitions.model import make_guest_key
 from agent.guests.definitions.query import list_ha_markers
+from agent.guests.networking import DEFAULT_BRIDGE
 from agent.guests.placement.choice import choose_node
 from agent.guests.placement.operations import GuestNeeds
 from agent.guests.templates.store import TemplateStore
@@ -53,7 +54,7 @@ def choose_node_for(request: CreateRequest) -> str:
         storages = (request.storage, *(volume.storage for volume in request.volumes))
         needs = GuestNeeds(
             storages=tuple(filter(None, storages)),
-            bridges=tuple(x.bridge or networks.DEFAULT_BRIDGE for x in (request, *request.nics)),
+            bridges=tuple(x.bridge or DEFAULT_BRIDGE for x in (request, *request.nics)),
             files=(TemplateStore().get(request.template).path,),
         )
         return choose_node(needs)

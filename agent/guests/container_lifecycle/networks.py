@@ -10,7 +10,6 @@ from agent.guests.container_lifecycle.model import NicSettings
 from agent.guests.containers import model, query
 from agent.guests.containers.model import ContainerError, ContainerNetwork
 
-DEFAULT_BRIDGE = "vmbr0"
 # The lowest bit of the first byte would make it a multicast address.
 MAC_PATTERN = re.compile(r"[0-9a-f][02468ace](:[0-9a-f]{2}){5}")
 
@@ -19,7 +18,7 @@ def make_nic(settings: NicSettings, index: int) -> ContainerNetwork:
     """Return a new NIC. Raises SlipwayError."""
     new = ContainerNetwork("", query.generate_mac(), index=index, name=f"eth{index}")
     return change_nic(
-        new, settings.model_copy(update={"bridge": settings.bridge or DEFAULT_BRIDGE})
+        new, settings.model_copy(update={"bridge": settings.bridge or networking.DEFAULT_BRIDGE})
     )
 
 

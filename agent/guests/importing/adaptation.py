@@ -15,7 +15,7 @@ from agent.guests.definitions import query as definitions
 from agent.guests.definitions.model import definition_copy_path, format_guest_key
 from agent.guests.importing.domain import CPU_MODES
 from agent.guests.importing.model import ForeignGuest, ForeignVm
-from agent.guests.networking import check_bridge
+from agent.guests.networking import DEFAULT_BRIDGE, check_bridge
 from agent.guests.power import VIRSH
 from agent.node import config
 
@@ -65,7 +65,9 @@ def map_networks(guest: ForeignGuest, mapping: Mapping[str, str], *, are_bridges
         elif old in mapping or "" in mapping:
             nic.network = mapping[old if old in mapping else ""]
         elif old not in bridges and not are_bridges and len(networks) == 1:
-            nic.network = config.load().management_interface
+            # An adopted host's management interface is no bridge.
+            management = config.load().management_interface
+            nic.network = management if management in bridges else DEFAULT_BRIDGE
             guest.warnings.append(f"{nic.name} is connected to {nic.network}; see --bridge.")
         if nic.network not in bridges:
             option = shlex.quote(f"{old}=BRIDGE") if old else "BRIDGE"

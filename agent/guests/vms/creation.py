@@ -21,14 +21,14 @@ from agent.guests.ha.query import require_quorate_cluster
 from agent.guests.images import store
 from agent.guests.images.formats import DiskImage, needs_uefi
 from agent.guests.images.lookup import find_iso, obtain_cloud_image
-from agent.guests.networking import check_bridge
+from agent.guests.networking import DEFAULT_BRIDGE, check_bridge
 from agent.guests.placement.choice import choose_node
 from agent.guests.placement.operations import GuestNeeds
 from agent.guests.vms import capabilities, osinfo
 from agent.guests.vms.definition import check_name_unused, plan_new_definition
 from agent.guests.vms.disks.ownership import name_disk
 from agent.guests.vms.model import CreateRequest
-from agent.guests.vms.settings import DEFAULT_BRIDGE, plan_autostart, prepare_edit
+from agent.guests.vms.settings import plan_autostart, prepare_edit
 from agent.storages.volumes.model import Image, Volume
 from agent.storages.volumes.query import read_storages
 

@@ -17,15 +17,13 @@ from agent.guests.containers.query import list_bridges
 from agent.guests.ha.node_dependencies import describe_node_dependencies
 from agent.guests.ha.query import read_storage_kinds
 from agent.guests.images.lookup import find_iso
-from agent.guests.networking import check_bridge
+from agent.guests.networking import DEFAULT_BRIDGE, check_bridge
 from agent.guests.power import VIRSH
 from agent.guests.vms import capabilities, cloud_init
 from agent.guests.vms.definition import Edit, VmState, plan_definition_change, read_vm
 from agent.guests.vms.details import list_pending_changes
 from agent.guests.vms.live import plan_live_changes
 from agent.guests.vms.model import NicSettings, SetRequest
-
-DEFAULT_BRIDGE = "vmbr0"
 
 
 def prepare_edit(request: SetRequest, vm: Vm) -> Edit:

@@ -17,7 +17,7 @@ from agent.guest_model.parts import DeviceKind
 from agent.guest_model.vm import Vm
 from agent.guests.importing.operations import import_guest
 from agent.guests.importing.request import ImportRequest
-from agent.node import hypervisor
+from agent.node import config, hypervisor
 from tests.foreign_guests import PROXMOX_VM, VMX, make_ovf, make_tar, make_vma
 from tests.unit.agent.guests.images.test_formats import make_image
 
@@ -274,6 +274,14 @@ def test_vmx_is_imported(node, tmp_path, subformat):
     import_file(tmp_path / "a.vmx", VMX.encode(), name="a")
     assert read_disks("a", tmp_path) == [DISK]
     run(["virsh", "start", "--paused", "a"])
+
+
+def test_an_adopted_host_connects_the_nic_to_its_guests_bridge(node, tmp_path, monkeypatch):
+    adopted = config.load().model_copy(update={"management_interface": "eth0"})
+    monkeypatch.setattr(config, "load", lambda: adopted)
+    make_image(tmp_path / "disk.vmdk", "vmdk", "-osubformat=monolithicSparse", DISK)
+    import_file(tmp_path / "a.vmx", VMX.encode(), name="a")
+    assert "vmbr0" in read_vm("a").xml
 
 
 def test_source_cannot_name_a_file_of_the_node(node, tmp_path):
