@@ -171,7 +171,7 @@ class ContainerDisks:
             ("nic", "set", self.name, "net0", "--rate", rate, "--ip", "dhcp"),
             ("nic", "add", self.name),
             ("nic", "remove", self.name, "net1"),
-            ("template", self.name, *self.node.chance.choice(((), ("--revert",)))),
+            ("template", self.name, *self.node.chance.choice(((), ("--undo",)))),
         ):
             self.slipway(*words, programs=3)
             self.disks()

@@ -63,7 +63,7 @@ def add_parsers(actions: Subcommands) -> None:
         "Make a stopped container a template, which can be cloned but not started.",
         "template web",
     )
-    parser.add_argument("--revert", action="store_true", help="make it an ordinary container again")
+    parser.add_argument("--undo", action="store_true", help="make it an ordinary container again")
     set_handler(parser, convert_container, report="Converted container {name}.")
 
     summaries = {
@@ -220,7 +220,7 @@ def clone_container(options: argparse.Namespace) -> int:
 
 def convert_container(options: argparse.Namespace) -> int:
     """Convert a container to a template, or back."""
-    request = model.TemplateRequest(**select_container(options), revert=options.revert)
+    request = model.TemplateRequest(**select_container(options), undo=options.undo)
     return call_change(options, operations.convert_to_template, request)
 
 

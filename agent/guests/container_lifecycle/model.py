@@ -111,9 +111,9 @@ class RenameRequest(ContainerRequest):
 
 
 class TemplateRequest(ContainerRequest):
-    """Names a container that becomes a template, or with `revert` an ordinary container again."""
+    """Names a container that becomes a template, or with `undo` an ordinary container again."""
 
-    revert: bool = False
+    undo: bool = False
 
 
 class NicDetails(LenientModel):

@@ -130,16 +130,14 @@ def convert_to_template(request: TemplateRequest) -> Plan:
     """Make a stopped container a source of clones that cannot start, or revert that."""
     with lock_container(request.name, "template", skip=request.dry_run) as container:
         plan.check_stopped(container.seen)
-        if container.resource and not request.revert:
+        if container.resource and not request.undo:
             raise ContainerError(
                 f"the container {request.name} is HA-managed, but a template never runs",
                 hint=f"run: slipway ha remove {request.name}",
                 code=ErrorCode.CONFLICT,
             )
-        metadata = read_metadata(container.config).model_copy(
-            update={"template": not request.revert}
-        )
-        config = container.config.with_values({} if request.revert else {lxc.AUTOSTART_KEY: ("0",)})
+        metadata = read_metadata(container.config).model_copy(update={"template": not request.undo})
+        config = container.config.with_values({} if request.undo else {lxc.AUTOSTART_KEY: ("0",)})
         return _apply(request, plan_change(container, with_metadata(config, metadata)))
 
 

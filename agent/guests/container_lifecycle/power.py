@@ -28,7 +28,7 @@ def plan_start(container: Container) -> list[Command]:
     if read_metadata(container.config).template:
         raise ContainerError(
             f"the container {name} is a template, which cannot start",
-            hint=f"Clone it, or run: slipway container template {name} --revert",
+            hint=f"Clone it, or run: slipway container template {name} --undo",
             code=ErrorCode.CONFLICT,
         )
     repair = plan.plan_undo_interrupted_rollback(container.seen, container.volumes)
