@@ -14,6 +14,7 @@ from agent.node.storage import MOUNTS, Directory, GuestStorage, pool_xml
 
 POOL_DEFINITIONS = Path("/etc/libvirt/storage")
 SYSTEM_URI = "qemu:///system"
+QEMU_USER = "libvirt-qemu"
 # While this file exists, slipway-resume.service starts the autostart guests, in their order.
 ORDERED_START = Path("/run/slipway/ordered-start")
 SAVED_MEMORY = "its memory is saved"

@@ -39,12 +39,12 @@ from agent.guests.backup.model import (
     guest_backup_dir,
 )
 from agent.guests.backup.virtnbd import run_backup_tool, run_restore_tool
+from agent.node.hypervisor import QEMU_USER
 from agent.storages.volumes.meters import meter_reading
 
 # Holds the blocks that a VM overwrites during its backup, on the file system of the disks. AppArmor
 # lets QEMU use it (config-templates/package/etc/apparmor.d/local/abstractions/libvirt-qemu).
 SCRATCH_DIR = Path("/var/lib/libvirt/images/.backup")
-QEMU_USER = "libvirt-qemu"
 # Used instead of a disk's format when the backup has a qcow2 image, or the LZ4 frames of 0.1.0.
 QCOW2_IMAGE_FORMAT, LEGACY_LZ4_FORMAT = "image", "pieces"
 ROOTFS_ARCHIVE = "root.tar.zst"

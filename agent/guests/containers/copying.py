@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Literal
 
 from agent.core.command_plan import Command, command
-from agent.guests.containers.meters import plan_metered_copy
 from agent.guests.containers.lxc import plan_lxc_freeze, plan_lxc_unfreeze
+from agent.guests.containers.meters import plan_metered_copy
 from agent.guests.containers.model import RUNTIME_DIR
 from agent.guests.containers.state import DiskState
 from agent.guests.containers.volumes import VolumeBackend

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import shlex
 from pathlib import Path
 
 from agent.core.lock import file_lock
+from agent.core.process import run
 from agent.guests.images import store, transfer
 from agent.guests.images.formats import (
     DiskImage,
@@ -13,6 +15,7 @@ from agent.guests.images.formats import (
     is_iso,
     require_regular_file,
 )
+from agent.node.hypervisor import QEMU_USER
 
 LOCKS = Path("/run/lock/slipway-images")
 
@@ -45,6 +48,14 @@ def find_iso(reference: str) -> Path:
     require_regular_file(path)
     if not is_iso(path):
         raise ImageError("the file is not an ISO", where=reference)
+    # libvirt gives the file to QEMU's user, but not the directories above it.
+    search = ("setpriv", "--reuid", QEMU_USER, "--regid", QEMU_USER, "--init-groups", "test", "-e")
+    if reference.startswith("/") and run([*search, path], check=False).status:
+        raise ImageError(
+            "QEMU may not enter the directory of this ISO",
+            where=reference,
+            hint=f"copy it into a storage: slipway image upload {shlex.quote(reference)}",
+        )
     return path
 
 

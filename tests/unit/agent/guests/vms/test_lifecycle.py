@@ -170,9 +170,23 @@ def test_a_vm_from_a_cloud_image_starts_with_its_seed_and_leaves_nothing(vm, ima
     assert not list_files() and not hypervisor.list_vms()
 
 
-def test_windows_is_detected_and_gets_uefi_and_a_tpm(vm, tmp_path):
-    assert osinfo.detect_os(make_iso(tmp_path / "data.iso")) == ""
-    iso = make_iso(tmp_path / "windows.iso", "CCCOMA_X64FRE_EN-US_DV9")
+@pytest.fixture
+def isos():
+    """A directory that QEMU's user may enter."""
+    with TemporaryDirectory() as name:
+        Path(name).chmod(0o711)
+        yield Path(name)
+
+
+def test_an_iso_in_a_private_directory_is_refused(vm, tmp_path):
+    said = vm("create", "office", *SMALL, "--iso", make_iso(tmp_path / "private.iso"), status=1)
+    assert "slipway image upload" in said
+    assert not list_files() and not hypervisor.list_vms()
+
+
+def test_windows_is_detected_and_gets_uefi_and_a_tpm(vm, isos):
+    assert osinfo.detect_os(make_iso(isos / "data.iso")) == ""
+    iso = make_iso(isos / "windows.iso", "CCCOMA_X64FRE_EN-US_DV9")
     vm("create", "office", "--no-kvm", "--disk", "8M", "--iso", iso, "--no-start")
     shown = vm.show("office")
     hardware, stored = shown["hardware"], definition.read_vm("office").stored
@@ -220,12 +234,12 @@ def test_a_call_that_fails_after_its_effect_is_undone(vm):
     assert not list_files() and [each.name for each in hypervisor.list_vms()] == ["old"]
 
 
-def test_a_running_vm_of_virsh_changes_live_and_keeps_foreign_xml(vm, tmp_path):
+def test_a_running_vm_of_virsh_changes_live_and_keeps_foreign_xml(vm, isos):
     define_with_virsh("old", "<watchdog model='i6300esb'/>")
-    vm("set", "old", "--max-cores", "4", "--iso", make_iso(tmp_path / "one.iso"))
+    vm("set", "old", "--max-cores", "4", "--iso", make_iso(isos / "one.iso"))
     vm("start", "old")
     assert vm.show("old")["pending"] == []
-    two, note = make_iso(tmp_path / "two.iso"), '--first <line> & "more"\nsecond'
+    two, note = make_iso(isos / "two.iso"), '--first <line> & "more"\nsecond'
     said = vm("set", "old", "--cores", "2", "--iso", two, f"--description={note}", "--tags", "a")
     said += vm("nic", "add", "old", "--bridge", "vmbr1")
     said += vm("nic", "set", "old", "net0", "--bridge", "vmbr1", "--no-connected")
