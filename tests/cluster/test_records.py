@@ -20,6 +20,7 @@ pytestmark = pytest.mark.lab
 
 # A record of each type, and the services that it concerns.
 TELLS = {each.name + "x" * each.has_keys: set(each.watchers) for each in RECORD_TYPES}
+STOPPED = {"inactive", "failed"}
 OUTCOME = "replicated-vm-web__node1"
 SAVE_OUTCOME = """
 from agent.guests.definitions.replication_outcomes import save_outcome
@@ -90,17 +91,28 @@ def test_a_transaction_reaches_the_other_member(lab, first):
     assert "slipway-probe-b" not in first.run(["cibadmin", "--query"]).stdout
 
 
+def stop_pcsd_proxies(node):
+    """Stop the proxies, as three idle minutes would. Return the states of pcsd's two units."""
+
+    def read_final_states():
+        # systemd keeps pcsd if one proxy exits while the other has a job, so they stop in turn.
+        for proxy in ("slipway-pcsd.service", "slipway-pcsd-local.service"):
+            node.run(["systemctl", "stop", proxy])
+        states = node.run(["systemctl", "is-active", "pcsd", "pcsd-ruby"], check=False)
+        return states.stdout.split() if set(states.stdout.split()) <= STOPPED else None
+
+    return wait_until(read_final_states, 60, "pcsd to stop", where=node.name)
+
+
 def test_pcsd_stops_with_its_proxies_and_starts_for_another_member(lab, first):
-    second = lab.nodes[2]
-
-    def has_stopped():
-        # The proxies would exit by themselves after three idle minutes.
-        second.run(["systemctl", "stop", "slipway-pcsd.service", "slipway-pcsd-local.service"])
-        states = second.run(["systemctl", "is-active", "pcsd", "pcsd-ruby"], check=False)
-        return states.stdout.split() == ["inactive", "inactive"] or None
-
-    wait_until(has_stopped, 60, "pcsd to stop", where=second.name)
+    assert stop_pcsd_proxies(lab.nodes[2]) == ["inactive", "inactive"]
     assert "node2: Online" in first.run(["pcs", "pcsd", "status", "node2"]).stdout
+
+
+def test_a_pcsd_that_does_not_exit_leaves_no_failed_unit(lab, first):
+    assert "node2: Online" in first.run(["pcs", "pcsd", "status", "node2"]).stdout
+    lab.nodes[2].run(["systemctl", "kill", "--signal=SIGSTOP", "pcsd-ruby.service"])
+    assert stop_pcsd_proxies(lab.nodes[2]) == ["inactive", "inactive"]
 
 
 def test_scheduler_inputs_are_limited(first):
