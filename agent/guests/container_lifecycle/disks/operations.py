@@ -164,7 +164,9 @@ def attach_disk(request: AttachRequest) -> Plan:
             raise ContainerError(f"the creation of the disk {state.disk} was interrupted")
         check_path_unused(container.seen.record, request.path)
         record = container.seen.record.with_disks(_replace(container, state, path=request.path))
-        return _apply(request, plan_change(container, container.config, record))
+        # A disk whose creation was interrupted may have no file system, and would prevent a start.
+        trial = (*state.plan_open(), *state.plan_close())
+        return _apply(request, (*trial, *plan_change(container, container.config, record)))
 
 
 @operation("container.disk.delete", role=Role.ADMINISTRATOR, changes=True, locate=locate_container)

@@ -246,6 +246,15 @@ def test_a_late_post_stop_hook_does_not_empty_a_backup(tmp_path, monkeypatch):
     assert "./srv/shipped" in run(["tar", "--list", "--file", archive]).stdout
 
 
+def test_a_disk_without_a_file_system_is_not_attached(capsys):
+    container(f"{CREATE} --volume /srv:64M:nas")
+    container(f"disk detach {WEB} /srv")
+    (IMAGES / f"container-{WEB}_disk1.raw").write_bytes(bytes(1 << 20))
+    container(f"disk attach {WEB} disk1 /srv", 1)
+    assert "cannot mount" in capsys.readouterr().err
+    container(f"disk delete {WEB} disk1")
+
+
 def test_a_disk_that_is_not_mounted_is_not_copied():
     """Of a ZFS dataset, for example, only the empty mount point would be copied."""
     container(CREATE)
