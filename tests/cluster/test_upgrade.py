@@ -29,7 +29,8 @@ from tests.cluster.released import released_layer
 from tests.cluster.tree import TOP, layers
 from tests.lab import writers
 
-pytestmark = pytest.mark.lab
+# xdist starts the groups with most tests first. Alone, this long one would end the run on one core.
+pytestmark = [pytest.mark.lab, pytest.mark.xdist_group("tests.unit.test_operations_layer")]
 
 BACKUPS = "/srv/backups"
 AGENT = """[Service]
