@@ -149,8 +149,7 @@ def run_plan(
                 original = OriginalFileState.read(step.writes) if step.writes and undo else None
                 # Recorded first, because a step that fails may have had a partial effect.
                 started.append(_StartedStep(step, original))
-                _run(step, runner)
-                started[-1].succeeded = True
+                started[-1].run(runner)
     except BaseException:
         with uninterruptible():
             wanted = undo() if callable(undo) else undo
@@ -224,6 +223,15 @@ class _StartedStep:
     command: Command
     file: OriginalFileState | None
     succeeded: bool = False
+
+    def run(self, runner: Callable[..., object]) -> None:
+        """Run the step. Cancellation waits for a creation that only its success proves as ours."""
+        must_finish = self.command.makes and not self.command.mine
+        with uninterruptible() if must_finish else nullcontext():
+            _run(self.command, runner)
+            self.succeeded = True
+        if must_finish:
+            raise_if_cancelled()
 
     def undo(self, runner: Callable[..., object]) -> None:
         """Undo the part of the step that this run has done."""

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 
 from agent.cluster.network.libvirt import member_uri
 from agent.cluster.pacemaker.crm_mon import NodeState
+from agent.core.cancellation import uninterruptible
 from agent.core.command_plan import (
     Command,
     command,
@@ -26,7 +27,6 @@ from agent.guests.migration.firmware import send_firmware
 from agent.guests.migration.offline import LocalVolume, plan_replication, plan_upload
 from agent.node.hypervisor import Volume
 from agent.storages.disks import VmDisk
-from agent.storages.volumes.model import run_to_completion
 
 # This equals Pacemaker's timeout for migrate_to.
 MIGRATION_TIMEOUT_SECONDS = 3600
@@ -247,7 +247,7 @@ def plan_migration(
             *snapshots,
             *_prepare_disks(moving, node, target),
             *((firmware,) if moving.firmware and not moving.runs else ()),
-            migrate if moving.runs else run_to_completion(migrate),
+            migrate if moving.runs else replace(migrate, guard=_run_to_completion),
         ),
         finish=(
             plan_call(partial(transfer_claim, "vm", name, node), "guest", "give", "vm", name, node),
@@ -340,12 +340,17 @@ def _prepare_disks(moving: MigratingGuest, node: str, target: MigrationTarget) -
 def _create(volume: Volume, node: str) -> Command:
     there = ("virsh", "--connect", member_uri(node))
     form = ("--format", volume.format) if volume.format == "qcow2" else ()
-    create = plan_create_with_undo(
+    return plan_create_with_undo(
         *(*there, "vol-create-as", "--pool", volume.pool, "--name", volume.name),
         *("--capacity", str(volume.size), "--allocation", "0", *form),
         undo=(*there, "vol-delete", "--pool", volume.pool, volume.name),
     )
-    return run_to_completion(create)
+
+
+def _run_to_completion(call: Callable[[], object]) -> object:
+    """A cancelled offline migration could define the VM on a node whose disks are then deleted."""
+    with uninterruptible():
+        return call()
 
 
 def _delete_local_disks(

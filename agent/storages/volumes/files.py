@@ -19,7 +19,6 @@ from agent.storages.volumes.model import (
     Volume,
     VolumeInfo,
     plan_copy,
-    run_to_completion,
 )
 
 
@@ -76,7 +75,7 @@ class FileVolume(ImageVolume):
             replace(empty, makes=False, proofs=(free,)),
             command(*create, partial, str(self.round_size(size))),
             *fill,
-            run_to_completion(plan_create_with_undo(*rename, undo=("rm", self.path))),
+            plan_create_with_undo(*rename, undo=("rm", self.path)),
             Command(("sync", str(self.path), str(self.folder))),
             *self._plan_refresh(),
         )

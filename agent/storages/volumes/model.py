@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import os
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import ClassVar, NoReturn
 
-from agent.core.cancellation import uninterruptible
 from agent.core.command_plan import Command, command
 from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
 from agent.core.process import Argument, run
@@ -186,16 +185,6 @@ def plan_copy(source: Image, target: Image, text: str) -> Command:
     copy = command("qemu-img", "convert", *options, *formats, *locations)
     is_path = source.location.startswith("/")
     return meter_reading(copy, text, Path(source.location)) if is_path else copy
-
-
-def run_to_completion(step: Command) -> Command:
-    """Defer cancellation during a creation, which is undone only if it is known to have worked."""
-
-    def guard(call: Callable[[], object]) -> object:
-        with uninterruptible():
-            return call()
-
-    return replace(step, guard=guard)
 
 
 def query_if_exists(*argv: Argument, missing: str) -> str | None:

@@ -20,7 +20,6 @@ from agent.storages.volumes.model import (
     Image,
     Volume,
     VolumeInfo,
-    run_to_completion,
 )
 
 
@@ -92,7 +91,7 @@ class RbdVolume(NetworkVolume):
         create = plan_create_with_undo(
             "virsh", verb, "--pool", self.storage, *options, undo=self._delete_argv()
         )
-        return *self._plan_refresh(), run_to_completion(create)
+        return *self._plan_refresh(), create
 
     def _delete_argv(self) -> tuple[str, ...]:
         return *super()._delete_argv(), "--delete-snapshots"
@@ -143,4 +142,4 @@ class GlusterVolume(NetworkVolume):
         )
         # libvirt deletes only a volume that it has listed.
         listed = Command(refresh, undo=refresh)
-        return command(*refresh), run_to_completion(replace(create, proofs=(free,))), listed
+        return command(*refresh), replace(create, proofs=(free,)), listed

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import signal
 from dataclasses import replace
 
 import pytest
 
+from agent.core.cancellation import Cancelled, cancellable, catch_cancellation
 from agent.core.command_plan import (
     THIS_RUN,
     command,
@@ -19,8 +21,21 @@ from agent.core.command_plan import (
 )
 from agent.core.errors import CommandFailed
 from agent.core.preconditions import PreconditionError, require_absent, require_output
+from agent.core.process import run
 
 FAILS = command("false")
+
+
+def test_a_creation_that_is_cancelled_before_it_returns_is_undone(tmp_path):
+    def cancel_afterwards(argv, **options):
+        result = run(argv, **options)
+        if argv[0] == "mkdir":
+            signal.raise_signal(signal.SIGTERM)
+        return result
+
+    with pytest.raises(Cancelled), catch_cancellation(), cancellable():
+        run_plan([plan_create_directory(tmp_path / "new")], cancel_afterwards)
+    assert not (tmp_path / "new").exists()
 
 
 def test_what_somebody_else_has_done_is_no_failure(tmp_path):
