@@ -58,6 +58,7 @@ def test_the_name_and_the_arrays_of_the_build_host_are_removed(tmp_path: Path) -
     name, arrays = tmp_path / "etc/hostname", tmp_path / "etc/mdadm/mdadm.conf"
     arrays.parent.mkdir(parents=True)
     name.write_text("builder\n")
+    (initiator := tmp_path / "etc/initiatorname.iscsi").write_text("InitiatorName=random\n")
     arrays.write_text("HOMEHOST <system>\nARRAY /dev/md/0 metadata=1.2 name=builder:0\n")
     # The tools tree has no initramfs-tools, whose functions the hook needs only to add a module.
     hook = BUILD_HOST_HOOK.read_text().replace(
@@ -65,3 +66,4 @@ def test_the_name_and_the_arrays_of_the_build_host_are_removed(tmp_path: Path) -
     )
     run(["sh", "-ec", hook], env={"DESTDIR": str(tmp_path)})
     assert (name.read_text(), arrays.read_text()) == ("slipway\n", "HOMEHOST <system>\n")
+    assert not initiator.exists()
