@@ -176,7 +176,9 @@ def plan_snapshot(seen: ContainerState, label: str, volumes: VolumeBackend) -> t
     if label in seen.snapshots:
         raise ContainerError(f"{seen.name} already has a snapshot {label}", code=ErrorCode.CONFLICT)
     disks = seen.list_attached(volumes)
-    taken = [step for x in reversed(disks) for step in x.volumes.snapshot(x.name, label)]
+    root, *extras = (disk.volumes.snapshot(disk.name, label) for disk in disks)
+    # The root disk may have its snapshot although that step has failed, so the others are kept.
+    taken = [replace(x, undo=()) if x.makes else x for steps in extras for x in steps] + [*root]
     return (
         *plan_undo_interrupted_rollback(seen, volumes),
         *_remove_snapshots(disks, label),

@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 from pathlib import Path
 
 import pytest
@@ -244,6 +245,14 @@ def test_a_late_post_stop_hook_does_not_empty_a_backup(tmp_path, monkeypatch):
     assert main(["backup", "run", WEB, "--to", str(tmp_path)]) == 0
     (archive,) = tmp_path.rglob("*.tar.zst")
     assert "./srv/shipped" in run(["tar", "--list", "--file", archive]).stdout
+
+
+def test_a_listed_snapshot_has_all_disks_even_if_its_command_failed():
+    container(f"{CREATE} --volume /srv:64M")
+    fail = f'case "$*" in *" snapshot "*"{WEB}.late") exit 1 ;; esac'
+    stand_in("btrfs", f'{shutil.which("btrfs")} "$@" || exit\n{fail}')
+    container(f"snapshot {WEB} late", 1)
+    assert [x.snapshots for x in query.list_disks(query.read_container(WEB))] == [("late",)] * 2
 
 
 def test_a_disk_without_a_file_system_is_not_attached(capsys):
