@@ -1,7 +1,7 @@
 """How long random commands go on, and from which seed.
 
-SLIPWAY_RANDOM_SECONDS makes it longer, SLIPWAY_RANDOM_SEED repeats a run. CI has a fixed seed, so that
-its result depends only on the commit.
+SLIPWAY_RANDOM_SECONDS makes it longer, SLIPWAY_RANDOM_SEED repeats a run.
+CI has a fixed seed, so that its result depends only on the commit.
 """
 
 from __future__ import annotations

@@ -348,7 +348,7 @@ def _create(volume: Volume, node: str) -> Command:
 
 
 def _run_to_completion(call: Callable[[], object]) -> object:
-    """A cancelled offline migration could define the VM on a node whose disks are then deleted."""
+    """Defer cancellation until the outcome of the step is known."""
     with uninterruptible():
         return call()
 
