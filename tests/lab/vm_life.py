@@ -35,6 +35,8 @@ class VmLife:
         """Run a command in the guest, from its node, as soon as it accepts the key."""
         node = self.nodes[self.show(name)["node"]]
         options = ("StrictHostKeyChecking=no", "UserKnownHostsFile=/dev/null", "BatchMode=yes")
+        # QEMU's user network accepts a connection to a guest that is down, and then stays silent.
+        options += ("ConnectTimeout=120",)
         argv = ["ssh", "-i", KEY, *(f"-o{x}" for x in options), f"ann@{ADDRESSES[name]}"]
 
         def answer() -> bool | None:
