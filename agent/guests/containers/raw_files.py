@@ -182,9 +182,11 @@ class FileVolumes(ImageVolumes):
     def _mount(self, name: str) -> None:
         # mount reuses the file's loop device if it has one, and frees the device with the mount.
         run(["mount", "--types", "ext4", "--options", "loop", self.disk(name), self.path(name)])
-        # Without the page cache, another node sees every write. Not every file system allows that.
-        for device in self._list_loop_devices(name):
-            run(["losetup", "--direct-io=on", device], check=False)
+        # Without the page cache, another node sees every write. Not every file system allows that,
+        # and a local one does not need it: ZFS accepts it, but fails requests below a page's size.
+        if self.storage.shared:
+            for device in self._list_loop_devices(name):
+                run(["losetup", "--direct-io=on", device], check=False)
 
     def _detach(self, name: str) -> bool:
         return not self._list_loop_devices(name)

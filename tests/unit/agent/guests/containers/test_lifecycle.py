@@ -299,3 +299,15 @@ def test_bad_input_leaves_nothing(capsys):
         container(f"{CREATE} {options}", 1)
         assert "Traceback" not in capsys.readouterr().err
     assert not list_files("") and not query.list_containers()
+
+
+def test_only_shared_storage_is_used_with_direct_io():
+    """On ZFS, a small ext4 fails with direct I/O, because its blocks are smaller than a page."""
+    container(f"{CREATE} --storage nas --start")
+    container(f"disk add {WEB} /srv 64M --storage files")
+    container(f"reboot {WEB}")
+    query = ["losetup", "--noheadings", "--output", "DIO", "--associated"]
+    files = (IMAGES / f"container-{WEB}.raw", f"/var/tmp/containers/container-{WEB}_disk1.raw")
+    assert [run([*query, file]).stdout.strip() for file in files] == ["1", "0"]
+    container(f"stop {WEB} --force")
+    container(f"delete {WEB}")
