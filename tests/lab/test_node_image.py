@@ -44,6 +44,8 @@ OFF = (
     "csync2.socket",
     "ksm.service",
     "libvirt-guests.service",
+    "multipathd.service",
+    "multipathd.socket",
     "pacemaker.service",
     "pcsd-ruby.service",
     "pcsd.service",
@@ -116,6 +118,12 @@ def test_log_directories_stay_and_are_empty(paths: tuple[str, ...]) -> None:
 
 def test_units_have_no_script_beside_them(paths: tuple[str, ...]) -> None:
     assert fnmatch.filter(paths, "etc/init.d/*") == []
+
+
+def test_the_rules_that_would_rename_disks_are_masked(paths: tuple[str, ...]) -> None:
+    shipped = fnmatch.filter(paths, "usr/lib/udev/rules.d/*sg3*")
+    assert shipped
+    assert {path.replace("usr/lib/", "etc/") for path in shipped} <= set(paths)
 
 
 def enabled(paths: tuple[str, ...], unit: str) -> bool:

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from agent.core.process import run
-from agent.core.template import TEMPLATES
+from agent.core.template import TEMPLATES, render_tree
 
 SCRIPT = TEMPLATES / "initramfs/etc/initramfs-tools/scripts/local-premount/slipway-zfs"
 BUILD_HOST_HOOK = TEMPLATES / "initramfs-live/etc/initramfs-tools/hooks/slipway-build-host"
@@ -67,3 +67,20 @@ def test_the_name_and_the_arrays_of_the_build_host_are_removed(tmp_path: Path) -
     run(["sh", "-ec", hook], env={"DESTDIR": str(tmp_path)})
     assert (name.read_text(), arrays.read_text()) == ("slipway\n", "HOMEHOST <system>\n")
     assert not initiator.exists()
+
+
+@pytest.mark.parametrize("masked", [True, False])
+def test_the_initrd_names_disks_with_the_same_rules_as_the_node(
+    tmp_path: Path, masked: bool
+) -> None:
+    node, initrd = tmp_path / "node", tmp_path / "initrd"
+    render_tree("initramfs", node)
+    rules = initrd / "usr/lib/udev/rules.d"
+    rules.mkdir(parents=True)
+    for mask in (node / "etc/udev/rules.d").iterdir():
+        (rules / mask.name).write_text("# from sg3-utils-udev\n")
+        if not masked:
+            mask.unlink()
+    hook = (node / "usr/share/initramfs-tools/hooks/slipway-disk-names").read_text()
+    run(["sh", "-ec", hook.replace('"/etc/', f'"{node}/etc/')], env={"DESTDIR": str(initrd)})
+    assert len(list(rules.iterdir())) == (0 if masked else 2)
