@@ -21,6 +21,7 @@ class Watcher(StrEnum):
     CERTIFICATES = "certificates"
     TOKENS = "tokens"
     GUESTS = "guests"
+    CONFIGURATION = "configuration"
 
 
 @dataclass(frozen=True)
@@ -146,3 +147,12 @@ UPGRADE_PROGRESS = _declare_family("upgrade-", TEXT, Watcher.GUESTS)
 ALERT_SETTINGS = _declare("alerts-settings", TEXT)
 ACTIVE_ALERTS = _declare("alerts-known", TEXT)
 ALERT_SILENCES = _declare("alerts-silences", TEXT)
+
+# The number of the configuration's last revision. Every change requires it and raises it.
+CONFIGURATION_HEAD = _declare("config-head", TEXT, Watcher.CONFIGURATION)
+# config-section-NAME: a section's value, from its first change.
+CONFIGURATION_SECTIONS = _declare_family("config-section-", TEXT)
+# config-revision-NUMBER: an entry of the history, until newer ones displace it.
+CONFIGURATION_HISTORY = _declare_family("config-revision-", TEXT)
+# Only in a node's own records: the cluster that each of its sections belongs to.
+CONFIGURATION_ORIGINS = _declare("config-origins", TEXT)

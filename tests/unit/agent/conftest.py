@@ -10,9 +10,11 @@ from collections.abc import Iterator
 import pydbus
 import pytest
 
+from agent.configuration import paths
 from agent.core import event_log
 from agent.core.cli_progress import printing_messages
 from agent.tasks import files, runner
+from tests.unit.agent.configuration.members import Members
 from tests.unit.agent.fake_services import Machine, published
 
 BUS_CONFIGURATION = """
@@ -37,8 +39,17 @@ def operations_in_this_process(tmp_path_factory: pytest.TempPathFactory) -> Iter
         patched.setattr(files, "DURABLE", folder / "durable")
         patched.setattr(files, "VOLATILE", folder / "volatile")
         patched.setattr(event_log, "FOLDER", folder / "history")
+        patched.setattr(paths, "STATE", folder / "configuration")
+        patched.setattr(paths, "RUNTIME", folder / "configuration-runtime")
+        patched.setattr(paths, "INITIAL_FILE", folder / "initial-configuration.toml")
         yield
     shutil.rmtree(folder, ignore_errors=True)
+
+
+@pytest.fixture
+def members(tmp_path, monkeypatch) -> Members:
+    """A cluster for the configuration. Without this fixture, a test has an empty standalone one."""
+    return Members(tmp_path / "members", monkeypatch)
 
 
 @pytest.fixture(scope="session")

@@ -1,0 +1,20 @@
+"""The configuration that all members of a cluster share, in one section for each feature.
+
+A feature declares its `Section` in a module `section.py`, reads it with `read_section`, and changes
+it in an operation with `change_section`. A standalone node keeps the same records in files.
+"""
+
+from agent.configuration.changes import change_section, confirm_section
+from agent.configuration.model import Change, ReleasedRecords, Section
+from agent.configuration.store import read_deadline, read_local_section, read_section
+
+__all__ = [
+    "Change",
+    "ReleasedRecords",
+    "Section",
+    "change_section",
+    "confirm_section",
+    "read_deadline",
+    "read_local_section",
+    "read_section",
+]

@@ -1,0 +1,94 @@
+"""Validates changed sections, and commits them as one revision."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from agent.cluster.names import local_node_name
+from agent.configuration.document import format_difference
+from agent.configuration.model import Revision, Section, StoredSection
+from agent.configuration.plan import plan_revision
+from agent.configuration.records import SECTIONS, read_history
+from agent.configuration.secrets import files, transfer
+from agent.configuration.secrets.references import make_references
+from agent.configuration.store import Snapshot
+from agent.configuration.values import dump_value
+from agent.core.caller import current_caller
+from agent.core.errors import ErrorCode, SlipwayError
+
+MAX_ATTEMPTS = 20
+MAX_SECRET_BYTES = 64 << 10
+
+
+@dataclass(frozen=True)
+class Update:
+    """A section's old and new value, and the seconds within which it must be confirmed."""
+
+    section: Section[Any]
+    old: Any
+    new: Any
+    confirm_within: int = 0
+
+    def describe(self) -> list[str]:
+        """Return the lines of the difference."""
+        old, new = (dump_value(self.section, each) for each in (self.old, self.new))
+        return format_difference(self.section.name, old, new)
+
+
+def commit_updates(snapshot: Snapshot, updates: Sequence[Update], summary: str) -> int | None:
+    """Commit a revision and return its number, or None if the snapshot is out of date.
+
+    Raises SlipwayError or OSError.
+    """
+    now, new_secrets, before, after = time.time(), dict[str, str](), {}, {}
+    for update in updates:
+        section = update.section
+        copy = SECTIONS[section.name].read(snapshot.texts)
+        previous = copy and copy.value
+        old, new = (
+            make_references(dump_value(section, each), previous, new_secrets)
+            for each in (update.old, update.new)
+        )
+        before[section.name] = old
+        if update.confirm_within:
+            deadline = now + update.confirm_within
+            after[section.name] = StoredSection(value=new, deadline=deadline, fallback=old)
+        else:
+            after[section.name] = StoredSection(value=new)
+    numbers = (snapshot.revision, *(each.number for each in read_history(snapshot.texts)))
+    revision = Revision(
+        number=max(numbers) + 1,
+        time=now,
+        user=current_caller().name,
+        node=local_node_name(),
+        summary=summary,
+        before=before,
+    )
+    transaction = plan_revision(snapshot.texts, revision, after)
+    for update in updates:
+        if snapshot.cluster and update.section.records:
+            update.section.records.write(transaction, snapshot.texts, update.new)
+    _store_secrets(snapshot, new_secrets)
+    return revision.number if transaction.commit(snapshot.store) else None
+
+
+def conflict_error() -> SlipwayError:
+    """Return the error for a change that another one has overtaken."""
+    return SlipwayError(
+        "the change was refused because the configuration was changed at the same time",
+        hint="Check the other change with `slipway config history`, and repeat the command.",
+        code=ErrorCode.CONFLICT,
+    )
+
+
+def _store_secrets(snapshot: Snapshot, values: dict[str, str]) -> None:
+    if any(len(each.encode()) > MAX_SECRET_BYTES for each in values.values()):
+        raise SlipwayError(
+            f"a secret is larger than {MAX_SECRET_BYTES >> 10} KiB", code=ErrorCode.INVALID
+        )
+    files.save_secrets(values)
+    if values and snapshot.cluster:
+        transfer.distribute_secrets(values)

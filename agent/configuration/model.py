@@ -1,0 +1,158 @@
+"""The sections of the configuration, its stored records, and the results of changes."""
+
+from __future__ import annotations
+
+import importlib
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any, Generic, TypeVar
+
+from pydantic import TypeAdapter
+
+from agent.cluster.store.records import Transaction
+from agent.core.model import LenientModel
+from agent.core.operation import AGENT, Plan
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class ReleasedRecords(Generic[T]):
+    """Keeps a section's value in records that an earlier release reads and writes too.
+
+    It is used only in a cluster. A standalone node stores the value like that of any section.
+
+    Attributes:
+        read: Returns the value from a snapshot of the CIB's records.
+        write: Adds the records for a new value to the transaction, and requires that those which
+            it replaces are as in the snapshot.
+    """
+
+    read: Callable[[Mapping[str, str]], T]
+    write: Callable[[Transaction, Mapping[str, str], T], None]
+
+
+@dataclass(frozen=True, eq=False)
+class Section(Generic[T]):
+    """A feature's part of the configuration. Declare it in the package's module `section.py`.
+
+    Only fields that differ from their defaults are stored, under their aliases. TOML has no null,
+    so a field that may be None must have None as its default.
+
+    A field of the type `agent.core.operation.Secret` stays out of the CIB, the history and exports.
+    It is loaded only by `get_secret_value`, which raises SlipwayError if no reachable member has
+    it. Validators should therefore not load it.
+
+    The functions below must not call `change_section`.
+
+    Attributes:
+        name: The name of the TOML table.
+        type: A pydantic model, or a type such as `dict[str, Model]`.
+        default: The value before the first change. It must leave a node as it is.
+        apply: `apply(value, node)` makes this node match the value, and returns a sentence for each
+            part that it could not apply, or None. It runs after a change, at boot and after a
+            join, and is retried every 30 seconds while it returns problems or raises an error. It
+            must be idempotent. It is not called until the section has been changed once, and never
+            before the result of `take_over` is committed.
+        check: `check(old, new)` returns a sentence for each reason to refuse a change, or None; it
+            may also raise SlipwayError. It runs on the node that makes the change, for every kind
+            of change, including `slipway config apply` and `revert`.
+        take_over: `take_over(value, node)` returns the value with the settings added that this node
+            has in its own files. It runs once after the upgrade, and once after each join. It must
+            be idempotent, and change nothing on the node.
+        records: The records of an earlier release that hold the value in a cluster.
+        confirm_within: `confirm_within(old, new)` returns the seconds after which every node
+            reverts this change unless `confirm_section` is called, or 0 if it needs no
+            confirmation. Until then, the section accepts only the change back to `old`.
+    """
+
+    name: str
+    type: Any
+    default: T
+    apply: Callable[[T, str], Iterable[str] | None] | None = None
+    check: Callable[[T, T], Iterable[str] | None] | None = None
+    take_over: Callable[[T, str], T] | None = None
+    records: ReleasedRecords[T] | None = None
+    confirm_within: Callable[[T, T], int] | None = None
+
+    @cached_property
+    def adapter(self) -> TypeAdapter[T]:
+        """The validator and serializer of the section's values."""
+        return TypeAdapter(self.type)
+
+
+def load_sections() -> dict[str, Section[Any]]:
+    """Import every `section.py`, and return the sections in the order of their names."""
+    paths = (path.relative_to(AGENT).with_suffix("") for path in AGENT.rglob("section.py"))
+    modules = [importlib.import_module(".".join(("agent", *path.parts))) for path in paths]
+    found = {x.name: x for each in modules for x in vars(each).values() if isinstance(x, Section)}
+    return dict(sorted(found.items()))
+
+
+class StoredSection(LenientModel):
+    """A section's record. Values are JSON, with a reference in the place of each secret.
+
+    Attributes:
+        deadline: The time from which `fallback` replaces `value`; 0 once the value is confirmed.
+    """
+
+    value: Any
+    deadline: float = 0
+    fallback: Any = None
+
+    def value_at(self, now: float) -> Any:
+        """Return the value that is in force at this time."""
+        return self.fallback if 0 < self.deadline <= now else self.value
+
+
+class Revision(LenientModel):
+    """An entry of the history. `before` has the previous value of each section that it changed."""
+
+    number: int
+    time: float
+    user: str
+    node: str
+    summary: str
+    before: dict[str, Any]
+
+
+class Change(Plan):
+    """The result of a change. After a dry run, `commands` has the difference as comments.
+
+    Attributes:
+        revision: The configuration's revision afterwards.
+        difference: The lines of a unified diff without secrets; empty if nothing changed.
+        problems: The parts that this node could not apply. The change is committed nevertheless.
+        confirm_within: The seconds after which the change is reverted unless it is confirmed.
+    """
+
+    revision: int = 0
+    difference: tuple[str, ...] = ()
+    problems: tuple[str, ...] = ()
+    confirm_within: int = 0
+
+
+class SectionStatus(LenientModel):
+    """The outcome of applying a section on one node. `digest` identifies the applied value."""
+
+    digest: str = ""
+    problems: tuple[str, ...] = ()
+
+
+class NodeStatus(LenientModel):
+    """What a node has applied since it booted.
+
+    Attributes:
+        revision: The last revision that the node has seen in full; None before the first.
+        error: The reason why the node cannot follow the cluster's configuration.
+    """
+
+    revision: int | None = None
+    error: str = ""
+    sections: dict[str, SectionStatus] = {}
+
+    def list_problems(self) -> list[str]:
+        """Return a sentence for each part that is not applied."""
+        found = [f"{name}: {x}" for name, each in self.sections.items() for x in each.problems]
+        return [self.error, *found] if self.error else found

@@ -1,0 +1,50 @@
+"""The configuration's records. Sections and revisions are `1.` and compressed JSON in base64."""
+
+from __future__ import annotations
+
+import base64
+import json
+import uuid
+import zlib
+from collections.abc import Mapping
+
+from pydantic import BaseModel, TypeAdapter
+
+from agent.cluster.store import registry
+from agent.configuration.model import Revision, StoredSection
+
+VERSION = "1."
+
+
+def _pack(model: BaseModel) -> str:
+    compressed = zlib.compress(model.model_dump_json(exclude_defaults=True).encode(), 9)
+    return VERSION + base64.b64encode(compressed).decode()
+
+
+def _unpack(text: str) -> bytes:
+    if not text.startswith(VERSION):
+        raise ValueError("unknown version")
+    try:
+        return zlib.decompress(base64.b64decode(text.removeprefix(VERSION)))
+    except zlib.error as error:
+        raise ValueError("damaged data") from error
+
+
+# The random suffix tells two writers of the same number apart.
+HEAD = registry.CONFIGURATION_HEAD.with_codec(
+    lambda text: int(text.partition(" ")[0]), lambda number: f"{number} {uuid.uuid4().hex[:12]}"
+)
+SECTIONS = registry.CONFIGURATION_SECTIONS.with_codec(
+    lambda text: StoredSection.model_validate_json(_unpack(text)), _pack
+)
+HISTORY = registry.CONFIGURATION_HISTORY.with_codec(
+    lambda text: Revision.model_validate_json(_unpack(text)), _pack
+)
+ORIGINS = registry.CONFIGURATION_ORIGINS.with_codec(
+    lambda text: TypeAdapter(dict[str, str]).validate_json(text), json.dumps
+)
+
+
+def read_history(texts: Mapping[str, str]) -> list[Revision]:
+    """Return the revisions that are kept, oldest first."""
+    return sorted(HISTORY.read_all(texts).values(), key=lambda each: each.number)

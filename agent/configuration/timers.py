@@ -1,0 +1,38 @@
+"""Schedules later runs of `slipway config sync` with systemd."""
+
+from __future__ import annotations
+
+import math
+import time
+
+from agent.core.errors import CommandFailed
+from agent.core.process import run
+from agent.tasks import runner
+
+RETRY_TIMER = "slipway-configuration.timer"
+SECONDS = 60
+
+
+def set_retrying(wanted: bool) -> None:
+    """Start or stop the timer that repeats the synchronization."""
+    if runner.SYSTEMD_MARKER.exists():
+        argv = ["systemctl", "--no-block", "start" if wanted else "stop", RETRY_TIMER]
+        run(argv, check=False, timeout=SECONDS)
+
+
+def schedule_revert(name: str, deadline: float) -> None:
+    """Synchronize when a change expires, even if its author's session is gone by then.
+
+    Raises SlipwayError, so that a change is not applied without its timer.
+    """
+    if not runner.SYSTEMD_MARKER.exists():
+        return
+    unit = f"slipway-configuration-revert-{name}-{deadline:.0f}"
+    delay = max(math.ceil(deadline - time.time()), 0) + 1
+    argv = ["systemd-run", "--quiet", "--collect", f"--unit={unit}", f"--on-active={delay}"]
+    argv += ["--timer-property=AccuracySec=1s", "/usr/bin/slipway", "config", "sync"]
+    try:
+        run(argv, timeout=SECONDS)
+    except CommandFailed:
+        if run(["systemctl", "is-active", f"{unit}.timer"], check=False, timeout=SECONDS).status:
+            raise
