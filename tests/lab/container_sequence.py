@@ -10,7 +10,7 @@ from typing import Any
 from agent.core.process import ProcessResult
 from image.tryout.wait import wait_until
 from tests.lab.containers import COMMAND_LIMIT, TEMPLATE
-from tests.lab.login import Login
+from tests.lab.login import Login, ssh_to_guest
 
 NAME, CLONE, PROBE = "shop", "shop-copy", "/srv/orders"
 KEY_FILE, ADDRESS, FILES = "/root/shop-key", "10.0.2.90", "shop-files"
@@ -84,8 +84,7 @@ class Sequence:
     def log_in(self) -> None:
         self.first.run(["sh", "-c", COPY_SSH_SERVER], limit=COMMAND_LIMIT)
         self.inside(START_SSH_SERVER)
-        options = ("BatchMode=yes", "StrictHostKeyChecking=no", "UserKnownHostsFile=/dev/null")
-        ssh = ["ssh", "-i", KEY_FILE, *(f"-o{option}" for option in options), f"root@{ADDRESS}"]
+        ssh = ssh_to_guest(KEY_FILE, f"root@{ADDRESS}")
 
         def write_probe() -> str | None:
             script = f"echo 42 >{PROBE} && cat /etc/hostname"

@@ -25,3 +25,10 @@ class Login(Protocol):
 
     def copy(self, file: Path, target: str) -> None:
         """Put a file on the node."""
+
+
+def ssh_to_guest(key: str, destination: str) -> list[str]:
+    """Return the command with which a node logs in to one of its guests."""
+    options = ("BatchMode=yes", "StrictHostKeyChecking=no", "UserKnownHostsFile=/dev/null")
+    # QEMU's user network accepts a connection to a guest that is down, and then stays silent.
+    return ["ssh", "-i", key, *(f"-o{x}" for x in options), "-oConnectTimeout=60", destination]

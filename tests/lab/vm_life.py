@@ -9,7 +9,7 @@ from typing import Any
 
 from image.tryout.wait import wait_until
 from tests.guest_image import build_guest_image
-from tests.lab.login import Login
+from tests.lab.login import Login, ssh_to_guest
 
 IMAGE, KEY = "/var/tmp/guest.qcow2", "/root/guest-key"
 # The nodes' bridges are in 10.0.2.0/24.
@@ -34,10 +34,7 @@ class VmLife:
     def ssh(self, command: str, name: str = "web") -> str:
         """Run a command in the guest, from its node, as soon as it accepts the key."""
         node = self.nodes[self.show(name)["node"]]
-        options = ("StrictHostKeyChecking=no", "UserKnownHostsFile=/dev/null", "BatchMode=yes")
-        # QEMU's user network accepts a connection to a guest that is down, and then stays silent.
-        options += ("ConnectTimeout=120",)
-        argv = ["ssh", "-i", KEY, *(f"-o{x}" for x in options), f"ann@{ADDRESSES[name]}"]
+        argv = ssh_to_guest(KEY, f"ann@{ADDRESSES[name]}")
 
         def answer() -> bool | None:
             ready = "test -e /run/cloud-init/result.json"
