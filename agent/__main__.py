@@ -40,6 +40,7 @@ COMMANDS = {
     "storage": "agent.commands.storage",
     "backup": "agent.commands.backup",
     "sign-in": "agent.commands.sign_in",
+    "certificate": "agent.commands.web_certificate",
     "adopt": "agent.commands.adopt",
     "kit": "agent.commands.kit",
     "token": "agent.commands.token",

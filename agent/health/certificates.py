@@ -10,8 +10,9 @@ from cryptography import x509
 from agent.cluster.trust.state_dir import ClusterStateDir
 from agent.health.isolation import isolate_failure
 from agent.health.model import CertificateExpiry, HealthReport
+from agent.web_certificate import cockpit, query
 
-COCKPIT_CERTIFICATE_DIR = Path("/etc/cockpit/ws-certs.d")
+COCKPIT_CERTIFICATE_DIR = cockpit.FOLDER
 # Cockpit renews its self-signed certificate automatically.
 SELF_SIGNED_PREFIX = "0-self-signed"
 
@@ -24,7 +25,15 @@ def read_certificates(_before: HealthReport, _now: float) -> tuple[CertificateEx
         for x in sorted(COCKPIT_CERTIFICATE_DIR.glob("*.c*rt"))
         if not x.name.startswith(SELF_SIGNED_PREFIX)
     )
-    return read_expiry_dates((folder.certificate, folder.authority, *custom))
+    found = read_expiry_dates((folder.certificate, folder.authority, *custom))
+    return tuple(map(_add_renewal_time, found))
+
+
+def _add_renewal_time(expiry: CertificateExpiry) -> CertificateExpiry:
+    path = Path(expiry.path)
+    if path.name != cockpit.CERTIFICATE_NAME or not query.SETTINGS.exists():
+        return expiry
+    return expiry.model_copy(update={"renews": query.read_certificate(path).renewal_time})
 
 
 def read_expiry_dates(paths: Iterable[Path]) -> tuple[CertificateExpiry, ...]:

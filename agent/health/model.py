@@ -195,10 +195,11 @@ class ClockHealth(LenientModel):
 
 
 class CertificateExpiry(LenientModel):
-    """A certificate file. `ends` is its expiry time."""
+    """A certificate file. `ends` is its expiry time, and `renews` that of its ACME renewal."""
 
     path: str
     ends: float
+    renews: float | None = None
 
 
 class PendingUpdates(LenientModel):

@@ -18,6 +18,7 @@ from agent.core.model import Model
 PATH = Path("/usr/lib/slipway/stack.toml")
 # The roles that Slipway's own code asks for. A stack may have any others.
 BASE, HYPERVISOR, CLUSTER, SIGN_IN = "base", "hypervisor", "cluster", "sign-in"
+WEB = "web"
 # The commands that work only with a role. `cluster status` tells that the node is standalone.
 ROLE_COMMANDS = {
     HYPERVISOR: ("backup", "container", "guest", "image", "storage", "template", "vm"),
@@ -32,6 +33,7 @@ ROLE_COMMANDS = {
         "token",
     ),
     SIGN_IN: ("sign-in",),
+    WEB: ("certificate",),
 }
 ROLELESS_OPERATIONS = ("cluster.status",)
 

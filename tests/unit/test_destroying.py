@@ -53,6 +53,7 @@ PROVEN = {
     "agent/upgrade/rollback.py": "files that a rollback replaced more than a week ago",
     "agent/upgrade/releases.py": "a copy of a release, which members fetch",
     "agent/upgrade/restore.py": "files of packages that it has set aside itself, on a full disk",
+    "agent/web_certificate/operations.py": "files with Slipway's name",
     "installer/execute/storage/filesystems.py": "the executor proves all disks before each action",
     "installer/execute/storage/lvm.py": "the executor proves all disks before each action",
     "installer/execute/storage/raid.py": "the executor proves all disks before each action",

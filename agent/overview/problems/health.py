@@ -203,11 +203,21 @@ def _evaluate_clock(health: HealthReport) -> Findings:
 def _evaluate_ends(health: HealthReport) -> Findings:
     for certificate in health.certificates:
         remaining = certificate.ends - health.time
-        if remaining < EXPIRY_WARNING:
-            level: AlertLevel = "danger" if remaining < EXPIRY_CRITICAL else "warning"
+        warning, critical, remedy = (
+            float(EXPIRY_WARNING),
+            float(EXPIRY_CRITICAL),
+            "renew the certificate",
+        )
+        if certificate.renews is not None:
+            # A short-lived ACME certificate is a problem only if its renewal is overdue.
+            window = certificate.ends - certificate.renews
+            warning, critical = min(warning, window * 3 / 4), min(critical, window / 4)
+            remedy = "slipway certificate renew"
+        if remaining < warning:
+            level: AlertLevel = "danger" if remaining < critical else "warning"
             day = datetime.fromtimestamp(certificate.ends, UTC).date()
             what = f"the certificate {certificate.path} expires on {day}"
-            yield f"certificate{certificate.path}", level, what, "renew the certificate"
+            yield f"certificate{certificate.path}", level, what, remedy
 
 
 def _evaluate_updates(health: HealthReport) -> Findings:

@@ -104,6 +104,7 @@ PROFILES = "etc/NetworkManager/system-connections"
 STORAGES = "etc/slipway/storages"
 READ = {
     "administrator/DEBIAN/p*": Read(trees.administrator, SHELL),
+    "agent/acme/hook": Read(trees.acme_hooks, SHELL, "hook"),
     "agent/adoption/NetworkManager.conf": Read(trees.adopted, NETWORK_MANAGER, "etc/*/conf.d/*"),
     "agent/adoption/apt-pins": Read(trees.adopted, "apt-cache policy", "etc/apt/preferences.d/*"),
     "agent/adoption/bridge.*": Read(trees.adopted, PROFILE, f"{PROFILES}/*"),

@@ -357,6 +357,13 @@ def packages(folder: Path) -> Iterator[Path]:
     yield folder
 
 
+def acme_hooks(folder: Path) -> Iterator[Path]:
+    """The program that uacme calls for each challenge."""
+    folder.mkdir()
+    (folder / "hook").write_text(render("agent/acme/hook"))
+    yield folder
+
+
 def servers(folder: Path) -> Iterator[Path]:
     """The netboot server's nginx and dnsmasq."""
     folder.mkdir()

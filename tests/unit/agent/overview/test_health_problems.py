@@ -47,7 +47,10 @@ GOOD = HealthReport(
     ecc=EccErrors(corrected=DailyCounter(total=9, growth=((NOW, 9),))),
     uplinks=(Uplink(name="vmbr0", up=("eno1",)),),
     clock=ClockHealth(offset=0.049),
-    certificates=(CertificateExpiry(path="/x.crt", ends=NOW + 31 * DAY),),
+    certificates=(
+        CertificateExpiry(path="/x.crt", ends=NOW + 31 * DAY),
+        CertificateExpiry(path="/acme.crt", ends=NOW + 14 * DAY, renews=NOW - DAY),
+    ),
     waits={"sda": ratio(9999, 100)},
     errors={"eno1": ratio(9, 1000)},
     restarts={"vm-web": SELDOM},
@@ -103,6 +106,11 @@ def test_a_good_machine_has_no_problems() -> None:
             "certificate/x",
             "danger",
             {"certificates": [CertificateExpiry(path="/x", ends=NOW + DAY * 6)]},
+        ),
+        (
+            "certificate/x",
+            "warning",
+            {"certificates": [CertificateExpiry(path="/x", ends=NOW + DAY, renews=NOW - DAY)]},
         ),
         ("updates", "info", {"updates": PendingUpdates(security=("a",), since=NOW - 13 * DAY)}),
         ("updates", "warning", {"updates": PendingUpdates(security=("a",), since=NOW - 14 * DAY)}),
