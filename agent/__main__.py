@@ -37,6 +37,7 @@ COMMANDS = {
     "image": "agent.commands.image",
     "boot": "agent.commands.boot",
     "disk": "agent.commands.disk",
+    "ovs": "agent.commands.ovs",
     "storage": "agent.commands.storage",
     "backup": "agent.commands.backup",
     "sign-in": "agent.commands.sign_in",

@@ -7,6 +7,7 @@ other NICs keep their names when one is removed.
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 from itertools import count
 from typing import Annotated, Literal
 from xml.etree.ElementTree import Element, SubElement
@@ -102,6 +103,20 @@ def with_nic(vm: Vm, name: str, change: NicChange | None) -> Vm:
         if interface.find("alias") is None:
             SubElement(interface, "alias", name=f"ua-{each}")
     return Vm(serialize(root))
+
+
+def with_ovs_ports(vm: Vm, ovs_bridges: Collection[str]) -> Vm:
+    """Mark the NICs on these bridges as Open vSwitch ports, which libvirt does not detect."""
+    root = vm.copy_root()
+    unmarked = [
+        interface
+        for interface in root.findall("devices/interface[@type='bridge']")
+        if get_attribute(interface, "source", "bridge") in ovs_bridges
+        and interface.find("virtualport") is None
+    ]
+    for interface in unmarked:
+        SubElement(interface, "virtualport", type="openvswitch")
+    return Vm(serialize(root)) if unmarked else vm
 
 
 def _describe(name: str, interface: Element) -> Nic:

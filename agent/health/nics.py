@@ -7,6 +7,8 @@ from pathlib import Path
 
 from agent.health.model import HealthReport, Uplink
 from agent.node.nics import has_link
+from agent.node.ovs import query as ovs
+from agent.node.ovs.model import DATAPATH
 
 ROOT = Path("/")
 # The partner address of a bond whose switch does not use LACP.
@@ -22,7 +24,20 @@ def read_uplinks(_before: HealthReport, _now: float, root: Path = ROOT) -> tuple
         # Only physical NICs have a device link.
         if (nic / "device").exists() and (nic / "master").exists():
             ports.setdefault((nic / "master").resolve(), []).append(nic)
+    for datapath in [master for master in ports if master.name == DATAPATH]:
+        owners = _find_ovs_owners()
+        for nic in ports.pop(datapath):
+            ports.setdefault(datapath.with_name(owners.get(nic.name, DATAPATH)), []).append(nic)
     return tuple(_read_uplink(master, nics) for master, nics in ports.items())
+
+
+def _find_ovs_owners() -> dict[str, str]:
+    """Return the bond or else the bridge of each interface in Open vSwitch."""
+    return {
+        interface: name if len(port.interfaces) > 1 else port.bridge
+        for name, port in ovs.read_state().ports.items()
+        for interface in port.interfaces
+    }
 
 
 def _read_uplink(master: Path, nics: Sequence[Path]) -> Uplink:

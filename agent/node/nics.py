@@ -19,6 +19,8 @@ from agent.core.command_plan import Command, command
 from agent.core.files import write_atomically
 from agent.core.model import Model
 from agent.core.process import run
+from agent.node.ovs import query as ovs
+from agent.node.ovs.model import DATAPATH
 
 SYS = Path("/sys/class/net")
 PATH = Path("/var/lib/slipway/cards.json")
@@ -70,7 +72,12 @@ def list_lower_nics(link: str, sys: Path = SYS) -> frozenset[str]:
     """Return the physical NICs below an interface; a physical NIC returns itself."""
     if (sys / link / "device").exists():
         return frozenset([link])
-    lower = (path.name.removeprefix("lower_") for path in (sys / link).glob("lower_*"))
+    lower = [path.name.removeprefix("lower_") for path in (sys / link).glob("lower_*")]
+    # The kernel does not know which Open vSwitch bridge a NIC belongs to.
+    if not lower and (sys / DATAPATH).exists():
+        return frozenset(
+            x for x in ovs.list_bridge_interfaces(link) if (sys / x / "device").exists()
+        )
     return frozenset(card for name in lower for card in list_lower_nics(name, sys))
 
 

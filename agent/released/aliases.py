@@ -2998,7 +2998,7 @@ NAMES = {
     "installer.plan.network.topology": {
         "DEEPEST": "MAX_STACK_DEPTH",
         "Topology": "NetworkTopology",
-        "check_bridge": "check_bridge_type_supported",
+        "check_bridge": "agent.released.installer_network.check_bridge",
         "stack": "build_topology",
     },
     "installer.plan.planner": {

@@ -26,7 +26,7 @@ from installer.answers.addresses import (
     RouteDestination,
     VlanId,
 )
-from installer.answers.table import RETIRED, AnswerTable, conflict_error
+from installer.answers.table import AnswerTable, conflict_error
 
 # More interfaces or routes than this are a mistake, or an attempt to overload the planner.
 MAX_LINKS_OR_ROUTES = 256
@@ -44,6 +44,7 @@ BondMode = Literal[
     "802.3ad",
     "balance-tlb",
     "balance-alb",
+    "balance-slb",
 ]
 HashPolicy = Literal["layer2", "layer2+3", "layer3+4", "encap2+3", "encap3+4", "vlan+srcmac"]
 # Bonding options that only some modes support (kernel: Documentation/networking/bonding.rst).
@@ -137,7 +138,10 @@ class LinkTable(AnswerTable):
 class Bond(LinkTable):
     """A bond of several NICs. Times are in milliseconds."""
 
-    mode: BondMode = Field(description="Bonding mode; `802.3ad` is LACP")
+    mode: BondMode = Field(
+        description="Bonding mode; `802.3ad` is LACP. A port of an Open vSwitch bridge has "
+        "`active-backup`, `802.3ad` or `balance-slb`, which Linux bonds lack"
+    )
     interfaces: tuple[InterfaceSelector, ...] = Field(
         description="Member NICs, each a name or a match table. The bond takes the MAC address of "
         "the first"
@@ -234,9 +238,8 @@ class Bridge(LinkTable):
 
     kind: Literal["linux", "openvswitch"] = Field(
         "linux",
-        description="Bridge type. `openvswitch` is always rejected: create such a bridge on the "
-        "installed node",
-        json_schema_extra=RETIRED,
+        description="Bridge type. With `openvswitch`, Open vSwitch also creates the bonds in "
+        "`ports` and the VLANs on the bridge",
     )
     ports: tuple[InterfaceSelector, ...] = Field(
         (),

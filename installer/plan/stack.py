@@ -32,6 +32,8 @@ def _list_needed_roles(answer: Answer) -> Iterator[tuple[str, str]]:
         yield "cluster", CLUSTER
     if answer.storage:
         yield "storage", HYPERVISOR
+    if any(bridge.kind == "openvswitch" for bridge in answer.network.bridges):
+        yield "network.bridges", HYPERVISOR
     if answer.templates.fetch:
         yield "templates", HYPERVISOR
     if answer.sign_in.directory or answer.sign_in.second_factor == "totp":

@@ -93,7 +93,8 @@ def plan_port_change(port: str, old: ContainerNetwork, new: ContainerNetwork) ->
             ("sh", "-c", _CONNECT, "sh", port, nic.bridge, str(nic.vlan)) for nic in (new, old)
         )
         commands.append(command(*link, undo=back))
-    if old.rate != new.rate:
+    # Open vSwitch resets the limit of a port that it adds.
+    if old.rate != new.rate or (commands and new.rate):
         undo = (RATE_SCRIPT, str(old.rate), port)
         commands.append(command(RATE_SCRIPT, str(new.rate), port, undo=undo))
     return commands
@@ -101,10 +102,20 @@ def plan_port_change(port: str, old: ContainerNetwork, new: ContainerNetwork) ->
 
 # A port loses its VLANs when it leaves its bridge, and joins in VLAN 1. It is down meanwhile.
 _CONNECT = """set -e
-ip link set "$1" down nomaster
-ip link set "$1" master "$2"
-if [ "$3" -gt 1 ]; then
-    bridge vlan del dev "$1" vid 1
-    bridge vlan add dev "$1" vid "$3" pvid untagged
+ip link set "$1" down
+if [ -e "/sys/class/net/$1/upper_ovs-system" ]; then
+    ovs-vsctl --timeout=30 del-port "$1"
+fi
+ip link set "$1" nomaster
+if [ -d "/sys/class/net/$2/bridge" ]; then
+    ip link set "$1" master "$2"
+    if [ "$3" -gt 1 ]; then
+        bridge vlan del dev "$1" vid 1
+        bridge vlan add dev "$1" vid "$3" pvid untagged
+    fi
+elif [ "$3" -gt 0 ]; then
+    ovs-vsctl --timeout=30 add-port "$2" "$1" "tag=$3"
+else
+    ovs-vsctl --timeout=30 add-port "$2" "$1"
 fi
 ip link set "$1" up"""

@@ -37,6 +37,7 @@ from agent.guests.containers.record import RECORD_COMMENT, parse_metadata
 from agent.guests.containers.state import INCOMPLETE, ContainerState, DiskState
 from agent.guests.containers.volumes import VolumeBackend, make_volume_backend
 from agent.node.config import ZFS_POOL, NodeConfig
+from agent.node.ovs import query as ovs
 from agent.node.storage import MOUNTS, Directory, LvmThin, Zfs
 from agent.storages import registry
 from agent.storages.model import Lvm, Rbd, RemoteStorage, Storage, ThinPool
@@ -167,8 +168,9 @@ def is_name_used(name: str) -> bool:
 
 
 def list_bridges() -> list[str]:
-    """Return the names of this node's bridges."""
-    return sorted(path.parent.name for path in SYSFS_NET_DIR.glob("*/bridge"))
+    """Return the names of this node's Linux and Open vSwitch bridges."""
+    linux = (path.parent.name for path in SYSFS_NET_DIR.glob("*/bridge"))
+    return sorted({*linux, *ovs.list_bridges()})
 
 
 def check_bridge(bridge: str) -> None:

@@ -8,6 +8,7 @@ from agent.core.command_plan import Command
 from agent.core.operation import Plan, apply_plan
 from agent.guest_model.disks import list_disks
 from agent.guest_model.firmware import has_uefi_or_tpm_state
+from agent.guest_model.nics import with_ovs_ports
 from agent.guest_model.volume_record import update_volume_record
 from agent.guests.images.store import read_storage_folders
 from agent.guests.importing import adaptation, domain, firmware
@@ -22,6 +23,7 @@ from agent.guests.power import VIRSH
 from agent.guests.vms.definition import check_name_unused, plan_new_definition
 from agent.guests.vms.disks.ownership import name_disk
 from agent.node.guest_lock import lock_guests
+from agent.node.ovs import query as ovs
 from agent.storages.volumes.files import FileVolume
 from agent.storages.volumes.model import Volume
 from agent.storages.volumes.query import DEFAULT_STORAGE, read_storages
@@ -71,6 +73,7 @@ def _create_vm(source: VmSource, storage: str | None, *, dry_run: bool) -> Plan:
                     drive.driver.setdefault("cache", "none")
                 disks.append((drive, volume))
         definition = domain.render_definition(vm, [x.source for _, x in disks], has_kvm=has_kvm)
+        definition = with_ovs_ports(definition, ovs.list_bridges())
         definition = definition.with_variables_at(firmware.choose_variables_path(vm))
         # A VM only uses a read-only disk, unless its record names it.
         read_only = (disk.source for disk in list_disks(definition) if disk.read_only)

@@ -15,6 +15,7 @@ from agent.core.operation import Plan, apply_plan
 from agent.guest_model.disks import Bus, find_free_target, with_new_disk
 from agent.guest_model.hardware import read_hardware
 from agent.guest_model.new_vm import get_recommended_bus, make_diskless_vm, recommends_uefi
+from agent.guest_model.nics import with_ovs_ports
 from agent.guest_model.vm import Vm
 from agent.guests import power
 from agent.guests.ha.query import require_quorate_cluster
@@ -29,6 +30,7 @@ from agent.guests.vms.definition import check_name_unused, plan_new_definition
 from agent.guests.vms.disks.ownership import name_disk
 from agent.guests.vms.model import CreateRequest
 from agent.guests.vms.settings import plan_autostart, prepare_edit
+from agent.node.ovs import query as ovs
 from agent.storages.volumes.model import Image, Volume
 from agent.storages.volumes.query import read_storages
 
@@ -59,6 +61,7 @@ def create_vm(request: CreateRequest) -> Plan:
     os = request.os or (osinfo.detect_os(find_iso(request.isos[0])) if request.isos else "")
     os = os or osinfo.DEFAULT_OS
     base = osinfo.generate_definition(request.name, os, kind, bridge)
+    base = with_ovs_ports(base, ovs.list_bridges())
     request = _with_defaults(request, os)
     edit = prepare_edit(request, base)
     # This reports contradictory settings before a download.

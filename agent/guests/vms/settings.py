@@ -10,7 +10,7 @@ from agent.core.operation import Plan, apply_plan
 from agent.core.progress import report_note
 from agent.guest_model.cd_drives import with_isos
 from agent.guest_model.hardware_change import HardwareChange, with_hardware
-from agent.guest_model.nics import choose_nic_name, find_nic, list_nics, with_nic
+from agent.guest_model.nics import choose_nic_name, find_nic, list_nics, with_nic, with_ovs_ports
 from agent.guest_model.policy import GuestOperation
 from agent.guest_model.vm import Vm
 from agent.guests.containers.query import list_bridges
@@ -24,6 +24,7 @@ from agent.guests.vms.definition import Edit, VmState, plan_definition_change, r
 from agent.guests.vms.details import list_pending_changes
 from agent.guests.vms.live import plan_live_changes
 from agent.guests.vms.model import NicSettings, SetRequest
+from agent.node.ovs import query as ovs
 
 
 def prepare_edit(request: SetRequest, vm: Vm) -> Edit:
@@ -61,7 +62,13 @@ def prepare_nic_edit(vm: Vm, name: str, settings: NicSettings) -> Edit:
         raise SlipwayError(
             f"another NIC of the VM has the MAC address {settings.mac}", code=ErrorCode.CONFLICT
         )
-    return lambda each: cloud_init.with_addresses(with_nic(each, name, settings), name, settings)
+    ovs_bridges = ovs.list_bridges()
+
+    def edit(definition: Vm) -> Vm:
+        definition = with_ovs_ports(with_nic(definition, name, settings), ovs_bridges)
+        return cloud_init.with_addresses(definition, name, settings)
+
+    return edit
 
 
 def set_vm(vm: VmState, request: SetRequest) -> Plan:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from agent.core.template import render
+from agent.node.ovs import model as ovs
 from installer.plan.model import PlannedFile
 from installer.plan.network.model import NetworkPlan
 
@@ -36,6 +37,12 @@ def plan_network_files(network: NetworkPlan) -> Iterator[PlannedFile]:
                 profile=profile,
             ),
             mode="0600",
+        )
+    if network.ovs:
+        yield PlannedFile(path=str(ovs.PATH), content=ovs.format_config(network.ovs))
+        yield PlannedFile(
+            path=f"/etc/systemd/system/multi-user.target.wants/{ovs.UNIT}",
+            link_target=f"/usr/lib/systemd/system/{ovs.UNIT}",
         )
     for pin in network.pins:
         yield PlannedFile(

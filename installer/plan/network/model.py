@@ -6,10 +6,11 @@ from typing import Literal
 
 from agent.core.errors import SlipwayError
 from agent.core.model import Model
+from agent.node.ovs.model import OvsConfig
 
 # "link-local" applies to IPv6: the interface has only its link-local address.
 IpMethod = Literal["auto", "manual", "disabled", "link-local"]
-ProfileType = Literal["ethernet", "bond", "vlan", "bridge"]
+ProfileType = Literal["ethernet", "bond", "vlan", "bridge", "generic"]
 
 
 class NetworkPlanError(SlipwayError):
@@ -79,6 +80,7 @@ class NetworkPlan(Model):
         addresses: The management addresses in CIDR notation. In a dynamic plan, they include those
             of the installer's lease, if any.
         dynamic: Whether the addresses may change after the installation.
+        ovs: The Open vSwitch settings, if a bridge is of that kind.
         dhcp4_links: The interfaces that use DHCP and on which the installer got an IPv4 lease.
         ntp_servers: The NTP servers of a lease that becomes static.
     """
@@ -89,6 +91,7 @@ class NetworkPlan(Model):
     addresses: tuple[str, ...]
     dynamic: bool
     profiles: tuple[ConnectionProfile, ...]
+    ovs: OvsConfig | None = None
     dhcp4_links: tuple[str, ...] = ()
     pins: tuple[PinnedNicName, ...] = ()
     ntp_servers: tuple[str, ...] = ()

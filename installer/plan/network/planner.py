@@ -45,12 +45,9 @@ from installer.plan.network.nic_selection import (
     format_nic_properties,
     pick_nic_by_link_state,
 )
+from installer.plan.network.ovs import check_ovs_links, plan_ovs
 from installer.plan.network.profiles import make_profiles
-from installer.plan.network.topology import (
-    NetworkTopology,
-    build_topology,
-    check_bridge_type_supported,
-)
+from installer.plan.network.topology import NetworkTopology, build_topology
 from installer.plan.network.warnings import collect_lease_warnings, collect_link_warnings
 
 
@@ -66,6 +63,7 @@ def plan_network(
     nics = assign_nic_names(inventory.interfaces, network.interface_name_pinning)
     offered = [lease for lease in inventory.leases if not is_link_local(lease.address)]
     topology = build_topology(_all_links(network, nics, offered), nics)
+    ovs = plan_ovs(topology)
     name = network.management_interface
     link_leases = find_link_leases(topology, name, offered)
     leases = keep_first_nic_leases(link_leases)
@@ -92,6 +90,7 @@ def plan_network(
         profiles=make_profiles(
             topology, fqdn, {key: build_ip_configs(link) for key, link in by_link.items()}
         ),
+        ovs=ovs,
         dhcp4_links=tuple(
             key
             for key, link in by_link.items()
@@ -124,8 +123,7 @@ def check_network(network: AnyNetworkTable) -> None:
     _check_addresses(by_link)
     for link in by_link.values():
         build_ip_configs(link)
-    for bridge in network.bridges:
-        check_bridge_type_supported(bridge)
+    check_ovs_links(network.links)
 
 
 def _all_links(

@@ -24,14 +24,33 @@ def make_profiles(
 ) -> tuple[ConnectionProfile, ...]:
     """Return a profile for each bond, VLAN, bridge and NIC in use.
 
+    Open vSwitch creates its own interfaces, so its bridges and VLANs get generic profiles with
+    only the addresses, and its bonds and NICs get none.
+
     The UUIDs depend only on names, so the same answer file produces the same files.
 
     Args:
         addressing: The IPv4 and IPv6 settings by interface name. Other interfaces get no addresses.
     """
-    links = (_link(topology, link, fqdn, addressing) for link in topology.links.values())
-    nics = (_nic(topology, nic, fqdn) for nic in topology.nics.values())
+    ovs = {name for name in (*topology.links, *topology.nics) if topology.find_ovs_bridge(name)}
+    links = (
+        (
+            _ovs_link(name, fqdn, addressing)
+            if name in ovs
+            else _link(topology, link, fqdn, addressing)
+        )
+        for name, link in topology.links.items()
+        if not (name in ovs and isinstance(link, Bond))
+    )
+    nics = (_nic(topology, nic, fqdn) for name, nic in topology.nics.items() if name not in ovs)
     return (*links, *nics)
+
+
+def _ovs_link(name: str, fqdn: str, addressing: Mapping[str, IpConfigPair]) -> ConnectionProfile:
+    ipv4, ipv6 = addressing.get(name, (NO_ADDRESS, NO_ADDRESS))
+    return ConnectionProfile(
+        id=name, uuid=_uuid(name, fqdn), type="generic", interface=name, ipv4=ipv4, ipv6=ipv6
+    )
 
 
 def _link(

@@ -50,6 +50,17 @@ class NetworkTopology:
         """The bond or bridge that the link is a port of."""
         return next((link for link in self.upper(name) if isinstance(link, (Bond, Bridge))), None)
 
+    def find_ovs_bridge(self, name: str) -> str:
+        """Return the Open vSwitch bridge that the interface is, is below or is a VLAN of, or ""."""
+        link = self.links.get(name)
+        if isinstance(link, Bridge):
+            return name if link.kind == "openvswitch" else ""
+        if isinstance(link, Vlan):
+            is_on_bridge = isinstance(self.links.get(link.interface), Bridge)
+            return self.find_ovs_bridge(link.interface) if is_on_bridge else ""
+        controller = self.controller(name)
+        return self.find_ovs_bridge(controller.name) if controller else ""
+
     def nics_below(self, name: str) -> list[Nic]:
         """Return the NICs that carry the interface. The first provides its MAC address."""
         if name in self.nics:
@@ -199,18 +210,8 @@ def _check_port(topology: NetworkTopology, name: str) -> None:
         )
 
 
-def check_bridge_type_supported(bridge: Bridge) -> None:
-    """Raise NetworkError for a bridge type that NetworkManager cannot create."""
-    if bridge.kind == "openvswitch":
-        raise NetworkPlanError(
-            f"{bridge.name} cannot be created: NetworkManager has no plugin for Open vSwitch",
-            hint="create it on the installed node with ovs-vsctl",
-        )
-
-
 def _check_link(topology: NetworkTopology, link: LinkTable) -> None:
     if isinstance(link, Bridge):
-        check_bridge_type_supported(link)
         for nic in topology.nics_below(link.name):
             if not nic.bridgeable:
                 raise NetworkPlanError(

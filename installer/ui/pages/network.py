@@ -68,7 +68,9 @@ def _fields(
         view.problem("network", "interface") or view.problem("network", "bonds"),
     )
     if choices.mode:
-        yield _choice("mode", _("Bond mode"), choices.mode, get_args(BondMode), change)
+        # This page creates Linux bridges, and only Open vSwitch has balance-slb.
+        modes = tuple(mode for mode in get_args(BondMode) if mode != "balance-slb")
+        yield _choice("mode", _("Bond mode"), choices.mode, modes, change)
     yield TextField(
         "vlan",
         _("VLAN tag (optional)"),

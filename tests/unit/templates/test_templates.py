@@ -125,6 +125,7 @@ READ = {
     "agent/etc/systemd/system/images.mount": Read(trees.storages, SYSTEMD, f"{UNITS}/*"),
     "agent/etc/systemd/system/[br]*": Read(trees.schedules, SYSTEMD, f"{UNITS}/*"),
     "agent/kit/*": Read(trees.kits, TOML),
+    "agent/run/NetworkManager/*": Read(trees.ovs_devices, NETWORK_MANAGER, "etc/*/conf.d/*"),
     "agent/upgrade/no-guests.conf": Read(trees.old_systems, SYSTEMD_ADDED, f"{UNITS}/lxc*.d/*"),
     "agent/upgrade/slipway.sources": Read(trees.old_systems, SOURCES, "etc/apt/*/slipway.sources"),
     "agent/upgrade/take-over": Read(trees.old_systems, SHELL, "var/lib/slipway-take-over"),

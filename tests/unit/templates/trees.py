@@ -108,6 +108,12 @@ NODES: tuple[Mapping[str, Any], ...] = (
         },
         "first-boot": {"source": "from-iso", "ordering": "before-network"},
     },
+    {
+        "network": {
+            "source": "dhcp",
+            "bridges": [{"name": "vmbr0", "kind": "openvswitch", "ports": ["eno1"]}],
+        },
+    },
 )
 
 
@@ -174,6 +180,13 @@ def time_sources(folder: Path) -> Iterator[Path]:
     addresses, leased = ["192.0.2.2", "2001:db8::2"], "etc/chrony/sources.d/slipway-dhcp.sources"
     peers.write_sources(addresses, folder / peers.SOURCES.relative_to("/"))
     yield put(folder, {leased: render(f"node/{leased}", servers=addresses)})
+
+
+def ovs_devices(folder: Path) -> Iterator[Path]:
+    """Which of Open vSwitch's interfaces NetworkManager manages."""
+    name = "NetworkManager/conf.d/50-slipway-ovs.conf"
+    text = render(f"agent/run/{name}", nics=["eno1", "eno2"], own=["vmbr0"])
+    yield put(folder, {f"etc/{name}": text})
 
 
 def kits(folder: Path) -> Iterator[Path]:

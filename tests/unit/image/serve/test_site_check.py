@@ -48,8 +48,9 @@ def found(folder: Path, more: str = "", answer: str = ANSWER) -> list[str]:
             "[[machines]] -> machines[1]: the address 10.0.0.7 was given to",
         ),
         (
-            DB.format(1) + 'answer.network.bridges = [{ name = "b", kind = "openvswitch" }]',
-            "[[machines]] -> machines[0]: b cannot be created",
+            DB.format(1)
+            + 'answer.network.bonds = [{ name = "b", mode = "balance-slb", interfaces = ["a"] }]',
+            "[[machines]] -> machines[0]: b has the mode balance-slb",
         ),
     ],
 )

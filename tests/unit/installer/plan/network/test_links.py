@@ -111,7 +111,6 @@ def test_a_small_mtu_on_one_link_leaves_the_others_alone() -> None:
         ({"bridges": [{"name": "x", "ports": ["eno2", "eno2"]}]}, "cannot be a port twice"),
         ({"bridges": [{"name": "x", "ports": ["y"]}, {"name": "y"}]}, "y cannot be a port of x"),
         ({"bridges": [{"name": "eno2"}]}, "name of both a NIC and a bond"),
-        ({"bridges": [{"name": "x", "kind": "openvswitch"}]}, "no plugin for Open vSwitch"),
         (
             {
                 "bonds": [{"name": "b", "mode": "broadcast", "interfaces": ["v"]}],

@@ -232,7 +232,7 @@ def test_an_address_of_two_leases_is_there_once() -> None:
         ({"bridges": [{"name": "x", "cidr": "192.0.2.10/24"}]}, "192.0.2.10 is given twice"),
         ({"gateway": "192.0.2.10"}, "is the node's own address"),
         ({"routes": [{"to": "2001:db8::/32", "via": "fe80::1"}]}, "needs an IPv6 address"),
-        ({"bridges": [{"name": "x", "kind": "openvswitch"}]}, "no plugin for Open vSwitch"),
+        ({"bonds": [{"name": "x", "mode": "balance-slb", "interfaces": ["a"]}]}, "only Open v"),
     ],
 )
 def test_what_fits_no_machine_is_refused_without_one(keys: dict[str, object], words: str) -> None:

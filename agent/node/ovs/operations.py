@@ -1,0 +1,133 @@
+"""The operations on this node's Open vSwitch settings."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from agent.core.caller import Role
+from agent.core.command_plan import Command, command
+from agent.core.errors import ErrorCode, SlipwayError
+from agent.core.files import write_atomically
+from agent.core.lock import file_lock
+from agent.core.operation import ChangeRequest, Plan, Request, apply_plan, operation
+from agent.core.process import run
+from agent.core.progress import warn
+from agent.core.template import render
+from agent.core.wait import poll_until
+from agent.node.ovs import model, query
+from agent.node.ovs.checks import check_change
+from agent.node.ovs.model import Link, OvsConfig
+from agent.node.ovs.plan import find_nics, plan_switch
+
+LOCK = Path("/run/slipway/ovs.lock")
+# It names the NICs by their current names, so it is written again at every boot.
+DEVICES = Path("/run/NetworkManager/conf.d/50-slipway-ovs.conf")
+NIC_WAIT_SECONDS = 20.0
+
+
+class ApplyRequest(ChangeRequest):
+    """The node's complete settings as TOML, and the name of their file for error messages."""
+
+    text: str
+    source: str
+
+
+@operation("ovs.show", role=Role.VIEWER, changes=False)
+def read_settings(_: Request) -> str:
+    """Return the node's settings as TOML."""
+    return model.format_config(query.read_config())
+
+
+@operation("ovs.apply", role=Role.ADMINISTRATOR, changes=True)
+def apply_settings(request: ApplyRequest) -> Plan:
+    """Replace the node's settings, and make Open vSwitch match them."""
+    new = model.parse_config(request.text, request.source)
+    _require_network_manager()
+    with file_lock(LOCK):
+        start = [command("systemctl", "start", "openvswitch-switch.service")]
+        # The database can be read only while it runs.
+        plan = apply_plan([] if query.is_running() else start, dry_run=request.dry_run)
+        old, state, links = _read_old_config(), query.read_state(), query.read_links()
+        new = _with_macs(new, old.macs | new.macs, links)
+        check_change(old, new, state, links)
+        before, after = (set(find_nics(each, links).values()) for each in (old, new))
+        switch = plan_switch(new, state, links)
+        commands = (
+            command("systemctl", "add-wants", "multi-user.target", model.UNIT),
+            _plan_write(model.PATH, model.format_config(new)),
+            _plan_devices(new, links),
+            command("nmcli", "general", "reload", "conf"),
+            *(_plan_managed(name, False) for name in sorted(after - before)),
+            *(replace(each, undo_call=partial(_restore, old)) for each in switch[:1]),
+            *switch[1:],
+            *(_plan_managed(name, True) for name in sorted(before - after)),
+        )
+        return plan + apply_plan(commands, dry_run=request.dry_run, undo=True)
+
+
+@operation("ovs.start", role=Role.ROOT, changes=True)
+def start_switch(_: Request) -> None:
+    """Apply the stored settings at boot, before NetworkManager starts."""
+    with file_lock(LOCK):
+        config = query.read_config()
+
+        def has_all_nics(links: Mapping[str, Link]) -> bool:
+            return len(find_nics(config, links)) == len(config.nics)
+
+        links = poll_until(has_all_nics, query.read_links, NIC_WAIT_SECONDS)
+        for nic in sorted(set(config.nics) - find_nics(config, links).keys()):
+            warn(f"the NIC {nic} is missing, so its bridge starts without it")
+        apply_plan((_plan_devices(config, links), *plan_switch(config, query.read_state(), links)))
+
+
+def _restore(old: OvsConfig) -> None:
+    """Undo the transaction, which is planned anew because it may or may not have happened."""
+    try:
+        apply_plan(plan_switch(old, query.read_state(), query.read_links()))
+    except SlipwayError as error:
+        warn(f"the previous settings may not be in effect until the next boot: {error}")
+
+
+def _require_network_manager() -> None:
+    if run(["systemctl", "is-active", "NetworkManager.service"], check=False).stdout != "active\n":
+        raise SlipwayError(
+            "NetworkManager is not running, and Slipway's Open vSwitch settings depend on it",
+            hint="On an adopted host, configure Open vSwitch with the host's own network tools.",
+            code=ErrorCode.UNAVAILABLE,
+        )
+
+
+def _read_old_config() -> OvsConfig:
+    try:
+        return query.read_config()
+    except SlipwayError as error:
+        warn(f"the stored settings cannot be read, and are replaced: {error}")
+        return OvsConfig()
+
+
+def _with_macs(config: OvsConfig, known: dict[str, str], links: Mapping[str, Link]) -> OvsConfig:
+    """Record the MAC address of each new NIC, and forget those of removed NICs."""
+    macs = {name: link.mac for name, link in links.items()} | known
+    return config.model_copy(update={"macs": {x: macs[x] for x in config.nics if x in macs}})
+
+
+def _plan_devices(config: OvsConfig, links: Mapping[str, Link]) -> Command:
+    nics = sorted(find_nics(config, links).values())
+    template = "agent/run/NetworkManager/conf.d/50-slipway-ovs.conf"
+    return _plan_write(DEVICES, render(template, nics=nics, own=config.internal_interfaces))
+
+
+def _plan_write(path: Path, text: str) -> Command:
+    """The node may be unreachable after a power failure if this file is incomplete."""
+    argv = ("install", "-D", "--mode=0644", "/dev/stdin", str(path))
+    return Command(argv, input=text, writes=str(path), call=lambda: write_atomically(path, text))
+
+
+def _plan_managed(nic: str, is_managed: bool) -> Command:
+    """NetworkManager applies its configuration files only to interfaces that appear later."""
+    argv = ("nmcli", "device", "set", nic, "managed")
+    words = ("yes", "no") if is_managed else ("no", "yes")
+    return command(*argv, words[0], undo=(*argv, words[1]))
