@@ -25,6 +25,7 @@ COMMANDS = {
     "events": "agent.commands.events",
     "task": "agent.commands.task",
     "cluster": "agent.commands.cluster",
+    "config": "agent.commands.config",
     "ha": "agent.commands.ha",
     "guest": "agent.commands.guest",
     "migrate": "agent.commands.migrate",

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Collection, Mapping
-from contextlib import nullcontext, suppress
+from contextlib import suppress
 from typing import Any, TypeVar
 
 from agent.configuration import node, timers
 from agent.configuration.commit import MAX_ATTEMPTS, Update, commit_updates, conflict_error
+from agent.configuration.initial import import_initial_file
 from agent.configuration.model import Change, Section
 from agent.configuration.records import SECTIONS
 from agent.configuration.secrets.references import resolve_references
@@ -61,29 +62,15 @@ def change_sections(
     With `base`, the change is refused unless that is still the current revision. With `replace`,
     the edit of an unreadable section receives the default, so that the section can be repaired.
     """
-    with nullcontext() if dry_run else node.lock_node():
-        for _ in range(MAX_ATTEMPTS):
-            snapshot = read_snapshot(for_change=not dry_run)
-            if base not in (None, snapshot.revision):
-                raise conflict_error()
-            unreadable = [x for x in edits if replace and not _is_readable(x, snapshot)]
-            if not dry_run:
-                snapshot = take_over_sections(edits.keys() - set(unreadable), snapshot)
-            updates = _plan_updates(edits, snapshot, unreadable)
-            change = Change(
-                revision=snapshot.revision,
-                difference=tuple(line for each in updates for line in each.describe()),
-                confirm_within=max((each.confirm_within for each in updates), default=0),
-            )
-            if dry_run:
-                return change.model_copy(
-                    update={"commands": tuple(f"# {line}" for line in change.difference)}
-                )
-            revision = commit_updates(snapshot, updates, summary) if updates else snapshot.revision
-            if revision is not None:
-                problems = _apply_here(edits.keys())
-                return change.model_copy(update={"revision": revision, "problems": problems})
-    raise conflict_error()
+    if dry_run:
+        change = _plan_change(edits, _read_base(base, for_change=False), replace)[0]
+        return change.model_copy(update={"commands": tuple(f"# {x}" for x in change.difference)})
+    with node.lock_node():
+        # `slipway config status` reports an invalid file.
+        with suppress(SlipwayError):
+            import_initial_file()
+        change = _commit_change(edits, summary, base, replace)
+    return change.model_copy(update={"problems": _apply_here(edits.keys())})
 
 
 def confirm_section(section: Section[Any], *, dry_run: bool = False) -> bool:
@@ -91,19 +78,47 @@ def confirm_section(section: Section[Any], *, dry_run: bool = False) -> bool:
 
     Raises NoQuorumError, other SlipwayErrors, and OSError.
     """
-    with node.lock_node():
-        for _ in range(MAX_ATTEMPTS):
-            snapshot = read_snapshot(for_change=True)
-            stored = SECTIONS[section.name].read(snapshot.texts)
-            if not stored or stored.deadline <= time.time():
-                return False
-            value = snapshot.read(section)
-            if dry_run:
-                return True
-            if commit_updates(snapshot, [Update(section, value, value)], f"confirm {section.name}"):
-                _apply_here([section])
-                return True
+    for _ in range(MAX_ATTEMPTS):
+        snapshot = read_snapshot(for_change=True)
+        value, stored = snapshot.read(section), SECTIONS[section.name].read(snapshot.texts)
+        if not stored or stored.deadline <= time.time():
+            return False
+        if dry_run:
+            return True
+        if commit_updates(snapshot, [Update(section, value, value)], f"confirm {section.name}"):
+            _apply_here([section])
+            return True
     raise conflict_error()
+
+
+def _read_base(base: int | None, *, for_change: bool) -> Snapshot:
+    snapshot = read_snapshot(for_change=for_change)
+    if base not in (None, snapshot.revision):
+        raise conflict_error()
+    return snapshot
+
+
+def _commit_change(edits: Edits, summary: str, base: int | None, replace: bool) -> Change:
+    for _ in range(MAX_ATTEMPTS):
+        snapshot = _read_base(base, for_change=True)
+        readable = [each for each in edits if not replace or _is_readable(each, snapshot)]
+        snapshot = take_over_sections(readable, snapshot)
+        change, updates = _plan_change(edits, snapshot, replace)
+        if not updates:
+            return change
+        if revision := commit_updates(snapshot, updates, summary):
+            return change.model_copy(update={"revision": revision})
+    raise conflict_error()
+
+
+def _plan_change(edits: Edits, snapshot: Snapshot, replace: bool) -> tuple[Change, list[Update]]:
+    unreadable = [each for each in edits if replace and not _is_readable(each, snapshot)]
+    updates = _plan_updates(edits, snapshot, unreadable)
+    difference = [f"! The unreadable section {each.name} is replaced." for each in unreadable]
+    difference += [line for each in updates for line in each.describe()]
+    seconds = max((each.confirm_within for each in updates), default=0)
+    change = Change(revision=snapshot.revision, difference=(*difference,), confirm_within=seconds)
+    return change, updates
 
 
 def _is_readable(section: Section[Any], snapshot: Snapshot) -> bool:
@@ -123,7 +138,7 @@ def _plan_updates(
         # The edit gets a copy, and its result is validated, because `model_copy` does not do that.
         edited = edit(parse_value(section, dump_value(section, old)))
         new = parse_value(section, dump_value(section, edited))
-        if new == old and is_readable:
+        if dump_value(section, new) == dump_value(section, old) and is_readable:
             continue
         if section.check and (reasons := list(section.check(old, new) or ())):
             raise RefusedChangeError(section.name, reasons)
@@ -151,18 +166,16 @@ def _undoes_unconfirmed_change(section: Section[T], snapshot: Snapshot, new: T) 
 def _apply_here(sections: Collection[Section[Any]]) -> tuple[str, ...]:
     """The change is committed, so a failure here is a problem of this node, and not an error."""
     try:
-        snapshot = read_snapshot()
-        ready = [each for each in sections if snapshot.is_taken_over(each)]
-        for section in ready:
-            node.copy_section(section, snapshot)
-        status = node.apply_sections(ready, node.read_status())
+        with node.lock_node():
+            snapshot = read_snapshot()
+            ready = [each for each in sections if snapshot.is_taken_over(each)]
+            for section in ready:
+                node.copy_section(section, snapshot)
+        problems = tuple(problem for each in ready for problem in node.apply_section(each))
         if not snapshot.cluster:
-            status = status.model_copy(update={"revision": snapshot.revision})
-        node.save_status(status)
-        outcomes = [status.sections[x.name] for x in ready if x.name in status.sections]
-        problems = tuple(problem for each in outcomes for problem in each.problems)
+            node.save_progress(snapshot.revision, node.read_status().errors)
     except (SlipwayError, OSError) as error:
-        ready, problems = [], (" ".join(str(error).split()),)
+        ready, problems = [], (node.describe_error(error),)
     for problem in problems:
         warn(f"not applied on this node yet: {problem}")
     if problems or len(ready) < len(sections):

@@ -78,7 +78,7 @@ def commit_updates(snapshot: Snapshot, updates: Sequence[Update], summary: str) 
 def conflict_error() -> SlipwayError:
     """Return the error for a change that another one has overtaken."""
     return SlipwayError(
-        "the change was refused because the configuration was changed at the same time",
+        "the change was refused because another change of the configuration was committed first",
         hint="Check the other change with `slipway config history`, and repeat the command.",
         code=ErrorCode.CONFLICT,
     )

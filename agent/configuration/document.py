@@ -28,9 +28,7 @@ def format_document(tables: Mapping[str, Any]) -> str:
 
 def format_difference(name: str, old: Any, new: Any) -> list[str]:
     """Return the changed lines of a section with their tables' headers, marked with - and +."""
-    before = format_document({name: old}).splitlines()
-    after = format_document({name: _mark_new_secrets(new, old)}).splitlines()
-    blocks = _split_tables(before), _split_tables(after)
+    blocks = _split_tables(name, old), _split_tables(name, _mark_new_secrets(new, old))
     lines: list[str] = []
     for tag, a, b, c, d in difflib.SequenceMatcher(None, *blocks, autojunk=False).get_opcodes():
         if tag == "equal":
@@ -45,8 +43,9 @@ def format_difference(name: str, old: Any, new: Any) -> list[str]:
     return lines
 
 
-def _split_tables(lines: list[str]) -> list[tuple[str, ...]]:
-    return [tuple(x.split("\n")) for x in "\n".join(lines).split("\n\n") if x]
+def _split_tables(name: str, data: Any) -> list[tuple[str, ...]]:
+    text = format_document({} if data == {} else {name: data})
+    return [tuple(each.splitlines()) for each in text.split("\n\n") if each]
 
 
 def _mark_new_secrets(new: Any, old: Any) -> Any:

@@ -122,7 +122,7 @@ class Change(Plan):
 
     Attributes:
         revision: The configuration's revision afterwards.
-        difference: The lines of a unified diff without secrets; empty if nothing changed.
+        difference: The removed and added lines of TOML, without secrets; empty if nothing changed.
         problems: The parts that this node could not apply. The change is committed nevertheless.
         confirm_within: The seconds after which the change is reverted unless it is confirmed.
     """
@@ -144,15 +144,17 @@ class NodeStatus(LenientModel):
     """What a node has applied since it booted.
 
     Attributes:
-        revision: The last revision that the node has seen in full; None before the first.
-        error: The reason why the node cannot follow the cluster's configuration.
+        revision: The last revision that the node has tried to apply; None before the first.
+        waiting: The reason why the node cannot read the cluster's configuration at present.
+        errors: The failures to take over or copy a part.
     """
 
     revision: int | None = None
-    error: str = ""
+    waiting: str = ""
+    errors: tuple[str, ...] = ()
     sections: dict[str, SectionStatus] = {}
 
     def list_problems(self) -> list[str]:
         """Return a sentence for each part that is not applied."""
-        found = [f"{name}: {x}" for name, each in self.sections.items() for x in each.problems]
-        return [self.error, *found] if self.error else found
+        found = (f"{name}: {x}" for name, each in self.sections.items() for x in each.problems)
+        return [*self.errors, *found]

@@ -5,9 +5,11 @@ from __future__ import annotations
 import hashlib
 import logging
 import time
+import traceback
 from collections.abc import Collection
 from contextlib import AbstractContextManager
-from typing import Any
+from pathlib import Path
+from typing import Any, TypeVar
 
 from pydantic import ValidationError
 
@@ -19,30 +21,39 @@ from agent.configuration.secrets import files
 from agent.configuration.secrets.references import make_references
 from agent.configuration.store import Snapshot, decode_section, open_local_store, read_stored
 from agent.configuration.values import dump_value
-from agent.core.audit import describe_failure
 from agent.core.errors import SlipwayError
 from agent.core.files import write_atomically
 from agent.core.lock import file_lock
 
+MAX_ERROR_CHARACTERS = 500
+StatusT = TypeVar("StatusT", NodeStatus, SectionStatus)
 log = logging.getLogger(__name__)
 
 
 def lock_node() -> AbstractContextManager[None]:
-    """Hold the lock under which this node's copy is changed and applied. Raises OSError."""
+    """Hold the lock under which this node's records are changed. Raises OSError."""
     return file_lock(paths.RUNTIME / "lock")
 
 
 def read_status() -> NodeStatus:
     """Return what this node has applied since it booted."""
-    try:
-        return NodeStatus.model_validate_json((paths.RUNTIME / "status.json").read_bytes())
-    except (FileNotFoundError, ValidationError):
-        return NodeStatus()
+    found = sorted((paths.RUNTIME / "sections").glob("*.json"))
+    sections = {path.stem: _read_file(SectionStatus, path) for path in found}
+    progress = _read_file(NodeStatus, paths.RUNTIME / "status.json")
+    return progress.model_copy(update={"sections": sections})
 
 
-def save_status(status: NodeStatus) -> None:
-    """Save the node's status. Raises OSError."""
+def save_progress(revision: int | None, errors: Collection[str], waiting: str = "") -> None:
+    """Save how far this node has copied the configuration. Raises OSError."""
+    status = NodeStatus(revision=revision, errors=tuple(errors), waiting=waiting)
     write_atomically(paths.RUNTIME / "status.json", status.model_dump_json())
+
+
+def _read_file(kind: type[StatusT], path: Path) -> StatusT:
+    try:
+        return kind.model_validate_json(path.read_bytes())
+    except (FileNotFoundError, ValidationError):
+        return kind()
 
 
 def copy_section(section: Section[Any], snapshot: Snapshot) -> None:
@@ -63,32 +74,39 @@ def copy_section(section: Section[Any], snapshot: Snapshot) -> None:
         record.write(open_local_store(), wanted)
 
 
-def apply_sections(sections: Collection[Section[Any]], status: NodeStatus) -> NodeStatus:
-    """Apply this node's copies, except those that `status` shows as applied without problems."""
-    texts, outcomes = open_local_store().texts(), dict(status.sections)
-    for section in sections:
-        if not SECTIONS[section.name].exists(texts):
-            outcomes.pop(section.name, None)
-            continue
+def apply_section(section: Section[Any], *, force: bool = False) -> tuple[str, ...]:
+    """Apply this node's copy unless it is applied already, and return the problems.
+
+    Each section has its own lock, so that a dead storage server cannot delay the firewall.
+    Raises OSError.
+    """
+    path = paths.RUNTIME / "sections" / f"{section.name}.json"
+    with file_lock(path.with_suffix(".lock")):
+        texts = open_local_store().texts()
         try:
-            stored = read_stored(section.name, texts)
-            assert stored
+            if not (stored := read_stored(section.name, texts)):
+                return ()
             if stored.deadline > time.time():
                 timers.schedule_revert(section.name, stored.deadline)
             digest = hashlib.sha256(repr(stored.value_at(time.time())).encode()).hexdigest()
-            if outcomes.get(section.name) != SectionStatus(digest=digest):
-                value = decode_section(section, texts)
-                problems = section.apply(value, local_node_name()) if section.apply else None
-                outcomes[section.name] = SectionStatus(digest=digest, problems=(*(problems or ()),))
+            status = _read_file(SectionStatus, path)
+            if not force and status == SectionStatus(digest=digest):
+                return ()
+            # If this process is killed, the node matches neither the old nor the new value.
+            write_atomically(path, SectionStatus(problems=status.problems).model_dump_json())
+            value = decode_section(section, texts)
+            problems = section.apply(value, local_node_name()) if section.apply else None
+            status = SectionStatus(digest=digest, problems=tuple(problems or ()))
         # One section's defect must not keep the others from being applied.
         except Exception as error:
-            outcomes[section.name] = describe_error(section, error)
-    return status.model_copy(update={"sections": outcomes})
+            status = SectionStatus(problems=(describe_error(error),))
+        write_atomically(path, status.model_dump_json())
+        return status.problems
 
 
-def describe_error(section: Section[Any], error: Exception) -> SectionStatus:
-    """Return the status of a section that failed."""
-    if not isinstance(error, SlipwayError | OSError):
-        log.error("the section %s failed", section.name, exc_info=error)
-    text = str(error) if isinstance(error, SlipwayError | OSError) else describe_failure(error)
-    return SectionStatus(problems=(" ".join(text.split())[:500],))
+def describe_error(error: Exception) -> str:
+    """Describe an error in one line. An unexpected one's text is omitted, as it may be secret."""
+    if isinstance(error, SlipwayError | OSError):
+        return " ".join(str(error).split())[:MAX_ERROR_CHARACTERS]
+    log.error("%s", "".join(traceback.format_tb(error.__traceback__)))
+    return f"unexpected {type(error).__name__}; see: journalctl -u slipway-configuration"

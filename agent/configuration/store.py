@@ -14,6 +14,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
+from agent.cluster.local_daemons import is_online
 from agent.cluster.local_store import LocalRecordStore
 from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker import corosync_conf
@@ -54,6 +55,10 @@ class Cluster:
     def has_quorum(self) -> bool:
         """Return whether this node may change the cluster's configuration."""
         return has_quorum()
+
+    def is_online(self) -> bool:
+        """Return whether this node is online with quorum, and therefore has the current CIB."""
+        return is_online(local_node_name())
 
 
 def find_cluster() -> Cluster | None:
@@ -115,6 +120,12 @@ def read_snapshot(*, for_change: bool = False) -> Snapshot:
         return Snapshot(cluster, cluster.store.texts(), local)
     except (CommandFailed, CommandTimeout):
         raise NoQuorumError("Pacemaker does not respond on this node") from None
+
+
+def read_local_snapshot() -> Snapshot:
+    """Read only this node's own records."""
+    texts = open_local_store().texts()
+    return Snapshot(find_cluster(), texts, texts)
 
 
 def read_section(section: Section[T]) -> T:

@@ -10,6 +10,7 @@ from agent.cluster.store.records import Transaction
 from agent.configuration import paths
 from agent.configuration.commit import MAX_ATTEMPTS, Update, commit_updates, conflict_error
 from agent.configuration.document import format_document
+from agent.configuration.initial import INITIAL
 from agent.configuration.model import Section
 from agent.configuration.records import HISTORY, ORIGINS, SECTIONS
 from agent.configuration.secrets.references import resolve_references
@@ -25,8 +26,10 @@ def read_with_own_settings(section: Section[T], snapshot: Snapshot) -> T:
     value = snapshot.read(section)
     if snapshot.is_taken_over(section):
         return value
-    is_new = not SECTIONS[section.name].exists(snapshot.texts) and value == section.default
-    if snapshot.cluster and snapshot.cluster.is_founder and is_new:
+    is_initial = (ORIGINS.read(snapshot.local) or {}).get(section.name) == INITIAL
+    is_shared = snapshot.cluster and SECTIONS[section.name].exists(snapshot.texts)
+    is_founder = snapshot.cluster and snapshot.cluster.is_founder
+    if value == section.default and not is_shared and (is_initial or is_founder):
         value = decode_section(section, snapshot.local)
     if section.take_over:
         value = section.take_over(value, local_node_name())

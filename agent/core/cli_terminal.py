@@ -46,9 +46,8 @@ def run_handler(options: argparse.Namespace) -> int:
     """Run a parsed command and return its exit status. Raises SlipwayError if the user declines."""
     if getattr(options, "explain", False) or getattr(options, "dry_run", False):
         return int(options.function(options))
-    question = _format_message(options.question, options)
-    if question and not options.yes and is_terminal(sys.stdin) and is_terminal(sys.stderr):
-        _confirm(question)
+    if question := _format_message(options.question, options):
+        ask_for_confirmation(options, question)
     status = int(options.function(options))
     if status == 0 and is_terminal(sys.stdout):
         if report := _format_message(options.report, options):
@@ -63,6 +62,12 @@ def _format_message(template: MessageTemplate, options: argparse.Namespace) -> s
 def is_terminal(stream: TextIO | None) -> bool:
     """Return whether a standard stream is a terminal. It is None if the caller has closed it."""
     return stream is not None and stream.isatty()
+
+
+def ask_for_confirmation(options: argparse.Namespace, question: str) -> None:
+    """Ask on a terminal, unless --yes is given. Raises SlipwayError if the user declines."""
+    if not options.yes and is_terminal(sys.stdin) and is_terminal(sys.stderr):
+        _confirm(question)
 
 
 def _confirm(question: str) -> None:

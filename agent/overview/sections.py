@@ -43,6 +43,7 @@ SECTIONS: Mapping[ReportSubject, Mapping[str, Section]] = {
         "storages": _query("storage.list", "storage list --json"),
         "templates": _query("template.list", "template list --json"),
         "health": _query("watch.show", "watch show"),
+        "configuration": _query("config.status.here", "config status --here --json"),
     },
     "backups": {"backups": _query("backup.status", "backup status --json")},
     "cluster": {
@@ -64,7 +65,7 @@ SECTIONS: Mapping[ReportSubject, Mapping[str, Section]] = {
 }
 # These sections share a process, because they only read files or query Pacemaker.
 SHARED_PROCESS_SECTIONS: Mapping[ReportSubject, tuple[str, ...]] = {
-    "node": ("status", "templates", "health"),
+    "node": ("status", "templates", "health", "configuration"),
     "cluster": tuple(SECTIONS["cluster"]),
 }
 

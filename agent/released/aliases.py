@@ -196,6 +196,7 @@ MODULES = {
     "installer.answers.identity": "installer.answers.host_identity",
     "installer.answers.places": "installer.answers.locations",
     "installer.answers.plain_text": "agent.core.text_encoding",
+    "installer.answers.positions": "agent.core.key_positions",
     "installer.answers.prepared": "installer.answers.prepared_iso",
     "installer.answers.sources": "installer.answers.search",
     "installer.answers.spelling": "installer.answers.normalize",
@@ -914,6 +915,17 @@ NAMES = {
     },
     "agent.core.files": {
         "FileBefore": "OriginalFileState",
+    },
+    "agent.core.key_positions": {
+        "BLANK": "BLANK_PATTERN",
+        "DOT": "DOT_PATTERN",
+        "Format": "DocumentFormat",
+        "Positions": "KeyPositions",
+        "SCALAR": "SCALAR_PATTERN",
+        "SEPARATOR": "SEPARATOR_PATTERN",
+        "STRING": "STRING_PATTERN",
+        "find_positions": "find_key_positions",
+        "line_and_column": "offset_to_line_and_column",
     },
     "agent.core.lock": {
         "locked": "file_lock",
@@ -2659,17 +2671,6 @@ NAMES = {
         "TOML_PLACE": "TOML_ERROR_POSITION",
         "TOO_DEEP": "TOO_DEEP_MESSAGE",
         "parse": "parse_document",
-    },
-    "installer.answers.positions": {
-        "BLANK": "BLANK_PATTERN",
-        "DOT": "DOT_PATTERN",
-        "Format": "DocumentFormat",
-        "Positions": "KeyPositions",
-        "SCALAR": "SCALAR_PATTERN",
-        "SEPARATOR": "SEPARATOR_PATTERN",
-        "STRING": "STRING_PATTERN",
-        "find_positions": "find_key_positions",
-        "line_and_column": "offset_to_line_and_column",
     },
     "installer.answers.prepared_iso": {
         "FIRST_BOOT": "FIRST_BOOT_PATH",

@@ -19,6 +19,7 @@ from pydantic import SecretStr
 from agent.core.bounded import TooLarge, read_bounded
 from agent.core.cli_help import add_command
 from agent.core.errors import CommandFailed, SlipwayError
+from agent.core.key_positions import KeyPath
 from agent.core.process import run
 from agent.core.template import render
 from agent.core.text_encoding import normalize_script
@@ -33,7 +34,6 @@ from installer.answers.locations import (
     PreparedSource,
     make_answer_server,
 )
-from installer.answers.positions import KeyPath
 from installer.answers.prepared_iso import (
     FIRST_BOOT_PATH,
     MAXIMUM_PROGRAM_BYTES,

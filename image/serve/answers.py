@@ -12,6 +12,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from agent.core.errors import SlipwayError
+from agent.core.key_positions import KeyPath
 from image.serve import allocation, kit_choice, kits, machines, templates
 from image.serve.facts import MachineFacts
 from image.serve.load_site import LoadedSite
@@ -19,7 +20,6 @@ from image.serve.machines import Machine
 from image.serve.match import MatchedSiteEntries, build_site_entry_index
 from image.serve.templates import TemplateProblem
 from installer.answers.load import answer_schema_index, load_answer
-from installer.answers.positions import KeyPath
 from installer.answers.problems import AnswerError
 from installer.answers.schema import Answer
 from installer.plan.validation import validate_answer

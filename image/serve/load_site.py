@@ -14,13 +14,13 @@ from pydantic import ValidationError
 
 from agent.core.bounded import read_bounded
 from agent.core.errors import SlipwayError
+from agent.core.key_positions import KeyPath
 from image.serve.reserved import ReservedAddresses, collect_reserved_addresses
 from image.serve.site import Site
 from image.serve.templates import ENVIRONMENT
 from installer.answers.load import answer_schema_index, build_answer_error
 from installer.answers.normalize import normalize_values
 from installer.answers.parse import ParsedDocument, parse_document
-from installer.answers.positions import KeyPath
 from installer.answers.problems import AnswerError, KeyValidationProblem, suggest_close_match
 from installer.answers.schema_index import SchemaIndex
 

@@ -15,6 +15,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from agent.core.errors import SlipwayError
+from agent.core.key_positions import KeyPath
 from image.serve import answers, machines, match
 from image.serve.facts import MAC, MachineFacts
 from image.serve.kits import NotAClusterNodeError
@@ -23,7 +24,6 @@ from image.serve.site import Match
 from image.serve.store import SCHEMA
 from image.serve.templates import TemplateProblem, Tree, map_problems_to_site_keys, merge_layers
 from installer.answers.host_identity import DMI_FILES, build_answer_request_body
-from installer.answers.positions import KeyPath
 from installer.answers.problems import AnswerError, KeyValidationProblem
 from installer.inventory.model import Disk, FirmwareInfo, Inventory, NetworkInterface
 from installer.plan.kit import KitAddressError

@@ -11,7 +11,7 @@ from typing import Any
 import jinja2
 from jinja2.sandbox import ImmutableSandboxedEnvironment
 
-from installer.answers.positions import KeyPath
+from agent.core.key_positions import KeyPath
 from installer.answers.problems import KeyValidationProblem, format_key_path
 from installer.answers.schema_index import SchemaIndex
 

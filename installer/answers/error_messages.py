@@ -7,7 +7,7 @@ from typing import Any
 
 from pydantic_core import ErrorDetails
 
-from installer.answers.positions import KeyPath
+from agent.core.key_positions import KeyPath
 from installer.answers.problems import (
     KeyValidationProblem,
     format_value_hiding_secrets,

@@ -7,9 +7,9 @@ from collections.abc import Callable, Mapping
 from http import HTTPStatus
 
 from agent.core.errors import SlipwayError
+from agent.core.key_positions import DocumentFormat
 from installer.answers.locations import AnswerServer, AnswerSourceError
 from installer.answers.parse import MAX_ANSWER_BYTES
-from installer.answers.positions import DocumentFormat
 from installer.core.http_client import (
     HttpError,
     HttpResponse,

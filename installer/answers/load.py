@@ -12,6 +12,7 @@ from pydantic import ValidationError
 from pydantic_core import ErrorDetails
 
 from agent.core.bounded import TooLarge, read_bounded
+from agent.core.key_positions import DocumentFormat, KeyPath
 from installer.answers.error_messages import explain_validation_error, find_key_path
 from installer.answers.normalize import normalize_values
 from installer.answers.parse import (
@@ -20,7 +21,6 @@ from installer.answers.parse import (
     parse_document,
     too_large_error,
 )
-from installer.answers.positions import DocumentFormat, KeyPath
 from installer.answers.problems import AnswerError, KeyValidationProblem
 from installer.answers.schema import Answer, answer_json_schema
 from installer.answers.schema_index import SchemaIndex

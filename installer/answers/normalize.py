@@ -11,7 +11,7 @@ import re
 import unicodedata
 from typing import Any
 
-from installer.answers.positions import KeyPath
+from agent.core.key_positions import KeyPath
 from installer.answers.schema_index import SchemaIndex, collect_choices
 
 NUMBER_PATTERN = re.compile(r"-?[0-9]{1,15}(\.[0-9]{1,15})?")

@@ -11,14 +11,14 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from agent.core.text_encoding import decode_text
-from installer.answers.positions import (
+from agent.core.key_positions import (
     DocumentFormat,
     KeyPath,
     KeyPositions,
     find_key_positions,
     offset_to_line_and_column,
 )
+from agent.core.text_encoding import decode_text
 from installer.answers.problems import (
     MAX_SHOWN_PROBLEMS,
     AnswerError,

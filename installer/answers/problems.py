@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from difflib import get_close_matches
 
 from agent.core.errors import SlipwayError
-from installer.answers.positions import KeyPath
+from agent.core.key_positions import KeyPath
 from installer.answers.schema_index import SchemaNode
 
 # Messages truncate values to this many characters.

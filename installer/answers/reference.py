@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Sequence
 
-from installer.answers.positions import KeyPath
+from agent.core.key_positions import KeyPath
 from installer.answers.schema import answer_json_schema
 from installer.answers.schema_index import SchemaIndex, SchemaNode, describe_allowed_values
 

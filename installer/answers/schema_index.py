@@ -9,7 +9,7 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from installer.answers.positions import KeyPath
+from agent.core.key_positions import KeyPath
 
 # Longer lists of allowed values are described instead.
 MAX_LISTED_CHOICES = 40

@@ -11,6 +11,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from agent.core.errors import CommandFailed, ToolMissing
+from agent.core.key_positions import DocumentFormat
 from agent.core.process import run
 from installer.answers import prepared_iso
 from installer.answers.discovery import (
@@ -35,7 +36,6 @@ from installer.answers.locations import (
     parse_answer_parameters,
 )
 from installer.answers.parse import MAX_ANSWER_BYTES
-from installer.answers.positions import DocumentFormat
 from installer.core.http_client import RetryPolicy
 from installer.inventory.probe import ANSWER_DEVICE_LINK, read_inventory
 

@@ -8,6 +8,7 @@ from typing import Any
 
 from pydantic import ValidationError
 
+from agent.configuration.model import NodeStatus
 from agent.core.obstacle import describe_error_with_remedy
 from agent.health.model import HealthReport
 from agent.overview.model import AlertLevel, NodeReport, Problem
@@ -58,6 +59,16 @@ def evaluate_node(node: str, answer: NodeReport, state: str) -> Iterator[Problem
     )
     for storage in (get_section_value(answer, "storages") or {}).get("storages", ()):
         yield from _evaluate_storage(node, storage)
+    applied = NodeStatus.model_validate(get_section_value(answer, "configuration") or {})
+    if unapplied := applied.list_problems():
+        more = f" (and {len(unapplied) - 1} more)" if unapplied[1:] else ""
+        yield Problem(
+            name=f"{node}/unapplied",
+            level="warning",
+            what=f"{node}: a part of the configuration is not applied: {unapplied[0]}{more}",
+            todo="slipway config status",
+            node=node,
+        )
 
 
 def _evaluate_backups(node: str, rows: Sequence[dict[str, Any]]) -> Iterator[Problem]:

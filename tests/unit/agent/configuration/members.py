@@ -23,6 +23,7 @@ class Members:
         self.quorate = True
         monkeypatch.setattr(store, "find_cluster", self._find_cluster)
         monkeypatch.setattr(store, "has_quorum", lambda: self.quorate)
+        monkeypatch.setattr(store, "is_online", lambda name: self.quorate)
         monkeypatch.setattr(transfer, "_list_online_peers", lambda: self.online - {self.name})
         monkeypatch.setattr(transfer, "call", self._call)
         monkeypatch.setattr(transfer, "call_in_parallel", self._call_all)

@@ -10,7 +10,7 @@ import tomlkit
 from hypothesis import given
 from hypothesis import strategies as st
 
-from installer.answers.positions import KeyPath, find_key_positions, offset_to_line_and_column
+from agent.core.key_positions import KeyPath, find_key_positions, offset_to_line_and_column
 
 TOML = '''\
 # comment = "no"

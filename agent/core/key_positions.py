@@ -1,4 +1,4 @@
-"""Find the position of each key and list item in an answer file.
+"""Find the position of each key and list item in a TOML or JSON file.
 
 No parser in Debian reports the positions of valid keys (tomllib, json and tomlkit do not). This
 scanner validates nothing: it relies on tomllib or json having accepted the text.
