@@ -39,6 +39,9 @@ def synchronize(sections: Collection[Section[Any]], *, force: bool = False) -> N
             revision, errors = _update_copy(sections)
         except SlipwayError as error:
             waiting = error.message
+        # A full disk must not prevent the revert of an unconfirmed change.
+        except OSError as error:
+            errors = [node.describe_error(error)]
     own = read_local_snapshot()
     # An expired change may have locked the administrator out, so it must not wait for the others.
     for section in sorted(sections, key=lambda each: not each.confirm_within):

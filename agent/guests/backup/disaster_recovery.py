@@ -22,6 +22,7 @@ from agent.cluster.names import local_node_name
 from agent.cluster.pacemaker.cib import Cib, extract_records
 from agent.cluster.store.backend import RecordStore
 from agent.cluster.store.registry import BACKUP_CERTIFICATE
+from agent.configuration.backup import export_with_secrets
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.files import temporary_path, write_atomically
 from agent.core.process import run
@@ -47,6 +48,9 @@ CERTIFICATE = Path("/etc/slipway/backup.crt")
 ARCHIVE_SUFFIX = ".cms"
 NODE_CONFIG_PATH, STORAGES_DIR = Path("/etc/slipway/node.toml"), Path("/etc/slipway/storages")
 DEFINITIONS_DIR = Path("/var/lib/slipway/definitions")
+CONFIGURATION_NAME = "configuration.toml"
+# These sections of the shared configuration are restored by their own commands.
+SEPARATE_SECTIONS = ("storages", "backup-jobs")
 
 
 def set_backup_encryption_cert(certificate: str, shared: RecordStore = Cib()) -> None:
@@ -107,6 +111,8 @@ def _files() -> dict[str, bytes]:
     }
     if local_daemons.is_cluster_configured():
         found["cib.xml"] = run(["cibadmin", "--query"]).stdout.encode()
+    if configuration := export_with_secrets(SEPARATE_SECTIONS):
+        found[CONFIGURATION_NAME] = configuration.encode()
     return found
 
 
@@ -127,10 +133,12 @@ def build_recovery_commands(folder: Path, place: str) -> tuple[str, ...]:
         folder: The unpacked configuration backup.
         place: The target with the guests' backups, as the new nodes reach it.
     """
-    cib = folder / "cib.xml"
+    cib, configuration = folder / "cib.xml", folder / CONFIGURATION_NAME
+    restore = ("# on one node", shlex.join(["slipway", "config", "apply", str(configuration)]))
     return (
         "# on every node",
         *map(shlex.join, _storages(folder / STORAGES_DIR.name)),
+        *(restore if configuration.exists() else ()),
         *(_cluster(ElementTree.fromstring(cib.read_text()), folder, place) if cib.exists() else ()),
     )
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import time
 
@@ -131,6 +132,22 @@ def test_an_unconfirmed_change_is_reverted_even_without_quorum(members, applied,
     members.quorate = True
     assert synchronize([section]).revision == synchronize([section]).revision == 2
     assert "unconfirmed" in read_history(members.cib.texts())[-1].summary
+
+
+def test_a_full_disk_does_not_prevent_the_revert(applied, monkeypatch):
+    def fail(*arguments):
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    section = make_section(
+        apply=lambda value, node: applied.append(sorted(value)), confirm_within=lambda old, new: 60
+    )
+    change_section(section, put("a", Folder()))
+    later = time.time() + 61
+    monkeypatch.setattr(time, "time", lambda: later)
+    monkeypatch.setattr("agent.cluster.local_store.write_atomically", fail)
+    monkeypatch.setattr("agent.configuration.secrets.transfer.fetch_secrets", fail)
+    assert "No space" in synchronize([section]).errors[0]
+    assert applied == [["a"], []]
 
 
 def leave_initial_file(text, section, monkeypatch):

@@ -12,6 +12,8 @@ import pytest
 from agent.__main__ import make_parser
 from agent.cluster.pacemaker import corosync_conf
 from agent.cluster.pacemaker.cib import Cib
+from agent.configuration import change_section
+from agent.configuration.parsing import ConfigurationFile
 from agent.core.errors import SlipwayError
 from agent.core.process import run
 from agent.guests.backup import disaster_recovery
@@ -19,6 +21,7 @@ from agent.node import template_logins
 from agent.node.storage import MOUNTS
 from agent.storages import registry
 from agent.storages.model import Nfs, Smb
+from tests.unit.agent.configuration.samples import make_section, put, share
 from tests.unit.agent.own_node import own_folders, stand_in
 
 TEXTS = {
@@ -108,6 +111,21 @@ def test_a_key_and_the_backups_say_what_brings_the_cluster_back(key: Path, tmp_p
     for line in (line for line in lines if not line.startswith("#")):
         _, *words = shlex.split(line)
         make_parser(words[0]).parse_args(words)
+
+
+def test_the_shared_configuration_is_restored_with_its_secrets(key, tmp_path, monkeypatch):
+    sections = {name: make_section(name) for name in ("share", "storages", "unused")}
+    monkeypatch.setattr("agent.configuration.backup.load_sections", lambda: sections)
+    for name in ("share", "storages"):
+        change_section(sections[name], put("a", share(password="hunter2")))
+    made, folder = disaster_recovery.back_up_configuration(tmp_path, 2), tmp_path / "found"
+    folder.mkdir()
+    decrypt = f"openssl cms -decrypt -inform DER -inkey {key} -in {made} | tar -x -C {folder}"
+    run(["sh", "-c", decrypt])
+    path = folder / "configuration.toml"
+    restored = ConfigurationFile("", path.read_text()).parse(sections, lambda each: {})
+    assert restored == {sections["share"]: {"a": share(password="hunter2")}}
+    assert f"slipway config apply {path}" in disaster_recovery.build_recovery_commands(folder, "x")
 
 
 def test_as_many_stay_as_were_asked_for(key: Path, tmp_path: Path) -> None:
