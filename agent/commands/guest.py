@@ -26,6 +26,7 @@ from agent.guests import operations
 from agent.guests.definitions.model import GuestKind
 from agent.guests.model import GuestOwner
 from agent.reconcile.operations import reconcile_node
+from agent.storages.volumes import operations as volumes
 
 _KINDS: dict[str, GuestKind] = {"vm": "vm", "machine": "vm", "container": "container"}
 
@@ -100,6 +101,20 @@ def add_parser(commands: Subcommands) -> None:
     set_handler(parser, write_seed)
     _add_ownership(actions)
     _add_handover(actions)
+    _add_activation(actions)
+
+
+def _add_activation(actions: Subcommands) -> None:
+    for verb, handler in (("activate", activate_disks), ("deactivate", deactivate_disks)):
+        parser = add_command(
+            actions,
+            f"{verb}-disks",
+            INTERNAL,
+            f"{verb.capitalize()} a VM's disks in shared volume groups. libvirt's hook runs this, "
+            "with the VM's XML on standard input.",
+            f"slipway guest {verb}-disks",
+        )
+        set_handler(parser, handler)
 
 
 def _add_power(actions: Subcommands) -> None:
@@ -300,6 +315,20 @@ def defer_autostart(options: argparse.Namespace) -> int:
 def write_seed(options: argparse.Namespace) -> int:
     """Write the seed of the VM whose XML is on standard input."""
     call_operation(options, operations.write_vm_seed, operations.VmXmlRequest(xml=sys.stdin.read()))
+    return 0
+
+
+def activate_disks(options: argparse.Namespace) -> int:
+    """Activate the shared volumes of the VM whose XML is on standard input."""
+    request = volumes.VmVolumesRequest(xml=sys.stdin.read())
+    call_operation(options, volumes.activate_vm_volumes, request)
+    return 0
+
+
+def deactivate_disks(options: argparse.Namespace) -> int:
+    """Deactivate the shared volumes of the VM whose XML is on standard input."""
+    request = volumes.VmVolumesRequest(xml=sys.stdin.read())
+    call_operation(options, volumes.deactivate_vm_volumes, request)
     return 0
 
 

@@ -37,6 +37,10 @@ _EXAMPLES = {
     "iscsi": "san --portal 192.0.2.5 --target iqn.2026-01.org.example:guests",
     "rbd": "ceph --monitor 192.0.2.5 --monitor 192.0.2.6 --pool guests --secret-file ceph.key",
     "gluster": "shared --server 192.0.2.5 --server 192.0.2.6 --volume guests",
+    "shared-lvm": "san --volume-group san --wwid 36001405a1b2c3d4e5f60718293a4b5c6 --portal "
+    "192.0.2.5 --portal 198.51.100.5 --target iqn.2026-01.org.example:guests",
+    "zfs-iscsi": "tank --server 192.0.2.5 --host-key 'ssh-ed25519 AAAAC3Nz' --dataset tank/guests "
+    "--target iqn.2026-01.org.example:tank --secret-file -",
 }
 
 
@@ -156,8 +160,9 @@ def parse_storage_options(options: argparse.Namespace) -> Storage:
     except ValidationError as error:
         first = error.errors(include_url=False)[0]
         option = str(first["loc"][1]).replace("_", "-") if len(first["loc"]) > 1 else ""
+        problem = "is required" if first["input"] is None else f"cannot be {first['input']!r}"
         raise SlipwayError(
-            f"--{option} cannot be {first['input']!r}",
+            f"--{option} {problem}",
             where=f"storage {options.name}",
             code=ErrorCode.INVALID,
         ) from error

@@ -10,6 +10,8 @@ from __future__ import annotations
 import importlib
 import shlex
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import ExitStack
+from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -69,6 +71,15 @@ def apply_plan(commands: Iterable[Command], *, dry_run: bool = False, undo: bool
     return Plan()
 
 
+_clean_ups: ContextVar[ExitStack | None] = ContextVar("clean_ups", default=None)
+
+
+def call_after_operation(function: Callable[[], object]) -> None:
+    """Call a function when the outermost running operation ends, whatever its outcome."""
+    if stack := _clean_ups.get():
+        stack.callback(function)
+
+
 RequestT = TypeVar("RequestT", bound=Request)
 ResultT = TypeVar("ResultT")
 
@@ -93,7 +104,11 @@ class Operation(Generic[RequestT, ResultT]):
     locate: Callable[[RequestT], str] | None
 
     def __call__(self, request: RequestT) -> ResultT:
-        return self.function(request)
+        if _clean_ups.get():
+            return self.function(request)
+        with ExitStack() as stack:
+            stack.callback(_clean_ups.reset, _clean_ups.set(stack))
+            return self.function(request)
 
     def is_change(self, request: RequestT) -> bool:
         """Return whether this request may change something; a dry run does not."""

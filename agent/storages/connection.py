@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 from agent.cluster import local_daemons
@@ -12,10 +13,10 @@ from agent.core.operation import Plan, apply_plan
 from agent.node import hypervisor
 from agent.node.storage import MOUNTS, LvmThin
 from agent.node.systemd import Systemd
-from agent.storages import plan, reachability, registry
+from agent.storages import activation, plan, reachability, registry, states
 from agent.storages.guest_disks import is_storage_used_by_vm
 from agent.storages.images import VmImageDirectoryMount
-from agent.storages.model import Storage, format_location
+from agent.storages.model import SharedLvm, Storage, format_location
 from agent.storages.mounts import is_mounted, is_unmounted_share
 
 
@@ -35,6 +36,7 @@ def connect_storage(name: str, storage: Storage, *, dry_run: bool = False) -> Pl
         raise StorageUnreachableError(
             f"no server of {format_location(storage)} answers", where=f"storage {name}"
         )
+    _check_single_use(name, storage)
     done = Plan()
     if isinstance(storage, LvmThin):
         done += apply_plan(
@@ -46,6 +48,25 @@ def connect_storage(name: str, storage: Storage, *, dry_run: bool = False) -> Pl
     if not was_used:
         done += apply_plan(_starts(name, storage), dry_run=dry_run)
     return done
+
+
+def _check_single_use(name: str, storage: Storage) -> None:
+    """A libvirt pool of a shared volume group would change it without the cluster's lock."""
+    if isinstance(storage, SharedLvm):
+        pools = (pool for pool in hypervisor.list_pools() if pool.kind == "logical")
+        others = [pool.name for pool in pools if pool.source == storage.volume_group]
+    elif storage.POOL == "logical":
+        groups = {key: x for key, x in registry.load().items() if isinstance(x, SharedLvm)}
+        others = [key for key, x in groups.items() if x.device_folder() == storage.device_folder()]
+    else:
+        return
+    if others:
+        raise SlipwayError(
+            f"the storage {others[0]} uses the same volume group",
+            where=f"storage {name}",
+            hint=f"remove it first: slipway storage remove {others[0]}",
+            code=ErrorCode.CONFLICT,
+        )
 
 
 def _starts(name: str, storage: Storage) -> list[Command]:
@@ -105,7 +126,14 @@ def disconnect_storage(name: str, storage: Storage, *, dry_run: bool = False) ->
 
 def force_disconnect(name: str, storage: Storage, *, dry_run: bool = False) -> Plan:
     """Undo `connect_storage`, even if guests have disks on the storage."""
-    return apply_plan(plan.plan_disconnect(name, storage, read_pool_state(name)), dry_run=dry_run)
+    state = read_pool_state(name)
+    if isinstance(storage, SharedLvm):
+        others = (each for key, each in registry.load().items() if key != name)
+        shares = any(getattr(each, "target", "") == storage.target for each in others)
+        state = replace(state, shares_target=shares)
+        if not dry_run:
+            activation.deactivate_unused()
+    return apply_plan(plan.plan_disconnect(name, storage, state), dry_run=dry_run)
 
 
 def connect_all() -> dict[str, str]:
@@ -126,7 +154,7 @@ def connect_all() -> dict[str, str]:
 def list_inactive_storages() -> tuple[str, ...]:
     """Return the names of the configured storages that are inactive. Raises Retry."""
     declared = registry.load()
-    pools = hypervisor.read_pool_states() if declared else {}
+    pools = states.read_storage_states() if declared else {}
     return tuple(
         name
         for name, storage in declared.items()
@@ -137,4 +165,5 @@ def list_inactive_storages() -> tuple[str, ...]:
 def read_pool_state(name: str) -> plan.PoolState:
     """Read the state of the storage's pool and mount. Raises Retry."""
     pools = hypervisor.read_pool_states()
-    return plan.PoolState(name in pools, pools.get(name, False), is_mounted(name))
+    active = pools.get(name, name in states.list_connected_without_pool())
+    return plan.PoolState(name in pools, active, is_mounted(name))

@@ -12,13 +12,14 @@ from pathlib import Path
 from typing import Annotated, ClassVar, Literal, get_args
 from xml.etree.ElementTree import Element
 
-from pydantic import AfterValidator, Field, TypeAdapter
+from pydantic import AfterValidator, Field, TypeAdapter, ValidationInfo
 from pydantic.fields import FieldInfo
 
 from agent.core.command_plan import Command
 from agent.core.field_types import Host, Port, check_absolute, invalid_value_error
 from agent.node.storage import (
     CredentialField,
+    Dataset,
     Directory,
     LvmThin,
     StorageKind,
@@ -40,10 +41,22 @@ def _word(value: str) -> str:
 SafeName = Annotated[str, AfterValidator(_word)]
 VolumeGroup = Annotated[str, Field(pattern=r"^[A-Za-z0-9+_.][A-Za-z0-9+_.-]{0,126}$")]
 Hosts = Annotated[tuple[Host, ...], Field(min_length=1)]
+# A LUN's NAA or EUI identifier, as multipath and udev write it.
+Wwid = Annotated[str, Field(pattern=r"^[23][0-9a-f]{16,32}$")]
+IscsiName = Annotated[str, Field(pattern=r"^(iqn|eui|naa)\.[A-Za-z0-9._:-]{1,219}$")]
+# LIO requires a date and a domain with a dot. The length leaves room for a volume's name.
+IscsiPrefix = Annotated[
+    str, Field(pattern=r"^iqn\.[0-9]{4}-[01][0-9]\.[a-z0-9-]+\.[a-z0-9.:-]+$", max_length=120)
+]
+HostKey = Annotated[
+    str, Field(pattern=r"^(ssh-ed25519|ssh-rsa|ecdsa-sha2-nistp\d+) [A-Za-z0-9+/]+=*( [ -~]*)?$")
+]
+# The node's own disks are in these directories of /dev.
+RESERVED_GROUPS = ("disk", "mapper", "md", "slipway", "zvol")
 
 
 class Lvm(StorageKind):
-    """An existing volume group with thick volumes, for example on a shared LUN."""
+    """An existing volume group with thick volumes, which only one node uses."""
 
     POOL = "logical"
 
@@ -245,8 +258,99 @@ class Gluster(RemoteStorage):
         return path.startswith(f"gluster:{self.volume}/")
 
 
+class PoollessStorage(RemoteStorage):
+    """Shared storage whose volumes Slipway manages without a libvirt pool."""
+
+    POOL = ""
+
+
+def _unreserved(value: str) -> str:
+    if value in RESERVED_GROUPS:
+        raise invalid_value_error(f"a name other than {', '.join(RESERVED_GROUPS)}")
+    return value
+
+
+def _with_portals(value: str | None, info: ValidationInfo) -> str | None:
+    if "portals" in info.data and bool(value) != bool(info.data["portals"]):
+        raise invalid_value_error("a target if there are portals, and no target otherwise")
+    return value
+
+
+class SharedLvm(PoollessStorage):
+    """A volume group on iSCSI or Fibre Channel LUNs that all nodes share.
+
+    libvirt's pool would activate every volume on every node, and change the group without a lock.
+    """
+
+    SECRET = CredentialField("password", "CHAP secret")
+
+    kind: Literal["shared-lvm"] = "shared-lvm"
+    volume_group: Annotated[VolumeGroup, AfterValidator(_unreserved)] = Field(
+        description="Name of the volume group"
+    )
+    wwids: Annotated[tuple[Wwid, ...], Field(min_length=1)] = Field(
+        description="WWIDs of the group's LUNs"
+    )
+    portals: tuple[Host, ...] = Field(
+        (), description="Addresses of the iSCSI portals; none for Fibre Channel"
+    )
+    port: Port = Field(3260, description="TCP port of the portals")
+    target: Annotated[IscsiName | None, AfterValidator(_with_portals)] = Field(
+        None, description="Qualified name of the iSCSI target", validate_default=True
+    )
+    username: SafeName | None = Field(None, description="CHAP account")
+
+    def __str__(self) -> str:
+        return f"{self.volume_group} on {','.join(self.wwids)}"
+
+    def endpoints(self) -> Sequence[tuple[str, int]]:
+        return [(portal, self.port) for portal in self.portals]
+
+    def device_folder(self) -> str:
+        return f"/dev/{self.volume_group}"
+
+    def devices(self) -> Iterable[Path]:
+        return Path(self.device_folder()).glob("*")
+
+    def has(self, name: str, path: str) -> bool:
+        return path.startswith(f"{self.device_folder()}/")
+
+    @property
+    def lun_paths(self) -> tuple[str, ...]:
+        """The multipath devices of the LUNs."""
+        return tuple(f"/dev/disk/by-id/dm-uuid-mpath-{wwid}" for wwid in self.wwids)
+
+    def lvm_argv(self, program: str, *arguments: str) -> tuple[str, ...]:
+        """Return an LVM command line that sees only the LUNs, and never a single path to them."""
+        return program, "--devices", ",".join(self.lun_paths), *arguments
+
+
+class ZfsIscsi(PoollessStorage):
+    """A ZFS dataset on a Linux server that exports its volumes over iSCSI."""
+
+    SECRET = CredentialField("password", "CHAP secret", usage="iscsi", holder="target")
+
+    kind: Literal["zfs-iscsi"] = "zfs-iscsi"
+    server: Host = Field(description="Address or name of the server, for SSH and iSCSI")
+    host_key: HostKey = Field(description="Public SSH host key of the server")
+    dataset: Dataset = Field(description="Name of the dataset on the server")
+    target: IscsiPrefix = Field(description="Qualified name with which each volume's target begins")
+    ssh_port: Port = Field(22, description="TCP port of the SSH server")
+    username: SafeName = Field("slipway", description="CHAP account that the targets require")
+
+    def __str__(self) -> str:
+        return f"{self.server} {self.dataset}"
+
+    def endpoints(self) -> Sequence[tuple[str, int]]:
+        # LIO listens only while it has a target.
+        return [(self.server, self.ssh_port)]
+
+    def has(self, name: str, path: str) -> bool:
+        return path.rpartition(":")[0] == f"iscsi:{self.target}"
+
+
 Storage = Annotated[
-    Directory | Lvm | ThinPool | Zfs | Nfs | Smb | Iscsi | Rbd | Gluster,
+    Directory | Lvm | ThinPool | Zfs | Nfs | Smb | Iscsi | Rbd | Gluster | SharedLvm | ZfsIscsi,
     Field(discriminator="kind"),
 ]
 # The storage types by name, in the order in which they are shown.

@@ -7,19 +7,26 @@ from dataclasses import dataclass, replace
 
 from agent.core.command_plan import Command
 from agent.node.storage import MOUNTS, LvmThin, StorageKind, pool_xml
+from agent.storages import luns, states
 from agent.storages.images import UNITS, mount_unit_name
-from agent.storages.model import MountedShare, RemoteStorage, secret_id
+from agent.storages.model import MountedShare, RemoteStorage, SharedLvm, ZfsIscsi, secret_id
 from agent.storages.registry import secret_path
 from agent.storages.secret import secret_xml
+from agent.storages.zfs_server import ZfsServer
 
 
 @dataclass(frozen=True)
 class PoolState:
-    """Whether a storage's libvirt pool is defined and active, and its file system is mounted."""
+    """Whether a storage's libvirt pool is defined and active, and its file system is mounted.
+
+    Attributes:
+        shares_target: Another storage uses the same iSCSI target, and so its sessions.
+    """
 
     defined: bool = False
     active: bool = False
     mounted: bool = False
+    shares_target: bool = False
 
 
 def plan_connect(
@@ -32,6 +39,19 @@ def plan_connect(
         # libvirt wants base64.
         plain = ("--plain",) if storage.SECRET and storage.SECRET.plain else ()
         yield Command(("virsh", "secret-set-value", secret_id(name), *value, *plain))
+    if isinstance(storage, SharedLvm):
+        yield from luns.plan_connect_luns(name, storage, server)
+    elif isinstance(storage, ZfsIscsi):
+        yield from ZfsServer(name, storage).plan_connect()
+    if storage.POOL:
+        yield from _plan_start_pool(name, storage, state, server)
+    else:
+        yield states.plan_mark_connected(name, storage.kind)
+
+
+def _plan_start_pool(
+    name: str, storage: StorageKind, state: PoolState, server: str
+) -> Iterator[Command]:
     if folder := storage.folder(name):
         yield Command(("mkdir", "-p", str(folder)))
     if isinstance(storage, MountedShare) and not state.mounted:
@@ -50,7 +70,13 @@ def plan_connect(
 
 def plan_disconnect(name: str, storage: StorageKind, state: PoolState) -> Iterator[Command]:
     """Yield the commands that deactivate a storage. Its data is not changed."""
-    if state.active:
+    if isinstance(storage, SharedLvm):
+        yield from luns.plan_disconnect_luns(name, storage, log_out=not state.shares_target)
+    elif isinstance(storage, ZfsIscsi):
+        yield from ZfsServer(name, storage).plan_disconnect()
+    if not storage.POOL:
+        yield states.plan_mark_disconnected(name)
+    elif state.active:
         yield Command(("virsh", "pool-destroy", name))
     if state.defined:
         yield Command(("virsh", "pool-undefine", name))

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import socket
+from pathlib import Path
 
 from agent.node.storage import StorageKind
-from agent.storages.model import RemoteStorage
+from agent.storages.model import RemoteStorage, SharedLvm
 
 # A server on the local network that does not answer within this timeout counts as down.
 TIMEOUT_SECONDS = 3.0
@@ -19,6 +20,10 @@ def list_servers(storage: StorageKind) -> tuple[tuple[str, int], ...]:
 def find_reachable_server(storage: StorageKind) -> str | None:
     """Return the first reachable server; "" for local storage, and None if none is reachable."""
     servers = list_servers(storage)
+    if isinstance(storage, SharedLvm) and not servers:
+        # The kernel finds the LUNs of Fibre Channel itself.
+        links = (Path(f"/dev/disk/by-id/scsi-{wwid}") for wwid in storage.wwids)
+        return "" if all(link.exists() for link in links) else None
     return next((host for host, port in servers if _answers(host, port)), None if servers else "")
 
 

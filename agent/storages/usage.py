@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from agent.core.errors import SlipwayError
 from agent.node import hypervisor
 from agent.node.hypervisor import Pool
-from agent.storages import registry
-from agent.storages.model import format_location
+from agent.storages import luns, registry, states
+from agent.storages.model import SharedLvm, Storage, ZfsIscsi, format_location
 from agent.storages.mounts import is_unmounted_share
 from agent.storages.thin import read_mounted_pool_usage
+from agent.storages.zfs_server import ZfsServer
 
 
 @dataclass(frozen=True)
@@ -45,12 +48,24 @@ def storage_usage() -> tuple[StorageUsage, ...]:
         place = format_location(storage) if storage else pool.path if pool else ""
         in_use = pool is not None and pool.active and not is_unmounted_share(name, storage)
         thin = in_thin_pools.get(Path(pool.path)) if pool and in_use and pool.path else None
-        if thin:
+        if name in states.list_connected_without_pool():
+            in_use, amounts = True, (*_read_server_sizes(name, storage), 0, 0)
+        elif thin:
             amounts = (thin.data, thin.data_used, thin.metadata, thin.metadata_used)
         else:
             amounts = (*(read_pool_sizes(pool) if pool and in_use else (0, 0)), 0, 0)
         found.append(StorageUsage(name, kind, in_use, place, *amounts))
     return tuple(found)
+
+
+def _read_server_sizes(name: str, storage: Storage | None) -> tuple[int, int]:
+    """Return the capacity and used space of a storage without a pool; zeros if it is down."""
+    with suppress(SlipwayError):
+        if isinstance(storage, SharedLvm):
+            return luns.read_group_sizes(storage)
+        if isinstance(storage, ZfsIscsi):
+            return ZfsServer(name, storage).read_sizes()
+    return 0, 0
 
 
 def read_pool_sizes(pool: Pool) -> tuple[int, int]:

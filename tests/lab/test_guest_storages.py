@@ -131,3 +131,54 @@ def test_a_dataset(host: Host, disk: str) -> None:
     host.guests.remove(["on-tank"])
     host.run("slipway", "storage", "remove", "tank")
     host.run("zpool", "destroy", "tank")
+
+
+def test_shared_lvm_with_one_path_lost(host: Host) -> None:
+    # The second path is an address that the node translates to the server's.
+    other, wwid = "10.0.2.200", "360000000000000000e00000000010001"
+    output = "add chain ip san {} {{ type {} hook output priority {}; }}"
+    host.run("nft", f"add table ip san; {output.format('alias', 'nat', -100)}")
+    host.run("nft", f"add rule ip san alias ip daddr {other} dnat to {servers.ADDRESS}")
+    with servers.iscsi(empty_folder(f"multipath-{host.layout}"), 512 * MIB):
+        paths = ("--portal", servers.ADDRESS, "--portal", other, "--target", servers.TARGET)
+        group = ("--volume-group", "san", "--wwid", wwid)
+        host.run("slipway", "storage", "add", "shared-lvm", "san", *group, *paths, limit=300)
+        host.run("vgcreate", "--setautoactivation", "n", "san", f"/dev/mapper/{wwid}")
+        host.guests.create("on-san", "pool=local,size=0.25,format=qcow2")
+        host.run("slipway", "vm", "disk", "move", "on-san", "vda", "san", limit=600)
+        assert host.run("multipath", "-ll").count("active ready") == 2
+        host.run("nft", output.format("cut", "filter", -200))
+        host.run("nft", f"add rule ip san cut ip daddr {servers.ADDRESS} tcp dport 3260 drop")
+        host.guests.write("on-san", "far")
+        host.guests.virsh("destroy", "on-san")
+        assert "san-on" not in host.run("dmsetup", "ls")
+        host.guests.start("on-san")
+        assert host.guests.read("on-san") == "far"
+        assert host.run("multipath", "-ll").count("active ready") == 1
+        host.guests.virsh("destroy", "on-san")
+        host.run("slipway", "vm", "delete", "on-san", limit=300)
+        host.run("slipway", "storage", "remove", "san", limit=300)
+    host.run("nft", "delete table ip san")
+
+
+def test_zfs_over_iscsi(host: Host) -> None:
+    """The node is its own storage server, for which it needs LIO's library from Debian."""
+    if not host.on_zfs:
+        pytest.skip("only a node with ZFS has its tools")
+    install = "apt-get update && apt-get install --yes python3-rtslib-fb"
+    if host.ssh.run(["sh", "-c", install], check=False, limit=900).status:
+        pytest.skip("the node cannot reach Debian's archive")
+    key = host.run("cat", "/etc/ssh/ssh_host_ed25519_key.pub")
+    host.ssh.run(["tee", "--append", "/root/.ssh/authorized_keys"], input=f"{key}\n")
+    host.run("zfs", "create", "rpool/exported")
+    add = ["slipway", "storage", "add", "zfs-iscsi", "tank", "--server", servers.LOOPBACK]
+    place = ["--host-key", key, "--dataset", "rpool/exported", "--target", servers.TARGET]
+    host.ssh.run([*add, *place, "--secret-file", "-"], input=servers.PASSWORD)
+    host.guests.create("on-lio", "pool=local,size=0.25,format=qcow2")
+    host.run("slipway", "vm", "disk", "move", "on-lio", "vda", "tank", limit=600)
+    host.guests.write("on-lio", "far")
+    assert host.run("head", "--bytes=3", "/dev/zvol/rpool/exported/on-lio-vda") == "far"
+    host.guests.virsh("destroy", "on-lio")
+    host.run("slipway", "vm", "delete", "on-lio", limit=300)
+    host.run("slipway", "storage", "remove", "tank")
+    host.run("zfs", "destroy", "rpool/exported")

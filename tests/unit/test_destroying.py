@@ -49,6 +49,7 @@ PROVEN = {
     "agent/node/disk/install_marker.py": "only the mark's own partition gets another name",
     "agent/storages/images.py": "a volume that has the name of an unfinished one",
     "agent/storages/plan.py": "units with Slipway's name",
+    "agent/storages/states.py": "files that are generated when a storage is connected",
     "agent/storages/volumes/network.py": "`_delete_argv` is the words alone",
     "agent/upgrade/rollback.py": "files that a rollback replaced more than a week ago",
     "agent/upgrade/releases.py": "a copy of a release, which members fetch",

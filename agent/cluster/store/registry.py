@@ -123,6 +123,9 @@ DIVERGENCES = _declare_family("ahead-", TEXT)
 # ssh-NODE: the node's public keys, while it takes part in a replication job.
 REPLICATION_KEYS = _declare_family("ssh-", TEXT, Watcher.GUESTS)
 
+# lvm-lock-GROUP: the node that changes a shared volume group, for the duration of one command.
+VOLUME_GROUP_LOCKS = _declare_family("lvm-lock-", TEXT)
+
 # schedule-NAME: a backup schedule for the whole cluster.
 BACKUP_SCHEDULES = _declare_family("schedule-", TEXT, Watcher.GUESTS)
 # The certificate to which backups of the cluster's secrets are encrypted.

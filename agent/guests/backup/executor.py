@@ -236,6 +236,13 @@ def _restore_vm(
 
 def _pool(name: str) -> tuple[Path, bool]:
     """Return a pool's directory, and whether its volumes are devices. Raises SlipwayError."""
+    if (storage := registry.load().get(name)) and not storage.POOL:
+        raise SlipwayError(
+            f"disks cannot be restored to a storage of the type {storage.kind}",
+            where=f"storage {name}",
+            hint="restore them to another storage, and then run: slipway vm disk move",
+            code=ErrorCode.INVALID,
+        )
     try:
         pool = ElementTree.fromstring(run(["virsh", "pool-dumpxml", name]).stdout)
     except CommandFailed as error:

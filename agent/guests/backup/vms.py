@@ -20,6 +20,7 @@ from agent.guests.backup.definition import RAW
 from agent.guests.backup.extras import MAX_MEDIUM_BYTES, VmNonDiskData
 from agent.guests.backup.model import Backup
 from agent.guests.definitions.disk_dependencies import resolve_disk_path
+from agent.storages.activation import plan_activate_disks
 
 MEGABYTE = 1 << 20
 
@@ -35,20 +36,23 @@ def plan_backup(name: str, place: Path, time: str) -> tuple[Command, ...]:
     )
     for part in definition.list_devices_not_backed_up(vm, extras.media):
         warn(f"{name}: not in the backup: {part}")
+    activate = plan_activate_disks(vm)
     if known:
         for disk in (disk for disk, form in formats.items() if form not in (RAW, "qcow2")):
             warn(f"{name}: {disk} cannot be restored from this backup; convert it to qcow2 or raw")
         raw = [disk for disk, form in formats.items() if form == RAW]
-        return plan.plan_vm_backup(place, name, time, raw, disks=formats, extras=extras)
+        backup = plan.plan_vm_backup(place, name, time, raw, disks=formats, extras=extras)
+        return (*activate.values(), *backup)
     paths = {
         part.name: resolve_disk_path(str(part.source))
         for part in vm.parts_of(DeviceKind.DISK, DeviceKind.LUN)
     }
     disks = {target: (form, paths[target]) for target, form in formats.items()}
-    before = local_guests.read_vm_start_marker(name, paths.values())
+    present = [path for path in paths.values() if path not in activate]
+    before = local_guests.read_vm_start_marker(name, present)
 
     def unless_started(call: Callable[[], object]) -> object:
-        if local_guests.read_vm_start_marker(name, paths.values()) != before:
+        if local_guests.read_vm_start_marker(name, present) != before:
             raise SlipwayError(
                 f"{name} has started during the backup",
                 hint="run the backup again",
@@ -57,7 +61,7 @@ def plan_backup(name: str, place: Path, time: str) -> tuple[Command, ...]:
         return call()
 
     *commands, end = plan.plan_offline_vm_backup(place, name, time, xml, disks, extras=extras)
-    return (*commands, replace(end, guard=unless_started))
+    return (*activate.values(), *commands, replace(end, guard=unless_started))
 
 
 def _find_media(vm: Vm) -> Iterator[tuple[str, Path]]:

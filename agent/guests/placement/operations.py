@@ -10,7 +10,7 @@ from agent.core.model import LenientModel
 from agent.core.operation import Request, operation
 from agent.guests import query
 from agent.guests.containers.query import list_bridges
-from agent.node import hypervisor
+from agent.storages.states import read_storage_states
 
 
 class GuestNeeds(Request):
@@ -34,7 +34,7 @@ class NodeRoom(LenientModel):
 @operation("guest.room", role=Role.ADMINISTRATOR, changes=False)
 def measure_room(request: GuestNeeds) -> NodeRoom:
     """Return this node's room for a new guest."""
-    active = hypervisor.read_pool_states()
+    active = read_storage_states()
     memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
     return NodeRoom(
         is_suitable=all(active.get(name) for name in request.storages)

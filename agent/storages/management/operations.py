@@ -25,6 +25,7 @@ from agent.node.systemd import Systemd
 from agent.storages import connection, registry, usage
 from agent.storages.model import Storage, format_location, needs_secret
 from agent.storages.mounts import is_unmounted_share
+from agent.storages.states import read_storage_states
 
 AGENT_UNIT = "slipway-agent.service"
 LOCK = Path("/run/slipway-storages.lock")
@@ -78,7 +79,7 @@ def list_storages(_request: Request) -> StorageList:
 @operation("storage.states", role=Role.ANYONE, changes=False)
 def list_storage_states(_request: Request) -> tuple[StorageState, ...]:
     """Return the storages without their sizes, which a dead server would make us wait for."""
-    registered, pools = registry.load(), hypervisor.read_pool_states()
+    registered, pools = registry.load(), read_storage_states()
     rows = []
     for name in sorted({*registered, *pools}):
         storage = registered.get(name)

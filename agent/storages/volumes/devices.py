@@ -42,7 +42,7 @@ class LvmVolume(Volume):
 
     def inspect(self) -> VolumeInfo | None:
         said = query_if_exists(
-            *_report_argv("lv_size,lv_uuid", self._full_name),
+            *self._report_argv("lv_size,lv_uuid"),
             *("--units", "b", "--nosuffix"),
             missing="Failed to find logical volume",
         )
@@ -66,10 +66,10 @@ class LvmVolume(Volume):
         return delete, *self._plan_refresh()
 
     def plan_grow(self, seen: VolumeInfo, size: int) -> Commands:
-        sizes = (*_report_argv("lv_size", self._full_name), "--units", "b", "--nosuffix")
+        sizes = (*self._report_argv("lv_size"), "--units", "b", "--nosuffix")
         # If the volume had grown meanwhile, its guest could have data beyond the offset.
         same = require_output(*sizes, says=str(seen.size))
-        extend = ("lvextend", "--size", f"{self.round_size(size)}b", self._full_name)
+        extend = self._lvm_argv("lvextend", "--size", f"{self.round_size(size)}b", self._full_name)
         return Command(extend, proofs=(same,)), self._plan_zero(seen.size, self._prove(seen))
 
     def _plan_zero(self, offset: int, proof: Precondition) -> Command:
@@ -81,7 +81,13 @@ class LvmVolume(Volume):
         return f"{self.group}/{self.name}"
 
     def _prove(self, seen: VolumeInfo) -> Precondition:
-        return require_output(*_report_argv("lv_uuid", self._full_name), says=seen.identity)
+        return require_output(*self._report_argv("lv_uuid"), says=seen.identity)
+
+    def _report_argv(self, fields: str) -> tuple[str, ...]:
+        return self._lvm_argv(*_report_argv(fields, self._full_name))
+
+    def _lvm_argv(self, program: str, *arguments: str) -> tuple[str, ...]:
+        return program, *arguments
 
 
 @dataclass(frozen=True, kw_only=True)

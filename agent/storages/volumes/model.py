@@ -117,9 +117,13 @@ class Volume(ABC):
         """Return the size that the volume gets if `size` bytes are requested."""
         return -(-size // self.GRANULARITY) * self.GRANULARITY
 
+    def plan_open(self) -> Commands:
+        """Make an existing volume accessible on this node, at least until the operation ends."""
+        return ()
+
     @abstractmethod
     def plan_allocate(self, size: int) -> Commands:
-        """Create the volume with at least `size` bytes, which read as zeros."""
+        """Create and open the volume with at least `size` bytes, which read as zeros."""
 
     def plan_fill(self, image: Image, size: int, text: str = "") -> Commands:
         """Create the volume as a copy of an image. `size` is at least the image's virtual size.

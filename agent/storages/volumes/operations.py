@@ -1,4 +1,4 @@
-"""The operation with which a member completes the copy of a volume on another."""
+"""The operations with which a member completes a copy, and libvirt's hook prepares volumes."""
 
 from __future__ import annotations
 
@@ -8,8 +8,10 @@ from pathlib import Path
 from agent.core.caller import Role
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.core.model import LenientModel
-from agent.core.operation import Request, operation
+from agent.core.operation import Request, Secret, operation
 from agent.core.process import run
+from agent.guest_model.vm import Vm
+from agent.storages import activation
 from agent.storages.volumes.query import read_storages
 
 
@@ -18,6 +20,12 @@ class FlushRequest(Request):
 
     storage: str
     name: str
+
+
+class VmVolumesRequest(Request):
+    """Holds a VM's XML, which may contain a console password."""
+
+    xml: Secret
 
 
 class FlushedVolume(LenientModel):
@@ -40,3 +48,15 @@ def flush_volume(request: FlushRequest) -> FlushedVolume:
     run(["sync", path, *([path.parent] if path.is_file() else [])])
     with path.open("rb") as file:
         return FlushedVolume(path=path, size=file.seek(0, os.SEEK_END))
+
+
+@operation("guest.activate-disks", role=Role.ROOT, changes=True)
+def activate_vm_volumes(request: VmVolumesRequest) -> None:
+    """Activate the volumes in shared volume groups of a VM that starts or arrives."""
+    activation.activate_for_vm(Vm(request.xml.get_secret_value()))
+
+
+@operation("guest.deactivate-disks", role=Role.ROOT, changes=True)
+def deactivate_vm_volumes(request: VmVolumesRequest) -> None:
+    """Deactivate the volumes in shared volume groups of a VM that has stopped or left."""
+    activation.deactivate_for_vm(Vm(request.xml.get_secret_value()).name)

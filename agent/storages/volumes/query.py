@@ -15,15 +15,18 @@ from agent.core.errors import ErrorCode, SlipwayError
 from agent.guest_model.parts import DeviceSource
 from agent.node import hypervisor
 from agent.node.hypervisor import Pool
-from agent.storages import reachability, registry
+from agent.storages import reachability, registry, states
 from agent.storages.disks import ZVOLS
-from agent.storages.model import Gluster, Iscsi, Rbd, RemoteStorage, Storage
+from agent.storages.model import Gluster, Iscsi, Rbd, RemoteStorage, SharedLvm, Storage, ZfsIscsi
 from agent.storages.mounts import is_unmounted_share
 from agent.storages.volumes.devices import ExternalVolume, LvmVolume
 from agent.storages.volumes.files import FileVolume
 from agent.storages.volumes.model import QCOW2, RAW, UnsupportedError, Volume, VolumeInfo
 from agent.storages.volumes.network import GlusterVolume, RbdVolume
+from agent.storages.volumes.shared_lvm import SharedLvmVolume
 from agent.storages.volumes.zfs import ZfsVolume
+from agent.storages.volumes.zfs_iscsi import ZfsIscsiVolume, make_valid_name
+from agent.storages.zfs_server import ZfsServer
 
 DEFAULT_STORAGE = "local"
 # LVM allows 127 characters for the names of a group and a volume together.
@@ -47,6 +50,8 @@ class NodeStorages:
         or that a VM has on another node.
         """
         safe = re.sub(r"^[.-]|[^A-Za-z0-9_.-]", "_", stem)[-MAX_STEM:].lstrip(".-")
+        if isinstance(self.configured.get(storage), ZfsIscsi):
+            safe = make_valid_name(safe)
         volume = self.get_volume(storage, safe)
         is_file = isinstance(volume, FileVolume | GlusterVolume)
         form = QCOW2 if is_file and not raw else RAW
@@ -75,6 +80,10 @@ class NodeStorages:
             volume = ZfsVolume(storage=storage, name=name, parent=pool.source)
         elif pool.kind == "logical":
             volume = LvmVolume(storage=storage, name=name, group=pool.source)
+        elif isinstance(kind, SharedLvm):
+            volume = SharedLvmVolume(storage=storage, name=name, group=kind.volume_group, luns=kind)
+        elif isinstance(kind, ZfsIscsi):
+            volume = ZfsIscsiVolume(storage=storage, name=name, server=ZfsServer(storage, kind))
         elif isinstance(kind, Rbd):
             self._find_server(storage)
             volume = RbdVolume(storage=storage, name=name, server=kind)
@@ -93,6 +102,8 @@ class NodeStorages:
         if source.pool:
             return self.get_volume(source.pool, source.name, form)
         if storage := self._find_storage(source, path):
+            if isinstance(self.configured.get(storage), ZfsIscsi):
+                return self.get_volume(storage, source.name.rpartition(":")[2].split("/")[0], form)
             return self.get_volume(storage, path.name or source.name.partition("/")[2], form)
         if path.is_relative_to(ZVOLS):
             parent = str(path.parent.relative_to(ZVOLS))
@@ -119,6 +130,9 @@ class NodeStorages:
                 servers = {host for host, _ in reachability.list_servers(kind)} if kind else set()
                 is_there = kind and kind.has(name, f"{source.protocol}:{source.name}")
                 if is_there and source.name.count("/") == 1 and servers & set(source.hosts):
+                    return name
+            elif isinstance(kind, SharedLvm):
+                if path.parent == Path(kind.device_folder()):
                     return name
             elif pool.active or kind:
                 devices = {"zfs": ZVOLS / pool.source, "logical": Path("/dev", pool.source)}
@@ -152,7 +166,13 @@ class NodeStorages:
 
 def read_storages() -> NodeStorages:
     """Read this node's storages. Raises SlipwayError."""
-    return NodeStorages({pool.name: pool for pool in hypervisor.list_pools()}, registry.load())
+    configured, connected = registry.load(), states.list_connected_without_pool()
+    pools = {pool.name: pool for pool in hypervisor.list_pools()}
+    # A storage without a libvirt pool gets a placeholder, which has only its state.
+    for name, storage in configured.items():
+        if not storage.POOL:
+            pools[name] = Pool(name, storage.kind, name in connected, "", 0, 0)
+    return NodeStorages(pools, configured)
 
 
 def inspect_existing(volume: Volume) -> VolumeInfo:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 
 from agent.core.command_plan import (
@@ -47,11 +47,14 @@ class ZfsVolume(Volume):
         return "a ZFS volume"
 
     def inspect(self) -> VolumeInfo | None:
+        return self.inspect_through(lambda *argv: argv)
+
+    def inspect_through(self, wrap: Callable[..., tuple[str, ...]]) -> VolumeInfo | None:
+        """Read the volume's state with the command line that `wrap` makes of the query's words."""
         options = ("-H", "-p", "-d", "1", "-t", "all", "-s", "createtxg")
         fields = ("-o", "name,guid,volsize,clones")
-        said = query_if_exists(
-            "zfs", "list", *options, *fields, self.dataset, missing="dataset does not exist"
-        )
+        argv = wrap("zfs", "list", *options, *fields, self.dataset)
+        said = query_if_exists(*argv, missing="dataset does not exist")
         if said is None:
             return None
         rows = {name: rest for name, *rest in (line.split("\t") for line in said.splitlines())}

@@ -34,7 +34,7 @@ from agent.node.config import FIRST_BOOT
 from agent.node.storage import Directory, GuestStorage, LvmThin, Zfs
 from agent.node.systemd import Systemd
 from agent.storages import images, registry
-from agent.storages.model import Nfs, Smb
+from agent.storages.model import Nfs, SharedLvm, Smb, ZfsIscsi
 from agent.upgrade import rollback
 from agent.upgrade.root_snapshots import BtrfsRoot, LvmRoot, ZfsRoot
 from image.packaging.agent_deb import render_package_files
@@ -263,6 +263,20 @@ def storages(folder: Path) -> Iterator[Path]:
         text = StorageStep(kind, {}, Systemd()).lxc_text
         yield put(folder / str(number), {"etc/lxc/lxc.conf": text, **files})
         files = {}
+
+
+def storage_servers(folder: Path) -> Iterator[Path]:
+    """The files with which a node uses a shared volume group, and ZFS over iSCSI."""
+    group = SharedLvm(volume_group="a+b.c", wwids=("3" * 33,))
+    server = ZfsIscsi(
+        server="nas", host_key=f"{KEY} a %x", dataset="tank", target="iqn.2026-01.org.example:a"
+    )
+    values: dict[str, dict[str, object]] = {
+        "agent/storages/guest-disks.rules": {"name": "san", "storage": group},
+        "agent/storages/ssh_config": {"name": "tank", "storage": server},
+        "agent/storages/lio.py": {"username": "ö", "password": "'\"\\", "listen": "[::0]"},
+    }
+    yield put(folder, {name: render(name, **each) for name, each in values.items()})
 
 
 def administrator(folder: Path) -> Iterator[Path]:

@@ -63,6 +63,7 @@ def plan_volumes(vm: VmState, copies: Mapping[str, DiskCopy], *, linked: bool) -
             live.check_same_size(vm.name, target, each.new, each.size)
             yield from each.new.plan_allocate(each.size)
         else:
+            yield from each.old.plan_open()
             yield from each.new.plan_fill(each.old.image, each.size, f"Copying {target}")
 
 

@@ -52,7 +52,8 @@ def move_disk(vm: VmState, request: MoveRequest) -> Plan:
         live.check_same_size(vm.name, disk.target, new, seen.size)
         create, steps = new.plan_allocate(seen.size), _plan_live(vm, disk.target, new, steps)
     else:
-        create = new.plan_fill(old.image, seen.size, f"Copying {disk.target} of {vm.name}")
+        text = f"Copying {disk.target} of {vm.name}"
+        create = (*old.plan_open(), *new.plan_fill(old.image, seen.size, text))
         verify = _plan_verify_closed(vm.name, old)
         steps = (verify, *steps, verify)
     if keeps:

@@ -73,7 +73,7 @@ def attach_disk(request: model.AttachRequest) -> Plan:
         volume = _find_free_volume(vm, request, storages)
         inspect_existing(volume)
         check_exclusive(vm, [volume])
-        plan = plan_attach(vm, volume, *choose_drive(vm, request.bus))
+        plan = (*volume.plan_open(), *plan_attach(vm, volume, *choose_drive(vm, request.bus)))
         attach = partial(apply_plan, plan, dry_run=request.dry_run, undo=True)
         return apply_disk_change(vm, attach, gained=[volume], dry_run=request.dry_run)
 
@@ -107,7 +107,7 @@ def resize_disk(request: model.ResizeRequest) -> Plan:
                 code=ErrorCode.INVALID,
             )
         check_exclusive(vm, [volume])
-        grow = volume.plan_grow(seen, size) if size > seen.size else ()
+        grow = volume.plan_grow(seen, size) if size > seen.size else volume.plan_open()
         if query.is_open(vm, disk):
             # QEMU enlarges an image itself. For a device, this tells the guest.
             notify = virsh_argv("blockresize", vm.name, "--path", disk.target, "--size", f"{size}B")

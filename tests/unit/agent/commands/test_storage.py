@@ -57,6 +57,12 @@ def test_a_storage_from_the_command_line(line: str, storage: StorageKind) -> Non
     assert parse_storage_options(options) == storage
 
 
+def test_portals_need_a_target() -> None:
+    line = f"storage add shared-lvm a --volume-group san --wwid {'3' * 33} --portal nas"
+    with pytest.raises(SlipwayError, match="--target is required"):
+        parse_storage_options(make_parser("storage").parse_args(line.split()))
+
+
 def test_an_option_that_cannot_be() -> None:
     words = ["storage", "add", "nfs", "a", "--server", "nas", "--export", "a"]
     with pytest.raises(SlipwayError, match="--export cannot be 'a'"):

@@ -109,6 +109,8 @@ UNLOCKED = {
     "a hook or resource agent calls it, possibly for the holder of the lock": (
         "container mount",
         "container release",
+        "guest activate-disks",
+        "guest deactivate-disks",
         "guest may-start",
         "replicate align",
         "guest publish",

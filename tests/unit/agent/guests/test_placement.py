@@ -43,7 +43,7 @@ def test_members_in_maintenance_or_without_an_answer_are_skipped(monkeypatch):
 
 
 def test_a_node_needs_the_storages_bridges_and_files(monkeypatch, tmp_path):
-    monkeypatch.setattr(operations.hypervisor, "read_pool_states", lambda: {"up": 1, "down": 0})
+    monkeypatch.setattr(operations, "read_storage_states", lambda: {"up": 1, "down": 0})
     monkeypatch.setattr(operations, "list_bridges", lambda: ["vmbr0"])
     monkeypatch.setattr(operations.query, "list_guests", lambda: [])
     good = {"storages": ["up"], "bridges": ["vmbr0"], "files": [tmp_path]}

@@ -1,0 +1,89 @@
+"""Volumes in a volume group that all nodes share."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from functools import partial
+
+from agent.core.command_plan import (
+    THIS_RUN,
+    Command,
+    destructive_command,
+    plan_create_with_undo,
+    run_plan,
+)
+from agent.core.errors import CommandFailed, ErrorCode, SlipwayError
+from agent.core.preconditions import require_output
+from agent.core.progress import warn
+from agent.storages import activation
+from agent.storages.locks.cluster import lock_volume_group
+from agent.storages.model import SharedLvm
+from agent.storages.volumes.devices import LvmVolume
+from agent.storages.volumes.model import Commands, VolumeInfo
+
+
+@dataclass(frozen=True, kw_only=True)
+class SharedLvmVolume(LvmVolume):
+    """A thick logical volume on a shared LUN.
+
+    Only the commands that change the group's metadata hold its lock; zeroing does not.
+    """
+
+    luns: SharedLvm
+
+    def inspect(self) -> VolumeInfo | None:
+        try:
+            return super().inspect()
+        except CommandFailed as error:
+            if f'Volume group "{self.group}" not found' not in error.output:
+                raise
+            devices = " ".join(self.luns.lun_paths)
+            raise SlipwayError(
+                f"the LUNs of the storage {self.storage} have no volume group {self.group}",
+                hint="Check their paths with `multipath -ll`. If the LUNs are new, run on one "
+                f"node: vgcreate --setautoactivation n {self.group} {devices}",
+                code=ErrorCode.UNAVAILABLE,
+            ) from error
+
+    def plan_open(self) -> Commands:
+        return (activation.plan_activate(self.luns, self.name),)
+
+    def plan_allocate(self, size: int) -> Commands:
+        mine = require_output(*self._report_argv("lv_tags"), says=THIS_RUN)
+        inactive = ("--activate", "n", "--zero", "n", "--setautoactivation", "n")
+        options = ("--name", self.name, "--addtag", THIS_RUN, "--size", f"{self.round_size(size)}b")
+        create = plan_create_with_undo(
+            *self._lvm_argv("lvcreate", *options, *inactive, self.group),
+            undo=self._lvm_argv("lvremove", "--yes", self._full_name),
+            mine=mine,
+        )
+        locked = replace(create, guard=self._call_locked, undo_call=self._undo_creation)
+        return locked, *self.plan_open(), self._plan_zero(0, mine)
+
+    def plan_delete(self, seen: VolumeInfo) -> Commands:
+        delete = destructive_command(
+            *self._lvm_argv("lvremove", "--yes", self._full_name), proofs=[self._prove(seen)]
+        )
+        return (self._plan_locked(delete),)
+
+    def plan_grow(self, seen: VolumeInfo, size: int) -> Commands:
+        extend, zero = super().plan_grow(seen, size)
+        return *self.plan_open(), self._plan_locked(extend), zero
+
+    def _plan_locked(self, step: Command) -> Command:
+        """Check the step's preconditions again under the lock."""
+        return replace(step, call=partial(self._call_locked, partial(run_plan, [step])))
+
+    def _call_locked(self, call: Callable[[], object]) -> object:
+        with lock_volume_group(self.group):
+            return call()
+
+    def _undo_creation(self) -> None:
+        try:
+            run_plan(self.plan_delete_if_exists())
+        except SlipwayError as error:
+            warn(f"the new volume {self} could not be deleted again: {error}")
+
+    def _lvm_argv(self, program: str, *arguments: str) -> tuple[str, ...]:
+        return self.luns.lvm_argv(program, *arguments)
