@@ -40,6 +40,7 @@ COMMANDS = {
     "disk": "agent.commands.disk",
     "ovs": "agent.commands.ovs",
     "storage": "agent.commands.storage",
+    "network": "agent.commands.network",
     "backup": "agent.commands.backup",
     "sign-in": "agent.commands.sign_in",
     "certificate": "agent.commands.web_certificate",

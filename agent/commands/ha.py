@@ -68,6 +68,11 @@ def _add_guests(actions: Subcommands) -> None:
     parser.add_argument(
         "--failback", action="store_true", help="fail back to the preferred node when it returns"
     )
+    parser.add_argument(
+        "--ignore-networks",
+        action="store_true",
+        help="add it even if a node on which it may run lacks one of its networks",
+    )
     add_dry_run_option(parser)
     set_handler(parser, add_guest, report="Added guest {guest} to HA.")
 
@@ -154,7 +159,11 @@ def enable_ha(_options: argparse.Namespace) -> int:
 def add_guest(options: argparse.Namespace) -> int:
     """Make a guest HA-managed."""
     request = AddGuestRequest(
-        guest=options.guest, group=options.group, failback=options.failback, dry_run=options.explain
+        guest=options.guest,
+        group=options.group,
+        failback=options.failback,
+        ignore_networks=options.ignore_networks,
+        dry_run=options.explain,
     )
     return call_change(options, operations.add_ha_guest, request)
 

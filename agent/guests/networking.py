@@ -9,7 +9,6 @@ from pydantic import AfterValidator, Field
 
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guests.containers import query
-from agent.node.ovs import query as ovs
 
 DEFAULT_BRIDGE = "vmbr0"
 MAX_SSH_KEYS = 32
@@ -34,11 +33,8 @@ SshKeys = Annotated[
 def check_bridge(bridge: str, vlan: int = 0) -> None:
     """Raise SlipwayError unless this node has the bridge, and the bridge can carry the VLAN."""
     query.check_bridge(bridge)
-    if bridge in ovs.list_bridges():
-        return
-    filtering = query.SYSFS_NET_DIR / bridge / "bridge/vlan_filtering"
     # Such a bridge would ignore the tag, and connect the guest to the untagged network.
-    if vlan and not (filtering.exists() and filtering.read_text().strip() == "1"):
+    if vlan and not query.is_vlan_aware(bridge):
         raise SlipwayError(
             f"the bridge {bridge} is not VLAN-aware, so it cannot carry VLAN {vlan}",
             hint="See 'VLANs on a bridge' in docs/network.md.",

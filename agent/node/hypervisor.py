@@ -159,6 +159,12 @@ def list_active_vms(uri: str = SYSTEM_URI) -> dict[str, bool]:
         return {domain.name(): domain.name() in run for domain in connection.listAllDomains(on)}
 
 
+def list_active_networks(uri: str = SYSTEM_URI) -> frozenset[str]:
+    """Return the names of libvirt's active networks. Raises TransientError."""
+    with connect(uri) as connection:
+        return frozenset(connection.listNetworks())
+
+
 def list_persistent_vms(uri: str = SYSTEM_URI) -> frozenset[str]:
     """Return the names of the VMs that libvirt keeps when they are stopped. Raises Retry."""
     import libvirt

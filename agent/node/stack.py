@@ -21,7 +21,7 @@ BASE, HYPERVISOR, CLUSTER, SIGN_IN = "base", "hypervisor", "cluster", "sign-in"
 WEB = "web"
 # The commands that work only with a role. `cluster status` tells that the node is standalone.
 ROLE_COMMANDS = {
-    HYPERVISOR: ("backup", "container", "guest", "image", "storage", "template", "vm"),
+    HYPERVISOR: ("backup", "container", "guest", "image", "network", "storage", "template", "vm"),
     CLUSTER: (
         "certificates",
         "cluster",

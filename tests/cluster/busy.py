@@ -30,7 +30,8 @@ def busy_members(lab: Laboratory) -> Iterator[Members]:
     """
     blank_host(lab, 1).boot()
     members = first, second, _ = three_hosts(lab)
-    start_bridge(first)
+    for node in members:
+        start_bridge(node)
     first.run(["systemctl", "enable", "--now", "lxc.service"])
     first.run(["slipway", "ha", "enable"], timeout=ENABLE_SECONDS)
     with nas.shared(writers.make_disk(lab.folder / "web.img"), members):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -69,6 +70,14 @@ def test_a_bridge_that_knows_vlans(host: Host, other: list[str]) -> None:
     assert not reaches(host, "10.20.0.30")
     for connection in ("vmbr7.20", "vmbr7"):
         host.run("nmcli", "connection", "delete", connection)
+
+
+@pytest.mark.parametrize("kind", ["plain", "aware", "ovs"])
+def test_a_vlan_network(host: Host, kind: str) -> None:
+    if kind == "ovs":
+        host.run("systemctl", "start", "openvswitch-switch.service")
+    host.ssh.copy(Path(__file__).with_name("vlan_network.sh"), "/root/vlan_network.sh")
+    host.run("sh", "/root/vlan_network.sh", kind, limit=900)
 
 
 OVS_NETWORK = """<network><name>ovs</name><forward mode='bridge'/><bridge name='vmbr8'/>

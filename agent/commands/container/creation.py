@@ -22,6 +22,7 @@ from agent.commands.parsers import Subcommands
 from agent.core.cli_terminal import set_handler
 from agent.core.errors import ErrorCode, SlipwayError
 from agent.guests.container_lifecycle import model, operations
+from agent.guests.networking import DEFAULT_BRIDGE
 
 NIC_KEYS = {"ip": "addresses", "gateway": "gateways"}
 # Handlers of released versions may be called with only the options that those had.
@@ -142,7 +143,7 @@ def _add_create(actions: Subcommands) -> None:
         metavar="KEY=VALUE,...",
         help="a further NIC; the keys are bridge, vlan, rate, mac, ip and gateway; can be repeated",
     )
-    add_nic_options(parser, "vmbr0")
+    add_nic_options(parser, DEFAULT_BRIDGE)
     add_metadata_options(parser)
     add_node_option(parser)
     parser.add_argument(

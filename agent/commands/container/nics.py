@@ -14,6 +14,7 @@ from agent.commands.container.common import (
 from agent.commands.parsers import Subcommands, add_command_group
 from agent.core.cli_terminal import set_handler
 from agent.guests.container_lifecycle.nics import operations
+from agent.guests.networking import DEFAULT_BRIDGE
 
 
 def add_parsers(container_actions: Subcommands) -> None:
@@ -30,7 +31,7 @@ def add_parsers(container_actions: Subcommands) -> None:
     parser = add_container_command(
         actions, "add", "add a NIC", description, "nic add web --vlan 20"
     )
-    add_nic_options(parser, "vmbr0")
+    add_nic_options(parser, DEFAULT_BRIDGE)
     set_handler(parser, add_nic, report="Added a NIC to container {name}.")
 
     description = (

@@ -12,7 +12,7 @@ from agent.guest_model.metadata import GuestMetadata
 from agent.guests.containers.model import MAX_NICS, MAX_VOLUMES, MountPath
 from agent.guests.metadata import MetadataRequest
 from agent.guests.model import GuestName
-from agent.guests.networking import SshKeys
+from agent.guests.networking import DEFAULT_BRIDGE, SshKeys
 
 
 class ContainerQuery(Request):
@@ -73,7 +73,7 @@ class CreateRequest(MetadataRequest, NicSettings):
 
     name: str
     template: str
-    bridge: str | None = "vmbr0"
+    bridge: str | None = DEFAULT_BRIDGE
     memory: str = "512M"
     cores: str = "1"
     disk: str = "4G"

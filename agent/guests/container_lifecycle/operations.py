@@ -159,7 +159,11 @@ def rename_container(request: RenameRequest) -> Plan:
             return _apply(request, commands)
         removed = _remove_from_ha(request)
         again = AddGuestRequest(
-            guest=new, group=resource.group, failback=resource.failback, stopped=True
+            guest=new,
+            group=resource.group,
+            failback=resource.failback,
+            stopped=True,
+            ignore_networks=True,
         )
         try:
             container = container if dry_run else read_container(name)

@@ -173,6 +173,14 @@ def list_bridges() -> list[str]:
     return sorted({*linux, *ovs.list_bridges()})
 
 
+def is_vlan_aware(bridge: str) -> bool:
+    """Return whether a bridge of this node can put its ports into VLANs."""
+    filtering = SYSFS_NET_DIR / bridge / "bridge/vlan_filtering"
+    if filtering.exists():
+        return filtering.read_text().strip() == "1"
+    return bridge in ovs.list_bridges()
+
+
 def check_bridge(bridge: str) -> None:
     """Raise ContainerError unless this node has a bridge of this name."""
     bridges = list_bridges()

@@ -13,6 +13,8 @@ from agent.guests.definitions.sync import sync_definitions
 from agent.guests.ha import handover, plan, query
 from agent.guests.ha.lock import lock_ha_configuration
 from agent.guests.ha.model import HaGroup, HaOverview
+from agent.guests.networks.members import check_networks_on_members, read_ha_network_needs
+from agent.guests.networks.needs import list_network_needs
 
 
 class HaGuestRequest(ChangeRequest):
@@ -24,12 +26,14 @@ class HaGuestRequest(ChangeRequest):
 class AddGuestRequest(HaGuestRequest):
     """A guest, its HA group, and whether it returns to the group's preferred node.
 
-    With `stopped`, Pacemaker keeps it stopped instead of running.
+    With `stopped`, Pacemaker keeps it stopped instead of running. With `ignore_networks`, it is
+    added even if a node on which it may run lacks one of its networks.
     """
 
     group: str | None = None
     failback: bool = False
     stopped: bool = False
+    ignore_networks: bool = False
 
 
 class GroupRequest(ChangeRequest):
@@ -75,6 +79,11 @@ def add_ha_guest(request: AddGuestRequest) -> Plan:
         commands = plan.plan_ha_add(
             candidate, request.group, situation, failback=request.failback, stopped=request.stopped
         )
+        if not request.ignore_networks:
+            text = definitions.read_local_definition(candidate.key) or ""
+            nodes = plan.select_allowed_nodes(situation.groups.get(request.group or ""), situation)
+            needs = list_network_needs(candidate.key, text)
+            check_networks_on_members(candidate.key, needs, nodes - {situation.own})
         if not request.dry_run:
             handover.send_firmware_to_members(candidate.key)
         return apply_plan(commands, dry_run=request.dry_run, undo=True)
@@ -109,7 +118,13 @@ def save_ha_group(request: SetGroupRequest) -> Plan:
     """Create or change an HA group."""
     group = HaGroup(name=request.name, nodes=request.nodes, restricted=request.restricted)
     with lock_ha_configuration("ha group add", skip=request.dry_run):
-        commands = plan.plan_set_group(group, query.read_ha_cluster_state(local_node_name()))
+        situation = query.read_ha_cluster_state(local_node_name())
+        commands = plan.plan_set_group(group, situation)
+        before = plan.select_allowed_nodes(situation.groups.get(group.name), situation)
+        added = plan.select_allowed_nodes(group, situation) - before
+        for key, resource in situation.resources.items():
+            if resource.group == group.name:
+                check_networks_on_members(key, read_ha_network_needs(key), added)
         return apply_plan(commands, dry_run=request.dry_run, undo=True)
 
 

@@ -27,6 +27,7 @@ from agent.guests.migration.query import (
     read_migration_members,
     read_migration_target,
 )
+from agent.guests.networks.needs import NetworkNeed, check_network_needs, list_network_needs
 
 
 def list_local_ha_guests(own: str) -> frozenset[str]:
@@ -71,7 +72,7 @@ def read_drain_plan(own: str) -> DrainPlan:
     )
     targets = {node: _target(node) for node in free}
     residents = [
-        GuestToDrain(key, managed=True, barred={} if key in stops else _tied(key, free))
+        GuestToDrain(key, managed=True, barred={} if key in stops else _tied(key, members, targets))
         for key in managed
     ]
     for key in others:
@@ -80,17 +81,48 @@ def read_drain_plan(own: str) -> DrainPlan:
         copied = frozenset(free) if _is_shared(key) else replicated.get(key, frozenset())
         if copied and parse_guest_key(key)[0] == "container" and _has_local_mounts(key):
             copied = frozenset()
+        if copied and parse_guest_key(key)[0] == "container":
+            needs = list_network_needs(key, definitions.read_local_definition(key) or "")
+            copied = copied.difference(_lacking_networks(key, needs, targets))
         residents.append(GuestToDrain(key, stops=key in stops, barred=barred, copied=copied))
     return plan_drain(own, residents, free)
 
 
-def _tied(key: str, nodes: Collection[str]) -> dict[str, ProblemWithRemedy]:
+def _tied(
+    key: str, members: MigrationMembers, targets: Mapping[str, MigrationTarget | ProblemWithRemedy]
+) -> dict[str, ProblemWithRemedy]:
     """Return the reason, for each node, why Pacemaker could not move a guest as it is."""
     try:
-        migration.check_no_node_dependencies(read_migrating_guest(parse_guest_key(key)[1]))
+        guest = read_migrating_guest(parse_guest_key(key)[1])
+        migration.check_no_node_dependencies(guest)
     except SlipwayError as error:
-        return dict.fromkeys(nodes, describe_error_with_remedy(error))
-    return {}
+        return dict.fromkeys(targets, describe_error_with_remedy(error))
+    lacking, refused = _lacking_networks(key, guest.networks, targets), {}
+    if not lacking or guest.resource is None:
+        return {}
+    for node in targets:
+        try:
+            migration.plan_ha_move(guest, guest.resource, node, members)
+        except SlipwayError as error:
+            refused[node] = describe_error_with_remedy(error)
+    # Pacemaker does not know the networks, so it must not choose if it could choose wrongly.
+    return refused | lacking if lacking.keys() - refused.keys() else {}
+
+
+def _lacking_networks(
+    key: str,
+    needs: Collection[NetworkNeed],
+    targets: Mapping[str, MigrationTarget | ProblemWithRemedy],
+) -> dict[str, ProblemWithRemedy]:
+    """Return the members that lack one of a guest's networks, each with the reason."""
+    found = {}
+    for node, there in targets.items():
+        if isinstance(there, MigrationTarget):
+            try:
+                check_network_needs(key, needs, node, there.networks)
+            except SlipwayError as error:
+                found[node] = describe_error_with_remedy(error)
+    return found
 
 
 def _is_shared(key: str) -> bool:

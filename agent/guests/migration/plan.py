@@ -25,6 +25,7 @@ from agent.guests.ha.node_dependencies import HINT as TIES_HINT
 from agent.guests.ha.plan import MIGRATION_URI, build_migrate_options
 from agent.guests.migration.firmware import send_firmware
 from agent.guests.migration.offline import LocalVolume, plan_replication, plan_upload
+from agent.guests.networks.needs import NetworkNeed, NodeNetworks, check_network_needs
 from agent.node.hypervisor import Volume
 from agent.storages.disks import VmDisk
 
@@ -52,6 +53,7 @@ class MigratingGuest:
         firmware: Whether it has UEFI variables or an emulated TPM.
         uploads: For a stopped VM, the files and devices of `volumes`.
         unchanged: For a stopped VM with local disks, the check that it has not started since.
+        networks: What its NICs are connected to.
     """
 
     key: str
@@ -69,6 +71,7 @@ class MigratingGuest:
     uploads: tuple[LocalVolume, ...] = ()
     unchanged: tuple[Precondition, ...] = ()
     zfs_snapshots: tuple[str, ...] = ()
+    networks: tuple[NetworkNeed, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -88,11 +91,13 @@ class MigrationTarget:
         pools: The active storage pools.
         volumes: All volumes in those pools, as POOL/NAME.
         guests: The names of the node's VMs.
+        networks: The node's networks; None if it runs a release that does not report them.
     """
 
     pools: frozenset[str] = frozenset()
     volumes: frozenset[str] = frozenset()
     guests: frozenset[str] = frozenset()
+    networks: NodeNetworks | None = None
 
 
 @dataclass(frozen=True)
@@ -232,6 +237,7 @@ def plan_migration(
 ) -> MigrationPlan:
     """Plan a migration. Raises SlipwayError if the target node cannot accept the guest."""
     check_migration(moving, node, cluster)
+    check_network_needs(moving.key, moving.networks, node, target.networks)
     name = parse_guest_key(moving.key)[1]
     # A live migration copies no snapshots, and the replication back would then delete them here.
     snapshots = (plan_replication(name, node),) if moving.zfs_snapshots and moving.runs else ()

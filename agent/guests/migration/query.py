@@ -31,6 +31,8 @@ from agent.guests.ha.node_dependencies import (
 )
 from agent.guests.migration.offline import read_local_volume, require_not_started
 from agent.guests.migration.plan import MigratingGuest, MigrationMembers, MigrationTarget
+from agent.guests.networks.members import read_ha_network_needs, read_member_networks
+from agent.guests.networks.needs import list_network_needs
 from agent.node import hypervisor
 from agent.node.storage import StorageKind
 from agent.storages.disks import ZVOLS, VmDisk, is_shared, list_vm_disks, make_vm_disk
@@ -68,6 +70,7 @@ def read_migrating_guest(name: str) -> MigratingGuest:
             state=seen.state,
             keeps=keeps,
             zfs_snapshots=list_zfs_snapshots(Vm(copy.read_text())) if is_replicated_vm else (),
+            networks=read_ha_network_needs(key),
         )
     stored = definitions.read_local_definitions().get(key)
     if parse_guest_key(key)[0] == "container" or stored is None:
@@ -110,6 +113,7 @@ def read_migrating_guest(name: str) -> MigratingGuest:
         uploads=() if runs else tuple(map(read_local_volume, volumes.values())),
         unchanged=(unchanged,) if volumes and not runs else (),
         zfs_snapshots=list_zfs_snapshots(Vm(stored)),
+        networks=list_network_needs(key, stored, current),
     )
 
 
@@ -182,6 +186,7 @@ def read_migration_target(node: str) -> MigrationTarget:
             pools=frozenset(active),
             volumes=frozenset(hypervisor.list_volumes(there)),
             guests=frozenset(one.name for one in hypervisor.list_domain_definitions(there)),
+            networks=read_member_networks([node]).get(node),
         )
     except TransientError as error:
         raise SlipwayError(

@@ -70,7 +70,13 @@ class Registration:
             group, failback = self.resource.group, self.resource.failback
             stopped = self.resource.wanted == "stopped"
             ha.add_ha_guest(
-                ha.AddGuestRequest(guest=name, group=group, failback=failback, stopped=stopped)
+                ha.AddGuestRequest(
+                    guest=name,
+                    group=group,
+                    failback=failback,
+                    stopped=stopped,
+                    ignore_networks=True,
+                )
             )
 
 

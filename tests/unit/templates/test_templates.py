@@ -129,6 +129,8 @@ READ = {
     "agent/storages/*.rules": Read(trees.storage_servers, UDEV),
     "agent/storages/lio.py": Read(trees.storage_servers, PYTHON),
     "agent/storages/ssh_config": Read(trees.storage_servers, 'ssh -G -F "$1" server'),
+    "agent/networks/dnsmasq.conf": Read(trees.guest_networks, DNSMASQ, "dnsmasq.conf"),
+    "agent/networks/rules.nft": Read(trees.guest_networks, NFT, "rules.nft"),
     "agent/upgrade/no-guests.conf": Read(trees.old_systems, SYSTEMD_ADDED, f"{UNITS}/lxc*.d/*"),
     "agent/upgrade/slipway.sources": Read(trees.old_systems, SOURCES, "etc/apt/*/slipway.sources"),
     "agent/upgrade/take-over": Read(trees.old_systems, SHELL, "var/lib/slipway-take-over"),

@@ -27,6 +27,8 @@ from agent.guests.containers import lxc, rootfs
 from agent.guests.containers.model import ContainerNetwork, ContainerSpec
 from agent.guests.definitions.model import OwnershipClaim
 from agent.guests.definitions.replication_records import ReplicationJob
+from agent.guests.networks.model import GuestNetwork
+from agent.guests.networks.plan import render_dhcp_configuration, render_rules
 from agent.guests.replication import plan as replication
 from agent.node.boot.fallback_menu import render_fallback_menu
 from agent.node.boot.layout import esp_files
@@ -389,6 +391,22 @@ def acme_hooks(folder: Path) -> Iterator[Path]:
     folder.mkdir()
     (folder / "hook").write_text(render("agent/acme/hook"))
     yield folder
+
+
+def guest_networks(folder: Path) -> Iterator[Path]:
+    """The rules of a NAT network beside a VLAN, and its dnsmasq with and without DHCP."""
+    dmz = GuestNetwork(vlan=20, bridge="vmbr0")
+    full = {
+        "reservations": {"52:54:00:12:34:56": "10.10.0.10"},
+        "forwards": [{"protocol": "udp", "port": 53, "to": "10.10.0.10:53"}],
+    }
+    for name, values in {"full": full, "bare": {"dhcp": False}}.items():
+        lab = GuestNetwork.model_validate({"nat": "10.10.0.1/24", **values})
+        files = {
+            "rules.nft": render_rules({"lab": lab, "dmz": dmz}),
+            "dnsmasq.conf": render_dhcp_configuration("lab", lab),
+        }
+        yield put(folder / name, files)
 
 
 def servers(folder: Path) -> Iterator[Path]:

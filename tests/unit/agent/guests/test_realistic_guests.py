@@ -17,6 +17,7 @@ from agent.guests.ha.model import HaResource
 from agent.guests.maintenance import query as maintenance
 from agent.guests.migration import plan as migration
 from agent.guests.migration import query as migration_query
+from agent.guests.networks.needs import NodeNetworks
 from agent.node import hypervisor
 from tests.unit.agent.guest_model.samples import CONTAINER, STORAGES, VMS
 
@@ -147,6 +148,17 @@ def test_a_container_does_not_start_elsewhere_without_its_mount(node):
     node.texts["container-mounts"] = CONTAINER.text.replace("lxc.mount.entry = /srv", "#")
     assert "container-mounts" in add_to_ha("mounts")
     assert fates()["mounts"].fate == "moves"
+
+
+def test_no_guest_moves_to_a_node_without_its_network(node, monkeypatch):
+    bare = migration.MigrationTarget(pools=TARGET.pools, networks=NodeNetworks())
+    monkeypatch.setattr(maintenance, "read_migration_target", lambda _node: bare)
+    node.texts["container-mounts"] = CONTAINER.text.replace("lxc.mount.entry = /srv", "#")
+    monkeypatch.setattr(definitions, "read_local_definition", node.texts.get)
+    rows = fates()
+    assert rows["windows11"].fate == "cannot move"
+    assert "node2 lacks the network vmbr0" in rows["windows11"].why
+    assert rows["mounts"].fate == "is shut down"
 
 
 def test_a_disk_that_only_the_running_vm_has_is_copied(node):
